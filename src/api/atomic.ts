@@ -21,7 +21,7 @@ import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Move, StoreOperation } from './operation.js';
 import type { AtomicResult, ExpiryOptions, Key, SetOptions, Value, WriteOptions } from './store.js';
 import { bytesOfWrite, checkCount, tooLarge, type WriteLimits } from './write-limits.js';
-import { checkApart, moveOf } from './writes/move.js';
+import { checkOutsideMove, moveOf } from './writes/move.js';
 import { setOf } from './writes/write.js';
 
 /** The limits, option validators and store description that `AtomicWrite` needs from its store. */
@@ -32,7 +32,7 @@ export interface AtomicEngine extends WriteLimits {
 }
 
 /** Validates the `by` argument of `increment`. */
-export const step: Option<number> = {
+export const incrementAmount: Option<number> = {
   expected: 'a finite number',
   default: 1,
   accept: (by) => (Number.isFinite(by) ? (by as number) : undefined),
@@ -106,7 +106,7 @@ export class AtomicWrite implements BalsaAtomic {
   increment(key: Key, by?: number, options?: Pick<SetOptions, 'ttlMs'>): this {
     return this.#write(key, (bytes) => {
       const { ttlMs } = checkOption(this.#engine.options.ttl, '', options);
-      return { kind: 'increment', key: bytes, by: checkOption(step, 'by', by), ttlMs };
+      return { kind: 'increment', key: bytes, by: checkOption(incrementAmount, 'by', by), ttlMs };
     });
   }
 
@@ -123,7 +123,7 @@ export class AtomicWrite implements BalsaAtomic {
     if (this.#firstError) throw this.#firstError.reason;
     const operations = [...this.#checks, ...this.#writes.values()];
     if (this.#move) {
-      for (const write of this.#writes.values()) checkApart(this.#move, write);
+      for (const write of this.#writes.values()) checkOutsideMove(this.#move, write);
       operations.push(this.#move);
     }
     return await this.#commit(operations, options);

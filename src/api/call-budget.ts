@@ -58,7 +58,7 @@ const tight = { share: 1 / 4, bytesMin: 2 ** 23 } as const;
  */
 const heapFactor = 3;
 
-const ofThread: Record<CallKind, { bytes: number; heapBytes: number }> = {
+const threadUsage: Record<CallKind, { bytes: number; heapBytes: number }> = {
   reads: { bytes: 0, heapBytes: 0 },
   writes: { bytes: 0, heapBytes: 0 },
 };
@@ -95,7 +95,7 @@ export class BudgetShare {
    */
   hasCapacity(ownBytes: number): boolean {
     if (this.#bytes + this.#heapBytes - ownBytes < stepBytes) return true;
-    const { bytes, heapBytes } = ofThread[this.#kind];
+    const { bytes, heapBytes } = threadUsage[this.#kind];
     if (heapBytes >= heapFactor * this.#fullBytes) return false;
     const leftBytes = this.bytesMax + ownBytes - bytes - (this.#isTight ? heapBytes : 0);
     if (this.#otherBytes >= leftBytes && leftBytes > 0) this.#refresh();
@@ -106,8 +106,8 @@ export class BudgetShare {
   count(change: number, heapChange: number): void {
     this.#bytes += change;
     this.#heapBytes += heapChange;
-    ofThread[this.#kind].bytes += change;
-    ofThread[this.#kind].heapBytes += heapChange;
+    threadUsage[this.#kind].bytes += change;
+    threadUsage[this.#kind].heapBytes += heapChange;
     const steps = Math.floor((this.#bytes + this.#heapBytes) / stepBytes);
     if (steps === this.#steps) return;
     this.#steps = steps;
@@ -118,7 +118,7 @@ export class BudgetShare {
   /** Refreshes the usage of other threads, and whether the budget is tight. */
   #refresh(): void {
     this.#otherBytes = this.#threads?.sum(this.#kind) ?? 0;
-    const { bytes, heapBytes } = ofThread[this.#kind];
+    const { bytes, heapBytes } = threadUsage[this.#kind];
     // Querying the free memory takes a few µs, so it is done only during a large burst.
     const isLarge = this.#otherBytes + bytes + heapBytes >= this.#tightBytes;
     this.#isTight = isLarge && memoryLeft() < this.#fullBytes;

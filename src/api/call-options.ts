@@ -278,15 +278,15 @@ export interface MethodSettings {
  * Caches the validators by settings. A simulation opens thousands of stores with only a few
  * distinct settings.
  */
-const known = new Map<string, MethodOptions>();
+const optionsCache = new Map<string, MethodOptions>();
 const knownMax = 8;
 
 /** Returns the option validators for a store with these settings. */
 export function methodOptions(settings: MethodSettings): MethodOptions {
   const key = `${settings.requestTimeoutMs} ${settings.hasSessions}`;
-  const options = known.get(key) ?? tablesOf(settings);
-  if (known.size === knownMax) known.clear();
-  known.set(key, options);
+  const options = optionsCache.get(key) ?? tablesOf(settings);
+  if (optionsCache.size === knownMax) optionsCache.clear();
+  optionsCache.set(key, options);
   return options;
 }
 
@@ -339,10 +339,10 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
     transaction: withDefaults<CheckedTransaction>({ ...call, once: onceKey, lock, ...reserve }),
     expiring: withDefaults<WriteCall & Expiry>({ ...write, ...expiry }),
     present: withDefaults(present),
-    read: quick(withDefaults(read), (given) => usualRead(given, requestTimeoutMs)),
+    read: withFastPath(withDefaults(read), (given) => fastReadOptions(given, requestTimeoutMs)),
     range: withDefaults(range),
     expiry: withDefaults(expiry),
-    set: quick(withDefaults(set), (given) => usualSet(given, requestTimeoutMs)),
+    set: withFastPath(withDefaults(set), (given) => fastSetOptions(given, requestTimeoutMs)),
     delete: withDefaults<CheckedDelete>({ ...write, ifRevision: revision }),
     increment: withDefaults<CheckedIncrement>({ ...write, ...ttl }),
     ttl: withDefaults(ttl),
@@ -363,18 +363,21 @@ function withDefaults<T>(table: OptionTable<T>): Option<T> {
 
 /**
  * Adds a fast path to a validator, because general validation takes longer than a read from shared
- * memory. `usual` handles the common cases and returns `undefined` for the rest, which go to
+ * memory. `fastPath` handles the common cases and returns `undefined` for the rest, which go to
  * `general`. All errors therefore come from `general`.
  */
-function quick<T>(general: Option<T>, usual: (given: object) => T | undefined): Option<T> {
+function withFastPath<T>(
+  general: Option<T>,
+  fastPath: (given: object) => T | undefined,
+): Option<T> {
   const accept = (given: unknown, name: string): T | undefined => {
     const isObject = typeof given === 'object' && given !== null && isPlain(given);
-    return (isObject ? usual(given) : undefined) ?? general.accept(given, name);
+    return (isObject ? fastPath(given) : undefined) ?? general.accept(given, name);
   };
   return { ...general, accept };
 }
 
-function usualRead(given: object, standardMs: number): CheckedRead | undefined {
+function fastReadOptions(given: object, defaultTimeoutMs: number): CheckedRead | undefined {
   for (const key in given) {
     const isKnown = key === 'timeoutMs' || key === 'signal' || key === 'consistency';
     if (!isKnown && key !== 'revision') return undefined;
@@ -387,10 +390,16 @@ function usualRead(given: object, standardMs: number): CheckedRead | undefined {
     (consistency === 'linearizable' || consistency === 'lease' || consistency === 'stale') &&
     isAbsentOrFrom(revision, 1);
   if (!isUsual) return undefined;
-  return { timeoutMs: timeoutMs ?? standardMs, signal, node, consistency, revision: revision ?? 0 };
+  return {
+    timeoutMs: timeoutMs ?? defaultTimeoutMs,
+    signal,
+    node,
+    consistency,
+    revision: revision ?? 0,
+  };
 }
 
-function usualSet(given: object, standardMs: number): CheckedSet | undefined {
+function fastSetOptions(given: object, defaultTimeoutMs: number): CheckedSet | undefined {
   for (const key in given) {
     const isOfCall = key === 'timeoutMs' || key === 'signal' || key === 'once';
     const isOfKey = key === 'ttlMs' || key === 'leaseId' || key === 'ifAbsent';
@@ -410,7 +419,7 @@ function usualSet(given: object, standardMs: number): CheckedSet | undefined {
   if (!isUsual) return undefined;
   const ifRevision = ifAbsent ? 0 : wanted;
   return {
-    timeoutMs: timeoutMs ?? standardMs,
+    timeoutMs: timeoutMs ?? defaultTimeoutMs,
     signal,
     node,
     once,
@@ -443,6 +452,6 @@ function mustBeFalseWith(name: string): Option<boolean> {
 }
 
 /** Returns a validator for an option that must be absent because option `name` is set. */
-function mustBeAbsentWith<T>(name: string, standard: T): Option<T> {
-  return { expected: `nothing beside ${name}`, default: standard, accept: () => undefined };
+function mustBeAbsentWith<T>(name: string, defaultValue: T): Option<T> {
+  return { expected: `nothing beside ${name}`, default: defaultValue, accept: () => undefined };
 }

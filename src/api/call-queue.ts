@@ -68,14 +68,14 @@ interface Turn {
   begin: (() => void) | undefined;
   previous: unknown;
   /** The number of concurrency slots that the call occupies while it runs. */
-  readonly places: number;
+  readonly slots: number;
 }
 
 /**
  * Under a memory budget, a call takes one extra slot per this many bytes, because a running task
  * copies its bytes several times.
  */
-const placeBytes = 2 ** 13;
+const slotBytes = 2 ** 13;
 const waitingMax = 2 ** 18;
 /** The estimated heap overhead of a waiting call, in bytes. */
 const waitingBytes = 4_000;
@@ -93,13 +93,14 @@ export class CallQueue {
    */
   readonly #ready = new Set<Turn>();
   readonly #nextReady = this.#ready.values();
-  #free: number;
+  #freeSlots: number;
   #waiting = 0;
 
   constructor(parts: CallQueueParts) {
     const { runningMax } = parts.bounds ?? engineLimits;
     this.#parts = parts;
-    this.#free = parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
+    this.#freeSlots =
+      parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -121,7 +122,7 @@ export class CallQueue {
     if (this.#waiting >= waitingMax) throw overloaded(waitingMax);
     const turn = this.#join(queued);
     let { call } = queued;
-    if (turn.ahead === 0 && this.#free > 0) this.#free -= turn.places;
+    if (turn.ahead === 0 && this.#freeSlots > 0) this.#freeSlots -= turn.slots;
     else call = await this.#wait(turn, queued);
     let result: T | undefined;
     try {
@@ -130,7 +131,7 @@ export class CallQueue {
       result = await running;
       return result;
     } finally {
-      this.#free += turn.places;
+      this.#freeSlots += turn.slots;
       this.#leave(turn, result);
     }
   }
@@ -145,9 +146,9 @@ export class CallQueue {
       followers: undefined,
       begin: undefined,
       previous: undefined,
-      places: 1 + (this.#parts.outstanding.hasBudget ? Math.floor(bytes / placeBytes) : 0),
+      slots: 1 + (this.#parts.outstanding.hasBudget ? Math.floor(bytes / slotBytes) : 0),
     };
-    for (const other of this.#ranges) if (meets(other, turn)) follow(other, turn);
+    for (const other of this.#ranges) if (overlaps(other, turn)) follow(other, turn);
     if (range) {
       // This turn replaces the keys and ranges that it covers: later turns only need to follow it.
       for (const [key, other] of this.#last) {
@@ -215,13 +216,13 @@ export class CallQueue {
    */
   #leave(first: Turn, result: unknown): void {
     this.#release(first, result);
-    while (this.#free > 0 && this.#ready.size > 0) {
+    while (this.#freeSlots > 0 && this.#ready.size > 0) {
       const turn = this.#nextReady.next().value as Turn;
       this.#ready.delete(turn);
       if (turn.begin === undefined) {
         this.#release(turn, turn.previous);
       } else {
-        this.#free -= turn.places;
+        this.#freeSlots -= turn.slots;
         turn.begin();
       }
     }
@@ -253,7 +254,7 @@ function follow(before: Turn, turn: Turn): void {
  * Whether the first turn's range overlaps the second turn's range, or else contains one of its
  * keys.
  */
-function meets({ range }: Turn, { keys, range: other }: Pick<Turn, 'keys' | 'range'>): boolean {
+function overlaps({ range }: Turn, { keys, range: other }: Pick<Turn, 'keys' | 'range'>): boolean {
   const { start = '', end = '' } = range ?? {};
   if (other) return other.start < end && start < other.end;
   return keys.some((key) => key >= start && key < end);

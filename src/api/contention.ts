@@ -45,7 +45,7 @@ const quietTripsMin = 3;
 const pollTrips = 2;
 const quietMsMax = 100;
 /** This many changes during a wait count as a streak of another client. */
-const changesOfCrowd = 3;
+const crowdedChangesMin = 3;
 /**
  * The limit on a call's total waiting time, after which it retries without pausing. Plain writes
  * never pause, so the key may never become quiet.
@@ -57,8 +57,8 @@ const waitLimit = { trips: 512, msMax: 500 } as const;
 const tripMsMin = 1;
 
 /** A client's contention statistics for one key. */
-interface Standing {
-  company: keyof typeof streaks;
+interface KeyStats {
+  level: keyof typeof streaks;
   /**
    * The number of commits in the current streak, and the time they took. A conflict does not end
    * the streak.
@@ -89,7 +89,7 @@ export type PollRevision = () => Promise<number>;
 /** One client's statistics on the keys that it writes repeatedly, and its round-trip estimate. */
 export class Contention {
   readonly clock: Clock;
-  standings: Map<string, Standing> = new Map();
+  statsByKey: Map<string, KeyStats> = new Map();
   tripMs: number = Number.POSITIVE_INFINITY;
   readonly #keysMax: number;
 
@@ -102,12 +102,12 @@ export class Contention {
    * Returns the statistics of a key for a commit sent at `sentMs`, creating them if necessary. The
    * streak and the conflict count are reset if the client has not written the key for a while.
    */
-  standingOf(key: string, sentMs: number): Standing {
-    let standing = this.standings.get(key);
-    if (standing === undefined) {
-      if (this.standings.size >= this.#keysMax) this.#forget();
-      standing = {
-        company: 'unsure',
+  statsOf(key: string, sentMs: number): KeyStats {
+    let stats = this.statsByKey.get(key);
+    if (stats === undefined) {
+      if (this.statsByKey.size >= this.#keysMax) this.#evict();
+      stats = {
+        level: 'unsure',
         commits: 0,
         spentMs: 0,
         lastMs: sentMs,
@@ -117,16 +117,16 @@ export class Contention {
         losses: 0,
         hasWon: false,
       };
-      this.standings.set(key, standing);
-    } else if (sentMs - standing.lastMs > streaks.alone.quietTrips * this.tripMs) {
-      standing.commits = 0;
-      standing.spentMs = 0;
-      standing.losses = 0;
-      standing.resumedAt = 0;
-      standing.lastMs = sentMs;
-      if (standing.company === 'alone') standing.company = 'unsure';
+      this.statsByKey.set(key, stats);
+    } else if (sentMs - stats.lastMs > streaks.alone.quietTrips * this.tripMs) {
+      stats.commits = 0;
+      stats.spentMs = 0;
+      stats.losses = 0;
+      stats.resumedAt = 0;
+      stats.lastMs = sentMs;
+      if (stats.level === 'alone') stats.level = 'unsure';
     }
-    return standing;
+    return stats;
   }
 
   /**
@@ -143,12 +143,12 @@ export class Contention {
    * Drops the keys that were written only once without a conflict, which is most of them. If too
    * many keys remain, drops them all.
    */
-  #forget(): void {
-    const kept = new Map<string, Standing>();
-    this.standings.forEach((standing, key) => {
-      if (standing.commits >= 2 || standing.losses > 0) kept.set(key, standing);
+  #evict(): void {
+    const kept = new Map<string, KeyStats>();
+    this.statsByKey.forEach((stats, key) => {
+      if (stats.commits >= 2 || stats.losses > 0) kept.set(key, stats);
     });
-    this.standings = kept.size > this.#keysMax / 2 ? new Map() : kept;
+    this.statsByKey = kept.size > this.#keysMax / 2 ? new Map() : kept;
   }
 }
 
@@ -173,14 +173,14 @@ export class Contender {
    */
   mustWait(key: string): boolean {
     const contention = this.#contention;
-    if ((contention.standings.get(key)?.commits ?? 0) < 2) return false;
+    if ((contention.statsByKey.get(key)?.commits ?? 0) < 2) return false;
     const nowMs = contention.clock.nowMs();
-    const standing = contention.standingOf(key, nowMs);
-    const { commits, msMin, msMax } = streaks[standing.company];
-    if (standing.spentMs <= (standing.commits >= commits ? msMin : msMax)) return false;
-    this.#endedCommits = standing.commits;
-    standing.commits = 0;
-    standing.spentMs = 0;
+    const stats = contention.statsOf(key, nowMs);
+    const { commits, msMin, msMax } = streaks[stats.level];
+    if (stats.spentMs <= (stats.commits >= commits ? msMin : msMax)) return false;
+    this.#endedCommits = stats.commits;
+    stats.commits = 0;
+    stats.spentMs = 0;
     return true;
   }
 
@@ -193,12 +193,12 @@ export class Contender {
   won(keys: Iterable<string>): void {
     const nowMs = this.#recordResponse();
     for (const key of keys) {
-      const standing = this.#contention.standingOf(key, this.#sentMs);
-      standing.commits += 1;
-      standing.spentMs += nowMs - standing.lastMs;
-      standing.lastMs = nowMs;
-      if (standing.hasWon) standing.losses = 0;
-      standing.hasWon = true;
+      const stats = this.#contention.statsOf(key, this.#sentMs);
+      stats.commits += 1;
+      stats.spentMs += nowMs - stats.lastMs;
+      stats.lastMs = nowMs;
+      if (stats.hasWon) stats.losses = 0;
+      stats.hasWon = true;
     }
   }
 
@@ -208,15 +208,13 @@ export class Contender {
    */
   lost(key: string): boolean {
     const nowMs = this.#recordResponse();
-    const standing = this.#contention.standingOf(key, this.#sentMs);
-    standing.lastMs = nowMs;
-    standing.hasWon = false;
-    standing.company = 'crowded';
-    standing.losses += 1;
+    const stats = this.#contention.statsOf(key, this.#sentMs);
+    stats.lastMs = nowMs;
+    stats.hasWon = false;
+    stats.level = 'crowded';
+    stats.losses += 1;
     this.#losses += 1;
-    return (
-      Math.max(standing.losses, this.#losses) >= lossesMax && this.#waitedMs < this.#waitLimitMs
-    );
+    return Math.max(stats.losses, this.#losses) >= lossesMax && this.#waitedMs < this.#waitLimitMs;
   }
 
   /**
@@ -226,35 +224,35 @@ export class Contender {
   async wait(key: string, revision: number, poll: PollRevision): Promise<boolean> {
     const { clock, tripMs } = this.#contention;
     const { signal } = this.#call;
-    const standing = this.#contention.standingOf(key, clock.nowMs());
-    if (this.#endedCommits > 0) recordPause(standing, revision, this.#endedCommits);
+    const stats = this.#contention.statsOf(key, clock.nowMs());
+    if (this.#endedCommits > 0) recordPause(stats, revision, this.#endedCommits);
     this.#endedCommits = 0;
     let seen = revision;
     let changes = 0;
     // How long the key has been unchanged. This includes the time spent polling, because a poll
     // takes longer in some processes than in others.
-    let stillMs = 0;
-    let quietMs = quietMsFor(standing, seen, tripMs);
-    while (stillMs < quietMs && this.#waitedMs < this.#waitLimitMs) {
+    let unchangedMs = 0;
+    let quietMs = quietMsFor(stats, seen, tripMs);
+    while (unchangedMs < quietMs && this.#waitedMs < this.#waitLimitMs) {
       const [before, beganMs] = [seen, clock.nowMs()];
-      const pauseMs = Math.min(pollTrips * tripMs, quietMs - stillMs, this.#waitLimitMs);
+      const pauseMs = Math.min(pollTrips * tripMs, quietMs - unchangedMs, this.#waitLimitMs);
       await sleep(clock, pauseMs, signal && { signal });
       const polledAtMs = clock.nowMs();
       seen = await poll();
       const spentMs = Math.max(pauseMs, clock.nowMs() - beganMs);
       this.#waitedMs += spentMs;
-      stillMs += spentMs;
+      unchangedMs += spentMs;
       if (seen === before) continue;
       changes += 1;
-      if (changes >= changesOfCrowd) standing.company = 'crowded';
-      stillMs = clock.nowMs() - polledAtMs;
-      quietMs = quietMsFor(standing, seen, tripMs);
+      if (changes >= crowdedChangesMin) stats.level = 'crowded';
+      unchangedMs = clock.nowMs() - polledAtMs;
+      quietMs = quietMsFor(stats, seen, tripMs);
     }
-    if (changes < changesOfCrowd && standing.losses === 0) {
-      standing.company = changes === 0 ? 'alone' : 'unsure';
+    if (changes < crowdedChangesMin && stats.losses === 0) {
+      stats.level = changes === 0 ? 'alone' : 'unsure';
     }
-    standing.lastMs = clock.nowMs();
-    standing.resumedAt = seen;
+    stats.lastMs = clock.nowMs();
+    stats.resumedAt = seen;
     return seen !== revision;
   }
 
@@ -270,21 +268,20 @@ export class Contender {
   }
 }
 
-function recordPause(standing: Standing, revision: number, commits: number): void {
-  const { resumedAt } = standing;
-  standing.stride = resumedAt > 0 ? Math.max(1, (revision - resumedAt) / commits) : 1;
-  standing.pausedAt = revision;
+function recordPause(stats: KeyStats, revision: number, commits: number): void {
+  const { resumedAt } = stats;
+  stats.stride = resumedAt > 0 ? Math.max(1, (revision - resumedAt) / commits) : 1;
+  stats.pausedAt = revision;
 }
 
 /**
  * Returns the quiet period: how long the key must stay at this revision before the client resumes.
  */
-function quietMsFor(standing: Standing, revision: number, tripMs: number): number {
-  const { quietTrips } = streaks[standing.company];
+function quietMsFor(stats: KeyStats, revision: number, tripMs: number): number {
+  const { quietTrips } = streaks[stats.level];
   // Estimate the number of streaks that others have had since this client's own. Use revisions,
   // because by elapsed time a fast client would count too many.
-  const halvings =
-    Math.abs(revision - standing.pausedAt) / standing.stride / streaks.crowded.commits;
+  const halvings = Math.abs(revision - stats.pausedAt) / stats.stride / streaks.crowded.commits;
   const trips = quietTripsMin + (quietTrips - quietTripsMin) / 2 ** halvings;
   return Math.min(trips * tripMs, quietMsMax);
 }

@@ -20,7 +20,7 @@ import type { CheckedCall } from './call-options.js';
 const checkEveryMs = 5;
 
 /** Creates the error for a call that has timed out. */
-export interface Lateness {
+export interface TimeoutErrorSource {
   timedOut(timeoutMs: number): unknown;
 }
 
@@ -52,8 +52,8 @@ export class Deadlines {
    * Dispose of the result when the call finishes. Until then, a deadline with a timeout keeps the
    * process alive.
    */
-  add(call: Limits, interruption: Interruption, lateness: Lateness): Disposable {
-    const deadline = new Deadline(call, interruption, lateness);
+  add(call: Limits, interruption: Interruption, errorSource: TimeoutErrorSource): Disposable {
+    const deadline = new Deadline(call, interruption, errorSource);
     const isTimed = call.timeoutMs < Number.POSITIVE_INFINITY;
     (isTimed ? this.#timed : this.#untimed).push(deadline);
     if (this.#closing.aborted) interruption.reach(this.#closing.reason);
@@ -95,20 +95,24 @@ class Deadline extends Link implements Disposable {
   dueMs: number = Number.POSITIVE_INFINITY;
   readonly interruption: Interruption;
   readonly #timeoutMs: number;
-  readonly #lateness: Lateness;
+  readonly #errorSource: TimeoutErrorSource;
   readonly #listener: Disposable | undefined;
 
-  constructor({ timeoutMs, signal }: Limits, interruption: Interruption, lateness: Lateness) {
+  constructor(
+    { timeoutMs, signal }: Limits,
+    interruption: Interruption,
+    errorSource: TimeoutErrorSource,
+  ) {
     super();
     this.interruption = interruption;
     this.#timeoutMs = timeoutMs;
-    this.#lateness = lateness;
+    this.#errorSource = errorSource;
     this.#listener = signal && this.#listenTo(signal);
   }
 
   timeOut(): void {
     const { interruption } = this;
-    if (!interruption.end) interruption.reach(this.#lateness.timedOut(this.#timeoutMs));
+    if (!interruption.end) interruption.reach(this.#errorSource.timedOut(this.#timeoutMs));
   }
 
   [Symbol.dispose](): void {

@@ -87,14 +87,14 @@ export class KeyLocker {
   #waitsFor: KeyLock | undefined;
   #wait: Promise<void> | undefined;
   /**
-   * The observations that this transaction has published. They are copied into `#observations` of
+   * The observations that this transaction has published. They are copied into `#inherited` of
    * each waiter that it wakes.
    */
   readonly #published = new Map<string, Observation>();
-  #observations: Map<string, Observation> | undefined;
+  #inherited: Map<string, Observation> | undefined;
   /** The keys that this transaction has requested in order to write them. */
-  #wanted: Set<string> | undefined;
-  isOver = false;
+  #keysToWrite: Set<string> | undefined;
+  isFinished = false;
 
   constructor(locks: KeyLocks) {
     this.#locks = locks;
@@ -108,14 +108,14 @@ export class KeyLocker {
     for (;;) {
       const lock = this.#locks.byKey.get(key);
       if (lock === undefined) this.takeIfFree(key);
-      if (lock === undefined || this.isOver || this.#isInCircle(lock)) break;
+      if (lock === undefined || this.isFinished || this.#wouldDeadlock(lock)) break;
       if (this.#waitsFor === undefined) {
         await this.#join(lock);
         break;
       }
       await this.#wait;
     }
-    return newest(this.latest(key), this.#observations?.get(key));
+    return newest(this.latest(key), this.#inherited?.get(key));
   }
 
   /**
@@ -123,8 +123,8 @@ export class KeyLocker {
    * `share`.
    */
   async takeToWrite(key: string): Promise<void> {
-    this.#wanted ??= new Set();
-    this.#wanted.add(key);
+    this.#keysToWrite ??= new Set();
+    this.#keysToWrite.add(key);
     await this.take(key);
   }
 
@@ -134,10 +134,10 @@ export class KeyLocker {
    */
   takeIfFree(key: string): boolean {
     const { byKey } = this.#locks;
-    if (this.isOver || byKey.has(key)) return false;
+    if (this.isFinished || byKey.has(key)) return false;
     byKey.set(key, { key, holder: this, waiting: [], observation: undefined, timer: undefined });
     this.#held.add(key);
-    return !this.#observations?.has(key);
+    return !this.#inherited?.has(key);
   }
 
   holds(key: string): boolean {
@@ -154,7 +154,7 @@ export class KeyLocker {
    * other keys.
    */
   get observations(): Iterable<readonly [key: string, observation: Observation]> {
-    return this.#observations ?? [];
+    return this.#inherited ?? [];
   }
 
   /** Publishes an observation to the transactions that are waiting for the key or lock it next. */
@@ -173,27 +173,27 @@ export class KeyLocker {
     const lock = this.#release(key);
     if (lock === undefined) return;
     for (const waiting of lock.waiting.splice(0)) {
-      if (waiting.locker.#wanted?.has(key)) lock.waiting.push(waiting);
-      else this.#letGo(waiting);
+      if (waiting.locker.#keysToWrite?.has(key)) lock.waiting.push(waiting);
+      else this.#wake(waiting);
     }
-    this.#pass(lock);
+    this.#passToNext(lock);
   }
 
   /** Releases all locks of this transaction. */
   end(): void {
-    this.isOver = true;
+    this.isFinished = true;
     for (const key of this.#held) {
       const lock = this.#release(key);
-      if (lock) this.#pass(lock);
+      if (lock) this.#passToNext(lock);
     }
     // If this transaction is still waiting for a lock, wake it so that it sees that it has
     // finished.
     for (const waiting of this.#waitsFor?.waiting ?? []) {
-      if (waiting.locker === this) this.#letGo(waiting);
+      if (waiting.locker === this) this.#wake(waiting);
     }
   }
 
-  #isInCircle(lock: KeyLock): boolean {
+  #wouldDeadlock(lock: KeyLock): boolean {
     for (let at: KeyLock | undefined = lock; at; at = at.holder.#waitsFor) {
       if (at.holder === this) return true;
     }
@@ -205,14 +205,14 @@ export class KeyLocker {
     this.#wait = new Promise((go) => {
       lock.waiting.push({ locker: this, go });
     });
-    this.#limit(lock);
+    this.#startHoldTimer(lock);
     return this.#wait;
   }
 
-  #letGo({ locker, go }: Waiting): void {
+  #wake({ locker, go }: Waiting): void {
     locker.#waitsFor = undefined;
-    locker.#observations ??= new Map();
-    for (const [key, observation] of this.#published) locker.#observations.set(key, observation);
+    locker.#inherited ??= new Map();
+    for (const [key, observation] of this.#published) locker.#inherited.set(key, observation);
     go();
   }
 
@@ -221,17 +221,17 @@ export class KeyLocker {
    * may have been taken away after `holdMsMax`.
    */
   #release(key: string): KeyLock | undefined {
-    if (!this.isOver) this.#held.delete(key);
+    if (!this.isFinished) this.#held.delete(key);
     const lock = this.#locks.byKey.get(key);
     return lock?.holder === this ? lock : undefined;
   }
 
   /** Gives the lock to the next waiter, or deletes it if there is none. */
-  #pass(lock: KeyLock): void {
+  #passToNext(lock: KeyLock): void {
     lock.timer?.[Symbol.dispose]();
     lock.timer = undefined;
     let next = lock.waiting.shift();
-    while (next?.locker.isOver) next = lock.waiting.shift();
+    while (next?.locker.isFinished) next = lock.waiting.shift();
     if (next === undefined) {
       this.#locks.byKey.delete(lock.key);
       // Clear the references, because V8's discarded hash tables can keep the lock object alive for
@@ -242,12 +242,12 @@ export class KeyLocker {
     }
     lock.holder = next.locker;
     next.locker.#held.add(lock.key);
-    this.#letGo(next);
-    if (lock.waiting.length > 0) this.#limit(lock);
+    this.#wake(next);
+    if (lock.waiting.length > 0) this.#startHoldTimer(lock);
   }
 
-  #limit(lock: KeyLock): void {
-    const end = (): void => lock.holder.#pass(lock);
+  #startHoldTimer(lock: KeyLock): void {
+    const end = (): void => lock.holder.#passToNext(lock);
     lock.timer ??= this.#locks.clock.setTimer(holdMsMax, end, { keepsAlive: false });
   }
 }

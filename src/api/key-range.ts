@@ -227,13 +227,14 @@ function after(key: Uint8Array): Uint8Array {
 }
 
 function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyOptions): Uint8Array {
-  const most = keyBytesMax ?? keyBytesMaxDefault;
+  const bytesMax = keyBytesMax ?? keyBytesMaxDefault;
   // A string has at least as many bytes as characters, so a huge one can be rejected without
   // encoding it.
-  if (typeof key === 'string' && key.length > most) throw keyTooLong(leastByteLength(key), most);
+  if (typeof key === 'string' && key.length > bytesMax)
+    throw keyTooLong(leastByteLength(key), bytesMax);
   const bytes = typeof key === 'string' ? bytesOfText(key) : key;
   if (!isUint8Array(bytes)) throw invalidValue(name, key, expectedKey);
-  if (bytes.length > most) throw keyTooLong(bytes.length, most);
+  if (bytes.length > bytesMax) throw keyTooLong(bytes.length, bytesMax);
   // Copy the bytes, because the caller may modify them while the call is in flight.
   return typeof key === 'string' ? bytes : Uint8Array.from(bytes);
 }

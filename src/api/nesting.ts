@@ -44,7 +44,7 @@ export class Nesting {
    */
   take(): Runner {
     const runner = this.#spare.pop() ?? this.#add();
-    if (!this.#isMarkQueued) void inMicrotask(this.#pass);
+    if (!this.#isMarkQueued) void inMicrotask(this.#runMark);
     this.#isMarkQueued = true;
     runner.mark = this.#mark;
     this.#running += 1;
@@ -97,7 +97,7 @@ export class Nesting {
     runner.mark = 0;
   }
 
-  readonly #pass = (): void => {
+  readonly #runMark = (): void => {
     this.#isMarkQueued = false;
     this.#mark += 1;
     this.#fresh = 0;

@@ -66,7 +66,7 @@ export class ReadBudget {
   }
 
   readonly #loop: EventLoop;
-  /** Invariant: while any read is waiting, `#turn` is either scheduled or resuming reads. */
+  /** Invariant: while any read is waiting, `#resumeWaiting` is either scheduled or resuming reads. */
   #state: 'free' | 'ordered' | 'spent' = 'free';
   #sliceBeganMs = 0;
   #checkedMs = 0;
@@ -135,11 +135,11 @@ export class ReadBudget {
     }
     this.#state = 'ordered';
     this.#sliceBeganMs = nowMs;
-    this.#loop.afterTurn(() => void this.#turn());
+    this.#loop.afterTurn(() => void this.#resumeWaiting());
     return false;
   }
 
-  async #turn(): Promise<void> {
+  async #resumeWaiting(): Promise<void> {
     this.#state = 'free';
     this.#reads = 0;
     this.#sliceBeganMs = this.#loop.nowMs(0);

@@ -17,7 +17,7 @@ export function compacted(revision: number, oldest: number): RaftError {
 }
 
 /** The error for a revision that does not exist yet. `newest` is the store's current revision. */
-export function notYet(revision: number, newest: number, option = 'revision'): RaftError {
+export function futureRevision(revision: number, newest: number, option = 'revision'): RaftError {
   return invalidOption(option, `${revision} does not exist yet`, `at most ${newest}, the newest`);
 }
 
@@ -25,7 +25,7 @@ export function notYet(revision: number, newest: number, option = 'revision'): R
  * The error for a store whose revision has gone backwards, as after a restore. `revision` is the
  * store's current revision.
  */
-export function wentBack(revision: number): RaftError {
+export function revisionRolledBack(revision: number): RaftError {
   const message =
     'the store has lost revisions that this client has seen; ' +
     `read the range again, and go on from revision ${revision}`;
@@ -51,7 +51,7 @@ export function tryGet(why: string): RaftError {
   });
 }
 
-export function notFree(name: string, timeoutMs: number): RaftError {
+export function lockTimedOut(name: string, timeoutMs: number): RaftError {
   return new RaftError('RAFT_TIMEOUT', `lock '${name}' was not free within ${timeoutMs} ms`, {
     details: { outcome: 'rejected', timeoutMs },
   });
@@ -62,7 +62,7 @@ export function lockLost(name: string): RaftError {
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 
-export function lostPlace(): RaftError {
+export function presumedDead(): RaftError {
   const message = 'the store has taken this process for dead, and has ended its leases and locks';
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }

@@ -243,13 +243,13 @@ export abstract class StoreMethods implements BalsaStore {
     const call = checkOption(this.common.options.present, '', options);
     const own = keyBytes(key, this.common);
     const left = remainderOf(call, this.common.clock);
-    for (let entry = await this.#head(own, call); entry !== undefined; ) {
+    for (let entry = await this.#entryWithoutValue(own, call); entry !== undefined; ) {
       const { leaseId } = entry;
       if (leaseId === undefined) return Number.POSITIVE_INFINITY;
       const leftMs = await this.timeLeft(leaseId, left());
       // The key may have been given a new TTL or lease in the meantime, and the old one may be
       // gone.
-      if (leftMs === 0) entry = await this.#head(own, left());
+      if (leftMs === 0) entry = await this.#entryWithoutValue(own, left());
       if (entry?.leaseId === leaseId) return leftMs;
     }
     return undefined;
@@ -263,7 +263,7 @@ export abstract class StoreMethods implements BalsaStore {
     const list = checkOption(anyList<Key>('keys'), 'keys', keys);
     const spans = list.map((key) => spanOfKey(keyBytes(key, this.common)));
     const read = (left: CheckedRead): Promise<unknown[]> => this.#valuesAt(spans, left);
-    const values = call.revision === 0 ? this.#despite('RAFT_COMPACTED', call, read) : read(call);
+    const values = call.revision === 0 ? this.#retryOn('RAFT_COMPACTED', call, read) : read(call);
     return (await values) as (T | undefined)[];
   }
 
@@ -344,13 +344,13 @@ export abstract class StoreMethods implements BalsaStore {
 
   async lease(options?: api.LeaseOptions): Promise<api.Lease> {
     const call = checkOption(this.common.options.lease, '', options);
-    return await this.#take(call, options?.timeoutMs, (left) => this.openLease(left));
+    return await this.#acquire(call, options?.timeoutMs, (left) => this.openLease(left));
   }
 
   async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
     const hasLimit = options?.timeoutMs !== undefined;
-    return await this.#take(call, options?.timeoutMs, (left) =>
+    return await this.#acquire(call, options?.timeoutMs, (left) =>
       this.takeLock(name, left, hasLimit),
     );
   }
@@ -383,7 +383,7 @@ export abstract class StoreMethods implements BalsaStore {
    * Acquires a lease or a lock through `attempt`. Wraps its disposer, so that leaving an
    * `await using` scope respects the caller's timeout and signal.
    */
-  async #take<T extends AsyncDisposable>(
+  async #acquire<T extends AsyncDisposable>(
     call: CheckedLease,
     givenMs: number | undefined,
     attempt: (call: CheckedLease) => Promise<T>,
@@ -392,7 +392,7 @@ export abstract class StoreMethods implements BalsaStore {
     const endMs = clock.nowMs() + (givenMs ?? Infinity);
     // A waiter that was disconnected for `ttlMs` loses its position, and must rejoin the wait
     // queue.
-    const held = await this.#despite('RAFT_LEASE_ENDED', call, attempt);
+    const held = await this.#retryOn('RAFT_LEASE_ENDED', call, attempt);
     const dispose = held[Symbol.asyncDispose];
     const value = async (): Promise<void> => {
       const timeoutMs = Math.min(
@@ -412,7 +412,7 @@ export abstract class StoreMethods implements BalsaStore {
    * Runs `attempt`. If the store has `retry`, runs it again whenever it fails with `code` or
    * `RAFT_SESSION_EXPIRED`. Such a failure means that the attempt had no effect.
    */
-  #despite<Call extends CheckedCall, T>(
+  #retryOn<Call extends CheckedCall, T>(
     code: ErrorCode,
     call: Call,
     attempt: (call: Call) => Promise<T>,
@@ -420,15 +420,15 @@ export abstract class StoreMethods implements BalsaStore {
     if (!this.common.retry) return attempt(call);
     const left = remainderOf(call, this.common.clock);
     const again = (error: unknown): Promise<T> => {
-      const isPassing = isRaftError(error, code) || isRaftError(error, 'RAFT_SESSION_EXPIRED');
-      if (!isPassing || call.signal?.aborted) throw error;
+      const isTransient = isRaftError(error, code) || isRaftError(error, 'RAFT_SESSION_EXPIRED');
+      if (!isTransient || call.signal?.aborted) throw error;
       return attempt(left()).catch(again);
     };
     return attempt(call).catch(again);
   }
 
   /** Reads a key's entry with its lease id, but without its value. */
-  async #head(key: Uint8Array, call: ReadCall): Promise<api.StoreEntry | undefined> {
+  async #entryWithoutValue(key: Uint8Array, call: ReadCall): Promise<api.StoreEntry | undefined> {
     const query = { ...oneEntry(spanOfKey(key), 0), what: 'keys', needsLease: true } as const;
     return (await this.readPage(query, call)).entries[0];
   }

@@ -27,7 +27,7 @@ import { keyOfWrite, type Write } from './transaction-writes.js';
 export type RangeGuard = Extract<StoreOperation, { readonly kind: 'range' }>;
 
 /** A key in the merged view. At least one of `stored` and `write` is defined. */
-export interface Found {
+export interface MergedKey {
   readonly key: string;
   readonly stored: RawEntry | undefined;
   readonly write: Write | undefined;
@@ -127,7 +127,7 @@ export class RangeRead {
    * Yields the stored keys merged with the run's writes. The guard is extended before each key is
    * yielded, because the callback may stop iterating at any point.
    */
-  async *merge(pages: AsyncIterable<Page>): AsyncGenerator<Found> {
+  async *merge(pages: AsyncIterable<Page>): AsyncGenerator<MergedKey> {
     let left = this.query.limit;
     for await (const page of pages) {
       this.#revision = page.revision;
@@ -143,7 +143,7 @@ export class RangeRead {
     this.#isWhole = true;
   }
 
-  *#keysOf({ entries, hasMore }: Page): Generator<Found> {
+  *#keysOf({ entries, hasMore }: Page): Generator<MergedKey> {
     const own = this.#own;
     for (const stored of entries as readonly RawEntry[]) {
       const { key } = stored;
@@ -153,7 +153,7 @@ export class RangeRead {
     if (!hasMore || entries.length === 0) yield* this.#ownBefore(undefined);
   }
 
-  *#ownBefore(end: Uint8Array | undefined): Generator<Found> {
+  *#ownBefore(end: Uint8Array | undefined): Generator<MergedKey> {
     for (let next = this.#own.at(-1); next; next = this.#own.at(-1)) {
       const [key, write] = next;
       if (end && this.#compare(keyOfWrite(write), end) >= 0) return;

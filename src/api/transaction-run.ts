@@ -23,7 +23,7 @@ import {
   invalidOption,
   rejectExtraOptions,
 } from '../base/options/options.js';
-import { step } from './atomic.js';
+import { incrementAmount } from './atomic.js';
 import type {
   BalsaTransaction,
   StoreInfo,
@@ -43,13 +43,13 @@ import { deferError, rejectSoon } from './refusal.js';
 import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
 import { decodeAt } from './stored-value.js';
 import {
-  type Found,
   lockOfRange,
+  type MergedKey,
   type RangeQuery,
   RangeRead,
   rangeQueryOf,
 } from './transaction-range.js';
-import { folded, valueAfter, type Write } from './transaction-writes.js';
+import { mergeWrites, valueAfter, type Write } from './transaction-writes.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
 
 /** What a run needs from its store. */
@@ -81,13 +81,13 @@ export interface RunOwner extends Required<InTransaction> {
 }
 
 /** What a run inherits from the previous run. */
-export interface Known {
+export interface RunHints {
   /** The current state of each checked key, from the response to the failed commit. */
   readonly observations: ReadonlyMap<string, Observation>;
   /** The lowest revision that the run may read at. Anything observed only before it is stale. */
   readonly from: number;
   /** Whether to trust only the store, and ignore the observations of other transactions. */
-  readonly isAlone: boolean;
+  readonly trustsOnlyStore: boolean;
 }
 
 const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
@@ -103,16 +103,16 @@ export class TransactionRun implements BalsaTransaction {
    * started. False if a value was inherited through a key lock, so that even a read-only run must
    * be validated.
    */
-  isProven = true;
+  areReadsFresh = true;
   /** Whether a read failed because the run's revision has been compacted. */
   isOutdated = false;
   /** Set when a write exceeds a limit. Nothing may then commit, even if the callback catches it. */
   limitError: RaftError | undefined;
   /** Whether `resolveTtls` must be called before the commit. */
-  hasOpenTtls = false;
+  hasUnresolvedTtls = false;
   /** The size of the values in `writes`, which counts as outstanding until `release`. */
   #bytes = 0;
-  #isOver = false;
+  #isFinished = false;
   /** The keys that were read only with `optionalRead`. */
   #optional: Set<string> | undefined;
   /** Keeps the run's revision from being compacted before its later reads. */
@@ -121,18 +121,18 @@ export class TransactionRun implements BalsaTransaction {
   readonly #call: CheckedCall;
   readonly #locker: KeyLocker;
   readonly #beganMs: number;
-  readonly #known: Known;
+  readonly #hints: RunHints;
   /** The interval of revisions, from `#from` through `#to`, at which all reads so far are valid. */
   #from: number;
   #to = Number.POSITIVE_INFINITY;
 
-  constructor({ engine, call, locker, beganMs }: RunOwner, known: Known) {
+  constructor({ engine, call, locker, beganMs }: RunOwner, hints: RunHints) {
     this.#beganMs = beganMs;
     this.#engine = engine;
     this.#call = call;
     this.#locker = locker;
-    this.#known = known;
-    this.#from = known.from;
+    this.#hints = hints;
+    this.#from = hints.from;
     // The callback may destructure `tx`. Getters could bind on demand, but spies need plain
     // properties. Closures are several times cheaper to create than the results of `bind`.
     const methods = TransactionRun.prototype;
@@ -199,9 +199,9 @@ export class TransactionRun implements BalsaTransaction {
   async getRecord(key: Uint8Array): Promise<Value | undefined> {
     const [from, to] = [this.#from, this.#to];
     const record = await this.get(key);
-    if (record !== undefined || this.#known.isAlone) return record;
+    if (record !== undefined || this.#hints.trustsOnlyStore) return record;
     [this.#from, this.#to] = [from, to];
-    this.isProven = false;
+    this.areReadsFresh = false;
     return undefined;
   }
 
@@ -274,7 +274,7 @@ export class TransactionRun implements BalsaTransaction {
     const write = {
       kind: 'increment',
       key: bytes,
-      by: checkOption(step, 'by', by),
+      by: checkOption(incrementAmount, 'by', by),
       ttlMs,
     } as const;
     this.#write(nameOf(key, bytes), () => write);
@@ -311,7 +311,7 @@ export class TransactionRun implements BalsaTransaction {
 
   /** Closes the run after the callback has finished. Any later use of `tx` fails. */
   end(): void {
-    this.#isOver = true;
+    this.#isFinished = true;
     this.#hold?.[Symbol.dispose]();
   }
 
@@ -329,13 +329,13 @@ export class TransactionRun implements BalsaTransaction {
     if (this.limitError) throw this.limitError;
     try {
       const earlier = this.writes.get(name);
-      const operation = folded(earlier, writeOf(), codec);
+      const operation = mergeWrites(earlier, writeOf(), codec);
       const change = bytesOfWrite(operation) - bytesOfWrite(earlier);
       if (this.#bytes + change > writeBytesMax) throw tooLarge(writeBytesMax);
       this.#bytes += change;
       outstanding.count(change);
       this.writes.set(name, operation);
-      this.hasOpenTtls ||= earlier?.kind === 'increment' && operation.kind === 'set';
+      this.hasUnresolvedTtls ||= earlier?.kind === 'increment' && operation.kind === 'set';
     } catch (error) {
       if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;
       throw error;
@@ -348,7 +348,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   #checkOpen(): void {
-    if (!this.#isOver) return;
+    if (!this.#isFinished) return;
     throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
   }
 
@@ -387,7 +387,7 @@ export class TransactionRun implements BalsaTransaction {
       )) {
         // Only the first page can fall outside the interval, if a concurrent read has narrowed it
         // in the meantime. In that case, start again.
-        agrees = this.#agrees({ since: page.revision, seenAt: page.revision });
+        agrees = this.#narrowTo({ since: page.revision, seenAt: page.revision });
         if (!agrees) break;
         yield page;
       }
@@ -395,7 +395,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   /** Builds the entry that the callback sees. An uncommitted write has revision 0. */
-  #entryOf<T>({ key, stored, write }: Found): StoreEntry<T> {
+  #entryOf<T>({ key, stored, write }: MergedKey): StoreEntry<T> {
     const value = this.#decode<T>(key, valueAfter(write, stored?.value, this.#engine.codec)) as T;
     if (write === undefined) return { ...(stored as StoreEntry), value };
     const { version = 0, createRevision = 0, leaseId: kept } = stored ?? {};
@@ -411,9 +411,9 @@ export class TransactionRun implements BalsaTransaction {
 
   /** The fast path for a read: the key is not locked, and the engine can read it synchronously. */
   #observeSync(name: string): Observation | undefined {
-    if (this.#known.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
+    if (this.#hints.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
     const observation = this.#engine.observe(name, this.#revision, this.#call);
-    return observation && this.#agrees(observation) ? observation : undefined;
+    return observation && this.#narrowTo(observation) ? observation : undefined;
   }
 
   /**
@@ -422,10 +422,10 @@ export class TransactionRun implements BalsaTransaction {
    */
   async #observe(name: string): Promise<Observation> {
     const inherited = await this.#locker.take(name);
-    const known = this.#known.observations.get(name);
-    if (known && known.seenAt >= (inherited?.seenAt ?? 0) && this.#agrees(known)) return known;
-    if (inherited && !this.#known.isAlone && this.#agrees(inherited)) {
-      this.isProven = false;
+    const known = this.#hints.observations.get(name);
+    if (known && known.seenAt >= (inherited?.seenAt ?? 0) && this.#narrowTo(known)) return known;
+    if (inherited && !this.#hints.trustsOnlyStore && this.#narrowTo(inherited)) {
+      this.areReadsFresh = false;
       return inherited;
     }
     for (;;) {
@@ -434,12 +434,12 @@ export class TransactionRun implements BalsaTransaction {
       const observation = seen ?? (await this.#fetch(keyBytes(name, this.#engine), revision));
       // If a concurrent read has narrowed the interval, this result may be too new. Then read
       // again.
-      if (this.#agrees(observation)) return observation;
+      if (this.#narrowTo(observation)) return observation;
     }
   }
 
   /** If an observation overlaps the run's interval, narrows the interval and returns true. */
-  #agrees({ since, seenAt }: Pick<Observation, 'since' | 'seenAt'>): boolean {
+  #narrowTo({ since, seenAt }: Pick<Observation, 'since' | 'seenAt'>): boolean {
     if (since > this.#to || seenAt < this.#from) return false;
     this.#from = Math.max(this.#from, since);
     this.#to = Math.min(this.#to, seenAt);

@@ -1,6 +1,6 @@
 /**
  * Combines a transaction's buffered writes. A commit may contain only one operation per key, so
- * `folded` merges each new write with the earlier write to that key. `valueAfter` computes the
+ * `mergeWrites` merges each new write with the earlier write to that key. `valueAfter` computes the
  * value that the transaction's own reads see.
  */
 import { bufferOf } from '../protocol/bytes.js';
@@ -27,7 +27,7 @@ export function keyOfWrite(write: Write): Uint8Array {
  * Returns one write with the same effect as `earlier` followed by `write`. Throws
  * `RAFT_NOT_A_NUMBER`.
  */
-export function folded(earlier: Write | undefined, write: Write, codec: Codec): Write {
+export function mergeWrites(earlier: Write | undefined, write: Write, codec: Codec): Write {
   if (earlier === undefined || write.kind === 'delete') return write;
   if (write.kind === 'set') {
     if (!write.keepTtl) return write;

@@ -31,9 +31,9 @@ import { rejectSoon } from './refusal.js';
 import type { TransactionOptions } from './store.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import {
-  type Known,
   observeLatest,
   type RunEngine,
+  type RunHints,
   type RunOwner,
   TransactionRun,
   tooMany,
@@ -61,7 +61,7 @@ export interface TransactionEngine extends RunEngine {
 
 type Code<T, Tx = BalsaTransaction> = (tx: Tx) => Promise<T> | T;
 /** What the next run inherits, or `undefined` if the transaction is complete. */
-type Step = Known | undefined | Promise<Known | undefined>;
+type Step = RunHints | undefined | Promise<RunHints | undefined>;
 
 /**
  * Validates the arguments, and runs `code` until it commits, throws or is interrupted. Never throws
@@ -79,14 +79,14 @@ export function runTransaction<T>(
       const found = 'begins within another one of the same store';
       throw invalidOption('transaction', found, 'only calls of tx there');
     }
-    return new Runs(engine, call, code).result();
+    return new TransactionLoop(engine, call, code).result();
   } catch (error) {
     return rejectSoon(error);
   }
 }
 
-const nothing: Known = { observations: new Map(), from: 0, isAlone: false };
-const alone: Known = { ...nothing, isAlone: true };
+const noHints: RunHints = { observations: new Map(), from: 0, trustsOnlyStore: false };
+const storeOnly: RunHints = { ...noHints, trustsOnlyStore: true };
 const noGuards: readonly RangeGuard[] = [];
 
 /**
@@ -95,7 +95,7 @@ const noGuards: readonly RangeGuard[] = [];
  * A transaction without contention passes through only one async function, `#untilCommitted`. Each
  * additional one would cost a promise, a microtask and a copy of its variables.
  */
-class Runs<T> implements RunOwner {
+class TransactionLoop<T> implements RunOwner {
   readonly engine: TransactionEngine;
   readonly call: WriteCall;
   readonly locker: KeyLocker;
@@ -152,7 +152,7 @@ class Runs<T> implements RunOwner {
    */
   async #untilCommitted(): Promise<T> {
     const { nesting } = this.engine;
-    for (let known = nothing; ; ) {
+    for (let known = noHints; ; ) {
       const run = this.#begin(known);
       const runner = nesting.take();
       let result: unknown;
@@ -162,7 +162,7 @@ class Runs<T> implements RunOwner {
         result = await nesting.run(runner, this.#code, run);
         this.#interruption.throwIfReached();
         if (run.limitError) throw run.limitError;
-        if (run.hasOpenTtls) await run.resolveTtls();
+        if (run.hasUnresolvedTtls) await run.resolveTtls();
       } catch (reason) {
         result = reason;
         hasFailed = true;
@@ -182,7 +182,7 @@ class Runs<T> implements RunOwner {
     }
   }
 
-  #begin(known: Known): TransactionRun {
+  #begin(known: RunHints): TransactionRun {
     this.#interruption.throwIfReached();
     // `#write` is cleared only when the store has confirmed that nothing was written.
     if (this.#write !== undefined) throw brokenCommit('may have written');
@@ -231,12 +231,12 @@ class Runs<T> implements RunOwner {
   #finish(run: TransactionRun): Step {
     // An observation inherited through a key lock may have pinned the run to the compacted
     // revision, so the next run trusts only the store.
-    if (run.isOutdated) return alone;
-    const lacking = this.#lackingLocks(run);
+    if (run.isOutdated) return storeOnly;
+    const lacking = this.#missingLocks(run);
     return lacking.length > 0 ? this.#lockFirst(run, lacking) : this.#evaluateRun(run);
   }
 
-  async #lockFirst(run: TransactionRun, lacking: readonly string[]): Promise<Known | undefined> {
+  async #lockFirst(run: TransactionRun, lacking: readonly string[]): Promise<RunHints | undefined> {
     for (const name of lacking) await this.locker.takeToWrite(name);
     // The caller may have been told in the meantime that the transaction had no effect.
     this.#interruption.throwIfReached();
@@ -258,23 +258,26 @@ class Runs<T> implements RunOwner {
       newer.push(latest);
       this.#progress.conflicted(key);
     }
-    if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
-    if (writes.size === 0 && run.isProven && this.call.lock === undefined) return undefined;
-    if (writes.size === 0 && !run.isProven && ranges.length > 0) return alone;
+    if (newer.length > 0) return { ...noHints, from: latestOf(newer) };
+    if (writes.size === 0 && run.areReadsFresh && this.call.lock === undefined) return undefined;
+    if (writes.size === 0 && !run.areReadsFresh && ranges.length > 0) return storeOnly;
     if (reads.size + guards.length > this.engine.operationsMax) run.dropOptionalReads();
-    if (reads.size > this.engine.operationsMax && writes.size === 0) return alone;
-    return this.#commitInTurn(run, guards);
+    if (reads.size > this.engine.operationsMax && writes.size === 0) return storeOnly;
+    return this.#commitWithBackoff(run, guards);
   }
 
   /**
    * Commits the run, but first pauses for other clients if the backoff in `Contender` requires it.
    */
-  #commitInTurn(run: TransactionRun, guards: readonly RangeGuard[]): Promise<Known | undefined> {
+  #commitWithBackoff(
+    run: TransactionRun,
+    guards: readonly RangeGuard[],
+  ): Promise<RunHints | undefined> {
     for (const [key, { revision }] of run.reads) {
       if (!run.writes.has(key) || !this.#contender.mustWait(key)) continue;
       return this.#waitFor(key, revision).then((next) => {
         if (next) this.#progress.conflicted(key);
-        return next ?? this.#commitInTurn(run, guards);
+        return next ?? this.#commitWithBackoff(run, guards);
       });
     }
     return this.#commit(run, guards);
@@ -284,7 +287,7 @@ class Runs<T> implements RunOwner {
    * Pauses so that other clients can write a key. If they changed it, resolves to what the next run
    * inherits.
    */
-  async #waitFor(key: string, revision: number): Promise<Known | undefined> {
+  async #waitFor(key: string, revision: number): Promise<RunHints | undefined> {
     let seen = observationOf(undefined, 0, 0);
     const poll = async (): Promise<number> => {
       this.#interruption.throwIfReached();
@@ -293,14 +296,14 @@ class Runs<T> implements RunOwner {
     };
     if (!(await this.#contender.wait(key, revision, poll))) return undefined;
     this.locker.publish(key, seen);
-    return { observations: new Map([[key, seen]]), from: seen.since, isAlone: false };
+    return { observations: new Map([[key, seen]]), from: seen.since, trustsOnlyStore: false };
   }
 
   /**
    * Publishes the run's reads, and releases the key locks for what it only read. Returns the locks
    * that it must still acquire for its writes.
    */
-  #lackingLocks({ reads, ranges, writes }: TransactionRun): string[] {
+  #missingLocks({ reads, ranges, writes }: TransactionRun): string[] {
     const locker = this.locker;
     for (const [key, observation] of reads) {
       locker.publish(key, observation);
@@ -346,7 +349,7 @@ class Runs<T> implements RunOwner {
     return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
   }
 
-  #commit(run: TransactionRun, guards: readonly RangeGuard[]): Promise<Known | undefined> {
+  #commit(run: TransactionRun, guards: readonly RangeGuard[]): Promise<RunHints | undefined> {
     const { reads, writes } = run;
     const { write: commit, operationsMax } = this.engine;
     // After an interruption, the caller has been told that nothing was written, so do not send.
@@ -376,7 +379,9 @@ class Runs<T> implements RunOwner {
         this.#progress.isCommitting = false;
         this.#hasResponse = true;
         if (typeof result.succeeded !== 'boolean') throw brokenCommit('has no verdict');
-        return result.succeeded ? this.#won(run, result) : this.#lost(run, guards, result);
+        return result.succeeded
+          ? this.#handleSuccess(run, result)
+          : this.#handleConflict(run, guards, result);
       },
       (error) => {
         // Retry without the optional operations if the commit was too large. This cannot be checked
@@ -398,7 +403,7 @@ class Runs<T> implements RunOwner {
    * Handles a successful commit, by publishing the new values to this client's waiting
    * transactions.
    */
-  #won({ reads, writes }: TransactionRun, { revision }: CommitResult): undefined {
+  #handleSuccess({ reads, writes }: TransactionRun, { revision }: CommitResult): undefined {
     const changed: string[] = [];
     for (const [key, write] of writes) {
       const read = reads.get(key);
@@ -412,11 +417,11 @@ class Runs<T> implements RunOwner {
   }
 
   /** Handles a commit whose guards failed, and returns what the next run inherits. */
-  async #lost(
+  async #handleConflict(
     { reads, writes }: TransactionRun,
     guards: readonly RangeGuard[],
     { revision, entries = [] }: CommitResult,
-  ): Promise<Known | undefined> {
+  ): Promise<RunHints | undefined> {
     const { codec } = this.engine;
     this.#write = undefined;
     const changed = [...reads].filter(([, read], at) => {
@@ -424,7 +429,7 @@ class Runs<T> implements RunOwner {
     });
     for (const [key] of changed) this.#progress.conflicted(key);
     if (changed.length === 0 && guards.length > 0) this.#progress.conflicted(undefined);
-    if (entries.length < reads.size) return { ...alone, from: revision };
+    if (entries.length < reads.size) return { ...storeOnly, from: revision };
     const observations = new Map<string, Observation>();
     for (const [at, key] of [...reads.keys()].entries()) {
       const entry = entries[at];
@@ -445,7 +450,13 @@ class Runs<T> implements RunOwner {
     const [key, { revision: now = 0 } = {}] =
       [...observations].find(([name, one]) => one.revision !== reads.get(name)?.revision) ?? [];
     const mustWait = key !== undefined && writes.size > 0 && this.#contender.lost(key);
-    return (mustWait && (await this.#waitFor(key, now))) || { observations, from, isAlone };
+    return (
+      (mustWait && (await this.#waitFor(key, now))) || {
+        observations,
+        from,
+        trustsOnlyStore: isAlone,
+      }
+    );
   }
 }
 

@@ -37,7 +37,7 @@ import type {
   StoreOperation,
 } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
-import { lostPlace, rejectSoon, stopped, tryGet } from '../api/refusal.js';
+import { presumedDead, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
@@ -436,7 +436,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
    * and has already scheduled them to expire.
    */
   releaseHoldings(): Promise<void> {
-    return this.#holdings.close(lostPlace);
+    return this.#holdings.close(presumedDead);
   }
 
   /** Rejects all pending and future calls. Unlike `close`, this does not release the actor. */

@@ -3,7 +3,7 @@
  * whole store), such as a read of the past or `compact`. A node reports an unavailable revision as
  * an outcome code in its response, and these functions turn that code into an error.
  */
-import { compacted, notYet } from '../api/refusal.js';
+import { compacted, futureRevision } from '../api/refusal.js';
 import { outcome } from '../protocol/outcome.js';
 import { DecodedResponse } from './batches/answers.js';
 
@@ -13,7 +13,7 @@ export function throwIfRevisionUnavailable(
   revision: number,
 ): void {
   if (code === outcome.compacted) throw compacted(revision, bytes.readDoubleLE());
-  if (code === outcome.future) throw notYet(revision, bytes.readDoubleLE());
+  if (code === outcome.future) throw futureRevision(revision, bytes.readDoubleLE());
 }
 
 /**

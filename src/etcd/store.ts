@@ -18,7 +18,7 @@
  * sent over gRPC by transport/. `failure.ts` decides what a failed request means.
  */
 
-import { step } from '../api/atomic.js';
+import { incrementAmount } from '../api/atomic.js';
 import type { Watch as Changes } from '../api/balsa-store.js';
 import { BudgetShare } from '../api/call-budget.js';
 import {
@@ -38,7 +38,7 @@ import type {
   PageQuery,
   StoreOperation,
 } from '../api/operation.js';
-import { compacted, notYet, stopped, tryGet } from '../api/refusal.js';
+import { compacted, futureRevision, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
@@ -177,7 +177,12 @@ export class EtcdStore extends StoreMethods {
     if (isGuarded(call)) return await super.increment(key, by, options);
     const { ttlMs } = call;
     const own = keyBytes(key, this.common);
-    const add = { kind: 'increment', key: own, by: checkOption(step, 'by', by), ttlMs } as const;
+    const add = {
+      kind: 'increment',
+      key: own,
+      by: checkOption(incrementAmount, 'by', by),
+      ttlMs,
+    } as const;
     const queued = { call, keys: [own], closing: this.closing.signal };
     const { sums } = await this.common.order.run(queued, (left, previous) => {
       const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
@@ -344,7 +349,7 @@ export class EtcdStore extends StoreMethods {
         throw compacted(revision, await oldestRevision(this.#connection, this.#space, left));
       }
       if (etcdErrorIn(error) !== 'future') throw error;
-      throw notYet(revision, (await this.commit([], left)).revision);
+      throw futureRevision(revision, (await this.commit([], left)).revision);
     }
   }
 

@@ -37,7 +37,7 @@ export class BoundedCall implements Call {
   readonly signal: AbortSignal;
   readonly #options: CallOptions;
   /** The number of writes in flight. */
-  #open = 0;
+  #inFlight = 0;
   #done = 0;
   /** The number of writes that failed but may still have been applied. */
   #inDoubt = 0;
@@ -49,7 +49,7 @@ export class BoundedCall implements Call {
   }
 
   get isWriting(): boolean {
-    return this.#open > 0;
+    return this.#inFlight > 0;
   }
 
   bind<S extends Store>(store: S): S {
@@ -57,7 +57,7 @@ export class BoundedCall implements Call {
   }
 
   async track<T>(write: Promise<T>): Promise<T> {
-    this.#open += 1;
+    this.#inFlight += 1;
     try {
       const result = await write;
       if (Object(result).succeeded !== false) this.#done += 1;
@@ -66,7 +66,7 @@ export class BoundedCall implements Call {
       if (outcomeClaimedBy(error) !== 'rejected') this.#inDoubt += 1;
       throw error;
     } finally {
-      this.#open -= 1;
+      this.#inFlight -= 1;
     }
   }
 
@@ -76,7 +76,7 @@ export class BoundedCall implements Call {
    */
   failure(error: unknown): unknown {
     if (!this.signal.aborted && !isRaftError(error, 'RAFT_TIMEOUT')) return error;
-    const writes = this.#open + this.#done + this.#inDoubt;
+    const writes = this.#inFlight + this.#done + this.#inDoubt;
     if (writes === 0) return failureOf(error, 'rejected');
     // An error's `settle` covers one write, so it is valid for the call only if that was its only
     // write.

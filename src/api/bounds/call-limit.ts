@@ -44,7 +44,7 @@ export const callClock: Pick<Clock, 'setTimer'> = {
 };
 
 /** After an abort, how long to wait for the store to report the outcome of a write in flight. */
-const verdictMs = 1;
+const outcomeWaitMs = 1;
 
 /**
  * A deadline shared by calls that start together with the same timeout and signal. The store
@@ -118,7 +118,7 @@ export class CallLimit {
       return await new Promise<T>((resolve, reject) => {
         const giveUp = (): void => reject(signal.reason);
         const end = (): void => {
-          if (call.isWriting) waits.push(callClock.setTimer(verdictMs, giveUp));
+          if (call.isWriting) waits.push(callClock.setTimer(outcomeWaitMs, giveUp));
           else giveUp();
         };
         waits.push(onAbort(signal, end));

@@ -90,9 +90,13 @@ export function fencesOf({ lock: locks = [] }: WriteCall): StoreOperation[] {
 }
 
 /** Plans a write, and executes it after the client's earlier writes to the same keys. */
-export function carryOut(engine: PlanEngine, write: CalledWrite): Promise<Outcome> {
+export function executeWrite(engine: PlanEngine, write: CalledWrite): Promise<Outcome> {
   const { method, call, use } = write;
-  const plan = planOf(write, { codec: engine.codec, has: engine.has, mustKnow: use !== undefined });
+  const plan = planOf(write, {
+    codec: engine.codec,
+    has: engine.has,
+    needsResult: use !== undefined,
+  });
   if (plan.reads.length > 0 && call.once && !use) {
     const found = `names a session for a call of ${method} that has to read its key`;
     throw invalidOption('once', found, "a key, such as once: 'order/7'");
@@ -103,7 +107,7 @@ export function carryOut(engine: PlanEngine, write: CalledWrite): Promise<Outcom
   const isPipelined = engine.keepsOrder === true && !readsFirst;
   const queued = { ...footprint, call, isPipelined, closing: engine.closing };
   return engine.order.run(queued, (left) =>
-    new Commits(engine, { ...write, call: left }, plan, range).run(),
+    new PlanExecution(engine, { ...write, call: left }, plan, range).run(),
   );
 }
 
@@ -133,7 +137,7 @@ async function readPage(engine: PlanEngine, query: PageQuery, call: WriteCall): 
   }
 }
 
-class Commits {
+class PlanExecution {
   readonly #engine: PlanEngine;
   readonly #write: CalledWrite;
   readonly #plan: Plan;
@@ -220,7 +224,7 @@ class Commits {
     if (succeeded && (deleted === undefined || !effect.succeeded))
       return { ...effect, revision, index };
     if (succeeded)
-      return await this.#counted(effect, { ...effect, deleted, revision, index } as Outcome);
+      return await this.#correctCount(effect, { ...effect, deleted, revision, index } as Outcome);
     const [first] = entries;
     if (use && (first?.revision ?? 0) !== this.#replaced) return this.#recordedOutcome(use, first);
     if (isByPresence) return undefined;
@@ -297,9 +301,9 @@ class Commits {
    * Corrects the idempotency record if the predicted count was wrong. The write has already been
    * applied, so errors are ignored.
    */
-  async #counted(forecast: Effect, outcome: Outcome): Promise<Outcome> {
+  async #correctCount(predicted: Effect, outcome: Outcome): Promise<Outcome> {
     const { use } = this.#write;
-    if (use === undefined || forecast.deleted === outcome.deleted) return outcome;
+    if (use === undefined || predicted.deleted === outcome.deleted) return outcome;
     const { index: _, ...result } = outcome;
     const operations = [...checkOf(use.once.key, outcome.revision), this.#recordOf(use, result)];
     await this.#engine.commit(operations, { ...this.#left(), once: undefined }).catch(() => {});

@@ -11,7 +11,7 @@
  * - If such a write includes a move, `move-plan.ts` executes it.
  */
 import { anyList, checkOption, invalidOption, invalidValue } from '../../base/options/options.js';
-import { step } from '../atomic.js';
+import { incrementAmount } from '../atomic.js';
 import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';
 import { deletedSpanOf, isRange, type KeyOptions, keyBytes, spanOfKey } from '../key-range.js';
@@ -20,9 +20,9 @@ import type { StoreOperation } from '../operation.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
-import { type CalledWrite, carryOut } from './commits.js';
+import { type CalledWrite, executeWrite } from './commits.js';
 import { moveIn } from './move.js';
-import { carryOutMove, type MoveEngine } from './move-plan.js';
+import { executeMove, type MoveEngine } from './move-plan.js';
 import { IdempotentCall } from './once.js';
 import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
@@ -111,7 +111,7 @@ export class KeyWrites {
     const add = {
       kind: 'increment',
       key: own,
-      by: checkOption(step, 'by', by),
+      by: checkOption(incrementAmount, 'by', by),
       ttlMs: call.ttlMs,
     } as const;
     return this.#write('increment', [add], call, totalOf);
@@ -216,7 +216,7 @@ export class KeyWrites {
     const decider = engine.decider();
     if (!decider?.decides(write)) {
       const move = moveIn(write.operations);
-      return move ? carryOutMove(engine, write, move) : carryOut(engine, write);
+      return move ? executeMove(engine, write, move) : executeWrite(engine, write);
     }
     if (order.isEmpty) return decider.commit(write);
     // The write must not overtake an earlier client-side plan for one of its keys.

@@ -53,7 +53,7 @@ interface Others {
 /** etcd's default request size limit (`--max-request-bytes`). */
 const requestBytesMax = 1.5 * 2 ** 20;
 
-export function carryOutMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
+export function executeMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
   if (write.call.once) {
     const found = 'names a session for a move that has to read its keys';
     throw invalidOption('once', found, 'none while the host has a release before 0.4.0');
@@ -84,7 +84,7 @@ class MovePlan {
     this.#writes = operations.filter(({ kind }) => kind !== 'check' && kind !== 'move');
     const { codec, has } = engine;
     const others = { method: 'atomic', operations: this.#writes } as const;
-    this.#plan = planOf(others, { codec, has, mustKnow: false });
+    this.#plan = planOf(others, { codec, has, needsResult: false });
     this.#left = remainderOf(call, engine.clock);
     this.#contender = new Contender(engine.contention, call);
   }

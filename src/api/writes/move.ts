@@ -37,7 +37,7 @@ export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOpti
 }
 
 /** Throws if a single-key write falls under the source or target prefix of the move. */
-export function checkApart({ from, to }: Move, write: StoreOperation): void {
+export function checkOutsideMove({ from, to }: Move, write: StoreOperation): void {
   const key = write.kind === 'delete' ? write.span.start : 'key' in write && write.key;
   if (!key || !(beginsWith(key, from) || beginsWith(key, to))) return;
   const found = `'${keyText(key)}' is written under a prefix of the move`;

@@ -3,7 +3,7 @@
  *
  * A write with `once: 'key'` stores a record of its result in the same commit, on condition that no
  * such record exists yet. A retry finds the record and returns the first result instead of writing
- * again. The record also holds the method name and a hash of the arguments (its `print`), so that
+ * again. The record also holds the method name and a hash of the arguments (its `argumentsHash`), so that
  * reusing a key for a different write is detected.
  */
 import { RaftError } from '../../base/errors.js';
@@ -33,17 +33,17 @@ export class IdempotentCall {
   /** Whether this call is a duplicate that returns the result of an earlier call. */
   isDuplicate = false;
   readonly #method: WriteMethod | Uncompared;
-  readonly #print: Uint8Array | undefined;
+  readonly #argumentsHash: Uint8Array | undefined;
 
   constructor(once: OnceKey, write: Write | Uncompared = 'transaction') {
     this.once = once;
     this.#method = typeof write === 'string' ? write : write.method;
-    this.#print = typeof write === 'string' ? undefined : printOf(argumentsOf(write));
+    this.#argumentsHash = typeof write === 'string' ? undefined : printOf(argumentsOf(write));
   }
 
   recordOf<Result>(result: Result): OnceRecord<Result> {
     const method = this.#method;
-    const print = this.#print;
+    const print = this.#argumentsHash;
     const { fingerprint } = this.once;
     if (fingerprint) return { method, ...(print && { print }), fingerprint, result };
     return print ? { method, print, result } : { method, result };
@@ -140,8 +140,8 @@ export class IdempotentCall {
     if (fingerprint && own)
       return isSame(fingerprint, own) ? undefined : ' with another fingerprint';
     // A retried atomic write may have different checks, because the caller has read its keys again.
-    if (method === 'atomic' || !print || !this.#print) return undefined;
-    return isSame(print, this.#print) ? undefined : ' with other arguments';
+    if (method === 'atomic' || !print || !this.#argumentsHash) return undefined;
+    return isSame(print, this.#argumentsHash) ? undefined : ' with other arguments';
   }
 }
 

@@ -44,7 +44,7 @@ export interface PlanContext {
    * Whether the result must be known before the commit, because the client writes it into an
    * idempotency record (`once`).
    */
-  readonly mustKnow: boolean;
+  readonly needsResult: boolean;
 }
 
 /** Whether every engine supports the operation. */
@@ -57,7 +57,7 @@ export function isBasic(operation: StoreOperation): boolean {
 export function planOf({ method, operations }: Write, context: PlanContext): Plan {
   const reads: Uint8Array[] = [];
   const [first] = operations;
-  const isDeleting = context.mustKnow && isDeletion(method);
+  const isDeleting = context.needsResult && isDeletion(method);
   // A revision check already determines whether its key exists, and thus how many keys are deleted.
   const checked = first?.kind === 'check' ? Math.min(first.revision, 1) : undefined;
   const isCounted = isDeleting && checked === undefined;

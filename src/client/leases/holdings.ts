@@ -14,7 +14,7 @@
  * The client then distrusts the response, and restarts the call with a new local lease id.
  */
 
-import { lockLost, notFree, stopped } from '../../api/refusal.js';
+import { lockLost, lockTimedOut, stopped } from '../../api/refusal.js';
 import type { Lease, Lock } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
 import { isRaftError } from '../../base/errors.js';
@@ -122,7 +122,7 @@ export class Holdings {
     const endMs = (sinceMs ?? 0) + (timeoutMs ?? 0);
     const again = (): Promise<Lock> =>
       this.lock(name, { ...request, options: { ...options, sinceMs } });
-    const late = (): unknown => notFree(name, timeoutMs ?? 0);
+    const late = (): unknown => lockTimedOut(name, timeoutMs ?? 0);
     return this.#wait<Lock>(holding, options, ({ succeed, fail, failAfter }) => {
       let hasResponse = false;
       let hasLapsed = false;

@@ -13,7 +13,7 @@
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { tooManyWatches } from '../../api/client-limits.js';
 import { codecs } from '../../api/codec.js';
-import { compacted, notYet, stopped, wentBack } from '../../api/refusal.js';
+import { compacted, futureRevision, revisionRolledBack, stopped } from '../../api/refusal.js';
 import { nextTick } from '../../base/time/clock.js';
 import type { KeySpan } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';
@@ -159,7 +159,7 @@ export class ClientWatches implements Background {
     requestRevision(this.#parts, {
       isWanted: () => !watch.isOver,
       onResponse: (present) => {
-        if (since > present && !watch.isOver) watch.abort(notYet(since, present, 'since'));
+        if (since > present && !watch.isOver) watch.abort(futureRevision(since, present, 'since'));
       },
     });
   }
@@ -184,7 +184,7 @@ export class ClientWatches implements Background {
         if (present >= known) return;
         requests.newestRevision = present;
         this.#awaitedRevision = 0;
-        this.#endAll(wentBack(present));
+        this.#endAll(revisionRolledBack(present));
       },
     });
   }

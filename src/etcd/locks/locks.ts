@@ -9,7 +9,7 @@
 
 import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.js';
 import { keyBytes, keyText } from '../../api/key-range.js';
-import { leaseEnded, notFree } from '../../api/refusal.js';
+import { leaseEnded, lockTimedOut } from '../../api/refusal.js';
 import type { Lease, Lock, LockInfo } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { RaftError } from '../../base/errors.js';
@@ -64,7 +64,7 @@ export class EtcdLocks {
     const { connection, closing } = this.#parts;
     const stem = this.#stemOf(name);
     const { clock } = connection;
-    const late = (): RaftError => notFree(name, call.timeoutMs);
+    const late = (): RaftError => lockTimedOut(name, call.timeoutMs);
     using deadline = new CallDeadline({
       clock,
       signals: [call.signal, closing],

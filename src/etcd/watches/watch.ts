@@ -12,7 +12,7 @@
  */
 
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
-import { compacted, notYet } from '../../api/refusal.js';
+import { compacted, futureRevision } from '../../api/refusal.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import { sleep } from '../../base/time/clock.js';
@@ -139,7 +139,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   async #checkStart(since: number, { key }: EtcdSpan): Promise<void> {
     try {
       const { header } = await this.#readRange({ key, countOnly: true });
-      if (header && header.revision < since) throw notYet(since, header.revision, 'since');
+      if (header && header.revision < since) throw futureRevision(since, header.revision, 'since');
     } catch (error) {
       if (!this.#controller.signal.aborted) this.#abort(error);
     }

@@ -94,7 +94,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'once-takes-other-write',
     title: 'another write under a used key of `once` gets the first result',
     seen: design,
-    edits: [once("isSame(print, this.#print) ? undefined : ' with other arguments'", 'undefined')],
+    edits: [once("isSame(print, this.#argumentsHash) ? undefined : ' with other arguments'", 'undefined')],
   },
   {
     id: 'fingerprint-ignored',

@@ -109,8 +109,8 @@ export const store: readonly Mutant[] = [
       // Otherwise a transaction notices it, and reads again for ever.
       {
         file: 'api/transaction-run.js',
-        find: 'if (this.#agrees(observation))',
-        replace: 'if (this.#agrees(observation) || seen)',
+        find: 'if (this.#narrowTo(observation))',
+        replace: 'if (this.#narrowTo(observation) || seen)',
       },
     ],
   },
