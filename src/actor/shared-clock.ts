@@ -8,7 +8,7 @@
  * drift apart. Raft's read leases depend on that (`raft/reads/lease.ts`).
  */
 
-import { advanceSequence, isSequenceKept } from '../base/memory/fences.js';
+import { advanceSequence, isSequenceUnchanged } from '../base/memory/fences.js';
 import {
   type Cancel,
   type Clock,
@@ -125,7 +125,7 @@ export class SharedClock implements Clock {
       const before = Atomics.load(this.#sequence, 0);
       if (before === 0) return fullSpeed;
       const [sinceMs = 0, shownMs = 0, slowness = 1] = this.#values;
-      const isConsistent = (before & 1) === 0 && isSequenceKept(this.#sequence, 0, before);
+      const isConsistent = (before & 1) === 0 && isSequenceUnchanged(this.#sequence, 0, before);
       if (isConsistent) return { sinceMs, shownMs, slowness };
     }
   }

@@ -5,7 +5,7 @@
  * write. The store therefore rejects those writes once the lock is lost. The lock is released only
  * after the wrapper's pending writes have settled.
  */
-import { orNothing } from '../base/errors.js';
+import { tryOrUndefined } from '../base/errors.js';
 import { callback, checkOption, copyOptions, invalidOption } from '../base/options/options.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import { cleanUp } from '../base/time/clean-up.js';
@@ -45,7 +45,7 @@ export async function withLock<T>(
   const locking = store.lock(name, options);
   // Copy these now, because the caller may modify `options` during the wait. If reading them
   // throws, `lock` reports the error.
-  const limits = orNothing(() => ({ timeoutMs: options?.timeoutMs, signal: options?.signal }));
+  const limits = tryOrUndefined(() => ({ timeoutMs: options?.timeoutMs, signal: options?.signal }));
   const lock = await locking;
   let endMs = beganMs + (limits?.timeoutMs ?? Infinity);
   const pendingWrites = new Set<Promise<unknown>>();

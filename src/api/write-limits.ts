@@ -6,7 +6,7 @@
  * be a wrapper or a mock.
  */
 
-import { orNothing, RaftError } from '../base/errors.js';
+import { RaftError, tryOrUndefined } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
 import { isThenable } from '../base/runtime/promises.js';
 import { codecNames } from '../protocol/once-record.js';
@@ -40,7 +40,7 @@ const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
  * valid one. A wrapper may lack `info`, or use that name for something else.
  */
 export function reportedInfoOf(source: unknown): StoreInfo | undefined {
-  const info = orNothing(() => (source as BalsaStore).info?.());
+  const info = tryOrUndefined(() => (source as BalsaStore).info?.());
   // A proxy may make every method asynchronous.
   if (isThenable(info)) info.then(undefined, () => undefined);
   return isInfo(info) ? info : undefined;

@@ -138,7 +138,7 @@ const threadUrl = /data:text\/javascript,[^\s"]{200,}/g;
 const knownCodes: ReadonlySet<unknown> = new Set(errorCodes);
 
 /** The codes of transient failures, which usually clear up without intervention. */
-const passingCodes: ReadonlySet<ErrorCode> = new Set([
+const transientCodes: ReadonlySet<ErrorCode> = new Set([
   'RAFT_CHANGE_IN_PROGRESS',
   'RAFT_LOG_FULL',
   'RAFT_NODE_DOWN',
@@ -169,7 +169,7 @@ export class RaftError extends Error {
 
   /** Creates an error with the given code and message. */
   constructor(code: ErrorCode, message: string, options: RaftErrorOptions = {}) {
-    super(withoutCode(message), 'cause' in options ? { cause: options.cause } : undefined);
+    super(withoutThreadSource(message), 'cause' in options ? { cause: options.cause } : undefined);
     this.name = 'RaftError';
     this.code = code;
     this.details = options.details ?? {};
@@ -186,7 +186,7 @@ export class RaftError extends Error {
     const { outcome, once, resource, answer, failures, heals, isUnproven } = this.details;
     const needsRepair = resource || answer === 'full' || (failures && !heals) || isUnproven;
     const isHarmless = outcome !== 'unknown' || once !== undefined;
-    return passingCodes.has(this.code) && !needsRepair && isHarmless;
+    return transientCodes.has(this.code) && !needsRepair && isHarmless;
   }
 
   /**
@@ -288,12 +288,12 @@ function raftErrorOf(record: ErrorRecord): RaftError {
 }
 
 function pack(error: unknown, depth: number): ErrorRecord {
-  if (!isLikeError(error)) return { name: 'Error', message: describe(error) };
+  if (!isErrorLike(error)) return { name: 'Error', message: describe(error) };
   const code: unknown = 'code' in error ? error.code : undefined;
   return {
     name: error.name ?? 'Error',
-    message: withoutCode(error.message),
-    ...(error.stack === undefined ? {} : { stack: withoutCode(error.stack) }),
+    message: withoutThreadSource(error.message),
+    ...(error.stack === undefined ? {} : { stack: withoutThreadSource(error.stack) }),
     ...(typeof code === 'string' ? { code } : {}),
     ...(error instanceof RaftError ? { details: error.details } : {}),
     ...(error.cause === undefined || depth === 0 ? {} : { cause: pack(error.cause, depth - 1) }),
@@ -304,7 +304,7 @@ function pack(error: unknown, depth: number): ErrorRecord {
  * Replaces long `data:` URLs in a message or stack trace. In a bundled application, a worker
  * thread's URL contains its entire source code, and Node.js quotes that URL in errors.
  */
-function withoutCode(text: string): string {
+function withoutThreadSource(text: string): string {
   return typeof text === 'string' ? text.replace(threadUrl, 'a thread of balsa') : text;
 }
 
@@ -312,7 +312,7 @@ function withoutCode(text: string): string {
  * Recognizes errors by their shape as well as their class. Under Jest, errors from Node.js have a
  * different `Error` class, and Vitest replaces a cause with a plain copy.
  */
-function isLikeError(thrown: unknown): thrown is Error {
+function isErrorLike(thrown: unknown): thrown is Error {
   const { message, stack } = Object(thrown);
   return thrown instanceof Error || (typeof message === 'string' && typeof stack === 'string');
 }
@@ -334,7 +334,7 @@ function isErrorCode(code: unknown): code is ErrorCode {
 }
 
 /** Returns the result of `read`, or `undefined` if it throws. */
-export function orNothing<T>(read: () => T): T | undefined {
+export function tryOrUndefined<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {

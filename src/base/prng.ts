@@ -27,13 +27,13 @@ export class Prng {
    * different seeds.
    */
   constructor(seed: number | string) {
-    const key = keyOf(seed);
+    const key = seedHashOf(seed);
     this.#key = key;
     this.#setState(
-      spread(key.high, key.low, 1),
-      spread(key.high, key.low, 2),
-      spread(key.high, key.low, 3),
-      spread(key.high, key.low, 4),
+      stateWordOf(key.high, key.low, 1),
+      stateWordOf(key.high, key.low, 2),
+      stateWordOf(key.high, key.low, 3),
+      stateWordOf(key.high, key.low, 4),
     );
   }
 
@@ -143,7 +143,7 @@ export interface Key {
   readonly low: number;
 }
 
-export function keyOf(seed: number | string): Key {
+export function seedHashOf(seed: number | string): Key {
   return hash(seed, 0, 0);
 }
 
@@ -180,7 +180,7 @@ function absorb(high: number, low: number, word: number): Key {
 /**
  * Expands a hashed seed into one word of generator state. `place` is the word's position, from 1.
  */
-function spread(high: number, low: number, place: number): number {
+function stateWordOf(high: number, low: number, place: number): number {
   return mix(mix(low + Math.imul(2 * place, step)) ^ (high + Math.imul(2 * place + 1, step)));
 }
 

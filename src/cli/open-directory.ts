@@ -17,7 +17,7 @@
 
 import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ErrorCode, isRaftError, orNothing } from '../base/errors.js';
+import { type ErrorCode, isRaftError, tryOrUndefined } from '../base/errors.js';
 import { isAddress } from '../base/options/address.js';
 import { invalidOption } from '../base/options/options.js';
 import { sleep, systemClock } from '../base/time/clock.js';
@@ -176,7 +176,7 @@ function isHarmlessToRun({ format, isPartial, nodes, options }: StoredCluster): 
     const isOwner = owners.size === 1 && (own === 0 || owners.has(own));
     return isOwner && found.every(({ mode }) => (mode & constants.S_IWUSR) !== 0);
   };
-  return orNothing(check) === true;
+  return tryOrUndefined(check) === true;
 }
 
 /** Returns a signal that aborts when no process is running the cluster any more. */

@@ -3,7 +3,7 @@
  * acknowledged writes, for example because no majority is available. Such an export requires
  * `--allow-stale`, and must never overwrite a newer backup.
  */
-import { orNothing, RaftError } from '../base/errors.js';
+import { RaftError, tryOrUndefined } from '../base/errors.js';
 import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { BackupReader } from '../storage/snapshot/backup-file.js';
 
@@ -24,7 +24,7 @@ export function incomplete(dataDir: string, file: string, { why, advice }: Short
  * Throws `RAFT_SNAPSHOT_STALE` if `file` already holds a backup of a log index later than `index`.
  */
 export function rejectIfNewerBackup(file: string, index: number): void {
-  const present = orNothing(() => {
+  const present = tryOrUndefined(() => {
     using backup = new BackupReader(readOnlyFileSystem, file);
     return backup.name.index;
   });

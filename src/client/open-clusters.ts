@@ -25,7 +25,7 @@ import {
 } from '../base/options/options.js';
 import { openBroadcastChannel } from '../base/runtime/engine.js';
 import { simulatedStore } from '../base/runtime/simulated.js';
-import { limitClock } from '../base/time/clock.js';
+import { timeoutClock } from '../base/time/clock.js';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../base/time/waiting.js';
 import type { Client } from './client.js';
 import { clientIdOption } from './client-name.js';
@@ -199,7 +199,7 @@ class OpenClusters {
     try {
       const look = (): KnownCluster | undefined => this.#find(name);
       const onChange = (wake: () => void): unknown => Object.assign(wait, { wake });
-      const found = await waitUntil({ clock: limitClock, what, check: look, onChange, ...limit });
+      const found = await waitUntil({ clock: timeoutClock, what, check: look, onChange, ...limit });
       const differs = retry !== undefined && retry !== (found.port.options?.retry ?? false);
       if (id !== undefined || differs) return await openClient(found.port, { id, retry });
       return new EmbeddedClient(found.client as EmbeddedClient);

@@ -12,7 +12,7 @@ import { isRaftError, RaftError } from '../base/errors.js';
 import { MemberTable } from '../base/memory/member-table.js';
 import { SizeBoard } from '../base/memory/size-board.js';
 import { flag, type Option, type OptionTable } from '../base/options/options.js';
-import { limitClock, sleep, wallClockMs } from '../base/time/clock.js';
+import { sleep, timeoutClock, wallClockMs } from '../base/time/clock.js';
 import { joinBudget, type SharedBudget } from './batches/call-board.js';
 import { EmbeddedClient } from './embedded-client.js';
 import type { ClientOptions } from './options.js';
@@ -95,7 +95,7 @@ export async function openClient(
     } catch (error) {
       const isTaken = isRaftError(error, 'RAFT_INVALID_OPTION') && error.details['isTaken'];
       if (!isTaken || tries === takenId.triesMax) throw error;
-      await sleep(limitClock, takenId.againMs);
+      await sleep(timeoutClock, takenId.againMs);
     }
   }
 }

@@ -144,7 +144,7 @@ export class ClusterMembers {
     this.list.remove(id, options);
     this.#publish();
     this.stores.vacate(node.slot);
-    collector.atRest(releaseMemoryOf(node));
+    collector.collectWhenIdle(releaseMemoryOf(node));
   }
 
   /**
@@ -172,7 +172,7 @@ export class ClusterMembers {
     let usedBytes = 0;
     for (const node of this.#nodes.values()) usedBytes += releaseMemoryOf(node);
     this.stores.release();
-    collector.now(usedBytes);
+    collector.collectNow(usedBytes);
   }
 
   /** The actor id of each open client, by name. */

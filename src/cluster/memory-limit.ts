@@ -148,7 +148,7 @@ export function assertMemoryForNodes(
   // Allow one extra copy, because tiny keys use twice their counted size.
   const byteLength = Math.ceil(count * (worst.nodeBytes + (1 + copiesOf(options)) * storeBytes));
   // The memory of removed nodes may not have been garbage-collected yet.
-  if (byteLength > memoryLeft()) collector.now(0);
+  if (byteLength > memoryLeft()) collector.collectNow(0);
   if (byteLength <= memoryLeft()) return;
   throw new RaftError(
     'RAFT_OVERLOADED',

@@ -10,7 +10,7 @@
 import { existsSync } from 'node:fs';
 import { isRaftError, RaftError } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
-import { limitClock, mainProcess, sleep } from '../base/time/clock.js';
+import { mainProcess, sleep, timeoutClock } from '../base/time/clock.js';
 import { sleepWhileBusy } from '../sharing/peer/busy-signal.js';
 import { requestYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
 import type { ResolvedOptions } from './options.js';
@@ -39,7 +39,7 @@ export async function openAfterCommands<T>(
   { layout, startTimeoutMs }: ResolvedOptions,
   open: () => Promise<T>,
 ): Promise<T> {
-  const endMs = limitClock.nowMs() + startTimeoutMs;
+  const endMs = timeoutClock.nowMs() + startTimeoutMs;
   for (;;) {
     try {
       return await open();
@@ -49,10 +49,10 @@ export async function openAfterCommands<T>(
       const { file } = error.details;
       const isGone = (): boolean => typeof file === 'string' && !existsSync(file);
       let mayOpen = false;
-      for (; limitClock.nowMs() < endMs && (await requestYield(folder)); mayOpen = true) {
-        if (!(await sleepWhileBusy(folder))) await sleep(limitClock, retryIntervalMs);
+      for (; timeoutClock.nowMs() < endMs && (await requestYield(folder)); mayOpen = true) {
+        if (!(await sleepWhileBusy(folder))) await sleep(timeoutClock, retryIntervalMs);
       }
-      if (!(mayOpen || isGone()) || limitClock.nowMs() >= endMs) throw withAdvice(error);
+      if (!(mayOpen || isGone()) || timeoutClock.nowMs() >= endMs) throw withAdvice(error);
     }
   }
 }

@@ -74,7 +74,7 @@ export function assertSpaceForNodes(options: Sizes, count: number): void {
   const bytes = bytesOf({ ...options, nodes: Array(count).fill(''), threads: count });
   const fits = (): boolean => bytes <= addressSpaceLeft() - threadBytes;
   // The memory of removed nodes may not have been garbage-collected yet.
-  if (!fits()) collector.now(0);
+  if (!fits()) collector.collectNow(0);
   if (!fits()) throw noAddressSpace(bytes);
 }
 

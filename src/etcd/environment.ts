@@ -4,7 +4,7 @@
  * its own, so that the same store code runs in virtual time against a simulated etcd.
  */
 import type { Metadata } from '@grpc/grpc-js';
-import { type Clock, limitClock, systemClock } from '../base/time/clock.js';
+import { type Clock, systemClock, timeoutClock } from '../base/time/clock.js';
 import { Dialer } from './connection/dialer.js';
 import { loadGrpc } from './connection/grpc.js';
 import { type EtcdLimits, etcdLimits } from './limits.js';
@@ -37,7 +37,7 @@ export async function loadEnvironment(): Promise<EtcdEnvironment> {
   const grpc = await loadGrpc();
   return {
     clock: systemClock,
-    limitClock,
+    limitClock: timeoutClock,
     limits: etcdLimits,
     seen,
     dialerOf: (address, options) => new Dialer(grpc, address, options),

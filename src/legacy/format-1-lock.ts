@@ -8,7 +8,7 @@
  * the process that owns the directory, or is empty if the lock was released.
  */
 import { join } from 'node:path';
-import { orNothing } from '../base/errors.js';
+import { tryOrUndefined } from '../base/errors.js';
 import { codeOf, type Files, isOutOfSpace } from '../base/system/system.js';
 
 /**
@@ -42,7 +42,9 @@ export function readFormat1Lock(
   const number = numbers.reduce((max, found) => Math.max(max, Number(found ?? 0)), 0);
   if (number === 0) return undefined;
   const name = nameOf(number);
-  const holder = orNothing(() => JSON.parse(files.read(join(directory, name))) as Format1Holder);
+  const holder = tryOrUndefined(
+    () => JSON.parse(files.read(join(directory, name))) as Format1Holder,
+  );
   return { number, name, holder: holder && holder.pid > 0 ? holder : undefined };
 }
 

@@ -30,7 +30,7 @@
  */
 
 import { invalidValue } from '../base/options/options.js';
-import { forkSeed, type Key, keyOf } from '../base/prng.js';
+import { forkSeed, type Key, seedHashOf } from '../base/prng.js';
 import { covers, type Participants } from './coverage.js';
 import { type ActivePartition, isDelivered, type ReleaseOptions } from './installed.js';
 import { type CheckedFault, Installer } from './installer.js';
@@ -106,7 +106,7 @@ export class Network<T> extends Installer {
   /** Throws `RAFT_INVALID_OPTION` for a duplicate id. */
   constructor(options: NetworkOptions<T>) {
     super();
-    this.#rulesKey = keyOf(forkSeed(keyOf(options.seed), 'rules'));
+    this.#rulesKey = seedHashOf(forkSeed(seedHashOf(options.seed), 'rules'));
     this.#onChange = options.onChange ?? (() => {});
     this.#onDrop = options.onDrop ?? (() => {});
     this.#pending = new Pending(options);

@@ -13,7 +13,7 @@
  */
 
 import { assertNever } from '../base/errors.js';
-import { forkSeed, type Key, keyOf, Prng } from '../base/prng.js';
+import { forkSeed, type Key, Prng, seedHashOf } from '../base/prng.js';
 import { passes } from './content.js';
 import { drawMs } from './distribution.js';
 import type { Corruption } from './link.js';
@@ -106,7 +106,7 @@ export function hasTurned(rule: ActiveRule): boolean {
 
 /** Creates a rule's state for a link that it has not applied to before. */
 export function createLane(rule: ActiveRule, source: string, destination: string): RuleLane {
-  const key = keyOf(forkSeed(keyOf(forkSeed(rule.key, source)), destination));
+  const key = seedHashOf(forkSeed(seedHashOf(forkSeed(rule.key, source)), destination));
   return { key, frames: 0, freeAtMs: -Infinity, controlFreeAtMs: -Infinity };
 }
 
@@ -211,7 +211,7 @@ export function treatmentOf(
 
 /** Creates the runtime state for a rule. `number` counts the network's rules, starting at 1. */
 export function activate(rule: CheckedRule, number: number, parent: Key): ActiveRule {
-  return { ...rule, key: keyOf(rule.seed ?? forkSeed(parent, number)), matched: 0 };
+  return { ...rule, key: seedHashOf(rule.seed ?? forkSeed(parent, number)), matched: 0 };
 }
 
 function drawCorruption(byteLength: number, rate: number, draws: Prng): Corruption | undefined {

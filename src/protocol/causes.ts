@@ -12,7 +12,7 @@
  * Every record has the same length, so that the length of a file path cannot change the course of a
  * deterministic simulation.
  */
-import { type ErrorRecord, orNothing, packError, unpackError } from '../base/errors.js';
+import { type ErrorRecord, packError, tryOrUndefined, unpackError } from '../base/errors.js';
 
 /** The first byte of a cause record. It cannot occur in the preceding hint text, which is UTF-8. */
 export const causeMark = 0xff;
@@ -26,7 +26,7 @@ export function encodeCause(position: number, thrown: unknown): Buffer {
   const bytes = Buffer.alloc(causeBytes, ' ');
   bytes[0] = causeMark;
   bytes.writeUInt32LE(position, 1);
-  bytes.write(orNothing(() => textOf(packError(thrown))) ?? '', textStart);
+  bytes.write(tryOrUndefined(() => textOf(packError(thrown))) ?? '', textStart);
   return bytes;
 }
 
@@ -35,7 +35,7 @@ export function causeIn(causes: Buffer, position: number): Error | undefined {
   for (let at = 0; at + causeBytes <= causes.length; at += causeBytes) {
     if (causes.readUInt32LE(at + 1) !== position) continue;
     const text = causes.toString('utf8', at + textStart, at + causeBytes);
-    return orNothing(() => unpackError(JSON.parse(text)));
+    return tryOrUndefined(() => unpackError(JSON.parse(text)));
   }
   return undefined;
 }

@@ -7,7 +7,7 @@
  * that stalls or dies never blocks readers. A reader retries if the number changed while it was
  * reading, so it never sees a partial update.
  */
-import { advanceSequence, isSequenceKept } from '../base/memory/fences.js';
+import { advanceSequence, isSequenceUnchanged } from '../base/memory/fences.js';
 import type { MemberTable } from '../base/memory/member-table.js';
 import type { NodeId, Role } from '../raft/index.js';
 
@@ -162,7 +162,7 @@ export class GaugeBoard {
     for (let tries = 0; tries < triesMax; tries += 1) {
       const before = Atomics.load(this.#sequence, 0);
       const gauges = this.#copy(this.#valuesAt(before));
-      if (isSequenceKept(this.#sequence, 0, before)) return gauges;
+      if (isSequenceUnchanged(this.#sequence, 0, before)) return gauges;
     }
     return undefined;
   }

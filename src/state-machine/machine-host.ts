@@ -10,7 +10,7 @@
  * exactly once (`state-machine.ts`).
  */
 
-import { isRaftError, orNothing, RaftError } from '../base/errors.js';
+import { isRaftError, RaftError, tryOrUndefined } from '../base/errors.js';
 import { stringText } from '../base/print/string-text.js';
 import { Prng } from '../base/prng.js';
 import { crc32 } from '../base/runtime/builtins.js';
@@ -335,7 +335,7 @@ function commandAt(reader: BatchReader, index: number): Value {
  * node at the same log entry, on every restart.
  */
 function messageOf(error: unknown): string {
-  const text = orNothing(() => {
+  const text = tryOrUndefined(() => {
     if (!(error instanceof Error)) return stringText(error, 10_000);
     return typeof error.message === 'string' ? error.message : stringText(error.message, 10_000);
   });

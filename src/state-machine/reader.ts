@@ -28,7 +28,7 @@
  * An expired key is deleted through the log, which takes a majority. Between its expiry time and
  * that delete, the reader reports the key as unreadable (`queries/expired-keys.ts` explains why).
  */
-import { isSequenceKept } from '../base/memory/fences.js';
+import { isSequenceUnchanged } from '../base/memory/fences.js';
 import { deadlineOf, firstDeadlineId } from '../protocol/entry.js';
 import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.js';
 import {
@@ -253,7 +253,8 @@ export class StoreReader {
           : versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);
       const length = version > 0 ? this.#take(leader, version) : isAbsent;
       // The fence in this call also orders the next two checks after the copy.
-      const isConsistent = isSequenceKept(leader.words, part, sequence) && (sequence & 1) === 0;
+      const isConsistent =
+        isSequenceUnchanged(leader.words, part, sequence) && (sequence & 1) === 0;
       if (oldestRevision(leader, this.present) > revision) return isOutdated;
       // Check the term last, because a node that replaces its state resets the other two words.
       if (termWordOf(leader) !== this.#term) return isOutdated;

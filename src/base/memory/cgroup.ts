@@ -7,7 +7,7 @@
  * cgroup's directory and those of its visible ancestors.
  */
 import { readFileSync } from 'node:fs';
-import { orNothing } from '../errors.js';
+import { tryOrUndefined } from '../errors.js';
 
 export interface CgroupLimits {
   /**
@@ -38,7 +38,7 @@ type Read = (path: string) => string | undefined;
  * limit. `root` is prepended to every path.
  */
 export function cgroupLimits(root: string = ''): CgroupLimits {
-  const read: Read = (path) => orNothing(() => readFileSync(root + path, 'utf8'));
+  const read: Read = (path) => tryOrUndefined(() => readFileSync(root + path, 'utf8'));
   const cgroup = cgroupOf(read('/proc/self/cgroup') ?? '');
   const folders = cgroup === undefined ? [] : foldersOf(cgroup, read);
   if (cgroup?.version === 1) return limitsOfVersion1(folders, read);

@@ -13,9 +13,9 @@ import { addressSpaceLeft } from './lazy-memory.js';
 /** Below this many released bytes, the memory is left for the next regular collection. */
 const collectFromBytes = 2 ** 26;
 /** Once this many released bytes are uncollected, the next release collects immediately. */
-const pileBytes = 2 ** 29;
+const uncollectedBytesMax = 2 ** 29;
 /** A thread counts as idle if it was busy for less than this fraction of the last `checkIntervalMs`. */
-const restShare = 0.05;
+const idleShare = 0.05;
 const checkIntervalMs = 1_000;
 const checksMax = 60;
 
@@ -28,7 +28,7 @@ export interface CollectorHost {
    * Whether the address space is limited. Reserved memory counts fully against that limit, even if
    * little of it is used.
    */
-  isTight(): boolean;
+  isAddressSpaceLimited(): boolean;
   collect(): void;
 }
 
@@ -47,9 +47,9 @@ export class Collector {
    * Records released bytes, and collects immediately if enough have accumulated or the address
    * space is limited.
    */
-  now(freedBytes: number): void {
+  collectNow(freedBytes: number): void {
     this.#bytes += freedBytes;
-    if (this.#bytes < collectFromBytes && !this.#thread.isTight()) return;
+    if (this.#bytes < collectFromBytes && !this.#thread.isAddressSpaceLimited()) return;
     this.#bytes = 0;
     this.#check?.[Symbol.dispose]();
     this.#check = undefined;
@@ -61,9 +61,9 @@ export class Collector {
    * application with a large heap for 100 ms or more. Waits at most a minute, and does not wait at
    * all if released memory is piling up or the address space is limited.
    */
-  atRest(freedBytes: number): void {
-    if (this.#bytes >= pileBytes || this.#thread.isTight()) {
-      this.now(freedBytes);
+  collectWhenIdle(freedBytes: number): void {
+    if (this.#bytes >= uncollectedBytesMax || this.#thread.isAddressSpaceLimited()) {
+      this.collectNow(freedBytes);
       return;
     }
     this.#bytes += freedBytes;
@@ -75,8 +75,8 @@ export class Collector {
     const thread = this.#thread;
     const beforeMs = thread.workedMs();
     const check = (): void => {
-      const isAtRest = thread.workedMs() - beforeMs < restShare * checkIntervalMs;
-      if (isAtRest || checksLeft === 1) this.now(0);
+      const isIdle = thread.workedMs() - beforeMs < idleShare * checkIntervalMs;
+      if (isIdle || checksLeft === 1) this.collectNow(0);
       else this.#scheduleCheck(checksLeft - 1);
     };
     this.#check = thread.clock.setTimer(checkIntervalMs, check, { keepsAlive: false });
@@ -89,7 +89,7 @@ export const collector: Collector = new Collector({
   // Load the module lazily: most threads never need it, and it takes over a millisecond to load.
   workedMs: () =>
     process.getBuiltinModule('node:perf_hooks').performance.eventLoopUtilization().active,
-  isTight: () => addressSpaceLeft() < Number.POSITIVE_INFINITY,
+  isAddressSpaceLimited: () => addressSpaceLeft() < Number.POSITIVE_INFINITY,
   collect: () => {
     try {
       // V8 counts this buffer as memory pressure, yet it uses no physical memory because it is

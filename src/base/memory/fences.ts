@@ -66,7 +66,7 @@ export function advanceSequence(words: Int32Array, at: number): void {
  * loads the word, copies the data, and then calls this. If the result is false, the copy may be
  * torn.
  */
-export function isSequenceKept(words: Int32Array, at: number, sequence: number): boolean {
+export function isSequenceUnchanged(words: Int32Array, at: number, sequence: number): boolean {
   fence();
   return Atomics.load(words, at) === sequence;
 }

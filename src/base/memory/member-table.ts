@@ -19,7 +19,7 @@
 import type { ActorId } from '../../actor/space.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { RaftError } from '../errors.js';
-import { advanceSequence, isSequenceKept } from './fences.js';
+import { advanceSequence, isSequenceUnchanged } from './fences.js';
 
 /** A Raft node and the actor (the addressable owner of a mailbox) that runs it. */
 export interface Member {
@@ -103,7 +103,7 @@ export function publishMembership(memory: SharedArrayBuffer, membership: Members
 }
 
 /** A parsed version of the table, indexed for lookups. */
-interface Copy extends Membership {
+interface ParsedTable extends Membership {
   readonly version: number;
   readonly ids: readonly NodeId[];
   readonly actors: readonly ActorId[];
@@ -120,7 +120,7 @@ export class MemberTable {
   /** The underlying shared memory, from which another thread can create its own `MemberTable`. */
   readonly memory: SharedArrayBuffer;
   readonly #words: Int32Array;
-  #copy: Copy;
+  #copy: ParsedTable;
 
   constructor(memory: SharedArrayBuffer) {
     this.memory = memory;
@@ -182,7 +182,7 @@ export class MemberTable {
     return { voters: slotsOf(voters), outgoing: slotsOf(outgoing), learners: slotsOf(learners) };
   }
 
-  get #newest(): Copy {
+  get #newest(): ParsedTable {
     // A non-atomic read is sufficient: a thread learns of a new member through a message, and
     // receiving that message involved atomic reads of a ring buffer.
     if (this.#words[versionWord] !== this.#copy.version) this.#copy = copyOf(this.memory);
@@ -190,16 +190,16 @@ export class MemberTable {
   }
 }
 
-function copyOf(memory: SharedArrayBuffer): Copy {
+function copyOf(memory: SharedArrayBuffer): ParsedTable {
   const words = headerOf(memory);
   for (;;) {
     const version = Atomics.load(words, versionWord);
     const text = textOf(memory, version).toString('utf8', 0, words[lengthsWord + (version & 1)]);
-    if (isSequenceKept(words, versionWord, version)) return indexed(version, JSON.parse(text));
+    if (isSequenceUnchanged(words, versionWord, version)) return indexed(version, JSON.parse(text));
   }
 }
 
-function indexed(version: number, { members, configuration }: Membership): Copy {
+function indexed(version: number, { members, configuration }: Membership): ParsedTable {
   const bySlot: (MemberRow | undefined)[] = [];
   for (const member of members) bySlot[member.slot] = member;
   return {

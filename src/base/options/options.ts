@@ -113,19 +113,19 @@ export function rejectExtraOptions(extra: unknown, expected: string): void {
 }
 
 /**
- * Creates an option that is an object of nested options. `standard` is used if no object is given.
+ * Creates an option that is an object of nested options. `defaultValue` is used if no object is given.
  */
-export function group<T>(table: OptionTable<T>, standard?: object): Option<T> {
+export function group<T>(table: OptionTable<T>, defaultValue?: object): Option<T> {
   const names = Object.keys(table);
   return {
     expected: 'an object with options',
     table,
-    accept: (given = standard, name) => {
+    accept: (given = defaultValue, name) => {
       if (!isRecord(given, names)) return undefined;
       const prefix = name === '' ? '' : `${name}.`;
-      const stranger = Object.keys(given).find((key) => !Object.hasOwn(table, key));
-      if (stranger !== undefined) {
-        throw invalidOption(prefix + stranger, 'does not exist', `one of ${names.join(', ')}`);
+      const unknownKey = Object.keys(given).find((key) => !Object.hasOwn(table, key));
+      if (unknownKey !== undefined) {
+        throw invalidOption(prefix + unknownKey, 'does not exist', `one of ${names.join(', ')}`);
       }
       const checked = {} as T;
       for (const key in table) {
@@ -216,10 +216,10 @@ export function decimal(range: Range): Option<number> {
 }
 
 /** Creates a boolean option with the given default. */
-export function flag(standard: boolean): Option<boolean> {
+export function flag(defaultValue: boolean): Option<boolean> {
   return {
     expected: 'true or false',
-    default: standard,
+    default: defaultValue,
     accept: (value) => (typeof value === 'boolean' ? value : undefined),
   };
 }

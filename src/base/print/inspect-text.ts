@@ -64,7 +64,7 @@ class Walk {
   readonly #limits: InspectLimits;
   #lengthLeft: number;
   /** Maps each ancestor of the current value to its copy. Used to handle cycles. */
-  readonly #around = new Map<object, object>();
+  readonly #ancestors = new Map<object, object>();
   readonly #keys = new Map<object, Keys>();
   /**
    * The number of substitutions so far. If it is unchanged after visiting an object, the original
@@ -85,7 +85,7 @@ class Walk {
     if (typeof value !== 'object' || value === null) return this.#primitive(value);
     if (types.isProxy(value)) return value;
     if (this.#limits.customInspect !== false && inspect.custom in value) return value;
-    const outer = this.#around.get(value);
+    const outer = this.#ancestors.get(value);
     if (outer) {
       this.#changes += 1;
       return outer;
@@ -93,9 +93,9 @@ class Walk {
     const copy = emptyLike(value);
     if (copy === undefined) return this.#leaf(value, level);
     const changes = this.#changes;
-    this.#around.set(value, copy);
+    this.#ancestors.set(value, copy);
     const filled = this.#fill(copy, value, level);
-    this.#around.delete(value);
+    this.#ancestors.delete(value);
     return this.#changes === changes ? value : filled;
   }
 

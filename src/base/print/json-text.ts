@@ -24,7 +24,7 @@ export function jsonText(value: unknown, limits: JsonLimits): string | undefined
 class JsonPrinter {
   readonly #write: Write;
   readonly #limits: JsonLimits;
-  readonly #around = new Set<object>();
+  readonly #ancestors = new Set<object>();
   /**
    * Caches the printable keys of each object. An object may be reached repeatedly, and many of its
    * properties may produce no output.
@@ -42,11 +42,11 @@ class JsonPrinter {
     else if (typeof json === 'string') this.#write(JSON.stringify(json.slice(0, lengthMax + 1)));
     else if (typeof json !== 'object' || json === null) this.#write(JSON.stringify(json) ?? 'null');
     else {
-      if (this.#around.has(json)) throw new TypeError('JSON has no text for a cycle');
-      this.#around.add(json);
+      if (this.#ancestors.has(json)) throw new TypeError('JSON has no text for a cycle');
+      this.#ancestors.add(json);
       if (Array.isArray(json)) this.#elements(json);
       else this.#properties(json as Record<string, unknown>);
-      this.#around.delete(json);
+      this.#ancestors.delete(json);
     }
   }
 

@@ -16,7 +16,7 @@ const levelsMax = 1_000;
  * Objects other than arrays are converted by their own `toString`.
  */
 export function stringText(value: unknown, lengthMax: number): string {
-  const around = new Set<unknown>();
+  const ancestors = new Set<unknown>();
   let arraysLeft = arraysPerCharacter * lengthMax;
   return boundedText(lengthMax, (write) => {
     const print = (part: unknown): void => {
@@ -25,13 +25,13 @@ export function stringText(value: unknown, lengthMax: number): string {
     };
     const join = (part: ArrayLike<unknown>): void => {
       arraysLeft -= 1;
-      if (around.has(part) || around.size > levelsMax || arraysLeft < 0) return;
-      around.add(part);
+      if (ancestors.has(part) || ancestors.size > levelsMax || arraysLeft < 0) return;
+      ancestors.add(part);
       for (let at = 0; at < part.length; at += 1) {
         if (at > 0) write(',');
         print(part[at] ?? '');
       }
-      around.delete(part);
+      ancestors.delete(part);
     };
     print(value);
   });

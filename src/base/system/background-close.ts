@@ -8,7 +8,7 @@
  * synchronously with `closeWaitingDescriptors`.
  */
 import { close, closeSync, fstat } from 'node:fs';
-import { orNothing } from '../errors.js';
+import { tryOrUndefined } from '../errors.js';
 
 /** The descriptors whose `fstat` is in progress, each with the function that reports it as closed. */
 const waiting = new Map<number, () => void>();
@@ -41,7 +41,7 @@ export async function backgroundCloses(): Promise<void> {
 /** Synchronously closes the descriptors whose `fstat` request has not returned yet. */
 export function closeWaitingDescriptors(): void {
   for (const [descriptor, onClosed] of waiting) {
-    orNothing(() => closeSync(descriptor));
+    tryOrUndefined(() => closeSync(descriptor));
     onClosed();
   }
   waiting.clear();

@@ -33,15 +33,18 @@ export function isHeldExclusively(error: unknown): boolean {
 }
 
 /**
- * Retries `call` while its file is held, blocking the thread between attempts. `passes` decides
+ * Retries `call` while its file is held, blocking the thread between attempts. `isTransient` decides
  * which errors are transient.
  */
-export function whenFreeSync<T>(call: () => T, passes: (error: unknown) => boolean = isHeld): T {
+export function whenFreeSync<T>(
+  call: () => T,
+  isTransient: (error: unknown) => boolean = isHeld,
+): T {
   for (let waitedMs = 0; ; waitedMs += pauseAfter(waitedMs)) {
     try {
       return call();
     } catch (error) {
-      if (!passes(error) || waitedMs >= heldMsMax) throw error;
+      if (!isTransient(error) || waitedMs >= heldMsMax) throw error;
     }
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseAfter(waitedMs));
   }
@@ -50,13 +53,13 @@ export function whenFreeSync<T>(call: () => T, passes: (error: unknown) => boole
 /** Like `whenFreeSync`, but waits without blocking the thread. */
 export async function whenFree<T>(
   call: () => T | Promise<T>,
-  passes: (error: unknown) => boolean = isHeld,
+  isTransient: (error: unknown) => boolean = isHeld,
 ): Promise<T> {
   for (let waitedMs = 0; ; waitedMs += pauseAfter(waitedMs)) {
     try {
       return await call();
     } catch (error) {
-      if (!passes(error) || waitedMs >= heldMsMax) throw error;
+      if (!isTransient(error) || waitedMs >= heldMsMax) throw error;
     }
     await sleep(systemClock, pauseAfter(waitedMs));
   }

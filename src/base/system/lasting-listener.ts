@@ -5,11 +5,11 @@
  */
 import type { System } from './system.js';
 
-export interface Lasting {
+export interface PersistentListenerOptions {
   /** Returns the path of the socket that the latest `listen` call created. */
   readonly path: () => string;
   /**
-   * Creates the socket. If the first call rejects, so does `listenLastingly`. Later failures are
+   * Creates the socket. If the first call rejects, so does `listenPersistently`. Later failures are
    * retried.
    */
   readonly listen: () => Promise<Disposable>;
@@ -27,7 +27,10 @@ const retryDelayMs = 1_000;
  * Listens until the result is disposed, recreating the socket whenever its file disappears.
  * Disposal leaves the socket file in place.
  */
-export async function listenLastingly(system: System, lasting: Lasting): Promise<Disposable> {
+export async function listenPersistently(
+  system: System,
+  lasting: PersistentListenerOptions,
+): Promise<Disposable> {
   const { path, listen, isWanted, onReturn } = lasting;
   let listener = await listen();
   if (!system.hasSocketFiles) return listener;

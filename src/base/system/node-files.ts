@@ -7,7 +7,7 @@
  */
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { orNothing } from '../errors.js';
+import { tryOrUndefined } from '../errors.js';
 import { platform } from '../runtime/platform.js';
 import { syncFolder } from './folder-sync.js';
 import { createWhenFree, isHeldExclusively, whenFreeSync } from './held-files.js';
@@ -48,7 +48,7 @@ export const nodeFiles: Files = {
 function isOfOtherUser(folder: string): boolean {
   const own = process.geteuid?.() ?? 0;
   const check = (): boolean => fs.lstatSync(folder).uid !== own || hasFileOfOther(folder, own);
-  return own !== 0 && orNothing(check) === true;
+  return own !== 0 && tryOrUndefined(check) === true;
 }
 
 /**
@@ -85,7 +85,7 @@ function makeFolders(path: string): void {
   if (parent !== path && !fs.existsSync(parent)) makeFolders(parent);
   try {
     fs.mkdirSync(path, { mode: 0o700 });
-    orNothing(() => giveToOwnerOfFolder(path));
+    tryOrUndefined(() => giveToOwnerOfFolder(path));
   } catch (error) {
     if (codeOf(error) !== 'EEXIST' || !fs.existsSync(`${path}/.`)) throw error;
   }
@@ -97,10 +97,10 @@ function makePrivateFolder(path: string): void {
     fs.mkdirSync(path, { mode: 0o700 });
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
-    closeToOthers(path);
+    restrictToOwner(path);
     return;
   }
-  orNothing(() => giveToOwnerOfFolder(path));
+  tryOrUndefined(() => giveToOwnerOfFolder(path));
 }
 
 /**
@@ -111,7 +111,7 @@ function makePrivateFolder(path: string): void {
  * its mode. A group-accessible directory is therefore treated as belonging to the one user who has
  * files in it, and this throws `EPERM` if that is someone else.
  */
-function closeToOthers(folder: string): void {
+function restrictToOwner(folder: string): void {
   const { mode, uid } = fs.statSync(folder);
   if ((mode & 0o077) === 0) return;
   const user = process.geteuid?.() || uid;

@@ -10,17 +10,17 @@ import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
 import { hostname } from 'node:os';
-import { orNothing } from '../errors.js';
+import { tryOrUndefined } from '../errors.js';
 import { platform } from '../runtime/platform.js';
-import { codeOf, type Disk, type ProcessMark } from './system.js';
+import { codeOf, type Disk, type ProcessIdentity } from './system.js';
 
 /**
  * Returns the identity of a process: its pid, plus the details that distinguish it from others with
  * the same pid.
  */
-export function markOf(pid: number = process.pid): ProcessMark {
+export function markOf(pid: number = process.pid): ProcessIdentity {
   const host = hostname();
-  const pidSpace = orNothing(() => fs.readlinkSync('/proc/self/ns/pid').replace(/\D/g, ''));
+  const pidSpace = tryOrUndefined(() => fs.readlinkSync('/proc/self/ns/pid').replace(/\D/g, ''));
   return { pid, started: startOf(pid), pidSpace, boot: bootId(), host };
 }
 
@@ -34,7 +34,9 @@ export function isRunning(pid: number): boolean {
 }
 
 function bootId(): string | undefined {
-  return orNothing(() => fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8));
+  return tryOrUndefined(() =>
+    fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8),
+  );
 }
 
 /**
@@ -43,7 +45,7 @@ function bootId(): string | undefined {
  * anything.
  */
 function startOf(pid: number): string | undefined {
-  const line = orNothing(() => fs.readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  const line = tryOrUndefined(() => fs.readFileSync(`/proc/${pid}/stat`, 'utf8'));
   return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
 }
 

@@ -10,7 +10,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
-import { orNothing } from '../errors.js';
+import { tryOrUndefined } from '../errors.js';
 import { nodeCrypto, nodeNet, randomHex } from '../runtime/builtins.js';
 import { DenoServer } from '../runtime/deno-server.js';
 import { leaksListeners } from '../runtime/engine.js';
@@ -21,7 +21,7 @@ import {
   type Connection,
   codeOf,
   type ListenOptions,
-  type Reading,
+  type OnReadOptions,
   systemError,
 } from './system.js';
 
@@ -49,14 +49,14 @@ export async function listen(
   onConnection: (connection: Connection) => void,
   { isPublic = false, keepsAlive = true, group }: ListenOptions = {},
 ): Promise<Disposable> {
-  const draft = platform.hasSocketFiles ? draftOf(path) : path;
+  const draft = platform.hasSocketFiles ? temporaryPathOf(path) : path;
   const server =
     leaksListeners && platform.hasSocketFiles
       ? new DenoServer(onConnection)
       : nodeNet().createServer(onConnection);
   const failure = new Promise<Error>((resolve) => server.on('error', resolve));
   if (!keepsAlive) server.unref();
-  at(draft, (address) => server.listen({ path: address, backlog, exclusive: true }));
+  withAddress(draft, (address) => server.listen({ path: address, backlog, exclusive: true }));
   if (!server.listening) throw await failure;
   try {
     if (platform.hasSocketFiles) {
@@ -88,7 +88,7 @@ export async function listen(
 export function removeWithThread(path: string): Disposable | undefined {
   if (isMainThread || !platform.hasDescriptorPaths) return undefined;
   const name = basename(path);
-  const shortcut = shortcutTo(dirname(path), addressBytesMax - 1 - name.length);
+  const shortcut = shortAliasOf(dirname(path), addressBytesMax - 1 - name.length);
   const address = `${shortcut.path}/${name}`;
   const server = nodeNet()
     .createServer()
@@ -99,18 +99,18 @@ export function removeWithThread(path: string): Disposable | undefined {
   };
   const fits = Buffer.byteLength(address) <= addressBytesMax;
   if (fits) server.unref().listen({ path: address, exclusive: true });
-  if (server.listening) orNothing(() => fs.unlinkSync(path));
+  if (server.listening) tryOrUndefined(() => fs.unlinkSync(path));
   return { [Symbol.dispose]: unbind };
 }
 
 /** Returns a temporary name for a socket, of the form `NAME.RANDOM`. */
-function draftOf(path: string): string {
+function temporaryPathOf(path: string): string {
   return `${path}.${randomHex(3)}`;
 }
 
-export async function connect(path: string, onread?: Reading): Promise<Connection> {
+export async function connect(path: string, onread?: OnReadOptions): Promise<Connection> {
   const hasPipes = !platform.hasSocketFiles;
-  const socket = at(path, (address) =>
+  const socket = withAddress(path, (address) =>
     nodeNet().connect({ path: address, ...(onread && { onread }) }),
   );
   socket.on('error', () => {});
@@ -145,7 +145,7 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
  * Calls `use` with a socket address for `path`: the path itself, a short alias, or a pipe name. The
  * address is valid only during the call.
  */
-function at<T>(path: string, use: (address: string) => T): T {
+function withAddress<T>(path: string, use: (address: string) => T): T {
   const [folder, name] = [dirname(path), basename(path)];
   if (!platform.hasSocketFiles) {
     const hash = nodeCrypto()
@@ -154,7 +154,7 @@ function at<T>(path: string, use: (address: string) => T): T {
     return use(`\\\\.\\pipe\\balsa-${hash.digest('hex')}${basename(folder)}-${name}`);
   }
   if (Buffer.byteLength(path) <= addressBytesMax) return use(path);
-  using shortcut = shortcutTo(folder, addressBytesMax - 1 - name.length);
+  using shortcut = shortAliasOf(folder, addressBytesMax - 1 - name.length);
   return use(`${shortcut.path}/${name}`);
 }
 
@@ -162,7 +162,7 @@ function at<T>(path: string, use: (address: string) => T): T {
  * Creates a temporary alias of at most `bytesMax` bytes for a directory: a `/proc/self/fd` path on
  * Linux, and otherwise a symlink.
  */
-function shortcutTo(folder: string, bytesMax: number): Disposable & { readonly path: string } {
+function shortAliasOf(folder: string, bytesMax: number): Disposable & { readonly path: string } {
   if (platform.hasDescriptorPaths && fs.existsSync('/proc/self/fd')) {
     const file = fs.openSync(folder, 'r');
     return { path: `/proc/self/fd/${file}`, [Symbol.dispose]: () => fs.closeSync(file) };

@@ -6,7 +6,7 @@
 import { randomHex } from '../runtime/builtins.js';
 import { atExit } from '../runtime/exit.js';
 import { platform } from '../runtime/platform.js';
-import { limitClock } from '../time/clock.js';
+import { timeoutClock } from '../time/clock.js';
 import { nodeFiles } from './node-files.js';
 import { diskOf, isRunning, lockFile, markOf } from './node-machine.js';
 import { connect, listen, removeWithThread } from './node-sockets.js';
@@ -14,7 +14,7 @@ import { watch } from './node-watch.js';
 import type { System } from './system.js';
 
 export const nodeSystem: System = {
-  clock: limitClock,
+  clock: timeoutClock,
   files: nodeFiles,
   // Unlike a property read, defining a getter has no side effects, so the bundler can drop this
   // object from a node's bundle.

@@ -7,7 +7,7 @@
  */
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { orNothing } from '../errors.js';
+import { tryOrUndefined } from '../errors.js';
 import { platform } from '../runtime/platform.js';
 import { systemClock, type Timer } from '../time/clock.js';
 
@@ -35,7 +35,7 @@ export function watch(path: string, onChange: () => void): Disposable {
   };
   const poll = (): void => {
     schedulePoll(pollIntervalMs);
-    watcher ??= orNothing(() => begin(path, onEvent)?.on('error', onEvent));
+    watcher ??= tryOrUndefined(() => begin(path, onEvent)?.on('error', onEvent));
     // Deno ignores `persistent`.
     watcher?.unref();
     onChange();

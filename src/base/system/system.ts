@@ -39,7 +39,7 @@ export interface System {
    * gone, with `ENOENT` if the path does not exist, and with `EAGAIN` if the listener's backlog is
    * full.
    */
-  connect(path: string, reading?: Reading): Promise<Connection>;
+  connect(path: string, reading?: OnReadOptions): Promise<Connection>;
 
   /**
    * Calls `onChange` some time after the file at `path` is deleted or moved. Spurious calls are
@@ -66,7 +66,7 @@ export interface System {
   /**
    * Returns the identity of the local process that currently has this pid. Default: this process.
    */
-  markOf(pid?: number): ProcessMark;
+  markOf(pid?: number): ProcessIdentity;
   isRunning(pid: number): boolean;
   diskOf(directory: string): Disk;
 
@@ -79,7 +79,7 @@ export interface System {
 }
 
 /** Identifies a process, even if its pid is reused. Only Linux provides all of the fields. */
-export interface ProcessMark {
+export interface ProcessIdentity {
   readonly pid: number;
   readonly started: string | undefined;
   /** The PID namespace in which `pid` is valid. */
@@ -154,7 +154,7 @@ export interface ListenOptions {
  * Makes a connection read into one reusable buffer instead of emitting `data` events, like the
  * `onread` option of `net.connect`.
  */
-export interface Reading {
+export interface OnReadOptions {
   readonly buffer: Uint8Array;
   callback(byteLength: number): boolean;
 }

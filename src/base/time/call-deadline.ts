@@ -35,14 +35,14 @@ export class CallDeadline extends Interruption implements Disposable {
    */
   #controller: AbortController | undefined;
 
-  constructor({ clock, signals, timeoutMs, late, onReach }: CallDeadlineOptions) {
+  constructor({ clock, signals, timeoutMs, late: timeoutReason, onReach }: CallDeadlineOptions) {
     super();
     this.#onReach = onReach;
     for (const given of signals) {
       if (given) this.#listeners.push(onAbort(given, () => this.#reach(given.reason)));
     }
     if (timeoutMs !== undefined && timeoutMs < Infinity)
-      this.#timer = clock.setTimer(timeoutMs, () => this.#reach(late()));
+      this.#timer = clock.setTimer(timeoutMs, () => this.#reach(timeoutReason()));
   }
 
   get signal(): AbortSignal {

@@ -5,7 +5,7 @@
  * advances only on command, which makes runs reproducible. There are two real clocks:
  *
  * - `systemClock` reads the machine's monotonic time.
- * - `limitClock` is for timeouts. It excludes periods in which the process was frozen (by SIGSTOP,
+ * - `timeoutClock` is for timeouts. It excludes periods in which the process was frozen (by SIGSTOP,
  *   a debugger or a suspended machine), so that a freeze does not make calls time out.
  *
  * Both ignore the fake timers of test frameworks.
@@ -63,7 +63,7 @@ export function wallClockMs(): number {
 }
 
 /** The conditions that end a `sleep` early. */
-export interface Alarms {
+export interface SleepOptions {
   readonly signal?: AbortSignal;
   /** Ends the sleep when it resolves. This promise must not reject. */
   readonly until?: Promise<unknown> | undefined;
@@ -76,7 +76,7 @@ export interface Alarms {
 export function sleep(
   clock: Clock,
   delayMs: number,
-  { signal, until }: Alarms = {},
+  { signal, until }: SleepOptions = {},
 ): Promise<boolean> {
   if (signal?.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {
@@ -115,7 +115,7 @@ export const freezes: Freezes = new Freezes(systemClock.nowMs);
  * The clock for timeouts, which stops while the process is frozen. Its readings are not comparable
  * across threads.
  */
-export const limitClock: Clock = {
+export const timeoutClock: Clock = {
   nowMs(): number {
     const nowMs = systemClock.nowMs();
     return nowMs - freezes.frozenMs(nowMs);
@@ -140,7 +140,7 @@ class SystemTimer implements Disposable {
   constructor(delayMs: number, callback: () => void, keepsAlive: boolean) {
     this.#callback = callback;
     this.#keepsAlive = keepsAlive;
-    this.#clock = keepsAlive ? limitClock : systemClock;
+    this.#clock = keepsAlive ? timeoutClock : systemClock;
     this.#dueMs = this.#clock.nowMs() + delayMs;
     if (keepsAlive) freezes.waits += 1;
     this.#arm(delayMs);

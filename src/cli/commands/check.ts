@@ -9,7 +9,7 @@
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { orNothing, RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { decimal, type Option, optional, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { readHistory } from '../../lab/check/history.js';
@@ -38,7 +38,7 @@ export const checkSeconds: Option<number> = decimal({ min: 0.001, max: 1_000_000
 
 const jsonValue: Option<Json> = {
   expected: `a value in JSON, such as 0 or '"a"'`,
-  accept: (word) => (typeof word === 'string' ? orNothing(() => parseJson(word)) : undefined),
+  accept: (word) => (typeof word === 'string' ? tryOrUndefined(() => parseJson(word)) : undefined),
 };
 
 const options = {

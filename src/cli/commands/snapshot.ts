@@ -11,7 +11,7 @@
  * of a closed one. It starts no node.
  */
 
-import { type ErrorCode, isRaftError, orNothing, RaftError } from '../../base/errors.js';
+import { type ErrorCode, isRaftError, RaftError, tryOrUndefined } from '../../base/errors.js';
 import { flag, integer, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { printable } from '../../base/runtime/printable.js';
@@ -156,7 +156,7 @@ async function exportComplete(plan: ExportPlan, limit: Limit): Promise<StaleExpo
     let shortfalls = unreachable;
     try {
       const stored = storedClusterIn(plan.dataDir);
-      const modules = orNothing(() => modulesFor(stored.options, plan));
+      const modules = tryOrUndefined(() => modulesFor(stored.options, plan));
       // Run custom state machines on a copy, so that a wrong module cannot save its state in the
       // real directory.
       const opening = { ...limit, onCopy: stored.hasMachines ? modules : undefined };

@@ -10,11 +10,11 @@
  */
 import { accessSync, constants, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { invalidValue } from '../../base/options/options.js';
 import { printable } from '../../base/runtime/printable.js';
 import { nodeSystem as system } from '../../base/system/node-system.js';
-import type { ProcessMark } from '../../base/system/system.js';
+import type { ProcessIdentity } from '../../base/system/system.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { identityPath } from '../../storage/directory/identity.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
@@ -56,7 +56,7 @@ Examples:
 });
 
 /** Revokes the claims on one directory, and resolves to the processes that held them. */
-async function free(directory: string): Promise<ProcessMark[]> {
+async function free(directory: string): Promise<ProcessIdentity[]> {
   const isNode = nodeFileSystem.exists(identityPath(directory));
   using _owner = isNode && !isOpenToUser(directory) ? actAsOwner(directory, []) : undefined;
   try {
@@ -75,7 +75,7 @@ function isOpenToUser(directory: string): boolean {
     accessSync(identityPath(directory), constants.W_OK);
     return true;
   };
-  return process.geteuid?.() !== 0 && orNothing(mayWrite) === true;
+  return process.geteuid?.() !== 0 && tryOrUndefined(mayWrite) === true;
 }
 
 /**
@@ -85,7 +85,7 @@ function isOpenToUser(directory: string): boolean {
  */
 function claimedAround(given: string): string[] {
   const path = resolve(given);
-  if (orNothing(() => statSync(path).isDirectory()) !== true) {
+  if (tryOrUndefined(() => statSync(path).isDirectory()) !== true) {
     throw invalidValue('paths', given, 'a directory');
   }
   const own = marksIn(path);
@@ -101,12 +101,12 @@ function claimedAround(given: string): string[] {
  * Lists all entries, not only real directories, because a node's directory may be a symbolic link.
  */
 function foldersIn(directory: string): string[] {
-  const entries = orNothing(() => system.files.list(directory)) ?? [];
+  const entries = tryOrUndefined(() => system.files.list(directory)) ?? [];
   return entries.map(({ name }) => join(directory, name)).sort();
 }
 
 /** Returns a string for each claim on the directory, which identifies the owning process. */
 function marksIn(directory: string): string[] {
-  const claims = orNothing(() => claimsIn({ system, directory })) ?? [];
+  const claims = tryOrUndefined(() => claimsIn({ system, directory })) ?? [];
   return claims.map(({ mark }) => [mark.pid, mark.started, mark.pidSpace, mark.boot].join());
 }

@@ -9,7 +9,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { orNothing, RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { systemClock } from '../../base/time/clock.js';
 import { callEvents, loadEvents } from '../../lab/recording/events.js';
 import type { RecordedEvent } from '../../lab/recording/recording.js';
@@ -62,7 +62,7 @@ export async function readEvents(directory: string): Promise<RecordedEvent[]> {
   const lines = text.split('\n').slice(0, -1);
   return lines.flatMap((line, at) => {
     if (line.trim() === '') return [];
-    const event = orNothing(() => JSON.parse(line.trim()) as RecordedEvent | null);
+    const event = tryOrUndefined(() => JSON.parse(line.trim()) as RecordedEvent | null);
     if (typeof event?.kind === 'string') return event;
     const advice = 'remove the line, or the file';
     throw new RaftError('RAFT_INVALID_TAPE', `${fileName}: line ${at + 1} is no event; ${advice}`);

@@ -9,7 +9,7 @@
  */
 
 import { failureOf } from '../../api/write-outcome.js';
-import { orNothing, type Settled } from '../../base/errors.js';
+import { type Settled, tryOrUndefined } from '../../base/errors.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { sessionExpired } from '../failure.js';
@@ -76,7 +76,7 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   const commit = batch.commits?.[at];
   const isOwn = responses.length === batch.commands || batch.options.serial === undefined;
   if (commit && isOwn && resultOutcomes.has(code)) {
-    const result = orNothing(() =>
+    const result = tryOrUndefined(() =>
       commit.resultOf(responses.slice(first, first + commit.commands)),
     );
     return {

@@ -75,6 +75,6 @@ export class MemoryFeed implements MemorySource {
     const freedBytes = list.vacatedBytes - this.#list.vacatedBytes;
     this.#list = list;
     // Wait for a microtask, because the reader still references the old list at this point.
-    if (freedBytes > 0) queueMicrotask(() => collector.atRest(freedBytes));
+    if (freedBytes > 0) queueMicrotask(() => collector.collectWhenIdle(freedBytes));
   }
 }

@@ -3,7 +3,7 @@
  * supervisor writes it. Clients read it so that, when no majority is left, their calls fail
  * promptly with the cause instead of timing out.
  */
-import { exchangeFenced, isSequenceKept } from '../../base/memory/fences.js';
+import { exchangeFenced, isSequenceUnchanged } from '../../base/memory/fences.js';
 import type { MemberTable } from '../../base/memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
@@ -104,7 +104,7 @@ export class FailureBoard {
       const length = this.#words[row * wordsOfRow + 1] ?? 0;
       const [code = '', ...lines] = this.#bytes.toString('utf8', text, text + length).split('\n');
       // The writer may have changed the row in the meantime.
-      if (!isSequenceKept(this.#words, row * wordsOfRow, generation)) continue;
+      if (!isSequenceUnchanged(this.#words, row * wordsOfRow, generation)) continue;
       return { nodeId, code, message: lines.join('\n') };
     }
     return undefined;

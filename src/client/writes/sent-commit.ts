@@ -14,7 +14,7 @@ import type { CalledWrite } from '../../api/writes/commits.js';
 import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
-import { orNothing, type RaftError } from '../../base/errors.js';
+import { type RaftError, tryOrUndefined } from '../../base/errors.js';
 import type { ResponseReader } from '../../protocol/answer.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -127,7 +127,7 @@ export class SentCommit implements CommitCallState {
  */
 function movedIn(bytes: Buffer, codec: Codec): StoreEntry[] {
   return (
-    orNothing(() => entriesOf(bytes, codec, 8)) ??
+    tryOrUndefined(() => entriesOf(bytes, codec, 8)) ??
     entriesOf(bytes, codecs.bytes, 8).map((entry) => {
       return { ...entry, value: movedValue(codec, entry.value as Uint8Array) };
     })

@@ -5,7 +5,7 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import { identityPath } from '../../storage/directory/identity.js';
 
@@ -16,7 +16,7 @@ const nodeFile = /^(?:identity\.json|members\.json|[\d-]+\.(?:wal|snapshot))(?:\
  * a node's files. `option` is the name to use in the error.
  */
 export function checkBackupPath(option: string, path: string): void {
-  const found = orNothing(() => statSync(path));
+  const found = tryOrUndefined(() => statSync(path));
   // Standard output may be redirected to a regular file, but such a path is only a link to it.
   const isStream = /^\/dev\/(?:std(?:in|out|err)|fd\/\d+)$/.test(path);
   if (isStream || (found !== undefined && !found.isFile() && !found.isDirectory())) {

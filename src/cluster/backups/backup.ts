@@ -14,7 +14,7 @@ import { isRaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, integer, text } from '../../base/options/options.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
-import { limitClock, sleep } from '../../base/time/clock.js';
+import { sleep, timeoutClock } from '../../base/time/clock.js';
 import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.js';
 import type { Client } from '../../client/client.js';
 import type { NodeId } from '../../raft/index.js';
@@ -70,12 +70,12 @@ export async function exportSnapshot(
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
   checkBackupPath('path', target);
   const late = (): Error => timedOut('the export', timeoutMs);
-  using deadline = new CallDeadline({ clock: limitClock, signals: [signal], timeoutMs, late });
-  const endMs = limitClock.nowMs() + timeoutMs;
+  using deadline = new CallDeadline({ clock: timeoutClock, signals: [signal], timeoutMs, late });
+  const endMs = timeoutClock.nowMs() + timeoutMs;
   // These waits get the remaining time instead of the deadline's signal, so that their own timeout
   // errors explain the cause.
   const left = (): WaitOptions => ({
-    timeoutMs: Math.max(1, Math.ceil(endMs - limitClock.nowMs())),
+    timeoutMs: Math.max(1, Math.ceil(endMs - timeoutClock.nowMs())),
     ...(signal && { signal }),
   });
   const minIndex = await parts.client.readIndex(left());
@@ -96,7 +96,7 @@ export async function exportSnapshot(
         throw failure.error;
       });
     }
-    await sleep(limitClock, backoff.next(), { signal: deadline.signal });
+    await sleep(timeoutClock, backoff.next(), { signal: deadline.signal });
   }
 }
 

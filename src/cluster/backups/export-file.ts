@@ -9,7 +9,7 @@
 import { atExit } from '../../base/runtime/exit.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
 import { cleanUp } from '../../base/time/clean-up.js';
-import { limitClock } from '../../base/time/clock.js';
+import { timeoutClock } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { ExportPart } from '../../replica/snapshots/export-stream.js';
 import type { BackupDescription } from '../../storage/descriptions.js';
@@ -47,7 +47,7 @@ export async function writeExport(path: string, source: ExportSource): Promise<E
   try {
     return await untilAborted(writing, signal);
   } catch (error) {
-    const written = await cleanUp(writing, { clock: limitClock, signal });
+    const written = await cleanUp(writing, { clock: timeoutClock, signal });
     if (written === undefined) throw error;
     return written;
   }

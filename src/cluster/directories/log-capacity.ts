@@ -6,7 +6,7 @@
  * to fit them.
  */
 
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { recoverWal } from '../../storage/wal/wal-recovery.js';
@@ -34,7 +34,7 @@ export function logCapacityOf(options: ResolvedOptions): LogCapacity {
     return { entryBytesMax, logBytesMax };
   }
   for (const directory of directories) {
-    const wal = orNothing(() => recoverWal(fs, directory));
+    const wal = tryOrUndefined(() => recoverWal(fs, directory));
     if (wal === undefined) continue;
     let heldBytes = 0;
     for (const { index, byteLength } of wal.rows) {

@@ -9,7 +9,7 @@
  */
 
 import { basename, dirname, join, resolve } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { checkOption, invalidOption, text } from '../../base/options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity } from '../../storage/descriptions.js';
@@ -82,7 +82,7 @@ export function newDirectoryOf(
 /** Throws `RAFT_INVALID_OPTION` if the path is not a directory or already contains node files. */
 export function assertUnused(directory: string): void {
   if (isOtherFile(directory)) throw invalidDirectory(directory, 'is a file');
-  const names = orNothing(() => readOnlyFileSystem.list(directory)) ?? [];
+  const names = tryOrUndefined(() => readOnlyFileSystem.list(directory)) ?? [];
   if (names.some(isNodeFile)) throw invalidDirectory(directory, 'has data');
 }
 
@@ -121,8 +121,8 @@ export function* deleteNode(
   { clusterId, nodeId }: Pick<Identity, 'clusterId' | 'nodeId'>,
   signposts: readonly string[],
 ): Generator<void> {
-  const identity = orNothing(() => readIdentity(fs, directory));
-  const record = orNothing(() => readMembersFile(fs, membersFilePath(directory)));
+  const identity = tryOrUndefined(() => readIdentity(fs, directory));
+  const record = tryOrUndefined(() => readMembersFile(fs, membersFilePath(directory)));
   const owner = identity ?? (record && { ...record, nodeId });
   const last = [identityPath(directory), membersFilePath(directory)];
   const paths = fs

@@ -16,7 +16,7 @@
  */
 
 import { dirname } from 'node:path';
-import { orNothing, RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity } from '../../storage/descriptions.js';
@@ -201,7 +201,7 @@ export class MembershipRecorder {
    * cluster.
    */
   #identityAt(fs: FileSystem, { nodeId, directory }: Place): Identity | undefined {
-    const identity = orNothing(() => readIdentity(fs, directory));
+    const identity = tryOrUndefined(() => readIdentity(fs, directory));
     const isOwn = identity?.clusterId === this.clusterId && identity.nodeId === nodeId;
     return isOwn ? identity : undefined;
   }
@@ -225,7 +225,7 @@ export function* putSignpost(
   record: StoredMembership,
 ): Generator<void> {
   const directory = dirname(path);
-  const { clusterId = record.clusterId } = orNothing(() => readIdentity(fs, directory)) ?? {};
+  const { clusterId = record.clusterId } = tryOrUndefined(() => readIdentity(fs, directory)) ?? {};
   if (clusterId !== record.clusterId && !record.supersedes.includes(clusterId)) return;
   if (!fs.exists(directory)) fs.makeDirectory(directory);
   yield* update(fs, path, record);
@@ -235,7 +235,7 @@ export function* putSignpost(
 function* update(fs: FileSystem, path: string, record: StoredMembership): Generator<void> {
   if (
     isEqual(
-      orNothing(() => readMembersFile(fs, path)),
+      tryOrUndefined(() => readMembersFile(fs, path)),
       record,
     )
   )

@@ -7,7 +7,7 @@
  */
 
 import { type CodecName, codecs } from '../../api/codec.js';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { BatchReader, op } from '../../protocol/command.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
@@ -31,7 +31,7 @@ export function withStoredCodec(options: ResolvedOptions): ResolvedOptions {
  */
 function storedCodecOf({ layout, restoreFrom }: ResolvedOptions): CodecName | undefined {
   if (restoreFrom !== undefined) {
-    return orNothing(() => {
+    return tryOrUndefined(() => {
       using backup = new BackupReader(readOnlyFileSystem, restoreFrom);
       return backup.description.codec;
     });
@@ -48,10 +48,10 @@ export function recordedCodec(nodes: readonly KnownDirectory[]): CodecName | und
  * recording the wrong codec would lock out the application that owns the data.
  */
 export function isCodecOf(fs: FileSystem, node: KnownDirectory, codec: CodecName): boolean {
-  const samples = orNothing(() => samplesOf(fs, node));
+  const samples = tryOrUndefined(() => samplesOf(fs, node));
   if (samples === undefined) return false;
   const reads = (name: CodecName): boolean =>
-    samples.every((bytes) => orNothing(() => codecs[name].decode(bytes)) !== undefined);
+    samples.every((bytes) => tryOrUndefined(() => codecs[name].decode(bytes)) !== undefined);
   // `bytes` can decode anything, so it is confirmed only if the other codecs fail.
   return codec === 'bytes' ? !reads('balsa') && !reads('json') : reads(codec);
 }

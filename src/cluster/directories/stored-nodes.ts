@@ -6,7 +6,7 @@
  * after nodes were added, removed or replaced. `resolveStored` finds the stored cluster that those
  * options refer to, and substitutes its current nodes and their directories.
  */
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { checkOption, integer } from '../../base/options/options.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { hasData } from '../../storage/directory/restore.js';
@@ -43,7 +43,7 @@ export function resolveStored(
   given: ClusterOptions = {},
   fs: FileSystem = readOnlyFileSystem,
 ): ResolvedOptions {
-  const dataDir = orNothing(() => given.dataDir);
+  const dataDir = tryOrUndefined(() => given.dataDir);
   if (!dataDir) return resolveOptions(given);
   const { survey, clusters } = lookUp(fs, dataDir);
   const changed = changedClusterOf(given, clusters);
@@ -137,7 +137,7 @@ function withStoredNodes(
   options: ClusterOptions,
   clusters: readonly FoundCluster[],
 ): ClusterOptions {
-  const isOpen = orNothing(() => {
+  const isOpen = tryOrUndefined(() => {
     return [options.size, options.nodes, options.restoreFrom].every((given) => given == null);
   });
   const bootstrapped = clusters.filter(({ folders }) => folders.length > 0);

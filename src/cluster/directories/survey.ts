@@ -13,7 +13,7 @@
  * interpret the survey, without any I/O of their own.
  */
 import { basename, join, resolve } from 'node:path';
-import { orNothing, type RaftError } from '../../base/errors.js';
+import { type RaftError, tryOrUndefined } from '../../base/errors.js';
 import { decodeConfiguration } from '../../protocol/configuration-entry.js';
 import type { Configuration } from '../../raft/index.js';
 import { membershipIn } from '../../state-machine/snapshot/snapshot-header.js';
@@ -168,8 +168,8 @@ function findingAt(fs: FileSystem, directory: string): Finding {
     error = storageFailure(cause, 'opening it', directory);
   }
   const isStaging = names.some((name) => name.endsWith('.staged'));
-  const staged = isStaging ? orNothing(() => stagedIdentity(fs, directory)) : undefined;
-  const files = orNothing(() => finishedFiles(fs, directory, identity)) ?? fs;
+  const staged = isStaging ? tryOrUndefined(() => stagedIdentity(fs, directory)) : undefined;
+  const files = tryOrUndefined(() => finishedFiles(fs, directory, identity)) ?? fs;
   const membershipRecords = (files === fs ? names : files.list(directory))
     .filter(isSignpostName)
     .map((name) => membershipRecordAt(files, join(directory, name)));

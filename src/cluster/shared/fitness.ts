@@ -9,7 +9,7 @@
  */
 import { dirname } from 'node:path';
 import { runTrial } from '../../actor/supervisor/trial-import.js';
-import { orNothing, RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
 import { messageWithFlag } from '../../base/runtime/permission.js';
 import type { Machine } from '../../protocol/custom-machine.js';
@@ -62,7 +62,11 @@ export async function machineVersionsOf(options: ResolvedOptions): Promise<Recor
 function checkNames({ dataDir = {} }: ResolvedOptions, machines: Map<string, MachineHost>): void {
   const names = Object.fromEntries([...machines].map(([slot, { name }]) => [slot, name]));
   for (const path of Object.values(dataDir)) {
-    checkMachines(orNothing(() => readIdentity(readOnlyFileSystem, path))?.machines, names, path);
+    checkMachines(
+      tryOrUndefined(() => readIdentity(readOnlyFileSystem, path))?.machines,
+      names,
+      path,
+    );
   }
 }
 

@@ -6,8 +6,8 @@ import {
   afterInput,
   type Cancel,
   type Clock,
-  limitClock,
   systemClock,
+  timeoutClock,
 } from '../../base/time/clock.js';
 
 /**
@@ -21,14 +21,14 @@ const busyMs = 50;
  * was busy would time out calls whose responses arrived long ago.
  */
 export const socketClock: Clock = {
-  nowMs: limitClock.nowMs,
+  nowMs: timeoutClock.nowMs,
   steady: systemClock,
   setTimer(delayMs, callback, options) {
     let cancel: Cancel | undefined;
     const afterReading = (then: () => void): void => {
       cancel = afterInput(then);
     };
-    const timer = limitClock.setTimer(
+    const timer = timeoutClock.setTimer(
       delayMs,
       () => {
         const firedMs = systemClock.nowMs();

@@ -6,7 +6,7 @@
  * uses that adapter.
  */
 import { readFileSync } from 'node:fs';
-import { orNothing, type RaftError } from '../../base/errors.js';
+import { type RaftError, tryOrUndefined } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import { builtFile } from '../../built-file.js';
 
@@ -50,9 +50,9 @@ export function unsupportedVersionError(name: Framework, version: string): RaftE
 function installedVersionOf(name: Framework): string | undefined {
   for (let directory = builtFile('src/'); ; ) {
     const file = new URL(`node_modules/${name}/package.json`, directory);
-    const version = orNothing(() => JSON.parse(readFileSync(file, 'utf8')).version);
+    const version = tryOrUndefined(() => JSON.parse(readFileSync(file, 'utf8')).version);
     if (typeof version === 'string') return version;
-    const parent = orNothing(() => new URL('..', directory));
+    const parent = tryOrUndefined(() => new URL('..', directory));
     if (parent === undefined || parent.href === directory.href) return undefined;
     directory = parent;
   }

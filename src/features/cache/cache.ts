@@ -19,7 +19,7 @@ import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
 import {
   changeOf,
@@ -109,7 +109,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const waiting = { bytes: 0 };
     const [reader, writer] = [new Reader(space, readLog), new Writer(space, allocator, waiting)];
     const pack = (value: Value): Packed | undefined =>
-      this.#pack(value) ?? orNothing(() => this.#pack(value, copyBytesMax));
+      this.#pack(value) ?? tryOrUndefined(() => this.#pack(value, copyBytesMax));
     this.#parts = { space, readLog, sizeLimit, allocator, reader, writer, options, onError, pack };
     this.#writer = new Writer(space, allocator, waiting);
     this.#space = space;

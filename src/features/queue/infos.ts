@@ -7,7 +7,7 @@
  * progress of an active job is read from a separate key.
  */
 
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { invalidValue } from '../../base/options/options.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import { priorityIn, timeIn } from './keys.js';
@@ -106,7 +106,8 @@ function infoOf<T, R>({ records }: JobStore, job: StoredJob, progress?: Packed):
   const { attempts = 0, attemptsMax, addedAt, dueAt = addedAt, error, schedule, group } = record;
   // A value that this Node.js version cannot decode must not prevent the other jobs from being
   // listed.
-  const shown = <V>(packed: Packed | undefined): V => orNothing(() => records.unpack(packed)) as V;
+  const shown = <V>(packed: Packed | undefined): V =>
+    tryOrUndefined(() => records.unpack(packed)) as V;
   return {
     id,
     state: stateOf(job) as JobInfo<T, R>['state'],

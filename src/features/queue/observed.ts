@@ -9,7 +9,7 @@
  */
 
 import { outcomeClaimedBy } from '../../api/write-outcome.js';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../base/runtime/simulated.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import { featurePrefix, type StoredState } from './keys.js';
@@ -170,7 +170,7 @@ function attemptText({ name }: JobStore, { record }: StoredJob): string {
 function valuesOf({ records }: JobStore, { id, record }: StoredJob): unknown[] {
   const { schedule } = record;
   return [
-    orNothing(() => records.unpack(record.data)),
+    tryOrUndefined(() => records.unpack(record.data)),
     schedule === undefined ? { id } : { schedule },
   ];
 }

@@ -9,7 +9,7 @@
  */
 import type { Codec } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
-import { isRaftError, orNothing, RaftError } from '../../base/errors.js';
+import { isRaftError, RaftError, tryOrUndefined } from '../../base/errors.js';
 import { inspectText } from '../../base/print/inspect-text.js';
 import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
 import type { StoreTraits } from '../shared/traits.js';
@@ -123,8 +123,8 @@ export class Records {
     this.bytesMax = Math.min(valueBytesMax, commitBytes, isEtcd ? etcdBytesMax : Infinity);
     this.spareBytes = commitBytes - this.bytesMax;
     this.#codec = codec;
-    this.#isRaw = orNothing(() => codec.encode(0)) === undefined;
-    this.#hasBytes = orNothing(() => codec.encode(0n)) !== undefined;
+    this.#isRaw = tryOrUndefined(() => codec.encode(0)) === undefined;
+    this.#hasBytes = tryOrUndefined(() => codec.encode(0n)) !== undefined;
   }
 
   /**
@@ -216,13 +216,13 @@ export function isRetried({ attempts }: JobRecord): boolean {
 /** Converts any thrown value to the form in which it is stored with a job. */
 export function jobErrorOf(thrown: unknown): JobError {
   const field = (name: string): string | undefined => {
-    const value = orNothing(() => Object(thrown)[name]);
+    const value = tryOrUndefined(() => Object(thrown)[name]);
     return typeof value === 'string' || typeof value === 'number' ? `${value}` : undefined;
   };
   const [code, stack] = [field('code'), field('stack')];
   return {
     name: cut(field('name') ?? 'Error', 64),
-    message: cut(orNothing(() => messageOf(thrown, causesMax)) ?? '', messageLengthMax),
+    message: cut(tryOrUndefined(() => messageOf(thrown, causesMax)) ?? '', messageLengthMax),
     ...(code !== undefined && { code: cut(code, 64) }),
     ...(stack !== undefined && { stack: cut(stack, 4_000) }),
   };

@@ -9,7 +9,7 @@
 
 import { Cron } from 'croner';
 import type { StoreEntry } from '../../api/store.js';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import {
   checkOption,
   describe,
@@ -218,7 +218,8 @@ async function isSkipped(jobStore: JobStore, { lastId }: ScheduleRecord): Promis
 function isFromFuture(record: ScheduleRecord): boolean {
   const latestMs = nowMs() + skewMsMax;
   return (
-    record.lastAt > latestMs || record.nextAt > (orNothing(() => nextAfter(record, latestMs)) ?? 0)
+    record.lastAt > latestMs ||
+    record.nextAt > (tryOrUndefined(() => nextAfter(record, latestMs)) ?? 0)
   );
 }
 
@@ -239,7 +240,7 @@ function nextAfter({ cron, timeZone }: Pattern, afterMs: number): number {
 
 function checkPattern(pattern: Pattern): void {
   const { cron, timeZone } = pattern;
-  if (orNothing(() => new Intl.DateTimeFormat('en', { timeZone })) === undefined) {
+  if (tryOrUndefined(() => new Intl.DateTimeFormat('en', { timeZone })) === undefined) {
     throw invalidValue('timeZone', timeZone, timeZoneOption.expected);
   }
   // Croner would parse a string that contains a colon as a date.

@@ -9,7 +9,7 @@
 import type { StoreInfo } from '../../api/balsa-store.js';
 import type { Store } from '../../api/store.js';
 import { infoOf, type WriteLimits } from '../../api/write-limits.js';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { type CodecName, codecs } from '../../protocol/codecs.js';
 
 /** The result of `store.info()`, with the codec object instead of its name. */
@@ -59,7 +59,7 @@ function likelyCodecOf(store: Store): CodecName {
       field: { get: () => Reflect.set(seen, 'field', true), enumerable: true },
     },
   );
-  orNothing(() => store.atomic().set('codec', probe));
+  tryOrUndefined(() => store.atomic().set('codec', probe));
   // `toJSON` alone is not proof, because a wrapper that logs values calls it too.
   return seen.toJSON && !seen.field ? 'json' : 'balsa';
 }

@@ -16,7 +16,7 @@
  * - `info`, or no completion: it may take effect at any later time, or never.
  */
 
-import { orNothing, RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
 import { jsonText } from '../../base/print/json-text.js';
 import { withoutStrings } from '../text/scanning.js';
@@ -142,7 +142,7 @@ export function invalidHistory(line: number, problem: string): RaftError {
 export function shown(value: Json | undefined): string {
   if (value === undefined) return 'missing';
   // Symbols, functions and cyclic values have no JSON form.
-  const json = orNothing(() => jsonText(value, { lengthMax: shownMax, hasBigInts: true }));
+  const json = tryOrUndefined(() => jsonText(value, { lengthMax: shownMax, hasBigInts: true }));
   const text = json ?? describe(value);
   return text.length <= shownMax ? text : `${text.slice(0, shownMax - 1)}…`;
 }

@@ -7,7 +7,7 @@
  * double quotes. A trailing star denotes a prefix: `keys user/*`.
  */
 
-import { orNothing, RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
 import { jsonText } from '../../base/print/json-text.js';
 import type { LiveStore } from './live-cluster.js';
@@ -193,7 +193,7 @@ function parse(text: string): string | number | boolean | null | object {
 
 function valueText(value: unknown): string {
   // Bigints and cyclic values have no JSON form.
-  return orNothing(() => jsonText(value, { lengthMax: textLengthMax })) ?? describe(value);
+  return tryOrUndefined(() => jsonText(value, { lengthMax: textLengthMax })) ?? describe(value);
 }
 
 function unknown(text: string): RaftError {

@@ -9,7 +9,7 @@
 
 import { failureOf } from '../../api/write-outcome.js';
 import { RaftError } from '../../base/errors.js';
-import { limitClock } from '../../base/time/clock.js';
+import { timeoutClock } from '../../base/time/clock.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -47,12 +47,12 @@ let importCount = 0;
 /** Imports a state, and resolves to the index of the log entry that replaced the old state. */
 export async function importState(state: ExportedState, options: ImportOptions): Promise<number> {
   const { client, timeoutMs, signal } = options;
-  const deadlineMs = limitClock.nowMs() + timeoutMs;
+  const deadlineMs = timeoutClock.nowMs() + timeoutMs;
   importCount += 1;
   const id = `${importCount}`;
   const leftMs = (): number => {
     signal?.throwIfAborted();
-    const left = Math.ceil(deadlineMs - limitClock.nowMs());
+    const left = Math.ceil(deadlineMs - timeoutClock.nowMs());
     if (left <= 0) throw late(timeoutMs);
     return Math.min(left, dayMs);
   };

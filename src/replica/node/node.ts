@@ -418,7 +418,7 @@ class Node implements Behavior {
     await this.#opened.queue?.settled();
     // Schedule a garbage collection, because this thread may still hold the shared memory of nodes
     // that were removed before this one.
-    collector.atRest(this.#context.data.memory?.byteLength ?? 0);
+    collector.collectWhenIdle(this.#context.data.memory?.byteLength ?? 0);
   }
 
   /**

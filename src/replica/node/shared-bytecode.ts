@@ -10,7 +10,7 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { bytecodePath, mayUseBytecode } from './bytecode.js';
 
 interface Shared {
@@ -34,13 +34,13 @@ export function shareBytecode<Result>(
 ): Result {
   const key = bytecodePath(filename);
   const isWanted = () => mayUseBytecode() && !getEnvironmentData(key) && !existsSync(key);
-  const shared = orNothing(() => isWanted() && reserveFor(filename));
+  const shared = tryOrUndefined(() => isWanted() && reserveFor(filename));
   if (!shared) return startThreads();
   setEnvironmentData(key, shared);
   try {
     return startThreads();
   } finally {
-    const byteLength = orNothing(() => {
+    const byteLength = tryOrUndefined(() => {
       const bytecode = compile();
       new Uint8Array(shared.memory).set(bytecode, lengthBytes);
       return bytecode.length;
@@ -61,7 +61,8 @@ export function readSharedBytecode(filename: string): Buffer | undefined {
   const length = new Int32Array(shared.memory, 0, 1);
   Atomics.wait(length, 0, 0, waitMs);
   const byteLength = Atomics.load(length, 0);
-  if (byteLength <= 0 || orNothing(() => versionOf(filename)) !== shared.version) return undefined;
+  if (byteLength <= 0 || tryOrUndefined(() => versionOf(filename)) !== shared.version)
+    return undefined;
   return Buffer.from(new Uint8Array(shared.memory, lengthBytes, byteLength));
 }
 

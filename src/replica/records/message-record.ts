@@ -16,7 +16,7 @@
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { jsonText } from '../../base/print/json-text.js';
 import { stringText } from '../../base/print/string-text.js';
 import { BatchReader, commandFlag, op, opName } from '../../protocol/command.js';
@@ -185,7 +185,7 @@ function plain(value: unknown, byteLength: number): RecordValue {
   if (typeof value === 'string') return value;
   const lengthMax = Math.max(plainLengthMin, lengthPerByte * byteLength);
   // JSON cannot represent a bigint or a circular value.
-  const json = orNothing(() => jsonText(value, { lengthMax }) ?? 'null');
+  const json = tryOrUndefined(() => jsonText(value, { lengthMax }) ?? 'null');
   if (json === undefined) return stringText(value, lengthMax);
   return json.length > lengthMax ? json : (JSON.parse(json) as RecordValue);
 }

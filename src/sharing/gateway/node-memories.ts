@@ -68,6 +68,6 @@ export class NodeMemories {
     }
     this.reader.open(stores);
     // A removed node's memory is freed only after every thread has garbage collected its reference.
-    if (freedBytes > 0) queueMicrotask(() => collector.atRest(freedBytes));
+    if (freedBytes > 0) queueMicrotask(() => collector.collectWhenIdle(freedBytes));
   }
 }

@@ -7,7 +7,7 @@
  * immediately. If the socket were simply missing, the leases would last for their full TTL.
  */
 import { basename, dirname, join } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { codeOf, type System } from '../../base/system/system.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { lockDirectory } from '../../storage/owner/lock.js';
@@ -33,11 +33,11 @@ export async function reclaimFolder(
     if (isAnyAlive(states) || !files.isOfOtherUser(place)) continue;
     if (!remove(system, place, states)) {
       // Concurrent processes choose the same new name, so only the first rename can succeed.
-      orNothing(() => files.rename(place, `${place}~${files.idOf(place).replace(/\D/g, '')}`));
+      tryOrUndefined(() => files.rename(place, `${place}~${files.idOf(place).replace(/\D/g, '')}`));
     }
     for (const [name, state] of states) {
       if (!isPeerOwner(name) || state !== 'dead') continue;
-      orNothing(() => {
+      tryOrUndefined(() => {
         files.makePrivateFolder(place);
         files.create(join(place, name));
       });
@@ -113,11 +113,11 @@ function isAnyAlive(states: SocketStates): boolean {
  * remains.
  */
 function remove({ files }: System, folder: string, states: SocketStates): boolean {
-  for (const name of states.keys()) orNothing(() => files.remove(join(folder, name)));
-  orNothing(() => files.removeFolder(folder));
+  for (const name of states.keys()) tryOrUndefined(() => files.remove(join(folder, name)));
+  tryOrUndefined(() => files.removeFolder(folder));
   return files.isOfOtherUser?.(folder) !== true;
 }
 
 function namesIn({ files }: System, folder: string): string[] {
-  return (orNothing(() => files.list(folder)) ?? []).map(({ name }) => name);
+  return (tryOrUndefined(() => files.list(folder)) ?? []).map(({ name }) => name);
 }

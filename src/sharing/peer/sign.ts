@@ -8,7 +8,7 @@
  */
 
 import { dirname } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { KeepAlive } from '../../base/runtime/keep-alive.js';
 import type { Connection } from '../../base/system/system.js';
 import { storageFailure } from '../../storage/storage-error.js';
@@ -82,14 +82,14 @@ export async function showSign(
   };
   const withdraw = (): void => {
     remove();
-    for (const path of made) orNothing(() => files.removeFolder(path));
+    for (const path of made) tryOrUndefined(() => files.removeFolder(path));
   };
   const isShown = (): boolean => listener !== undefined;
   const sign = { owner, keepAlive, isShown, renew, nextVisit, remove, withdraw };
   if (isVisitor) return await renew().then(() => sign);
   try {
     // Ignore a failure if the socket directory has other possible locations.
-    if (folder.places.length > 1) orNothing(() => files.makeFolders(directory));
+    if (folder.places.length > 1) tryOrUndefined(() => files.makeFolders(directory));
     else files.makeFolders(directory);
     listener = await folder.listen(owner, keep, { group: keepAlive });
     return sign;

@@ -12,7 +12,7 @@
  * only the secret of a gateway that has already exited.
  */
 import { dirname, join } from 'node:path';
-import { orNothing, RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { nodeCrypto } from '../../base/runtime/builtins.js';
 import { hostName, type SocketFolder } from './socket-folder.js';
 
@@ -34,7 +34,7 @@ export interface PipeKey {
  */
 export function readPipeKey({ system, places }: SocketFolder): PipeKey | undefined {
   for (const place of system.hasSocketFiles ? [] : places) {
-    const text = orNothing(() => system.files.read(join(place, keyName)));
+    const text = tryOrUndefined(() => system.files.read(join(place, keyName)));
     const [ofClient, ofHost] = text?.split(' ') ?? [];
     if (ofClient && ofHost) return { ofClient, ofHost };
   }
@@ -70,7 +70,7 @@ export class PipeGuard {
     if (isSecret(secret, this.#key.ofClient)) return this.#key.ofHost;
     // A cleanup job may have removed the file. Write it again, so that the client finds it and
     // retries.
-    orNothing(() => this.publish());
+    tryOrUndefined(() => this.publish());
     throw denied(
       'the process that runs the store admits only those who have read the key in its folder ' +
         '.sockets; expected a user who may read the data directory, and a release after 0.2.0',

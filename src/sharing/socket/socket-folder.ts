@@ -17,14 +17,14 @@
  * path, and is represented by an empty file. `pipe-key.ts` controls access to the gateway's pipe.
  */
 import { dirname, join } from 'node:path';
-import { orNothing } from '../../base/errors.js';
-import { listenLastingly } from '../../base/system/lasting-listener.js';
+import { tryOrUndefined } from '../../base/errors.js';
+import { listenPersistently } from '../../base/system/lasting-listener.js';
 import { nodeSystem } from '../../base/system/node-system.js';
 import {
   type Connection,
   codeOf,
   type ListenOptions,
-  type Reading,
+  type OnReadOptions,
   type System,
 } from '../../base/system/system.js';
 import { isPeerOwner } from '../../protocol/frames.js';
@@ -112,7 +112,7 @@ export class SocketFolder {
   ): Promise<Disposable> {
     const { system, places } = this;
     const homeOf = (place: string): string | undefined =>
-      orNothing(() => system.files.idOf(dirname(place)));
+      tryOrUndefined(() => system.files.idOf(dirname(place)));
     const homes = places.map(homeOf);
     // If a parent directory has been replaced, it belongs to a different store, so skip that place.
     const own = (): string[] =>
@@ -135,7 +135,7 @@ export class SocketFolder {
       throw failure;
     };
     const isWanted = (): boolean => own().length > 0;
-    return await listenLastingly(system, { path: () => path, listen, isWanted });
+    return await listenPersistently(system, { path: () => path, listen, isWanted });
   }
 
   async #listen(
@@ -149,7 +149,7 @@ export class SocketFolder {
         system.files.makePrivateFolder(dirname(path));
         const listener = await system.listen(path, onConnection, options);
         // The next host finds the liveness sockets by listing files, so a named pipe needs one too.
-        if (!system.hasSocketFiles) orNothing(() => system.files.create(path));
+        if (!system.hasSocketFiles) tryOrUndefined(() => system.files.create(path));
         return listener;
       } catch (error) {
         if (tries === triesMax || !system.files.exists(dirname(dirname(path)))) throw error;
@@ -158,7 +158,7 @@ export class SocketFolder {
   }
 
   /** Like `System.connect`, but tries each place. If all fail, throws the most conclusive error. */
-  async connect(name: string, reading?: Reading): Promise<Connection> {
+  async connect(name: string, reading?: OnReadOptions): Promise<Connection> {
     const weightOf = (error: unknown): number => absences.indexOf(codeOf(error));
     let failure: unknown;
     for (const place of this.places) {
@@ -188,7 +188,7 @@ export class SocketFolder {
   }
 
   remove(name: string): void {
-    for (const path of this.#pathsOf(name)) orNothing(() => this.system.files.remove(path));
+    for (const path of this.#pathsOf(name)) tryOrUndefined(() => this.system.files.remove(path));
   }
 
   /** Whether a previous host has left its socket or the `host.crashed` file behind. */
@@ -201,7 +201,7 @@ export class SocketFolder {
    * name looks like a draft of the `host` socket.
    */
   markCrash(): void {
-    orNothing(() => this.system.files.create(join(this.path, crashedName)));
+    tryOrUndefined(() => this.system.files.create(join(this.path, crashedName)));
   }
 
   /**
@@ -213,7 +213,7 @@ export class SocketFolder {
   }
 
   removeIfEmpty(): void {
-    for (const place of this.places) orNothing(() => this.system.files.removeFolder(place));
+    for (const place of this.places) tryOrUndefined(() => this.system.files.removeFolder(place));
   }
 
   #pathsOf(name: string): string[] {
@@ -222,7 +222,7 @@ export class SocketFolder {
 
   get #names(): string[] {
     const { files } = this.system;
-    const entries = this.places.flatMap((place) => orNothing(() => files.list(place)) ?? []);
+    const entries = this.places.flatMap((place) => tryOrUndefined(() => files.list(place)) ?? []);
     return [...new Set(entries.map(({ name }) => name))];
   }
 }
@@ -236,7 +236,7 @@ export async function requestYield(folder: SocketFolder): Promise<boolean> {
   if (socket === undefined) return false;
   const { files, hasSocketFiles } = folder.system;
   for (const place of hasSocketFiles ? [] : folder.places) {
-    orNothing(() => files.create(join(place, askedName)));
+    tryOrUndefined(() => files.create(join(place, askedName)));
   }
   socket.destroy();
   return true;

@@ -10,7 +10,7 @@
  * decoded therefore count as a record, and a record that cannot be completed is stored as the
  * client sent it.
  */
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { type Codec, codecs } from '../../protocol/codecs.js';
 import type { BatchReader } from '../../protocol/command.js';
@@ -53,7 +53,7 @@ export function wantsDetail(once: BatchReader, detail: number): boolean {
 export function isUsed({ records }: Contents, once: BatchReader): boolean {
   const version = records.newest(records.keyOf(once));
   if (version === 0) return false;
-  return !orNothing(() => leavesKeyFree(recordIn(valueIn(records, version, codecOf(once)))));
+  return !tryOrUndefined(() => leavesKeyFree(recordIn(valueIn(records, version, codecOf(once)))));
 }
 
 /**
@@ -65,13 +65,13 @@ export function recordOfSuccess(
   end: number | RecordedCommand,
 ): Uint8Array | undefined {
   const sent = bytesIn({ bytes: once.bytes, start: once.keyEnd, end: once.valueEnd });
-  return orNothing(() => spliceResult(sent, codecOf(once), end));
+  return tryOrUndefined(() => spliceResult(sent, codecOf(once), end));
 }
 
 /** Returns the client's record with a different result, or `undefined` if it cannot be encoded. */
 function recordWith(once: BatchReader, result: RecordedResult): Uint8Array | undefined {
   const codec = codecOf(once);
-  return orNothing(() => {
+  return tryOrUndefined(() => {
     const sent = recordIn(codec.decode(once.bytes.subarray(once.keyEnd, once.valueEnd)));
     return storedRecord({ ...sent, result }, codec, once.argument(2));
   });
@@ -88,7 +88,7 @@ export function recordOfFailure(
   if (version === 0) return recordWith(once, { succeeded: false });
   const entry = {
     key: keyText(records.textOf(key)),
-    value: orNothing(() => valueIn(records, version, codecOf(once))),
+    value: tryOrUndefined(() => valueIn(records, version, codecOf(once))),
     version: versionOf(memory, version),
     createRevision: createRevisionOf(memory, version),
     revision: revisionOf(memory, version),

@@ -7,7 +7,7 @@
  * therefore also looks for a first use in the other form, so that the command is never applied
  * twice.
  */
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { ResponseReader } from '../../protocol/answer.js';
 import { bufferOf, viewOf } from '../../protocol/bytes.js';
 import { codecs } from '../../protocol/codecs.js';
@@ -72,7 +72,7 @@ export function firstUseInRecord(
   if (version === 0) return undefined;
   // The command does not name its codec, so try each. Only one can decode these bytes as a record.
   for (const codec of Object.values(codecs)) {
-    const result = orNothing(() => {
+    const result = tryOrUndefined(() => {
       const stored = codec.decode(storedIn(records, version));
       const [, code, bytes] = recordIn<RecordedCommand>(stored).result;
       return commandResult(code, bufferOf(bytes));

@@ -9,7 +9,7 @@
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import type { Identity } from '../descriptions.js';
 import { nodeFileSystem } from '../file-system/file-system.js';
 import { readContents } from '../node-contents.js';
@@ -39,7 +39,7 @@ export class Footprint {
     this.#missing = [...missing].sort((one, other) => other.length - one.length);
     this.#isOwn = directories.every((directory) => {
       const isEmpty = (): boolean => filesIn(directory).length === 0;
-      return !existsSync(identityPath(directory)) && orNothing(isEmpty) === true;
+      return !existsSync(identityPath(directory)) && tryOrUndefined(isEmpty) === true;
     });
   }
 
@@ -61,7 +61,7 @@ export class Footprint {
     this.#isOwn &&= this.#directories.every((directory) => {
       const identity = identityOf(directory);
       const contents =
-        identity && orNothing(() => readContents(nodeFileSystem, directory, identity));
+        identity && tryOrUndefined(() => readContents(nodeFileSystem, directory, identity));
       return (contents?.last.index ?? 0) <= this.#lastIndex;
     });
   }
@@ -72,7 +72,7 @@ export class Footprint {
    */
   removeFiles(state: 'founding' | 'restoring'): void {
     if (!this.#isOwn) return;
-    orNothing(() => {
+    tryOrUndefined(() => {
       const nodes = this.#directories.flatMap((directory) => {
         const identity = readIdentity(nodeFileSystem, directory);
         return identity === undefined ? [] : [{ directory, identity }];
@@ -105,22 +105,22 @@ export class Footprint {
         return before[name] === now[name];
       });
       if (!isSameLog || JSON.stringify(before) === JSON.stringify(now)) continue;
-      orNothing(() => writeIdentity(nodeFileSystem, directory, before));
+      tryOrUndefined(() => writeIdentity(nodeFileSystem, directory, before));
     }
   }
 
   /** Removes the directories that this startup created, if they are empty. */
   removeDirectories(): void {
-    for (const directory of this.#missing) orNothing(() => rmdirSync(directory));
+    for (const directory of this.#missing) tryOrUndefined(() => rmdirSync(directory));
   }
 }
 
 function identityOf(directory: string): Identity | undefined {
-  return orNothing(() => readIdentity(nodeFileSystem, directory));
+  return tryOrUndefined(() => readIdentity(nodeFileSystem, directory));
 }
 
 function missingAbove(path: string): string[] {
-  const isThere = orNothing(() => existsSync(path)) ?? true;
+  const isThere = tryOrUndefined(() => existsSync(path)) ?? true;
   return isThere || dirname(path) === path ? [] : [path, ...missingAbove(dirname(path))];
 }
 

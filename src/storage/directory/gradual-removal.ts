@@ -9,7 +9,7 @@
  */
 import { closeSync, constants, fstatSync, ftruncate, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { platform } from '../../base/runtime/platform.js';
 import { closeInBackground } from '../../base/system/background-close.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
@@ -61,7 +61,7 @@ export class GradualRemoval {
     if (file === undefined) return 0;
     // Never truncate a file that still has a name: it was not removed, or a backup has a hard link
     // to it.
-    const isGone = orNothing(() => fstatSync(file.descriptor).nlink) === 0;
+    const isGone = tryOrUndefined(() => fstatSync(file.descriptor).nlink) === 0;
     const freed = isGone ? Math.min(Math.ceil(bytesWanted), stepBytesMax, file.byteLength) : 0;
     file.byteLength -= freed;
     this.#isHurried = false;
@@ -77,7 +77,7 @@ export class GradualRemoval {
    */
   async run(directory: string, remove: () => Promise<void>): Promise<void> {
     // The disk may have failed. If so, `remove` reports the error.
-    const names = orNothing(() => readdirSync(directory)) ?? [];
+    const names = tryOrUndefined(() => readdirSync(directory)) ?? [];
     const files = names.flatMap((name) => openIfLarge(join(directory, name)));
     try {
       await remove();
@@ -120,9 +120,9 @@ function openIfLarge(path: string): HeldFile[] {
   if (platform.openFilesHoldNames) return [];
   // A symbolic link could lead to someone else's file, and opening a FIFO would block.
   const flags = constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-  const descriptor = orNothing(() => openSync(path, flags));
+  const descriptor = tryOrUndefined(() => openSync(path, flags));
   if (descriptor === undefined) return [];
-  const byteLength = orNothing(() => fstatSync(descriptor).size) ?? 0;
+  const byteLength = tryOrUndefined(() => fstatSync(descriptor).size) ?? 0;
   if (byteLength > stepBytesMax) return [{ descriptor, byteLength }];
   closeSync(descriptor);
   return [];

@@ -9,9 +9,9 @@
  */
 
 import { join } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { nodeSystem } from '../../base/system/node-system.js';
-import type { ProcessMark, System } from '../../base/system/system.js';
+import type { ProcessIdentity, System } from '../../base/system/system.js';
 
 /** The parts of a marked file name: its purpose, its random id, and the mark of its process. */
 export interface MarkedName {
@@ -36,11 +36,11 @@ export function markOf(pid: number): string {
   return textOfMark(nodeSystem.markOf(pid));
 }
 
-export function textOfMark({ pid, started, pidSpace, boot, host }: ProcessMark): string {
+export function textOfMark({ pid, started, pidSpace, boot, host }: ProcessIdentity): string {
   return [pid, started ?? 0, pidSpace ?? 0, boot ?? host, host].join('~');
 }
 
-export function readMark(text: string): ProcessMark {
+export function readMark(text: string): ProcessIdentity {
   const [pid, started, pidSpace, boot, host = ''] = text.split('~');
   return {
     pid: Number(pid),
@@ -59,7 +59,7 @@ export type Verdict = 'alive' | 'dead' | 'unknown';
  * the host name ties a pid to this machine, so the caller must know that the mark did not come from
  * another machine.
  */
-export function lookUp(system: System, mark: ProcessMark): Verdict {
+export function lookUp(system: System, mark: ProcessIdentity): Verdict {
   const now = system.markOf(mark.pid);
   const isHere = mark.boot === now.boot && (mark.boot !== undefined || mark.host === now.host);
   // On another machine or in another container, the same pid belongs to a different process.
@@ -86,6 +86,6 @@ export function removeLeftovers(directory: string): void {
     const { what = '', mark = '' } = readMarkedName(name) ?? {};
     if (!what.endsWith('.part') || mayLive(mark)) continue;
     // In a sticky directory such as /tmp, another user's file cannot be removed.
-    orNothing(() => nodeSystem.files.remove(join(directory, name)));
+    tryOrUndefined(() => nodeSystem.files.remove(join(directory, name)));
   }
 }

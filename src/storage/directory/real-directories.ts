@@ -3,7 +3,7 @@
  * the real file system directly rather than the `FileSystem` abstraction. None of them throws.
  */
 import { type BigIntStats, rmdirSync, statSync } from 'node:fs';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { platform } from '../../base/runtime/platform.js';
 import { nodeFiles } from '../../base/system/node-files.js';
 
@@ -14,7 +14,7 @@ export function isSameDirectory(one: string, other: string): boolean {
 
 /** An identifier that is the same for all paths to one directory. */
 export function placeOf(path: string): string {
-  return orNothing(() => nodeFiles.idOf(path)) ?? path;
+  return tryOrUndefined(() => nodeFiles.idOf(path)) ?? path;
 }
 
 /** Whether something other than a directory exists at this path. */

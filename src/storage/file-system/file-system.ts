@@ -12,7 +12,7 @@ import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { orNothing } from '../../base/errors.js';
+import { tryOrUndefined } from '../../base/errors.js';
 import { platform } from '../../base/runtime/platform.js';
 import { closeInBackground } from '../../base/system/background-close.js';
 import { syncFolder } from '../../base/system/folder-sync.js';
@@ -172,7 +172,7 @@ function removeFile(path: string): void {
     return;
   }
   // The open may fail: another user may have left a file that this user can remove but not read.
-  const file = orNothing(() => fs.openSync(path, O_RDONLY | O_NONBLOCK));
+  const file = tryOrUndefined(() => fs.openSync(path, O_RDONLY | O_NONBLOCK));
   try {
     fs.unlinkSync(path);
   } finally {
@@ -209,7 +209,7 @@ export function makeDirectory(disk: FileSystem, directory: string): void {
   for (const made of missing.toReversed()) {
     fs.mkdirSync(made, { mode: 0o700 });
     const owner = ownerToInherit(made);
-    if (owner) orNothing(() => fs.lchownSync(made, owner.uid, owner.gid));
+    if (owner) tryOrUndefined(() => fs.lchownSync(made, owner.uid, owner.gid));
   }
   // Each new directory is an entry in its parent, so the parent is what must be synced.
   for (const made of missing) disk.syncDirectory(dirname(made));
@@ -222,7 +222,7 @@ export function makeDirectory(disk: FileSystem, directory: string): void {
  */
 function ownerToInherit(path: string): fs.Stats | undefined {
   if (process.geteuid?.() !== 0) return undefined;
-  const folder = orNothing(() => fs.statSync(dirname(path)));
+  const folder = tryOrUndefined(() => fs.statSync(dirname(path)));
   return folder?.uid === 0 ? undefined : folder;
 }
 
@@ -257,7 +257,7 @@ class NodeFile implements OpenFile {
     this.#stats = fs.fstatSync(this.#descriptor, { bigint: true });
     const owner = flags & O_EXCL && ownerToInherit(path);
     if (owner && isOfStore(path))
-      orNothing(() => fs.fchownSync(this.#descriptor, owner.uid, owner.gid));
+      tryOrUndefined(() => fs.fchownSync(this.#descriptor, owner.uid, owner.gid));
     if (this.#stats.isFile()) return;
     this[Symbol.dispose]();
     throw Object.assign(new Error(`EINVAL: no regular file, open '${path}'`), { code: 'EINVAL' });
@@ -305,7 +305,7 @@ class NodeFile implements OpenFile {
     // allocated after a removal, so it is not used on Windows or when space is low.
     const mayOpen = !platform.openFilesHoldNames && freeBytesOf(dirname(this.path)) >= scarceBytes;
     const second = mayOpen
-      ? orNothing(() => fs.openSync(this.path, O_RDWR | O_NONBLOCK))
+      ? tryOrUndefined(() => fs.openSync(this.path, O_RDWR | O_NONBLOCK))
       : undefined;
     if (second === undefined) {
       this.sync();
@@ -313,7 +313,7 @@ class NodeFile implements OpenFile {
     } else {
       fs.fdatasync(second, (error) => {
         // If the thread exits before this runs, Node.js closes the descriptor.
-        orNothing(() => fs.closeSync(second));
+        tryOrUndefined(() => fs.closeSync(second));
         done(error ?? undefined);
       });
     }

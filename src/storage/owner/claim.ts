@@ -18,7 +18,7 @@
  */
 import { join } from 'node:path';
 import { crc32 } from '../../base/runtime/builtins.js';
-import type { Disk, FileKind, ProcessMark, System } from '../../base/system/system.js';
+import type { Disk, FileKind, ProcessIdentity, System } from '../../base/system/system.js';
 import { readFormat1Lock } from '../../legacy/format-1-lock.js';
 import { readMark, readMarkedName, textOfMark } from '../directory/process-mark.js';
 
@@ -44,7 +44,7 @@ export interface Claim {
    */
   readonly kind: 'file' | 'socket' | 'format-1';
   readonly id: string;
-  readonly mark: ProcessMark;
+  readonly mark: ProcessIdentity;
   /** The name of the claim's socket, if it has one. */
   readonly socket: string | undefined;
 }

@@ -6,8 +6,8 @@
  * by itself grant the lock: `lock.ts` then checks for competing claims.
  */
 import { join } from 'node:path';
-import { orNothing } from '../../base/errors.js';
-import { listenLastingly } from '../../base/system/lasting-listener.js';
+import { tryOrUndefined } from '../../base/errors.js';
+import { listenPersistently } from '../../base/system/lasting-listener.js';
 import { codeOf } from '../../base/system/system.js';
 import { type Claim, claimsIn, newClaim, type Place, removeClaim } from './claim.js';
 import { isShortage } from './verdict.js';
@@ -46,7 +46,7 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
   }
   const withdraw = (): void => {
     // On a failed disk the claim stays behind, like that of a killed process.
-    orNothing(() => removeClaim(place, claim));
+    tryOrUndefined(() => removeClaim(place, claim));
     for (const part of held.splice(0)) part[Symbol.dispose]();
   };
   try {
@@ -72,7 +72,7 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
  */
 function idOfSocket({ system, disk }: Place, { socket }: Claim): string | undefined {
   if (socket === undefined || !disk.isUsual) return undefined;
-  return orNothing(() => system.files.idOf(join(disk.path, socket)));
+  return tryOrUndefined(() => system.files.idOf(join(disk.path, socket)));
 }
 
 function listen(place: Place, claim: Claim, onReturn: () => void): Promise<Disposable> {
@@ -88,13 +88,13 @@ function listen(place: Place, claim: Claim, onReturn: () => void): Promise<Dispo
       kind === 'socket' && id.slice(0, 6) !== place.scopeId;
     if (disk.isUsual && claimsIn(place).some(isEarlier)) removeClaim(place, claim);
   };
-  return listenLastingly(system, {
+  return listenPersistently(system, {
     path: () => path,
     listen: () => system.listen(path, (connection) => connection.destroy(), options),
     isWanted: () => system.files.exists(file),
     onReturn: () => {
       onReturn();
-      orNothing(yieldToEarlier);
+      tryOrUndefined(yieldToEarlier);
     },
   });
 }

@@ -11,7 +11,7 @@
  * 3. Remove the claim.
  */
 import { join } from 'node:path';
-import { codeOf, type ProcessMark, type System } from '../../base/system/system.js';
+import { codeOf, type ProcessIdentity, type System } from '../../base/system/system.js';
 import { readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
 import { draftNames } from '../disk-space.js';
 import type { FileSystem } from '../file-system/file-system.js';
@@ -32,7 +32,7 @@ export async function revokeClaims(
   system: System,
   directory: string,
   disk: FileSystem,
-): Promise<ProcessMark[]> {
+): Promise<ProcessIdentity[]> {
   const place = placeOf(system, directory);
   // Hold a claim during the revocation. Otherwise an application could start while a second, slower
   // revocation is still running.

@@ -12,7 +12,7 @@ function setUp({ isTight = false } = {}) {
     worked: 0,
     collections: 0,
     workedMs: () => thread.worked,
-    isTight: () => isTight,
+    isAddressSpaceLimited: () => isTight,
     collect: () => void thread.collections++,
   };
   const pass = (seconds: number, share: number): void => {
@@ -27,8 +27,8 @@ function setUp({ isTight = false } = {}) {
 test('a busy thread is not stopped for a collection, but collects once when it rests', (t) => {
   const { collector, thread, pass } = setUp();
 
-  collector.atRest(200 * mib);
-  collector.atRest(200 * mib);
+  collector.collectWhenIdle(200 * mib);
+  collector.collectWhenIdle(200 * mib);
   pass(30, 0.5);
   t.is(thread.collections, 0);
 
@@ -39,7 +39,7 @@ test('a busy thread is not stopped for a collection, but collects once when it r
 test('a thread that never rests collects after a minute', (t) => {
   const { collector, thread, pass } = setUp();
 
-  collector.atRest(200 * mib);
+  collector.collectWhenIdle(200 * mib);
   pass(59, 1);
   t.is(thread.collections, 0);
   pass(1, 1);
@@ -49,11 +49,11 @@ test('a thread that never rests collects after a minute', (t) => {
 test('small amounts set no timer until they add up', (t) => {
   const { collector, thread, pass } = setUp();
 
-  for (let count = 0; count < 63; count += 1) collector.atRest(mib);
-  collector.now(0);
+  for (let count = 0; count < 63; count += 1) collector.collectWhenIdle(mib);
+  collector.collectNow(0);
   t.deepEqual([thread.collections, thread.clock.timers], [0, 0]);
 
-  collector.atRest(mib);
+  collector.collectWhenIdle(mib);
   pass(1, 0);
   t.is(thread.collections, 1);
 });
@@ -62,7 +62,7 @@ test('memory does not pile up in a busy thread', (t) => {
   const { collector, thread } = setUp();
 
   const counts = Array.from({ length: 6 }, () => {
-    collector.atRest(300 * mib);
+    collector.collectWhenIdle(300 * mib);
     return thread.collections;
   });
 
@@ -73,7 +73,7 @@ test('memory does not pile up in a busy thread', (t) => {
 test('with a limited address space, even a small amount of memory is collected immediately', (t) => {
   const { collector, thread } = setUp({ isTight: true });
 
-  collector.atRest(1);
+  collector.collectWhenIdle(1);
 
   t.deepEqual([thread.collections, thread.clock.timers], [1, 0]);
 });

@@ -32,18 +32,18 @@ test('each fence is a change that a load follows', (t) => {
     advanceSequence: ['add', 'load'],
     exchangeFenced: ['exchange', 'load'],
     fence: ['exchange', 'load'],
-    isSequenceKept: ['exchange', 'load', 'load'],
+    isSequenceUnchanged: ['exchange', 'load', 'load'],
     orFenced: ['or', 'load'],
   });
 });
 
 test('a seqlock reader detects that the writer has moved on', (t) => {
   const words = new Int32Array(new SharedArrayBuffer(4));
-  t.true(fences.isSequenceKept(words, 0, 0));
+  t.true(fences.isSequenceUnchanged(words, 0, 0));
 
   fences.advanceSequence(words, 0);
 
-  t.false(fences.isSequenceKept(words, 0, 0));
+  t.false(fences.isSequenceUnchanged(words, 0, 0));
 });
 
 test('no other file takes a change of a word for a fence', (t) => {

@@ -3,7 +3,7 @@ import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { orNothing } from '../../../src/base/errors.js';
+import { tryOrUndefined } from '../../../src/base/errors.js';
 import { platform } from '../../../src/base/runtime/platform.js';
 import {
   backgroundCloses,
@@ -19,7 +19,7 @@ function openMany() {
   const descriptors = Array.from({ length: 20 }, () => openSync(import.meta.filename, 'r'));
   const { ino } = fstatSync(descriptors[0]);
   // Another thread may have reused a number for another file.
-  const isOpen = (descriptor) => orNothing(() => fstatSync(descriptor).ino) === ino;
+  const isOpen = (descriptor) => tryOrUndefined(() => fstatSync(descriptor).ino) === ino;
   return { descriptors, stillOpen: () => descriptors.filter(isOpen) };
 }
 
@@ -68,7 +68,7 @@ test.serial('the descriptor of a removed file is closed with the others', async 
   const { ino } = statSync(path);
   const isRemovedFile = (stats) => stats?.ino === ino && stats.nlink === 0;
   const holders = () =>
-    [...Array(4096).keys()].filter((one) => isRemovedFile(orNothing(() => fstatSync(one))));
+    [...Array(4096).keys()].filter((one) => isRemovedFile(tryOrUndefined(() => fstatSync(one))));
 
   nodeFileSystem.remove(path);
 

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { orNothing } from '../../../src/base/errors.js';
+import { tryOrUndefined } from '../../../src/base/errors.js';
 import { windowsCommand } from '../../../src/cli/commands/store/windows-command.js';
 import { runOnWindows } from '../../../src/cli/commands/store/windows-job.js';
 import { interruptSelf } from '../../../src/cli/terminal/interruption.js';
@@ -72,7 +72,7 @@ test.serial('no word for a script becomes syntax of cmd.exe', (t) => {
 const onLinux = needing(process.platform === 'linux');
 
 function isRunning(pid: string): boolean {
-  return /\) [^Z]/.test(orNothing(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? '');
+  return /\) [^Z]/.test(tryOrUndefined(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? '');
 }
 
 onLinux(
@@ -94,9 +94,9 @@ onLinux(
     const lock = new AbortController();
     const options = { env: process.env, signal: lock.signal };
     const ended = runOnWindows('sh', ['-c', script, pids], options);
-    await until(() => orNothing(() => readFileSync(pids, 'utf8'))?.endsWith('\n') === true);
+    await until(() => tryOrUndefined(() => readFileSync(pids, 'utf8'))?.endsWith('\n') === true);
     const [job = '', older = '', young = ''] = readFileSync(pids, 'utf8').trim().split(' ');
-    t.teardown(() => orNothing(() => process.kill(Number(older))));
+    t.teardown(() => tryOrUndefined(() => process.kill(Number(older))));
 
     lock.abort();
     await ended;

@@ -94,7 +94,9 @@ export const safeCalls: readonly Mutant[] = [
     id: 'once-takes-other-write',
     title: 'another write under a used key of `once` gets the first result',
     seen: design,
-    edits: [once("isSame(print, this.#argumentsHash) ? undefined : ' with other arguments'", 'undefined')],
+    edits: [
+      once("isSame(print, this.#argumentsHash) ? undefined : ' with other arguments'", 'undefined'),
+    ],
   },
   {
     id: 'fingerprint-ignored',
@@ -115,8 +117,8 @@ export const safeCalls: readonly Mutant[] = [
     edits: [
       editOf('api/writes/write.js')("return method !== 'atomic';", 'return true;'),
       editOf('state-machine/commands/once-command.js')(
-        'return !orNothing(',
-        'return true || !orNothing(',
+        'return !tryOrUndefined(',
+        'return true || !tryOrUndefined(',
       ),
     ],
   },

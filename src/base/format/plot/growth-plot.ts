@@ -11,7 +11,7 @@
  */
 import { type Markup, markup } from '../markup.js';
 import { framed, margin, type Plot, plotWidth, round, shape, text } from './plot.js';
-import { apart } from './plot-labels.js';
+import { separateLabels } from './plot-labels.js';
 
 interface Point {
   readonly label: string;
@@ -60,7 +60,7 @@ function pointsOf({ rows }: Plot, series: string): Point[] {
   });
 }
 
-const isFaster = ({ value, proportional }: Point): boolean => value > proportional;
+const isSuperlinear = ({ value, proportional }: Point): boolean => value > proportional;
 
 const heightsOf = ({ value, proportional }: Point): number[] => [value, proportional];
 
@@ -72,7 +72,7 @@ function spanOf(values: readonly number[]): number {
 /** Describes a panel for screen readers: `get: 10K 1.0 µs, 100K 12 µs (faster than the data).` */
 function sentenceOf({ name, show, points }: Panel): string {
   const parts = points.map((point) => {
-    return `${point.label} ${show(point.value)}${isFaster(point) ? ' (faster than the data)' : ''}`;
+    return `${point.label} ${show(point.value)}${isSuperlinear(point) ? ' (faster than the data)' : ''}`;
   });
   return `${name}: ${parts.join(', ')}.`;
 }
@@ -107,18 +107,20 @@ function panelMarkup({ name, show, points }: Panel, span: number): Markup {
     const before = points[at - 1];
     if (before === undefined) return axis;
     const from = placeOf(before.size, before.value);
-    const kind = isFaster(point) ? 's1' : 's0';
+    const kind = isSuperlinear(point) ? 's1' : 's0';
     const guide = line('faint', from, placeOf(size, proportional));
     return [axis, guide, line(kind, from, placeOf(size, value))];
   });
-  const marks = points.map((one) => shape(isFaster(one) ? 1 : 0, ...placeOf(one.size, one.value)));
+  const marks = points.map((one) =>
+    shape(isSuperlinear(one) ? 1 : 0, ...placeOf(one.size, one.value)),
+  );
   const labels = points.map(({ size, value }) => {
     return { x: placeOf(size, value)[0], label: show(value) };
   });
-  const values = apart(labels, { left: 0, right: panelWidth }).map(({ x, label }) =>
+  const values = separateLabels(labels, { left: 0, right: panelWidth }).map(({ x, label }) =>
     text(label, { x, y: bottom + 24, anchor: 'middle', kind: 'value' }),
   );
-  const title = points.some(isFaster) ? `${name} grows faster than the data` : name;
+  const title = points.some(isSuperlinear) ? `${name} grows faster than the data` : name;
   return markup`${text(title, { x: 0, y: 16, kind: 'title' })}${lines}${marks}${values}`;
 }
 

@@ -68,7 +68,7 @@ interface Area {
 
 const markerRowsMax = 5;
 /** The approximate number of points per series in the description for screen readers. */
-const spokenPoints = 12;
+const describedPointsMax = 12;
 
 /**
  * Renders a line chart as an SVG element. Without `note`, the enclosing page must include
@@ -202,7 +202,7 @@ function curve({ line = 'solid' }: LineSeries, style: number, path: string): Mar
 /** Describes the chart for screen readers: `3 nodes: 11 ms at 5 ms, 81 ms at 40 ms.` */
 function descriptionOf({ series, markers = [], x: across, y: up }: LinePlot): string {
   const sentences = series.map(({ name, points }) => {
-    const step = Math.ceil(points.length / spokenPoints);
+    const step = Math.ceil(points.length / describedPointsMax);
     const spoken = points.flatMap(({ x, y }, at) => {
       return y === undefined || at % step > 0 ? [] : `${up.show(y)} at ${across.show(x)}`;
     });

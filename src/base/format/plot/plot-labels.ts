@@ -17,7 +17,7 @@ export interface PlotLabel {
  * pushing labels to the right, another by pushing them to the left, and each label is placed
  * halfway between its two positions.
  */
-export function apart(
+export function separateLabels(
   labels: readonly PlotLabel[],
   { left, right }: { left: number; right: number },
 ): PlotLabel[] {

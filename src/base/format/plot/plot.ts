@@ -15,7 +15,7 @@
  * because plotting libraries either need a DOM or are many times larger.
  */
 import { Markup, markup } from '../markup.js';
-import { apart, digitWidth } from './plot-labels.js';
+import { digitWidth, separateLabels } from './plot-labels.js';
 import { plotStyle } from './plot-style.js';
 import { type Scale, type ScaleKind, scaleOf } from './scale.js';
 import { wrappedLines } from './wrapped-lines.js';
@@ -72,7 +72,7 @@ export function plotFile(plot: Plot, note: string): string {
  * With `note`, the SVG is standalone: it embeds the style and shows the note as a footnote.
  */
 export function drawPlot(plot: Plot, width: number, note?: string): Markup {
-  const frame = frameOf(plot, width);
+  const frame = layoutOf(plot, width);
   const { seriesNames, top, bottom } = frame;
   const height = bottom + 30;
   const description = plot.rows.map(sentenceOf(plot)).join(' ');
@@ -82,7 +82,7 @@ ${plot.rows.map((row, place) => rowMarkup(plot, frame, { row, y: top + place * f
   return framed(plot, { width, height, description, note }, content);
 }
 
-interface Paper {
+interface Canvas {
   readonly width: number;
   /** The height in pixels, assuming a one-line title and no footnote. */
   readonly height: number;
@@ -92,7 +92,7 @@ interface Paper {
 }
 
 /** Wraps a plot's content in an `<svg>` element, adding the background, title and footnote. */
-export function framed(plot: Pick<Plot, 'name' | 'title'>, paper: Paper, content: Markup): Markup {
+export function framed(plot: Pick<Plot, 'name' | 'title'>, paper: Canvas, content: Markup): Markup {
   const { width, description, note } = paper;
   const titles = wrappedLines(plot.title, (width - 2 * margin) / titleLetterWidth);
   const notes = wrappedLines(note ?? '', (width - 2 * margin) / digitWidth);
@@ -113,7 +113,7 @@ ${notes.map((line, at) => text(line, { x: margin, y: paper.height + shift + 9 + 
 }
 
 /** The computed layout of a plot. Coordinates are in pixels. */
-interface Frame {
+interface Layout {
   readonly seriesNames: readonly string[];
   readonly areBars: boolean;
   /** Whether labels are placed above their rows instead of to the left. */
@@ -136,7 +136,7 @@ export const letterWidth = 7.4;
 const titleLetterWidth = 9;
 export const rowHeight = 19;
 
-function frameOf({ rows, scale: kind, show }: Plot, width: number): Frame {
+function layoutOf({ rows, scale: kind, show }: Plot, width: number): Layout {
   const marks = rows.flatMap((row) => Object.values(row.marks));
   const seriesNames = [...new Set(rows.flatMap((row) => Object.keys(row.marks)))];
   const areBars = seriesNames.length === 1 && kind === 'linear';
@@ -197,7 +197,7 @@ function legend(names: readonly string[], width: number): { entries: Markup; bot
   return { entries: markup`${entries}`, bottom: y + 18 };
 }
 
-function grid({ scale, left, right, top, bottom }: Frame, show: Plot['show']): Markup {
+function grid({ scale, left, right, top, bottom }: Layout, show: Plot['show']): Markup {
   const widest = Math.max(...scale.ticks.map((tick) => tickText(show, tick).length));
   const every = Math.ceil(((digitWidth * widest + 4) * (scale.ticks.length - 1)) / (right - left));
   const lines = scale.ticks.map((tick, at) => {
@@ -218,7 +218,7 @@ export function tickText(show: Plot['show'], tick: number): string {
 
 function rowMarkup(
   { show }: Plot,
-  frame: Frame,
+  frame: Layout,
   { row, y }: { readonly row: PlotRow; readonly y: number },
 ): Markup {
   const { seriesNames, scale, left, right, areBars, isNarrow, step } = frame;
@@ -243,7 +243,7 @@ width="${round(x - left)}" height="16"/>`
     ? marks.map(({ mark, label }) =>
         text(label, { x: at(mark.max) + 6, y: middle + 4, kind: 'value' }),
       )
-    : apart(marks, { left, right }).map(({ x, label }) =>
+    : separateLabels(marks, { left, right }).map(({ x, label }) =>
         text(label, { x, y: middle - 10, anchor: 'middle', kind: 'value' }),
       );
   return markup`${text(row.label, { x: margin, y: labelY })}${drawn}${values}`;

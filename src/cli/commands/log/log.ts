@@ -10,7 +10,7 @@
 
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { isRaftError, orNothing, RaftError } from '../../../base/errors.js';
+import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.js';
 import { flag } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
@@ -90,7 +90,7 @@ export const logCommand: CommandMaker = define({
  * cluster is found, returns the directory itself as one node with an empty `id`.
  */
 function nodesIn(directory: string): StoredNodes {
-  if (orNothing(() => statSync(directory).isDirectory()) === false) throw unusable(directory);
+  if (tryOrUndefined(() => statSync(directory).isDirectory()) === false) throw unusable(directory);
   const found = isNode(directory) ? undefined : storedNodesIn(directory);
   if (found !== undefined && found.nodes.length + found.problems.length > 0) return found;
   if (!existsSync(directory)) throw unusable(directory);

@@ -9,7 +9,7 @@
  * parent that belongs to the job.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 
 interface ProcessStatus {
   readonly pid: number;
@@ -91,7 +91,7 @@ export class JobProcesses {
   #members(): ProcessStatus[] {
     const sinceTicks = this.#sinceTicks;
     if (sinceTicks === undefined) return [];
-    const later = (orNothing(() => readdirSync('/proc')) ?? [])
+    const later = (tryOrUndefined(() => readdirSync('/proc')) ?? [])
       .filter((name) => /^\d+$/.test(name))
       .flatMap((name) => statusOf(name) ?? [])
       .filter(({ startTicks }) => startTicks >= sinceTicks);
@@ -106,7 +106,7 @@ export class JobProcesses {
 
   #isMember({ pid, session, startTicks }: ProcessStatus): boolean {
     if (session === this.#leader || this.#known.get(pid) === startTicks) return true;
-    return orNothing(() => readFileSync(`/proc/${pid}/environ`).includes(this.#mark)) ?? false;
+    return tryOrUndefined(() => readFileSync(`/proc/${pid}/environ`).includes(this.#mark)) ?? false;
   }
 }
 
@@ -115,7 +115,7 @@ export class JobProcesses {
  * command name in parentheses, may contain any character.
  */
 function statusOf(pid: string): ProcessStatus | undefined {
-  const line = orNothing(() => readFileSync(`/proc/${pid}/stat`, 'latin1'));
+  const line = tryOrUndefined(() => readFileSync(`/proc/${pid}/stat`, 'latin1'));
   if (!line) return undefined;
   const fields = line.slice(line.lastIndexOf(')') + 2).split(' ');
   const field = (number: number): number => Number(fields[number - 3]);

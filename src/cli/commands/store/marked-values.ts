@@ -6,7 +6,7 @@
  * "mark"), such as `{"$balsa":"BigInt","value":"10"}`. A tagged object is accepted only in exactly
  * the form in which `balsa get` would print it.
  */
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import { invalidOption } from '../../../base/options/options.js';
 import { jsonOfValue, mark } from './value-json.js';
 
@@ -62,7 +62,8 @@ export function unmarked(json: unknown, level = 0): unknown {
   if (!Object.hasOwn(object, mark)) return object;
   const { [mark]: kind, value } = object;
   const make = makers.get(kind);
-  const made = make && parts.length === 2 ? orNothing(() => [make(value as never)]) : undefined;
+  const made =
+    make && parts.length === 2 ? tryOrUndefined(() => [make(value as never)]) : undefined;
   if (made && isPrintedAs(made[0], kind, value)) return made[0];
   const found = `has ${mark} ${jsonOfValue(kind, 40).slice(0, 40)}, which cannot be stored like this`;
   const kinds = 'undefined, BigInt, Number, Date, RegExp, Map, Set, Object, Boxed, or bytes';

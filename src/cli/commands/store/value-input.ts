@@ -9,7 +9,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import { invalidOption, invalidValue } from '../../../base/options/options.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';
@@ -54,7 +54,7 @@ function isMeantAsJson(word: string): boolean {
   if (/^[“„‘‚][[{].*[\]}][”“’‘]$/s.test(word)) {
     throw invalidValue('the value', word, 'straight quotes around JSON, or --text for a string');
   }
-  const value = orNothing(() => JSON.parse(word) as unknown);
+  const value = tryOrUndefined(() => JSON.parse(word) as unknown);
   if (value === undefined) return false;
   if (JSON.stringify(value) === word || word === '-0') return true;
   // Valid JSON that does not round-trip is ambiguous: it may be a version such as 1.10, or a hash

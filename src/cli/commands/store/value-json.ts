@@ -9,7 +9,7 @@
  */
 import { types } from 'node:util';
 import { type CodecName, codecs } from '../../../api/codec.js';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import { boundedText, digitsOf, type Write } from '../../../base/print/text-buffer.js';
 import { printable } from '../../../base/runtime/printable.js';
 import { mapOutsideStrings } from '../../../lab/text/scanning.js';
@@ -30,7 +30,7 @@ const repeatedLevelsMax = 1_000;
 /** Guesses which codec wrote these bytes. No JSON text starts with a tag byte of balsa's codec. */
 export function codecOfBytes(bytes: Uint8Array): CodecName {
   if (isValueTag(bytes[0])) return 'balsa';
-  return orNothing(() => codecs.json.decode(bytes)) === undefined ? 'bytes' : 'json';
+  return tryOrUndefined(() => codecs.json.decode(bytes)) === undefined ? 'bytes' : 'json';
 }
 
 /**

@@ -8,7 +8,7 @@
 
 import type { CodecName } from '../../../api/codec.js';
 import type { Change, Store } from '../../../api/store.js';
-import { isRaftError, orNothing } from '../../../base/errors.js';
+import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { integer, optional } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
@@ -113,6 +113,6 @@ function lineOf(change: Change<Uint8Array>, codec: CodecName | undefined): strin
   // changes.
   return jsonOfEntry(
     change,
-    orNothing(() => jsonOfStored(value, codec)) ?? jsonOfUnreadable(value),
+    tryOrUndefined(() => jsonOfStored(value, codec)) ?? jsonOfUnreadable(value),
   );
 }

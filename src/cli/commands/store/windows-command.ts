@@ -9,7 +9,7 @@
  */
 import { statSync } from 'node:fs';
 import { basename, delimiter, extname, join, resolve } from 'node:path';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import { invalidValue } from '../../../base/options/options.js';
 
 /** The arguments of `spawn`. */
@@ -63,7 +63,7 @@ function find(program: string): string | undefined {
 }
 
 function isFile(path: string): boolean {
-  return orNothing(() => statSync(path).isFile()) === true;
+  return tryOrUndefined(() => statSync(path).isFile()) === true;
 }
 
 function quoted(word: string): string {

@@ -7,7 +7,7 @@
  */
 import { isUint8Array } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
-import { isRaftError, orNothing } from '../../../base/errors.js';
+import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';
 import { isWellFormed } from '../../../protocol/text.js';
@@ -71,7 +71,9 @@ function packSimple(value: Value, valueBytesMax: number): Packed | undefined {
     return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload, isLossless: true };
   }
   // Prefer JSON, because native parsing is fast enough to offset the rest of the cost of a hit.
-  const json = orNothing(() => (isJson(value, new Set(), 0) ? JSON.stringify(value) : undefined));
+  const json = tryOrUndefined(() =>
+    isJson(value, new Set(), 0) ? JSON.stringify(value) : undefined,
+  );
   if (json === undefined) return undefined;
   checkValueSize({ byteLength: json.length, valueBytesMax });
   return { kind: 'j', payload: json, isLossless: true };

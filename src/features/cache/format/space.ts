@@ -8,7 +8,7 @@
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import type { Value } from '../../../api/store.js';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../../base/runtime/simulated.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import type { StoreTraits } from '../../shared/traits.js';
@@ -54,8 +54,8 @@ export class CacheSpace {
     this.keys = new CacheKeys(name);
     this.batchBytesMax = Math.floor(0.75 * Math.min(writeBytesMax, commitBytesMax));
     this.recordBytesMax = Math.min(valueBytesMax, this.batchBytesMax);
-    this.hasBytes = orNothing(() => codec.encode(0n)) !== undefined;
-    this.isRaw = orNothing(() => codec.encode(0)) === undefined;
+    this.hasBytes = tryOrUndefined(() => codec.encode(0n)) !== undefined;
+    this.isRaw = tryOrUndefined(() => codec.encode(0)) === undefined;
   }
 
   /** The hook that reports the cache's calls to `simulate`. `undefined` outside a simulation. */

@@ -7,7 +7,7 @@
  */
 import { isDate, isProxy } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
-import { isRaftError, orNothing } from '../../../base/errors.js';
+import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { keysOfArray } from '../../../protocol/encoding/array-keys.js';
 import { levelsMax } from '../../../protocol/encoding/byte-reader.js';
 import { kindOf, type ObjectKind } from '../../../protocol/encoding/kind.js';
@@ -209,7 +209,7 @@ function isObject(value: unknown): value is object {
  * changes. Returns `undefined` for an object that the codec will reject, such as a `Promise`.
  */
 function kindBehindProxy(object: object): ObjectKind | undefined {
-  if (!isProxy(object)) return orNothing(() => kindOf(object));
+  if (!isProxy(object)) return tryOrUndefined(() => kindOf(object));
   if (Array.isArray(object)) return 'array';
   return Object.getPrototypeOf(object) === Object.prototype ? 'object' : undefined;
 }

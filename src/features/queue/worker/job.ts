@@ -6,7 +6,7 @@
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { Value } from '../../../api/store.js';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import type { BalsaJob } from '../balsa-queue.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 
@@ -93,5 +93,5 @@ export function lostJob({ records }: JobStore, stored: StoredJob, reason: Error)
   const signal = AbortSignal.abort(reason);
   const snooze = (): void => signal.throwIfAborted();
   const job = new RunningJob(stored, { signal, finish: fail, progress: fail, snooze });
-  return Object.assign(job, { data: orNothing(() => records.unpack(stored.record.data)) });
+  return Object.assign(job, { data: tryOrUndefined(() => records.unpack(stored.record.data)) });
 }

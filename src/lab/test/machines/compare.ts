@@ -8,7 +8,7 @@
 import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize } from 'node:v8';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
 import { decodeArgument } from '../../../state-machine/machine-host.js';
 import { valueText } from '../calls/call.js';
@@ -37,7 +37,7 @@ const excerptBytes = 30;
 export function replyOf(call: () => Value): Reply {
   try {
     const value = call();
-    return orNothing(() => valueToBytes(value)) ?? 'returns what cannot be sent';
+    return tryOrUndefined(() => valueToBytes(value)) ?? 'returns what cannot be sent';
   } catch {
     return 'throws';
   }
@@ -61,7 +61,7 @@ export function compareSnapshots(one: Buffer, other: Buffer): Likeness {
   if (one.equals(other)) return 'equal';
   // Compare the decoded values if possible. `v8.serialize` has several encodings for the same
   // value, and V8's compiler determines which one is used.
-  const ofValues = orNothing(() => compareValues(deserialize(one), deserialize(other)));
+  const ofValues = tryOrUndefined(() => compareValues(deserialize(one), deserialize(other)));
   return ofValues ?? compareBytes(one, other);
 }
 
@@ -71,8 +71,8 @@ export function compareSnapshots(one: Buffer, other: Buffer): Likeness {
 export function areTwoForms(one: Buffer, other: Buffer): boolean {
   const areSame = (first: Value, second: Value): boolean =>
     isDeepStrictEqual(first, second) &&
-    orNothing(() => jsonOf(first).equals(jsonOf(second))) !== false;
-  return orNothing(() => areSame(deserialize(one), deserialize(other))) ?? false;
+    tryOrUndefined(() => jsonOf(first).equals(jsonOf(second))) !== false;
+  return tryOrUndefined(() => areSame(deserialize(one), deserialize(other))) ?? false;
 }
 
 /** Formats excerpts of both snapshots around their first difference. */
@@ -88,7 +88,7 @@ export function excerptsText(found: Buffer, expected: Buffer): string {
 
 function compareValues(one: Value, other: Value): Likeness {
   if (isDeepStrictEqual(one, other)) return 'equal';
-  return orNothing(() => compareBytes(jsonOf(one), jsonOf(other))) ?? 'different';
+  return tryOrUndefined(() => compareBytes(jsonOf(one), jsonOf(other))) ?? 'different';
 }
 
 function compareBytes(one: Buffer, other: Buffer): Likeness {

@@ -3,7 +3,7 @@
  * `simulate` replays its commands to check determinism. A trial (`trials.ts`) varies these inputs
  * for one of two instances, to find out whether the state machine depends on them.
  */
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import { Prng } from '../../../base/prng.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
 import { firstWallClockMs } from '../../sim/process-host.js';
@@ -70,7 +70,7 @@ export class Environment implements SimulationContext {
 
   /** Runs each pending timer once, regardless of its delay. Timers never fire otherwise. */
   fireTimers(): void {
-    for (const timer of [...this.#timers]) if (this.#timers.delete(timer)) orNothing(timer);
+    for (const timer of [...this.#timers]) if (this.#timers.delete(timer)) tryOrUndefined(timer);
   }
 
   /** Advances the clock as far as timers have advanced that of another instance. */

@@ -6,7 +6,7 @@
  * return different results for a command, or have different snapshots at the same log index.
  */
 import { crc32 } from 'node:zlib';
-import { orNothing } from '../../../base/errors.js';
+import { tryOrUndefined } from '../../../base/errors.js';
 import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
 import { piecesOf } from '../../../state-machine/machine-snapshot.js';
@@ -112,7 +112,7 @@ export class MachineHistory {
    */
   compare(nodeId: string, index: number): boolean {
     const snapshot = (): Buffer => bytesOf(this.#machines.get(nodeId)?.snapshot() ?? []);
-    const found = orNothing(() => withRandom(this.random, snapshot));
+    const found = tryOrUndefined(() => withRandom(this.random, snapshot));
     const hasRestored = this.#restoredNodes.has(nodeId);
     if (found === undefined) return !hasRestored;
     const known = this.#snapshots.get(index) ?? {};

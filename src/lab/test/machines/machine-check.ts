@@ -9,7 +9,7 @@
  * One `MachineCheck` serves all seeds of a `simulate` call. It keeps a cost budget, and skips seeds
  * that add nothing new.
  */
-import { isRaftError, orNothing, RaftError } from '../../../base/errors.js';
+import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.js';
 import { describe } from '../../../base/options/options.js';
 import type { Prng } from '../../../base/prng.js';
 import { mainProcess } from '../../../base/time/clock.js';
@@ -101,7 +101,7 @@ export class MachineCheck {
 
   /** Called before the nodes of a seed start. */
   begin(history: MachineHistory): void {
-    this.#witness ??= orNothing(() => {
+    this.#witness ??= tryOrUndefined(() => {
       const instance = new Instance(this.#makerFor(history));
       const snapshot = instance.snapshot();
       if (!firstSnapshots.has(this.#url)) firstSnapshots.set(this.#url, snapshot);
@@ -156,7 +156,7 @@ export class MachineCheck {
     const maker = this.#makerFor(history);
     this.#stateBytes = this.#measure(history, maker);
     const script = scriptOf(history, this.#stateBytes, prng);
-    const comparable = orNothing(() => withComparableQueries(script, maker)) ?? script;
+    const comparable = tryOrUndefined(() => withComparableQueries(script, maker)) ?? script;
     const mistake = await this.#firstMistake(history, comparable, maker);
     this.#hasFailed ||= mistake !== undefined;
     const isComplete =
@@ -188,7 +188,7 @@ export class MachineCheck {
    */
   #measure({ commands }: MachineHistory, maker: Maker): number {
     const lengths = [1];
-    orNothing(() => {
+    tryOrUndefined(() => {
       const instance = new Instance(maker);
       for (const [at, command] of commands.entries()) {
         if (at === commands.length >> 1) lengths.push(instance.snapshot().length);
@@ -244,7 +244,7 @@ export class MachineCheck {
    */
   #findSharing(replay: Replay): void {
     const first = firstSnapshots.get(this.#url);
-    if (first !== undefined) orNothing(() => replay.create().restore(first));
+    if (first !== undefined) tryOrUndefined(() => replay.create().restore(first));
     if (!stayIdle(replay) || this.#witness === undefined) return;
     replay.event = `An instance gets no command. Another one is ${replay.place}.`;
     replay.expectSnapshot(this.#witness.snapshot, this.#witness.instance.snapshot());

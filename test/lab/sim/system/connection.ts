@@ -1,6 +1,6 @@
 /** A connection between two simulated processes. Bytes arrive late, in order, and in any pieces. */
 import { EventEmitter } from 'node:events';
-import type { Connection, Reading } from '../../../../src/base/system/system.js';
+import type { Connection, OnReadOptions } from '../../../../src/base/system/system.js';
 
 /** What an end needs of the process that has it. */
 export interface EndOwner {
@@ -18,7 +18,7 @@ const windowBytes = 2 ** 18;
 export class SimulatedConnection extends EventEmitter implements Connection, Disposable {
   destroyed = false;
   readonly #owner: EndOwner;
-  readonly #reading: Reading | undefined;
+  readonly #reading: OnReadOptions | undefined;
   #other: SimulatedConnection = this;
   /** What the kernel holds for this end. */
   readonly #inbox: Buffer[] = [];
@@ -29,7 +29,7 @@ export class SimulatedConnection extends EventEmitter implements Connection, Dis
   #isFlowing: boolean | undefined;
   #isReadDue = false;
 
-  constructor(owner: EndOwner, reading?: Reading) {
+  constructor(owner: EndOwner, reading?: OnReadOptions) {
     super();
     this.#owner = owner;
     this.#reading = reading;

@@ -11,8 +11,8 @@ import {
   type Disk,
   type FileKind,
   type Files,
-  type ProcessMark,
-  type Reading,
+  type OnReadOptions,
+  type ProcessIdentity,
   type System,
   systemError,
 } from '../../../../src/base/system/system.js';
@@ -151,7 +151,7 @@ export class SimulatedProcess implements System, EndOwner {
     });
   }
 
-  connect(path: string, reading?: Reading): Promise<Connection> {
+  connect(path: string, reading?: OnReadOptions): Promise<Connection> {
     return this.#answer(() => {
       const { listener } = this.#find('connect', path);
       // Only the kernel that has a socket can connect to it.
@@ -188,7 +188,7 @@ export class SimulatedProcess implements System, EndOwner {
   }
 
   /** All machines have the same name, as Windows and its WSL do. */
-  markOf(pid: number = this.pid): ProcessMark {
+  markOf(pid: number = this.pid): ProcessIdentity {
     const { container: pidSpace, boot } = this.options;
     const at = pid === this.pid ? this.#kernel.processes.indexOf(this) : this.#indexOf(pid);
     return { pid, started: at < 0 ? undefined : String(at + 1), pidSpace, boot, host: 'machine' };
