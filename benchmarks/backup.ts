@@ -26,7 +26,7 @@ import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
 /** The duration of each round's baseline stage, in which the client writes undisturbed. */
-const aloneMs = 1_000;
+const baselineMs = 1_000;
 /** The maximum number of keys that are changed between the export and the import. */
 const changedMax = 1_000;
 /** Large enough to hold both the current state and the imported one. */
@@ -64,9 +64,9 @@ export const backup: Benchmark = benchmark({
       calls: keys,
       signal,
     });
-    const meanwhile = { keyPrefix: 'meanwhile', keys: 100, valueBytes: 8, outstanding: 1 };
+    const backgroundLoad = { keyPrefix: 'meanwhile', keys: 100, valueBytes: 8, outstanding: 1 };
     const tookMs = { alone: [] as number[], exporting: [] as number[], importing: [] as number[] };
-    using load = new SteadyLoad({ store: cluster, ...meanwhile, signal });
+    using load = new SteadyLoad({ store: cluster, ...backgroundLoad, signal });
     const measure = async (stage: keyof typeof tookMs, work: () => Promise<unknown>) => {
       context.reportProgress(tookMs.importing.length / rounds, stage);
       load.begin(stage);
@@ -79,7 +79,7 @@ export const backup: Benchmark = benchmark({
     };
     const changed = Array.from({ length: Math.min(keys, changedMax) }, (_, at) => `key${at}`);
     while (tookMs.importing.length < rounds) {
-      await measure('alone', () => pause(aloneMs, signal));
+      await measure('alone', () => pause(baselineMs, signal));
       await measure('exporting', () => cluster.exportSnapshot(file, { timeoutMs, signal }));
       await cluster.setMany(changed.map((key) => [key, 'changed']));
       await measure('importing', () => cluster.importSnapshot(file, { timeoutMs, signal }));

@@ -32,7 +32,7 @@ export const catchUp: Benchmark = benchmark({
     'gets this from the log of the others or as a snapshot. p99 is that of the writes ' +
     'before, during and after this time.',
   options: {
-    nodes: settings.survivors,
+    nodes: settings.faultTolerantNodes,
     writes: setting(
       'writes while it is away',
       integer({ min: 1, max: 1_000_000_000, default: 1_000_000 }),
@@ -68,14 +68,14 @@ export const catchUp: Benchmark = benchmark({
     load.begin('before');
     await pass();
     const { elections: electionsBefore } = await cluster.metrics();
-    const lacks = statusOf(cluster, away);
-    const leads = statusOf(cluster, await cluster.waitForLeader({ signal }));
+    const followerStatus = statusOf(cluster, away);
+    const leaderStatus = statusOf(cluster, await cluster.waitForLeader({ signal }));
     context.reportProgress(0.8, `${away} catches up`);
     load.begin('during');
     const elapsed = stopwatch();
     await cluster.restart(away);
     const startedMs = elapsed().ms;
-    await level(cluster, away, signal);
+    await waitUntilCaughtUp(cluster, away, signal);
     const caughtUpMs = elapsed().ms;
     load.begin('after');
     await pass();
@@ -84,9 +84,9 @@ export const catchUp: Benchmark = benchmark({
     return {
       away,
       /** The number of committed entries that the follower was missing when it restarted. */
-      entries: leads.commitIndex - lacks.lastLogIndex,
+      entries: leaderStatus.commitIndex - followerStatus.lastLogIndex,
       /** `log` if the leader still had all those entries. Otherwise it had to send a snapshot. */
-      by: leads.firstLogIndex > lacks.lastLogIndex + 1 ? 'snapshot' : 'log',
+      by: leaderStatus.firstLogIndex > followerStatus.lastLogIndex + 1 ? 'snapshot' : 'log',
       ...{ startedMs, caughtUpMs },
       stages: {
         before: load.figures('before'),
@@ -117,7 +117,11 @@ const pollIntervalMs = 5;
  * Resolves once `node` has caught up, which means that it has applied the highest commit index seen
  * on any node at the previous poll.
  */
-async function level(cluster: Cluster, node: NodeId, signal: AbortSignal): Promise<void> {
+async function waitUntilCaughtUp(
+  cluster: Cluster,
+  node: NodeId,
+  signal: AbortSignal,
+): Promise<void> {
   let committed = Number.POSITIVE_INFINITY;
   while (statusOf(cluster, node).lastApplied < committed) {
     committed = Math.max(...cluster.status().nodes.map(({ commitIndex }) => commitIndex));

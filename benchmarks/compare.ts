@@ -24,7 +24,7 @@ import { loadInstalled } from './harness/installed-package.js';
  * The common interface of the stores under comparison. Methods may be synchronous or return a
  * promise.
  */
-interface Peer {
+interface ComparedStore {
   set(key: string, value: Buffer): unknown;
   get(key: string): unknown;
   close(): unknown;
@@ -40,7 +40,7 @@ export type Times = Readonly<Record<'micros' | 'atOnceMs', number>>;
  * The results for one store. If the store is not installed or failed, `name` says so and the other
  * fields are absent.
  */
-export interface Compared {
+export interface StoreResult {
   readonly name: string;
   readonly guarantee?: string;
   readonly set?: Times;
@@ -88,15 +88,15 @@ type Change = 'prepare' | 'put' | 'run' | 'set' | 'value';
  * A loose type for the exports of packages that balsa does not depend on, whose own types are
  * unavailable.
  */
-type Foreign = { readonly [Name in Entry | Method]: Foreign } & {
-  (...args: unknown[]): Foreign;
-  new (...args: unknown[]): Foreign;
+type UntypedExport = { readonly [Name in Entry | Method]: UntypedExport } & {
+  (...args: unknown[]): UntypedExport;
+  new (...args: unknown[]): UntypedExport;
 };
 
-const load = loadInstalled<Foreign>;
+const load = loadInstalled<UntypedExport>;
 
 /** Opens a store in an empty directory. Resolves to `undefined` if the store is not installed. */
-type Open = (directory: string, signal: AbortSignal) => Promise<Peer | undefined>;
+type Open = (directory: string, signal: AbortSignal) => Promise<ComparedStore | undefined>;
 
 /** What each store guarantees once a `set` has completed, as configured in `peers`. */
 const guarantees = {
@@ -155,7 +155,7 @@ const peers: Readonly<Record<Name, Open>> = {
     const { port } = await members.leader(signal);
     const etcd = new client.Etcd3({ hosts: `127.0.0.1:${port}` });
     const close = (): unknown => etcd.close() ?? members[Symbol.asyncDispose]();
-    const limited = atMost(etcdCallsMax);
+    const limited = limitConcurrency(etcdCallsMax);
     const set = (key: string, value: Buffer): unknown => limited(() => etcd.put(key).value(value));
     return { set, get: (key) => limited(() => etcd.get(key).buffer()), close };
   },
@@ -165,7 +165,7 @@ const peers: Readonly<Record<Name, Open>> = {
  * Returns a wrapper that limits concurrency to `count` calls. Each further call waits for an
  * earlier one.
  */
-function atMost(count: number): (call: () => unknown) => unknown {
+function limitConcurrency(count: number): (call: () => unknown) => unknown {
   const lanes: Promise<unknown>[] = [];
   let lane = 0;
   return (call) => {
@@ -176,7 +176,7 @@ function atMost(count: number): (call: () => unknown) => unknown {
 }
 
 async function run({ calls }: ValuesOf<typeof options>, { signal, reportProgress }: Context) {
-  const stores: Compared[] = [];
+  const stores: StoreResult[] = [];
   for (const [name, open] of Object.entries(peers)) {
     reportProgress(stores.length / Object.keys(peers).length, name);
     using directory = new ScratchDirectory();
@@ -205,12 +205,12 @@ const rounds = 5;
  * The maximum number of sequential calls per round. The JIT compiler needs a few thousand to warm
  * up.
  */
-const inTurnMax = 4_000;
+const sequentialCallsMax = 4_000;
 
 /** Times `call` sequentially and then concurrently in each round, and returns the medians. */
 async function measure(calls: number, signal: AbortSignal, call: (key: string) => unknown) {
   const keys = Array.from({ length: calls }, (_, at) => `key ${at}`);
-  const few = keys.slice(0, inTurnMax);
+  const few = keys.slice(0, sequentialCallsMax);
   const micros: number[] = [];
   const atOnceMs: number[] = [];
   // Round 0 only warms up the JIT compiler, and is excluded from the medians.

@@ -22,9 +22,9 @@ import * as settings from './harness/settings.js';
 import { type Trial, waitForAllApplied } from './jobs/failovers.js';
 
 /** Injects a fault, and resolves to a function that undoes it. */
-type Begin = (trial: Trial, leader: NodeId) => Promise<() => unknown>;
+type InjectFault = (trial: Trial, leader: NodeId) => Promise<() => unknown>;
 
-const faults: Readonly<Record<string, Begin>> = {
+const faults: Readonly<Record<string, InjectFault>> = {
   'a follower crashes': async ({ cluster }) => {
     const crashed = await cluster.crash('random follower', { restart: false });
     return () => cluster.restart(crashed);
@@ -66,7 +66,7 @@ export const downtime: Benchmark = benchmark({
     'fault is acknowledged. Then the fault ends, and the next one meets a whole cluster. The ' +
     'other nodes are told at once of a crash or a failed disk, except in the unannounced crash.',
   options: {
-    nodes: settings.survivors,
+    nodes: settings.faultTolerantNodes,
     trials: setting('how often each', integer({ min: 1, max: 1_000, default: 20 })),
     rate: { ...settings.rate, default: 5_000 },
     dataDir: settings.dataDir,
@@ -84,12 +84,12 @@ export const downtime: Benchmark = benchmark({
     using load = new SteadyLoad({ store: cluster, rate, keys: steadyKeys, signal });
     await load.nextAcknowledged();
     const cases = [];
-    for (const [fault, begin] of Object.entries(faults)) {
+    for (const [fault, inject] of Object.entries(faults)) {
       const silenceMs: number[] = [];
       while (silenceMs.length < trials) {
         const before = cases.length + silenceMs.length / trials;
         reportProgress(before / Object.keys(faults).length, fault);
-        silenceMs.push(await silenceOf(begin, { cluster, load, signal }));
+        silenceMs.push(await measureDowntime(inject, { cluster, load, signal }));
       }
       cases.push({ fault, silenceMs, spread: spreadOf(silenceMs) });
     }
@@ -117,12 +117,12 @@ export const downtime: Benchmark = benchmark({
  * Runs one trial, which starts and ends with a healthy cluster. Returns the longest gap between
  * acknowledged writes, in ms.
  */
-async function silenceOf(begin: Begin, trial: Trial): Promise<number> {
+async function measureDowntime(inject: InjectFault, trial: Trial): Promise<number> {
   const { cluster, load, signal } = trial;
   const { nodeId: leader } = await leaderOf(cluster, signal);
   // Reading the longest gap resets it.
   load.longestSilenceMs();
-  const end = await begin(trial, leader);
+  const end = await inject(trial, leader);
   await load.nextAcknowledged();
   const silenceMs = load.longestSilenceMs();
   await end();

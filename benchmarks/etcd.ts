@@ -117,8 +117,8 @@ async function run(
   const { path: directory } = subject;
   await using members = await EtcdMembers.start({ size, directory, signal: subject.signal });
   const signal = AbortSignal.any([subject.signal, members.signal]);
-  const party = { seed: context.seed, signal };
-  await using theirs = await openEtcdLoad(members, { ...party, directory, generator });
+  const loadContext = { seed: context.seed, signal };
+  await using theirs = await openEtcdLoad(members, { ...loadContext, directory, generator });
   const writeRecords: Record<'balsa' | 'etcd', WriteRecord[]> = { balsa: [], etcd: [] };
   const measured: Case[] = [];
   for (const outstanding of cases) {
@@ -129,7 +129,7 @@ async function run(
     const { keys, valueBytes } = load;
     const writes = { keys, valueBytes, outstanding };
     const turns = {
-      balsa: new Windows(clientHere(cluster, writes, party, writeRecords.balsa.length + 1)),
+      balsa: new Windows(clientHere(cluster, writes, loadContext, writeRecords.balsa.length + 1)),
       etcd: new Windows(theirs.clients(writes, writeRecords.etcd.length + 1)),
     };
     reportProgress(0, 'warming up');

@@ -29,7 +29,7 @@ export const failover: Benchmark = benchmark({
     'divided by the longest election timeout. The supervisor tells the other nodes of the death ' +
     'at once. With `--no-announce` they wait for their election timeout, as on a network.',
   options: {
-    nodes: settings.survivors,
+    nodes: settings.faultTolerantNodes,
     kills: setting('how often the leader is killed', integer({ min: 1, max: 1_000, default: 20 })),
     rate: { ...settings.rate, default: 5_000 },
     announce: setting('do not tell the other nodes of the death', flag(true)),

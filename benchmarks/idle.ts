@@ -18,7 +18,7 @@ import { Subject } from './harness/subject.js';
 import type { LightLoad } from './jobs/light-load.js';
 
 /** How long to wait after the last write so that the idle nodes go to sleep. */
-const calmMs = 2_000;
+const settleMs = 2_000;
 
 /**
  * The default is long because V8 runs a one-time memory cleanup about 8 s after the last work. That
@@ -57,8 +57,8 @@ export const idle: Benchmark = benchmark({
   examples: { '3 nodes': '' },
   tiny: '--seconds 0.1 --nodes 1',
   run: async (setup, context) => {
-    const rest = await atRest(setup, context);
-    return { ...rest, size: setup.nodes, loads: await underLoads(setup, context) };
+    const rest = await measureIdle(setup, context);
+    return { ...rest, size: setup.nodes, loads: await measureLightLoads(setup, context) };
   },
   rows: ({ size, cores, rssBytes, loads }): Row[] => [
     { store: 'balsa', nodes: size, rate: 0, cores, rssBytes },
@@ -73,12 +73,12 @@ export const idle: Benchmark = benchmark({
   ],
 });
 
-async function atRest({ nodes: size, seconds, ...data }: Setup, context: Context) {
+async function measureIdle({ nodes: size, seconds, ...data }: Setup, context: Context) {
   using subject = new Subject(data, context);
   await using cluster = await subject.open({ size });
   const { disk, signal } = subject;
   await cluster.set('key', 1);
-  await pause(calmMs, signal);
+  await pause(settleMs, signal);
   const elapsed = stopwatch();
   await pause(1_000 * seconds, signal);
   const { ms, cpuMs } = elapsed();
@@ -86,7 +86,10 @@ async function atRest({ nodes: size, seconds, ...data }: Setup, context: Context
 }
 
 /** Measures each store at each write rate. Stores that are not available get no row. */
-async function underLoads(setup: Setup, { signal, reportProgress }: Context): Promise<Row[]> {
+async function measureLightLoads(
+  setup: Setup,
+  { signal, reportProgress }: Context,
+): Promise<Row[]> {
   const { syncPolicy } = setup;
   const ofBalsa = (load: LightLoad, { size, directory: dataDir }: Place): Promise<number> =>
     runJob('lightLoad', { ...load, size, dataDir, ...(syncPolicy && { syncPolicy }) }, { signal });

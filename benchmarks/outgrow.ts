@@ -87,8 +87,8 @@ async function run({ dataDir, ...load }: ValuesOf<typeof options>, context: Cont
   using directory = new ScratchDirectory(dataDir);
   const { signal } = context;
   await using members = await EtcdMembers.start({ size: 3, directory: directory.path, signal });
-  const party = { ...context, signal: AbortSignal.any([signal, members.signal]) };
-  return { figures: await measure(members, load, party), etcd: { version } };
+  const runContext = { ...context, signal: AbortSignal.any([signal, members.signal]) };
+  return { figures: await measure(members, load, runContext), etcd: { version } };
 }
 
 type Load = Omit<ValuesOf<typeof options>, 'dataDir'>;
@@ -163,11 +163,12 @@ async function compare(
     return { client, put, latencies: [] as LatencyCounts[], speeds: [] as number[] };
   });
   const warmUp = { latencies: [], speeds: [] };
-  for (const { put } of scores) await window({ put, ...warmUp }, outstanding, seconds / 2, signal);
+  for (const { put } of scores)
+    await measureWindow({ put, ...warmUp }, outstanding, seconds / 2, signal);
   for (let round = 0; round < rounds; round += 1) {
     const part = round / rounds / 2;
     reportProgress(outstanding === 1 ? part : 0.45 + part, `${outstanding} sets at a time`);
-    for (const score of scores) await window(score, outstanding, seconds / rounds, signal);
+    for (const score of scores) await measureWindow(score, outstanding, seconds / rounds, signal);
   }
   const figures = scores.map(({ client, latencies, speeds }) => {
     const perSecond = spreadOf(speeds).median;
@@ -186,7 +187,7 @@ async function compare(
  * Keeps `outstanding` writes in flight for `seconds`, and appends the results to the client's
  * `Score`.
  */
-async function window(
+async function measureWindow(
   { put, latencies, speeds }: Score,
   outstanding: number,
   seconds: number,
@@ -212,21 +213,21 @@ async function window(
 }
 
 /** The number of keys that each revision changes in the watch measurement. */
-const changesEach = 100;
+const changesPerRevision = 100;
 
 /**
  * Measures how many changes per second a watch delivers. Throws if a change is missing, duplicated
  * or out of order.
  */
 async function watch(store: Store, events: number, signal: AbortSignal): Promise<Figure> {
-  const revisions = Math.ceil(events / changesEach);
+  const revisions = Math.ceil(events / changesPerRevision);
   const changes = store.watch<Uint8Array>({ prefix: 'watched/' }, { signal });
   const beganMs = systemClock.nowMs();
   const write = async (): Promise<void> => {
     for (let revision = 0; revision < revisions; revision += 1) {
       const atomic = store.atomic();
       const value = Buffer.from(`${revision}`);
-      for (let at = 0; at < changesEach; at += 1) atomic.set(`watched/${at}`, value);
+      for (let at = 0; at < changesPerRevision; at += 1) atomic.set(`watched/${at}`, value);
       await atomic.commit({ signal });
     }
   };
@@ -234,15 +235,15 @@ async function watch(store: Store, events: number, signal: AbortSignal): Promise
   let seen = 0;
   for await (const { changes: found } of changes) {
     const numbers = new Set(found.map(({ value }) => Number(Buffer.from(value ?? []).toString())));
-    if (found.length !== changesEach || numbers.size !== 1 || !numbers.has(seen)) {
+    if (found.length !== changesPerRevision || numbers.size !== 1 || !numbers.has(seen)) {
       throw new Error(`change ${seen} has ${found.length} keys, and the values ${[...numbers]}`);
     }
     seen += 1;
     if (seen === revisions) break;
   }
   await writing;
-  const perSecond = (1_000 * revisions * changesEach) / (systemClock.nowMs() - beganMs);
-  const all = count(revisions * changesEach);
+  const perSecond = (1_000 * revisions * changesPerRevision) / (systemClock.nowMs() - beganMs);
+  const all = count(revisions * changesPerRevision);
   return {
     what: `a watch of ${all} changes`,
     client: 'store',

@@ -18,7 +18,7 @@ import { StateMachine } from '../src/state-machine/state-machine.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 
-const entrySets = 1_000;
+const setsPerEntry = 1_000;
 
 export const pauses: Benchmark = benchmark({
   name: 'pauses',
@@ -35,15 +35,16 @@ export const pauses: Benchmark = benchmark({
   tiny: '--keys 10000 --rounds 1',
   run: async ({ keys, rounds }, { seed, signal, reportProgress }) => {
     const store = new FilledStore();
-    const times = new Times();
+    const times = new StepTimes();
     const prng = new Prng(seed);
-    const breathe = (): Promise<void> => setImmediate().then(() => signal.throwIfAborted());
-    for (let first = 0; first < keys; first += entrySets) {
+    const yieldToEventLoop = (): Promise<void> =>
+      setImmediate().then(() => signal.throwIfAborted());
+    for (let first = 0; first < keys; first += setsPerEntry) {
       times.measure(
         '1,000 sets of new keys',
         store.entry((at) => (first + at) % keys),
       );
-      await breathe();
+      await yieldToEventLoop();
     }
     for (; times.round < rounds; times.round += 1) {
       reportProgress(times.round / rounds, 'taking and restoring a snapshot');
@@ -58,7 +59,7 @@ export const pauses: Benchmark = benchmark({
           '1,000 sets between two pieces',
           store.entry(() => prng.int(0, keys - 1)),
         );
-        await breathe();
+        await yieldToEventLoop();
       }
       snapshot.close();
       times.measure('a restore ends', () => reader.finish());
@@ -86,13 +87,13 @@ class FilledStore {
   #index = 0;
 
   /**
-   * Encodes a log entry of `entrySets` writes, and returns a function that applies it. This keeps
+   * Encodes a log entry of `setsPerEntry` writes, and returns a function that applies it. This keeps
    * the encoding out of the measured time.
    */
   entry(keyAt: (at: number) => number): () => void {
     const bytes = this.#bytes;
     this.#writer.reset(bytes);
-    for (let at = 0; at < entrySets; at += 1) this.#writer.set(`key${keyAt(at)}`, this.#value);
+    for (let at = 0; at < setsPerEntry; at += 1) this.#writer.set(`key${keyAt(at)}`, this.#value);
     const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
     this.#index += 1;
     return () => this.machine.apply({ bytes, start: 0, end }, { index: this.#index, term: 1 });
@@ -100,7 +101,7 @@ class FilledStore {
 }
 
 /** Collects the durations of each kind of step, per round. */
-class Times {
+class StepTimes {
   round = 0;
   /** The statistics for each kind of step, indexed by round. */
   readonly #kinds = new Map<string, { count: number; sumMs: number; longestMs: number }[]>();

@@ -7,11 +7,11 @@
  *
  * The benchmark has four parts, and divides each result by a reference from the same run:
  *
- * - `serve`: typical web server calls from a joiner, compared with Redis, and contention on one
+ * - `compareWithRedis`: typical web server calls from a joiner, compared with Redis, and contention on one
  *   key.
- * - `calls`: sets and gets from a joiner and from the host, compared with an unshared store, Redis
+ * - `measurePlainCalls`: sets and gets from a joiner and from the host, compared with an unshared store, Redis
  *   and a bare socket.
- * - `handOvers`: the time for a host failover and for opening a shared store, compared with opening
+ * - `measureHostFailovers`: the time for a host failover and for opening a shared store, compared with opening
  *   an unshared one.
  * - `openIdle` and `cpuMeter`: the CPU use of an idle shared store, compared with an unshared one.
  *
@@ -34,7 +34,7 @@ import { type RatioRow, ratioColumns, ratioRowsOf, withReference } from './harne
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { type Contestants, medians, type Speeds } from './harness/turns.js';
+import { type Contestants, interleavedMedians, type Speeds } from './harness/turns.js';
 import { counterLoad } from './jobs/counters.js';
 import {
   loadKeys,
@@ -144,18 +144,18 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   using subject = new Subject(size, context);
   const run = { ...size, ...context, dataDir: subject.path };
   if (run.only === 'takeovers') {
-    const { takeovers, openings } = await handOvers(run);
+    const { takeovers, openings } = await measureHostFailovers(run);
     return { ratios: [...takeovers, ...openings], disk: subject.disk };
   }
-  const { served, safe } = await serve(run);
+  const { served, safe } = await compareWithRedis(run);
   if (run.only === 'redis') return { ratios: [...served, ...safe], disk: subject.disk };
   await using idlers = new ParticipantGroup(run.signal);
   run.reportProgress(0, 'opening the idle stores');
   const idle = await openIdle(idlers, run);
-  const { joined, alone } = await calls(run);
+  const { joined, alone } = await measurePlainCalls(run);
   // By now V8 has finished its one-time memory cleanup in the idle processes.
   const meters = { shared: await cpuMeter(idle.shared), plain: await cpuMeter(idle.plain) };
-  const { takeovers, openings } = await handOvers(run);
+  const { takeovers, openings } = await measureHostFailovers(run);
   const what = `CPU in a second, idle host and ${idleJoiners} joined`;
   const idling = rowsOf(
     { what, unit: 'micros', figure: await meters.shared() },
@@ -174,7 +174,10 @@ function rowsOf(
 }
 
 /** Starts a participant process and opens a store in it. */
-async function opened(group: ParticipantGroup, input: OpenInput): Promise<ParticipantProcess> {
+async function startWithStore(
+  group: ParticipantGroup,
+  input: OpenInput,
+): Promise<ParticipantProcess> {
   const one = await group.start();
   await one.call('open', { ...input, key: 'key0' });
   return one;
@@ -185,7 +188,7 @@ async function opened(group: ParticipantGroup, input: OpenInput): Promise<Partic
  * transactions. `safe` has those for idempotent and TTL-related writes, and for contention on one
  * key.
  */
-async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>> {
+async function compareWithRedis(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>> {
   const { nodes: size, seconds, signal } = run;
   using directory = new ScratchDirectory(run.dataDir);
   using sockets = new ScratchDirectory();
@@ -195,8 +198,8 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
     : undefined;
   await using group = new ParticipantGroup(signal);
   const shared = { dataDir: join(directory.path, 'shared'), shared: true, size };
-  const host = await opened(group, shared);
-  const joiner = await opened(group, shared);
+  const host = await startWithStore(group, shared);
+  const joiner = await startWithStore(group, shared);
   const redis = server && (await group.start());
   await redis?.call('connectRedis', { path, enableAutoPipelining: false });
   const kinds = ['set', 'increment', 'get'] as const;
@@ -213,7 +216,7 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
   )) {
     const what = `${load.kind}s a second, ${count(load.outstanding)} in flight`;
     run.reportProgress(0, what);
-    const speeds = await medians({ joiner, redis }, Math.ceil(5 * seconds), (one) =>
+    const speeds = await interleavedMedians({ joiner, redis }, Math.ceil(5 * seconds), (one) =>
       one.call('serve', load, sliceMs.server),
     );
     const own = { what, unit: 'perSecond', figure: speeds.joiner, load } as const;
@@ -222,9 +225,9 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
   rows.push(await transactions({ joiner, redis }, path, run));
   const safe = await safeCalls({ joiner, redis }, run);
   if (run.only === 'redis') return { served: rows, safe };
-  const crowd = [host, joiner];
-  while (crowd.length < hotKey.processes) crowd.push(await opened(group, shared));
-  return { served: rows, safe: [...safe, ...(await onOneKey(crowd, joiner, run))] };
+  const writers = [host, joiner];
+  while (writers.length < hotKey.processes) writers.push(await startWithStore(group, shared));
+  return { served: rows, safe: [...safe, ...(await measureHotKey(writers, joiner, run))] };
 }
 
 type Pair = Readonly<{ joiner: ParticipantProcess; redis: ParticipantProcess | undefined }>;
@@ -240,7 +243,7 @@ async function transactions(pair: Pair, socket: string, run: Run): Promise<Proce
   await redis?.call('useCounters', { keys, other: { kind: 'redis', socket } });
   await joiner.call('transactions', counterLoad, 1_500 * run.seconds);
   await redis?.call('transactions', counterLoad, 500 * run.seconds);
-  const speeds = await medians(pair, Math.ceil(5 * run.seconds), (one) =>
+  const speeds = await interleavedMedians(pair, Math.ceil(5 * run.seconds), (one) =>
     one.call('transactions', counterLoad, sliceMs.transactions),
   );
   for (const one of [joiner, redis]) await one?.call('verifyCounters');
@@ -264,7 +267,7 @@ async function safeCalls(
     for (const keys of [serverKeys, 1]) {
       const what = `${name} a second, ${keys === 1 ? 'one key' : `${keys} keys`}`;
       reportProgress(0, what);
-      const speeds = await medians(contestants, Math.ceil(5 * seconds), (one) =>
+      const speeds = await interleavedMedians(contestants, Math.ceil(5 * seconds), (one) =>
         one.call('safe', { ...load, keys }, Math.min(sliceMs.server, 200 * seconds)),
       );
       const own = { what, unit: 'perSecond', figure: speeds.joiner } as const;
@@ -275,11 +278,11 @@ async function safeCalls(
 }
 
 /**
- * Measures throughput and fairness when all processes in `crowd` write the same key concurrently.
+ * Measures throughput and fairness when all processes in `writers` write the same key concurrently.
  * `single` is a joiner that provides the uncontended reference for transactions.
  */
-async function onOneKey(
-  crowd: readonly ParticipantProcess[],
+async function measureHotKey(
+  writers: readonly ParticipantProcess[],
   single: ParticipantProcess,
   { seconds, reportProgress }: Run,
 ): Promise<ProcessRow[]> {
@@ -287,7 +290,7 @@ async function onOneKey(
   const roundMs = 500 * seconds;
   const together = (kind: SafeLoad['kind'], forMs = roundMs): Promise<number[]> => {
     const load = { kind, outstanding: hotKey.outstanding, keys: 1 };
-    return Promise.all(crowd.map((one) => one.call('safe', load, forMs)));
+    return Promise.all(writers.map((one) => one.call('safe', load, forMs)));
   };
   const plain = async (): Promise<number> => sumOf(await together('increment'));
   const serial = (): Promise<number> =>
@@ -297,7 +300,7 @@ async function onOneKey(
     ['incrementOnce', safeKinds.incrementOnce, 'plain increments', plain],
     ['transaction', 'transactions', 'one process, one at a time', serial],
   ] as const) {
-    const what = `${name} a second, ${crowd.length} processes on one key`;
+    const what = `${name} a second, ${writers.length} processes on one key`;
     reportProgress(0, what);
     await reference();
     await together(kind, 1_500 * seconds);
@@ -330,7 +333,7 @@ function sumOf(figures: readonly number[]): number {
  * Measures plain sets and gets. `alone` compares a host without joiners with an unshared store.
  * `joined` compares a joiner with the host, pipelined Redis and a bare socket round trip.
  */
-async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>> {
+async function measurePlainCalls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>> {
   const { dataDir, signal, reportProgress } = run;
   // Socket paths must be short, so they cannot be placed under `--data-dir`.
   using sockets = new ScratchDirectory();
@@ -342,15 +345,15 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
   const shared = { dataDir: join(dataDir, 'shared'), shared: true, size: run.nodes };
 
   reportProgress(0.05, 'a store that nobody joins');
-  const host = await opened(group, shared);
-  const plain = await opened(group, {
+  const host = await startWithStore(group, shared);
+  const plain = await startWithStore(group, {
     dataDir: join(dataDir, 'plain'),
     shared: false,
     size: run.nodes,
   });
   const alone: ProcessRow[] = [];
   for (const order of ['sets', 'gets'] as const) {
-    const speeds = await inTurns(order, { host, plain }, run);
+    const speeds = await measureInterleaved(order, { host, plain }, run);
     const what = `${order} a second, shared but alone`;
     alone.push(
       ...rowsOf({ what, unit: 'perSecond', figure: speeds.host }, { 'not shared': speeds.plain }),
@@ -360,14 +363,14 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
   await plain.kill();
 
   reportProgress(0.2, 'calls from another process');
-  const joiner = await opened(group, shared);
+  const joiner = await startWithStore(group, shared);
   const pipelined = server && (await group.start());
   await pipelined?.call('connectRedis', { path: redisPath, enableAutoPipelining: true });
   const [echo, bare] = [await group.start(), await group.start()];
   await echo.call('serveEcho', echoPath);
   await bare.call('connectEcho', echoPath);
-  const sets = await inTurns('sets', { joiner, host, pipelined }, run);
-  const gets = await inTurns('gets', { joiner, bare }, run);
+  const sets = await measureInterleaved('sets', { joiner, host, pipelined }, run);
+  const gets = await measureInterleaved('gets', { joiner, bare }, run);
   for (const one of [joiner, host, pipelined]) await one?.call('verify');
   const joined = [
     ...rowsOf(
@@ -386,7 +389,7 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
  * Returns each contestant's calls per second after a warm-up. Contestants that are `undefined` are
  * skipped.
  */
-async function inTurns<All extends Contestants>(
+async function measureInterleaved<All extends Contestants>(
   order: 'sets' | 'gets',
   contestants: All,
   { seconds }: Run,
@@ -396,23 +399,25 @@ async function inTurns<All extends Contestants>(
     for (const one of Object.values(contestants)) await one?.call(order, 1_000 * seconds);
   }
   const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
-  return await medians(contestants, slices, (one) => one.call(order, sliceMs[order]));
+  return await interleavedMedians(contestants, slices, (one) => one.call(order, sliceMs[order]));
 }
 
 /**
  * Measures host failovers and opening times for a small and a large store, and then a failover with
  * many joiners.
  */
-async function handOvers(run: Run): Promise<Record<'takeovers' | 'openings', ProcessRow[]>> {
+async function measureHostFailovers(
+  run: Run,
+): Promise<Record<'takeovers' | 'openings', ProcessRow[]>> {
   const [takeovers, openings] = [[] as ProcessRow[], [] as ProcessRow[]];
   for (const keys of new Set([smallKeys, run.keys])) {
     run.reportProgress(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
-    const { takeover, opening } = await handOver({ ...run, keys });
+    const { takeover, opening } = await measureHostFailover({ ...run, keys });
     takeovers.push(takeover);
     openings.push(opening);
   }
   run.reportProgress(0.9, `takeovers with ${run.waiters} waiting processes`);
-  return { takeovers: [...takeovers, await handOverInCrowd(run)], openings };
+  return { takeovers: [...takeovers, await measureFailoverWithWaiters(run)], openings };
 }
 
 /**
@@ -420,11 +425,11 @@ async function handOvers(run: Run): Promise<Record<'takeovers' | 'openings', Pro
  * round times three ways to become the owner: opening without `shared`, opening with `shared`, and
  * a host failover. Every new owner adds a key and checks that no key is missing.
  */
-async function handOver(run: Run): Promise<Record<'takeover' | 'opening', ProcessRow>> {
+async function measureHostFailover(run: Run): Promise<Record<'takeover' | 'opening', ProcessRow>> {
   using directory = new ScratchDirectory(run.dataDir);
   await using group = new ParticipantGroup(run.signal);
   const dataDir = directory.path;
-  let owner = await opened(group, { dataDir, shared: false, size: run.nodes });
+  let owner = await startWithStore(group, { dataDir, shared: false, size: run.nodes });
   await owner.call('fill', run.keys);
   let { keys } = run;
   const times = { plain: [] as number[], shared: [] as number[], takeover: [] as number[] };
@@ -433,7 +438,7 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Proces
       const key = `key${keys}`;
       const isTakeover = way === 'takeover';
       const next = await (isTakeover
-        ? opened(group, { dataDir, shared: true, size: run.nodes })
+        ? startWithStore(group, { dataDir, shared: true, size: run.nodes })
         : group.start());
       if (isTakeover) found.push(await next.call('takeOver', { pid: owner.pid, key }));
       await owner.kill();
@@ -464,17 +469,17 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Proces
  * Times a host failover with `run.waiters` joiners, until each of them has had a write
  * acknowledged. As the reference, each round first opens an unshared directory of the same size.
  */
-async function handOverInCrowd(run: Run): Promise<ProcessRow> {
+async function measureFailoverWithWaiters(run: Run): Promise<ProcessRow> {
   using directory = new ScratchDirectory(run.dataDir);
   await using group = new ParticipantGroup(run.signal);
   const plain = { dataDir: join(directory.path, 'plain'), shared: false, size: run.nodes };
   const shared = { dataDir: join(directory.path, 'shared'), shared: true, size: run.nodes };
-  let [owner, host] = [await opened(group, plain), await opened(group, shared)];
+  let [owner, host] = [await startWithStore(group, plain), await startWithStore(group, shared)];
   for (const one of [owner, host]) await one.call('fill', smallKeys);
   const waiters: ParticipantProcess[] = [];
   const [openings, takeovers] = [[] as number[], [] as number[]];
   for (let round = 0; round < run.rounds; round += 1) {
-    while (waiters.length < run.waiters) waiters.push(await opened(group, shared));
+    while (waiters.length < run.waiters) waiters.push(await startWithStore(group, shared));
     await owner.kill();
     owner = await group.start();
     openings.push(await owner.call('open', { ...plain, key: 'key0' }));
@@ -499,7 +504,7 @@ async function openIdle(
   run: Run,
 ): Promise<Record<'shared' | 'plain', ParticipantProcess[]>> {
   const plain = [
-    await opened(group, {
+    await startWithStore(group, {
       dataDir: join(run.dataDir, 'idle-plain'),
       shared: false,
       size: run.nodes,
@@ -508,7 +513,7 @@ async function openIdle(
   const shared: ParticipantProcess[] = [];
   while (shared.length <= idleJoiners) {
     shared.push(
-      await opened(group, {
+      await startWithStore(group, {
         dataDir: join(run.dataDir, 'idle-shared'),
         shared: true,
         size: run.nodes,

@@ -7,8 +7,8 @@
  * `QueueDriver` in `jobs/queues.ts`. A round times how long the workers take to finish `--jobs`
  * jobs.
  *
- * `speeds` and `waits` compare balsa with BullMQ on Redis, if both are installed. `features` and
- * `longQueues` measure how much job results, groups, limits and large backlogs slow balsa down.
+ * `measureThroughput` and `measureStartLatency` compare balsa with BullMQ on Redis, if both are installed. `measureFeatures` and
+ * `measureBacklogs` measure how much job results, groups, limits and large backlogs slow balsa down.
  */
 
 import { join } from 'node:path';
@@ -32,13 +32,13 @@ import {
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { batchJobs, type JobKind, pauseMs, pollMs, type Worked } from './jobs/queues.js';
+import { batchJobs, type JobKind, pauseMs, pollMs, type WorkerStats } from './jobs/queues.js';
 
 const processCount = 4;
 const concurrencies = [2, 16] as const;
 const dayMs = 86_400_000;
 const groupsMax = 1_000;
-const farLimits = { activeMax: 1_000, startsMax: 1_000_000, windowMs: 1_000 };
+const unreachedLimits = { activeMax: 1_000, startsMax: 1_000_000, windowMs: 1_000 };
 
 const options = {
   only: setting(
@@ -117,8 +117,10 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   run.reportProgress(0, 'warming up');
   for (const redis of [undefined, run.redis, undefined]) await freshRound(run, 4, { redis });
   const ratios: RatioRow[] = [];
-  if (size.only !== 'backlog') ratios.push(...(await speeds(run)), ...(await waits(run)));
-  if (size.only !== 'bullmq') ratios.push(...(await features(run)), ...(await longQueues(run)));
+  if (size.only !== 'backlog')
+    ratios.push(...(await measureThroughput(run)), ...(await measureStartLatency(run)));
+  if (size.only !== 'bullmq')
+    ratios.push(...(await measureFeatures(run)), ...(await measureBacklogs(run)));
   return { ratios, disk: subject.disk };
 }
 
@@ -133,7 +135,7 @@ function medianOf<Name extends string>(
  * Measures jobs per second, compared with BullMQ, and store commits per job, at each worker
  * concurrency.
  */
-async function speeds(run: Run): Promise<RatioRow[]> {
+async function measureThroughput(run: Run): Promise<RatioRow[]> {
   const rows: RatioRow[] = [];
   for (const [at, concurrency] of concurrencies.entries()) {
     const workers = `${processCount} × ${concurrency}`;
@@ -158,7 +160,7 @@ async function speeds(run: Run): Promise<RatioRow[]> {
  * Measures the latency from `add` to the start of the handler when the workers are idle, compared
  * with BullMQ.
  */
-async function waits(run: Run): Promise<RatioRow[]> {
+async function measureStartLatency(run: Run): Promise<RatioRow[]> {
   const { host, samples } = run;
   run.reportProgress(0.5, 'from add to the handler');
   const spreadIn = async (redis?: string) => {
@@ -185,7 +187,7 @@ async function waits(run: Run): Promise<RatioRow[]> {
  * Compares the throughput of plain jobs with that of jobs with stored results, in groups, and under
  * limits that are never reached.
  */
-async function features(run: Run): Promise<RatioRow[]> {
+async function measureFeatures(run: Run): Promise<RatioRow[]> {
   run.reportProgress(0.55, 'results and groups');
   const groups = Math.min(groupsMax, run.jobs);
   const entry = (name: string, kind: JobKind) => ({ name, kind, rounds: [] as Round[] });
@@ -193,7 +195,7 @@ async function features(run: Run): Promise<RatioRow[]> {
   const others = [
     entry('with results', { keepMs: dayMs }),
     entry(`in ${count(groups)} groups`, { groups }),
-    entry('under limits that are not reached', { limits: farLimits }),
+    entry('under limits that are not reached', { limits: unreachedLimits }),
   ];
   // The first pass only warms up the code for each kind of job.
   for (let turn = 0; turn <= run.rounds; turn += 1) {
@@ -217,19 +219,19 @@ function speedOf(name: string, rounds: readonly Round[]): Figure {
  * queue. The backlog consists of waiting jobs, delayed jobs, or jobs blocked behind a running job
  * of their group.
  */
-async function longQueues(run: Run): Promise<RatioRow[]> {
+async function measureBacklogs(run: Run): Promise<RatioRow[]> {
   const { host, jobs, backlog } = run;
   /**
-   * Runs the rounds with `left` jobs waiting or active at the start of each. If `behind` is given,
+   * Runs the rounds with `left` jobs waiting or active at the start of each. If `backlogKind` is given,
    * the queue first gets a backlog of that kind, which the rounds never process.
    */
-  const roundsWith = async (left: number, behind?: JobKind): Promise<Round[]> => {
+  const roundsWith = async (left: number, backlogKind?: JobKind): Promise<Round[]> => {
     await useQueue(run);
-    if (behind) await host.callQueue('fill', backlog, behind);
-    if (behind?.groups) await host.callQueue('hold');
+    if (backlogKind) await host.callQueue('fill', backlog, backlogKind);
+    if (backlogKind?.groups) await host.callQueue('hold');
     const rounds: Round[] = [];
     while (rounds.length < run.rounds) rounds.push(await round(run, concurrencies[1], left));
-    if (behind?.groups) await host.callQueue('stop');
+    if (backlogKind?.groups) await host.callQueue('stop');
     await host.callQueue('clear');
     return rounds;
   };
@@ -241,10 +243,10 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
     ['in a busy group', jobs + backlog, { groups: 1 }],
   ] as const;
   const rows: RatioRow[] = [];
-  for (const [at, [state, left, behind]] of backlogs.entries()) {
+  for (const [at, [state, left, backlogKind]] of backlogs.entries()) {
     const name = `${count(backlog)} ${state}`;
     run.reportProgress(0.7 + 0.1 * at, name);
-    const long = await roundsWith(left, behind);
+    const long = await roundsWith(left, backlogKind);
     const [what, figure] = [`counts(), ${name}`, medianOf(long, 'countingMs')];
     rows.push(
       withReference(speedOf(name, long), reference, medianOf(short, 'perSecond')),
@@ -308,7 +310,7 @@ async function startWorkers({ workers }: Run, concurrency: number): Promise<void
  * Stops the workers, and throws unless the number of handler calls equals the number of finished
  * jobs. `total` is the number of jobs that the queue has held since the workers started.
  */
-async function stopWorkers({ host, workers }: Run, total: number): Promise<Worked[]> {
+async function stopWorkers({ host, workers }: Run, total: number): Promise<WorkerStats[]> {
   const worked = await Promise.all(workers.map((one) => one.callQueue('stop')));
   const gone = total - (await host.callQueue('untilLeft', total));
   const calls = worked.reduce((sum, one) => sum + one.count, 0);

@@ -59,14 +59,16 @@ export const recovery: Benchmark = benchmark({
     assertSpace(path, bytes);
     const written = await writeLog(subject, { ...size, bytes, tell: context.reportProgress });
     const logBytes = logBytesIn(path);
-    const caches: readonly CacheState[] = (await forget(path)) ? ['cold', 'warm'] : ['warm'];
+    const caches: readonly CacheState[] = (await evictFromPageCache(path))
+      ? ['cold', 'warm']
+      : ['warm'];
     const cases = [];
     for (const [at, cache] of caches.entries()) {
       context.reportProgress(0.5 + (0.5 * at) / caches.length, `recovering, ${cache} cache`);
       const served: Elapsed[] = [];
       while (served.length < recoveries) {
-        if (cache === 'cold') await forget(path);
-        const { store, elapsed } = await timeOpening(() => subject.open(longest));
+        if (cache === 'cold') await evictFromPageCache(path);
+        const { store, elapsed } = await timeOpening(() => subject.open(longLogOptions));
         await using cluster = store;
         served.push(elapsed);
         const { digest } = await cluster.inspect(nodeId);
@@ -79,7 +81,7 @@ export const recovery: Benchmark = benchmark({
       // The elapsed time and the process's CPU time until the first read returned.
       const servedMs = served.map((one) => one.ms);
       const cpuMs = served.map((one) => one.cpuMs);
-      if (cache === 'cold') await forget(path);
+      if (cache === 'cold') await evictFromPageCache(path);
       const steps = await measureSteps(join(path, nodeId), { logBytesMax, signal: subject.signal });
       cases.push({ cache, servedMs, servedMsSpread: spreadOf(servedMs), cpuMs, steps });
     }
@@ -127,7 +129,7 @@ const unsavedBytesMax = logBytesMax / 2 - 2 ** 24;
  * the space that entries leave unused at the ends of segments, could make the log count as half
  * full earlier.
  */
-const longest: ClusterOptions = {
+const longLogOptions: ClusterOptions = {
   nodes: [nodeId],
   ...{ logBytesMax, checkpointBytes: 2 ** 30, entryBytesMax: 2 ** 16 },
   ...{ requestTimeoutMs: 600_000, startTimeoutMs: 600_000 },
@@ -152,9 +154,9 @@ interface LogSize {
 async function writeLog(subject: Subject, options: LogSize) {
   const { bytes, keys, valueBytes, tell: reportProgress } = options;
   const { path, signal } = subject;
-  await using cluster = await subject.open(longest);
+  await using cluster = await subject.open(longLogOptions);
   const fitting = Math.floor(callBytes / (valueBytes + commandBytes));
-  const together = Math.min(keys, Math.max(1, fitting));
+  const keysPerCall = Math.min(keys, Math.max(1, fitting));
   const value = Buffer.alloc(valueBytes, 'a');
   let writes = 0;
   const write = async (): Promise<void> => {
@@ -162,8 +164,8 @@ async function writeLog(subject: Subject, options: LogSize) {
       signal.throwIfAborted();
       reportProgress((0.5 * done) / bytes, 'writing the log');
       const first = writes;
-      writes += together;
-      const names = Array.from({ length: together }, (_, at) => `key${(first + at) % keys}`);
+      writes += keysPerCall;
+      const names = Array.from({ length: keysPerCall }, (_, at) => `key${(first + at) % keys}`);
       await cluster.setMany(names.map((name) => [name, value]));
     }
   };
@@ -192,7 +194,7 @@ function logBytesIn(directory: string): number {
  * Evicts the log's files from the operating system's page cache. Returns false if that is not
  * possible here.
  */
-async function forget(directory: string): Promise<boolean> {
+async function evictFromPageCache(directory: string): Promise<boolean> {
   const names = readdirSync(join(directory, nodeId)).filter((name) => segmentName.test(name));
   for (const name of names) {
     const path = join(directory, nodeId, name);

@@ -50,7 +50,7 @@ export const reelection: Benchmark = benchmark({
     'terms that a course project found with its own nodes. The others find a cut by their ' +
     'election timeout, and are told of a crash at once.',
   options: {
-    nodes: { ...settings.survivors, default: 8 },
+    nodes: { ...settings.faultTolerantNodes, default: 8 },
     failed: {
       help: 'how many fail at once',
       ...settings.listOf(integer({ min: 1, max: 4 })),
@@ -79,14 +79,14 @@ export const reelection: Benchmark = benchmark({
       for (let trial = 0; trial < trials; trial += 1) {
         const done = (cases.length + trial / trials) / failed.length;
         context.reportProgress(done, `${count} of ${size} fail, trial ${trial + 1}`);
-        elected.push(await fail(cluster, { count, fault, prng, signal: subject.signal }));
+        elected.push(await runTrial(cluster, { count, fault, prng, signal: subject.signal }));
       }
       const terms = elected.map((one) => one.terms);
       const times = elected.map((one) => one.ms);
       const spreads = { termSpread: spreadOf(terms), msSpread: spreadOf(times) };
       cases.push({ failed: count, terms, ms: times, ...spreads });
     }
-    await settled(cluster, subject.signal);
+    await waitUntilHealthy(cluster, subject.signal);
     return { cases, electionTimeoutMs: cluster.options.electionTimeout };
   },
   rows: ({ cases }) => cases,
@@ -119,8 +119,8 @@ export const reelection: Benchmark = benchmark({
   ],
 });
 
-function shareOf(terms: readonly number[], isMeant: (term: number) => boolean): number {
-  return terms.filter(isMeant).length / terms.length;
+function shareOf(terms: readonly number[], matches: (term: number) => boolean): number {
+  return terms.filter(matches).length / terms.length;
 }
 
 interface Trial {
@@ -134,7 +134,7 @@ interface Trial {
  * Runs one trial: fails `count` nodes including the leader, waits for a new leader, and restores
  * the failed nodes. Returns how many terms and how many ms the election took.
  */
-async function fail(cluster: Cluster, { count, fault, prng, signal }: Trial) {
+async function runTrial(cluster: Cluster, { count, fault, prng, signal }: Trial) {
   // Wait a random time, because failing always right after a heartbeat would bias the result.
   const waitMs = prng.int(0, cluster.options.heartbeatMs);
   const { nodeId: leader, term } = await steadyLeader(cluster, { waitMs, signal });
@@ -145,7 +145,7 @@ async function fail(cluster: Cluster, { count, fault, prng, signal }: Trial) {
     when: (event) => event.term > term && !failed.includes(event.nodeId),
   });
   const beganMs = systemClock.nowMs();
-  const recover = await begin(cluster, failed, fault);
+  const recover = await injectFault(cluster, failed, fault);
   const { term: newTerm, at } = await elected;
   await recover();
   return { terms: newTerm - term, ms: at - beganMs };
@@ -160,7 +160,7 @@ async function steadyLeader(
   { waitMs, signal }: { waitMs: number; signal: AbortSignal },
 ): Promise<{ readonly nodeId: NodeId; readonly term: number }> {
   for (;;) {
-    const nodeId = await settled(cluster, signal);
+    const nodeId = await waitUntilHealthy(cluster, signal);
     const term = statusOf(cluster, nodeId).currentTerm;
     await pause(waitMs, signal);
     // On a busy machine the node may have lost its leadership in the meantime, and then its failure
@@ -173,7 +173,7 @@ async function steadyLeader(
 /**
  * Resolves to the leader once all nodes are running, follow it, and have applied the same entries.
  */
-async function settled(cluster: Cluster, signal: AbortSignal): Promise<NodeId> {
+async function waitUntilHealthy(cluster: Cluster, signal: AbortSignal): Promise<NodeId> {
   for (;;) {
     await cluster.waitForConverged({ signal, timeoutMs: 30_000 });
     const leader = await cluster.waitForLeader({ signal });
@@ -183,7 +183,7 @@ async function settled(cluster: Cluster, signal: AbortSignal): Promise<NodeId> {
 }
 
 /** Makes the given nodes fail, and returns a function that restores them. */
-async function begin(
+async function injectFault(
   cluster: Cluster,
   failed: readonly NodeId[],
   fault: Fault,

@@ -33,7 +33,7 @@ export const replace: Benchmark = benchmark({
     '`ratio` divides the second by the first. `failed` and `elections` count from the call on. ' +
     '`max after` is the slowest write just after the call, while the old node is freed.',
   options: {
-    nodes: settings.survivors,
+    nodes: settings.faultTolerantNodes,
     keys: { ...settings.keys, default: 1_000_000 },
     valueBytes: settings.valueBytes,
     rate: { ...settings.rate, default: 5_000 },

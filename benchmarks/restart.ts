@@ -51,12 +51,12 @@ export const restart: Benchmark = benchmark({
     let directoryBytesMost = 0;
     const onProgress = (done: number): void => {
       context.reportProgress((0.8 * done) / calls, 'writing');
-      directoryBytesMost = Math.max(directoryBytesMost, bytesOfFullest(subject));
+      directoryBytesMost = Math.max(directoryBytesMost, largestNodeDirectoryBytes(subject));
     };
     const written = await writeKeys({ ...size, store: first, calls, signal, onProgress });
     await first.close();
 
-    const directoryBytes = bytesOfFullest(subject);
+    const directoryBytes = largestNodeDirectoryBytes(subject);
     const openedMs: number[] = [];
     const served: Elapsed[] = [];
     const closed: Elapsed[] = [];
@@ -101,7 +101,7 @@ export const restart: Benchmark = benchmark({
 const longTimeouts = { requestTimeoutMs: 60_000, startTimeoutMs: 60_000 };
 
 /** Returns the size of the largest node directory. */
-function bytesOfFullest({ path }: Subject): number {
+function largestNodeDirectoryBytes({ path }: Subject): number {
   return Math.max(...readdirSync(path).map((node) => bytesIn(join(path, node))));
 }
 

@@ -17,7 +17,7 @@ import {
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { Floor } from './harness/floor.js';
+import { LatencyFloor } from './harness/floor.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';
@@ -101,7 +101,7 @@ async function measure(
 
 /** Returns the median latency of a write on bare threads, in µs. */
 async function floorOf({ path, signal }: Subject, seconds: number): Promise<number> {
-  await using floor = new Floor(path);
+  await using floor = new LatencyFloor(path);
   // The first write is not timed, because it has to wait for the threads to start.
   await floor.write();
   return (await timeWrites(() => floor.write(), seconds / 2, signal)).p50;

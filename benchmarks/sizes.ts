@@ -8,12 +8,12 @@
 
 import { mebibytes } from '../src/base/format/figures.js';
 import { integer } from '../src/base/options/options.js';
-import type { Throughput } from './cluster/run.js';
+import type { RunResult } from './cluster/run.js';
 import { measurePoint } from './cluster/sweep.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 
-interface Size extends Throughput {
+interface Size extends RunResult {
   readonly nodes: number;
   /** The CPU time per operation, summed over all threads. */
   readonly cpuMicrosPerOp: number;

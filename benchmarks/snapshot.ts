@@ -37,7 +37,7 @@ const options = {
 };
 
 /** One row of the table: the results either during snapshots or outside them. */
-interface Side extends TurnTimes {
+interface PeriodRow extends TurnTimes {
   readonly name: string;
   readonly writes: number;
   readonly latencyMicros: LatencyMicros;
@@ -66,7 +66,7 @@ export const snapshot: Benchmark = benchmark({
     snapshots,
     snapshotMs,
     ratio,
-  }: Awaited<ReturnType<typeof run>>): readonly Side[] => [
+  }: Awaited<ReturnType<typeof run>>): readonly PeriodRow[] => [
     { name: 'saving', ...saving, snapshots, snapshotMs, ratio },
     { name: 'otherwise', ...otherwise },
   ],
@@ -138,8 +138,11 @@ async function run(
     snapshots: saved.length,
     ratio: writes.saving.latencyMicros.p99 / Math.max(1, writes.otherwise.latencyMicros.p99),
     snapshotMs: saved.length === 0 ? undefined : savingMs / saved.length,
-    saving: { ...join(reports.map(({ saving }) => saving)), ...writes.saving },
-    otherwise: { ...join(reports.map(({ otherwise }) => otherwise)), ...writes.otherwise },
+    saving: { ...mergeTurnTimes(reports.map(({ saving }) => saving)), ...writes.saving },
+    otherwise: {
+      ...mergeTurnTimes(reports.map(({ otherwise }) => otherwise)),
+      ...writes.otherwise,
+    },
     verified: await verifyRun(
       cluster,
       [written.writeRecord, warm.writeRecord, writeRecord],
@@ -177,7 +180,7 @@ function splitCalls(calls: readonly number[], saves: readonly Save[]) {
  * Merges the turn statistics of all nodes by adding the counts and taking the maximum of each
  * duration.
  */
-function join(all: readonly TurnTimes[]): TurnTimes {
+function mergeTurnTimes(all: readonly TurnTimes[]): TurnTimes {
   const latest = (name: keyof TurnTimes['loopDelayMs']): number =>
     Math.max(...all.map(({ loopDelayMs }) => loopDelayMs[name]));
   const own = all.flatMap((times) => times.own ?? []);

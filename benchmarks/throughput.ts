@@ -12,7 +12,7 @@ import { pointSettings } from './cluster/point.js';
 import { measurePoint } from './cluster/sweep.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 
-export type { Throughput } from './cluster/run.js';
+export type { RunResult } from './cluster/run.js';
 
 export const throughput: Benchmark = benchmark({
   name: 'throughput',

@@ -19,7 +19,7 @@ import { PeerFailure } from './harness/peer-failure.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { medians } from './harness/turns.js';
+import { interleavedMedians } from './harness/turns.js';
 import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.js';
 
 const sliceMs = 200;
@@ -132,11 +132,11 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const ready: Record<string, ParticipantProcess | undefined> = {};
   for (const [at, contestant] of contestants.entries()) {
     reportProgress(at / (2 * contestants.length), `warming up ${contestant.name}`);
-    ready[contestant.name] = await warmedUp(contestant, run);
+    ready[contestant.name] = await startAndWarmUp(contestant, run);
   }
   reportProgress(0.5, 'taking turns');
   const slices = Math.ceil((1_000 * size.seconds) / sliceMs);
-  const speeds = await medians(ready, slices, (one) =>
+  const speeds = await interleavedMedians(ready, slices, (one) =>
     one.call('transactions', size, Math.min(sliceMs, 1_000 * size.seconds)),
   );
   for (const [name, one] of Object.entries(ready)) {
@@ -151,7 +151,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
  * Starts a process for a contestant, creates its counters and warms it up. Returns `undefined` if
  * the store is not installed.
  */
-async function warmedUp(
+async function startAndWarmUp(
   { store, data }: Contestant,
   { group, redis, dataDir, keys, outstanding, seconds }: Run,
 ): Promise<ParticipantProcess | undefined> {

@@ -96,11 +96,11 @@ async function reads(cluster: Cluster, { seconds, context }: Size): Promise<Figu
   const both = async (beside: string): Promise<Figure[]> => [
     {
       what: `peek${beside}`,
-      micros: await timeOf(seconds / 4, (key) => peekOrGet(cluster, key)),
+      micros: await timeReads(seconds / 4, (key) => peekOrGet(cluster, key)),
     },
     {
       what: `await get${beside}`,
-      micros: await timeOf(seconds / 4, (key) => cluster.get(key)),
+      micros: await timeReads(seconds / 4, (key) => cluster.get(key)),
     },
   ];
   // The first run only warms up the JIT compiler.
@@ -142,7 +142,7 @@ function peekOrGet(cluster: Cluster, key: string): unknown {
  * Returns the time per read in µs, as the median over repeated passes through all keys. Each pass
  * is timed as a whole, because reading the clock costs as much as reading a key.
  */
-async function timeOf(seconds: number, read: (key: string) => unknown): Promise<number> {
+async function timeReads(seconds: number, read: (key: string) => unknown): Promise<number> {
   const names = Array.from({ length: readKeys }, (_, at) => `key${at}`);
   const times: number[] = [];
   const endMs = systemClock.nowMs() + 1_000 * seconds;

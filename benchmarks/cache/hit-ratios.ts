@@ -6,7 +6,7 @@
 import { withReference } from '../harness/ratio-row.js';
 import { textBytes } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { renew, Stage } from './stage.js';
+import { CacheTestbed, resetCaches } from './stage.js';
 import { hitsOfLru, type Trace } from './traces.js';
 
 /**
@@ -17,16 +17,16 @@ const sizeLimitBytesMin = 100_000;
 
 /** Returns one row per trace. The cache is sized for about a tenth of the trace's distinct keys. */
 export async function hitRatios(run: Run, traces: readonly Trace[]): Promise<CacheRow[]> {
-  await using stage = new Stage(run, 'in memory');
+  await using testbed = new CacheTestbed(run, 'in memory');
   // The hit ratio does not depend on the number of nodes, and sequential calls are fastest without
   // worker threads.
-  const one = await stage.join({ size: 1, threads: 0 });
+  const one = await testbed.join({ size: 1, threads: 0 });
   const rows = [];
   for (const [at, { name, keys }] of traces.entries()) {
     const what = `hit ratio, ${name}`;
     run.reportProgress(at / traces.length, what);
     const bytesMax = Math.max(sizeLimitBytesMin, Math.round(new Set(keys).size / 10) * textBytes);
-    await renew([one], bytesMax);
+    await resetCaches([one], bytesMax);
     const hits = await one.callCaches('replay', 'cache', keys);
     const { entries } = await one.callCaches('stats');
     const theirs = run.hasRedis ? await one.callCaches('replay', 'redis', keys) : undefined;

@@ -9,7 +9,7 @@
 import { withReference } from '../harness/ratio-row.js';
 import type { HitLoad } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { inTurns, renew, Stage } from './stage.js';
+import { CacheTestbed, measureInterleaved, resetCaches } from './stage.js';
 
 export const hitKeys = 1_000;
 export const hitSliceMs = 100;
@@ -32,14 +32,14 @@ const small = {
 } as const;
 
 export async function hits(run: Run): Promise<CacheRow[]> {
-  await using stage = new Stage(run, 'on disk');
-  const [host, guest] = [await stage.join(), await stage.join()];
+  await using testbed = new CacheTestbed(run, 'on disk');
+  const [host, guest] = [await testbed.join(), await testbed.join()];
   const places = [
     ['host', host, 1, { ...calls, ...small }],
     ['guest, 1 in flight', guest, 1, calls],
     ['guest, 64 in flight', guest, 64, calls],
   ] as const;
-  await renew([host, guest], bytesMax);
+  await resetCaches([host, guest], bytesMax);
   const rows: CacheRow[] = [];
   for (const [at, [place, one, outstanding, kinds]] of places.entries()) {
     for (const [name, kind] of Object.entries(kinds)) {
@@ -48,7 +48,7 @@ export async function hits(run: Run): Promise<CacheRow[]> {
       const load: HitLoad = { ...kind, outstanding };
       const hasRedis = run.hasRedis && !load.isTagged;
       await one.callCaches('prepare', load);
-      const micros = await inTurns({ ...run, hasRedis }, async (side) => {
+      const micros = await measureInterleaved({ ...run, hasRedis }, async (side) => {
         return 1e6 / (await one.callCaches('hits', side, load, hitSliceMs));
       });
       const row = withReference(

@@ -8,11 +8,11 @@
  * installed.
  */
 import { count } from '../../src/base/format/figures.js';
-import { bytesBelow } from '../harness/disk.js';
+import { directoryBytes } from '../harness/disk.js';
 import { withReference } from '../harness/ratio-row.js';
 import type { Sizes } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { renew, Stage } from './stage.js';
+import { CacheTestbed, resetCaches } from './stage.js';
 
 type Sample = Sizes & { readonly diskBytes: number };
 
@@ -24,9 +24,9 @@ const names: Readonly<Record<keyof Sample, string>> = {
 
 export async function memory(run: Run): Promise<CacheRow[]> {
   const { floods, hasRedis } = run;
-  await using stage = new Stage(run, 'on disk');
-  const host = await stage.join();
-  await renew([host], run.bytesMax);
+  await using testbed = new CacheTestbed(run, 'on disk');
+  const host = await testbed.join();
+  await resetCaches([host], run.bytesMax);
   const samplesOf = async (side: 'cache' | 'redis', directory: string): Promise<Sample[]> => {
     const samples: Sample[] = [];
     while (samples.length < floods) {
@@ -35,13 +35,16 @@ export async function memory(run: Run): Promise<CacheRow[]> {
         `flooding ${side}`,
       );
       await host.callCaches('flood', side);
-      samples.push({ ...(await host.callCaches('sizes', side)), diskBytes: bytesBelow(directory) });
+      samples.push({
+        ...(await host.callCaches('sizes', side)),
+        diskBytes: directoryBytes(directory),
+      });
     }
     return samples;
   };
-  const ours = await samplesOf('cache', stage.storeDirectory);
+  const ours = await samplesOf('cache', testbed.storeDirectory);
   await host.callCaches('assertFull');
-  const theirs = hasRedis ? await samplesOf('redis', stage.redisDirectory) : undefined;
+  const theirs = hasRedis ? await samplesOf('redis', testbed.redisDirectory) : undefined;
   const half = floods >> 1;
   return (Object.keys(names) as (keyof Sample)[]).map((name) => {
     const peakOf = (samples: Sample[]): number => Math.max(...samples.map((one) => one[name]));

@@ -10,7 +10,7 @@ import type { ParticipantProcess } from '../harness/participant-process.js';
 import { withReference } from '../harness/ratio-row.js';
 import type { SetLoad } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { inTurns, renew, Stage } from './stage.js';
+import { CacheTestbed, measureInterleaved, resetCaches } from './stage.js';
 
 export const processCount = 4;
 export const setSliceMs = 150;
@@ -23,17 +23,17 @@ export async function sets(run: Run): Promise<CacheRow[]> {
 }
 
 async function inMemory(run: Run): Promise<CacheRow[]> {
-  await using stage = new Stage(run, 'in memory');
-  const host = await stage.join();
+  await using testbed = new CacheTestbed(run, 'in memory');
+  const host = await testbed.join();
   const reportProgress = (done: number, what: string): void => run.reportProgress(0.2 * done, what);
   return await measure({ ...run, reportProgress }, [host], casesOf('in memory', host));
 }
 
 async function onDisk(run: Run): Promise<CacheRow[]> {
-  await using stage = new Stage(run, 'on disk');
-  const [host, guest] = [await stage.join(), await stage.join()];
+  await using testbed = new CacheTestbed(run, 'on disk');
+  const [host, guest] = [await testbed.join(), await testbed.join()];
   const all = [host, guest];
-  while (all.length < processCount) all.push(await stage.join());
+  while (all.length < processCount) all.push(await testbed.join());
   const reportProgress = (done: number, what: string): void =>
     run.reportProgress(0.2 + 0.8 * done, what);
   return await measure({ ...run, reportProgress }, all, [
@@ -55,7 +55,7 @@ function casesOf(name: string, one: ParticipantProcess): Case[] {
 
 /** Fills a new cache, and then measures the combined writes per second of each case's processes. */
 async function measure(run: Run, all: Writers, cases: readonly Case[]): Promise<CacheRow[]> {
-  await renew(all, run.bytesMax);
+  await resetCaches(all, run.bytesMax);
   // Every process takes part in filling the cache, so that its code is warm before it is measured.
   for (const side of ['cache', 'cache', 'plain'] as const) {
     await Promise.all(all.map((one) => one.callCaches('flood', side)));
@@ -65,7 +65,7 @@ async function measure(run: Run, all: Writers, cases: readonly Case[]): Promise<
   for (const [at, [name, writers, load]] of cases.entries()) {
     const what = `sets a second, ${name}`;
     run.reportProgress(at / cases.length, what);
-    const speeds = await inTurns(run, async (side) => {
+    const speeds = await measureInterleaved(run, async (side) => {
       const each = writers.map((one) => one.callCaches('sets', side, load, setSliceMs));
       return (await Promise.all(each)).reduce((sum, speed) => sum + speed);
     });

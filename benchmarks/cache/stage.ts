@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.js';
 import { startRedis } from '../harness/redis-server.js';
-import { medians } from '../harness/turns.js';
+import { interleavedMedians } from '../harness/turns.js';
 import type { CacheSide } from '../jobs/caches.js';
 import type { OpenInput } from '../jobs/participant.js';
 import type { Run } from './run.js';
@@ -19,7 +19,7 @@ import type { Run } from './run.js';
 /**
  * Owns the processes and temporary directories of one measurement, and removes them when disposed.
  */
-export class Stage implements AsyncDisposable {
+export class CacheTestbed implements AsyncDisposable {
   readonly storeDirectory: string;
   readonly redisDirectory: string;
   readonly #run: Run;
@@ -73,7 +73,10 @@ export class Stage implements AsyncDisposable {
  * Opens an empty cache with the size limit `bytesMax` in all processes. Redis is emptied and gets
  * the same limit.
  */
-export async function renew(all: readonly ParticipantProcess[], bytesMax: number): Promise<void> {
+export async function resetCaches(
+  all: readonly ParticipantProcess[],
+  bytesMax: number,
+): Promise<void> {
   for (const one of all) await one.callCaches('open', bytesMax);
   await all[0]?.callCaches('empty');
 }
@@ -82,12 +85,12 @@ export async function renew(all: readonly ParticipantProcess[], bytesMax: number
  * Calls `measureSlice` for the sides in alternation, and returns the median result of each. The two
  * balsa sides are warmed up first.
  */
-export async function inTurns(
+export async function measureInterleaved(
   { rounds, hasRedis }: Pick<Run, 'rounds' | 'hasRedis'>,
   measureSlice: (side: CacheSide) => Promise<number>,
 ): Promise<{ cache: number; plain: number; redis: number | undefined }> {
   const own = { cache: 'cache', plain: 'plain' } as const;
-  await medians(own, rounds, measureSlice);
+  await interleavedMedians(own, rounds, measureSlice);
   const redis = hasRedis ? ('redis' as const) : undefined;
-  return await medians({ ...own, redis }, rounds, measureSlice);
+  return await interleavedMedians({ ...own, redis }, rounds, measureSlice);
 }

@@ -72,9 +72,9 @@ export function readTrace(path: string, accesses: number = accessesMax): Trace {
     const found = `is ${describe(path)}, which ${why}`;
     return invalidOption('--trace', found, 'a file of 32-bit big-endian keys', cause);
   };
-  let start: ReturnType<typeof startOf>;
+  let start: ReturnType<typeof readFileStart>;
   try {
-    start = startOf(path, 4 * accesses);
+    start = readFileStart(path, 4 * accesses);
   } catch (error) {
     throw traceError(`cannot be read (${(error as NodeJS.ErrnoException).code})`, error);
   }
@@ -95,7 +95,10 @@ export function readTrace(path: string, accesses: number = accessesMax): Trace {
  * Reads the first `bytesMax` bytes of a file, and returns them with the file's size. Returns
  * `undefined` for a directory or a pipe, because opening a pipe could block forever.
  */
-function startOf(path: string, bytesMax: number): { bytes: Buffer; size: number } | undefined {
+function readFileStart(
+  path: string,
+  bytesMax: number,
+): { bytes: Buffer; size: number } | undefined {
   const stats = statSync(path);
   if (!stats.isFile()) return undefined;
   const file = openSync(path, 'r');

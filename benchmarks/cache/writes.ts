@@ -7,13 +7,13 @@
  */
 import { withReference } from '../harness/ratio-row.js';
 import type { CacheRow, Run } from './run.js';
-import { renew, Stage } from './stage.js';
+import { CacheTestbed, resetCaches } from './stage.js';
 
 export async function writes(run: Run): Promise<CacheRow[]> {
   const { accesses = 10_000 } = run;
-  await using stage = new Stage(run, 'in memory');
-  const one = await stage.join({ size: 1, threads: 0 });
-  await renew([one], Math.max(2 ** 17, 100 * accesses));
+  await using testbed = new CacheTestbed(run, 'in memory');
+  const one = await testbed.join({ size: 1, threads: 0 });
+  await resetCaches([one], Math.max(2 ** 17, 100 * accesses));
   const { plain, ...calls } = await one.callCaches('writes', accesses);
   return Object.entries(calls).map(([name, figure]) => {
     const own = { what: `bytes written, a ${name}`, unit: 'perCall', figure } as const;

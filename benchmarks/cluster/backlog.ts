@@ -9,7 +9,7 @@
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
 import { warmupOf } from '../harness/settings.js';
 import { heartbeatOf, type Point } from './point.js';
-import { knownBytesOf, sendMs, slowTripMs } from './theory.js';
+import { knownBytesOf, sendMs, worstRoundTripMs } from './theory.js';
 
 /** The approximate size of a write apart from its value: the key and the command header. */
 const overheadBytes = 20;
@@ -27,7 +27,7 @@ export function heartbeatShareOf(point: Point): number {
 export function writeCostMs(point: Point): number {
   const bytes = knownBytesOf(point) + overheadBytes;
   const linkMs = sendMs(point, bytes) / (1 - heartbeatShareOf(point));
-  return Math.max(linkMs, slowTripMs(point) / writesPerWindow(point, bytes));
+  return Math.max(linkMs, worstRoundTripMs(point) / writesPerWindow(point, bytes));
 }
 
 function writesPerWindow(point: Point, writeBytes: number): number {

@@ -38,7 +38,7 @@ export interface Timeline {
  * all planned faults have been lifted. Other faults, such as the point's network delays, stay
  * active.
  */
-export async function underFaults(
+export async function measureUnderFaults(
   testbed: Testbed,
   point: Point,
   seed: number,

@@ -7,11 +7,11 @@ import { type Spread, spreadOf } from '../../src/base/format/spread.js';
 import type { Downtime } from '../../src/lab/load/downtime.js';
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { roundRate, sum } from '../../src/lab/load/windows.js';
-import { baselineOf, type Throughput } from './run.js';
+import { baselineOf, type RunResult } from './run.js';
 
 type Range = Pick<Spread, 'min' | 'median' | 'max'>;
 
-export interface JoinedRuns extends Throughput {
+export interface AggregatedRuns extends RunResult {
   readonly runs: number;
   /**
    * The distribution, across the runs, of how long writes were unavailable. Absent without faults
@@ -39,14 +39,14 @@ const smallest: Join = (values) => Math.min(...values);
  * Aggregates one or more runs. Fields that are not aggregated, such as the timeline, come from the
  * first run.
  */
-export function joinRuns(runs: readonly Throughput[]): JoinedRuns {
-  const first = runs[0] as Throughput;
-  const all = <Name extends keyof Throughput>(name: Name): Throughput[Name][] =>
+export function aggregateRuns(runs: readonly RunResult[]): AggregatedRuns {
+  const first = runs[0] as RunResult;
+  const all = <Name extends keyof RunResult>(name: Name): RunResult[Name][] =>
     runs.map((run) => run[name]);
   const [latencies, verdicts] = [all('latencyMicros'), all('verified')];
   const reads = runs.flatMap((run) => run.readLatencyMicros ?? []);
   const writes = runs.flatMap((run) => run.writeLatencyMicros ?? []);
-  const joined: Throughput = {
+  const joined: RunResult = {
     ...first,
     opsPerSecond: roundRate(median(all('opsPerSecond'))),
     latencyMicros: joinLatencies(latencies),
@@ -85,7 +85,7 @@ function joinLatencies(runs: readonly LatencyMicros[]): LatencyMicros {
   return { ...fieldsBy(median, runs), max: fieldsBy(largest, runs).max };
 }
 
-function joinDowntimes(samples: readonly Downtime[]): Partial<JoinedRuns> {
+function joinDowntimes(samples: readonly Downtime[]): Partial<AggregatedRuns> {
   if (samples.length === 0) return {};
   const { median: p50, p99, max } = spreadOf(samples.map(({ ms }) => ms));
   return {

@@ -14,9 +14,9 @@ import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 import {
   advisedTimeoutMs,
   roundTripLossOf,
-  slowCallMs,
-  slowTripMs,
   timeoutAdvice,
+  worstCallMs,
+  worstRoundTripMs,
 } from './theory.js';
 
 /**
@@ -49,11 +49,11 @@ export function checkNetworks(points: readonly Point[]): void {
 function timeoutProblemOf(point: Point): string | undefined {
   const { nodes, lossRate = 0 } = point;
   const timeoutMs = electionTimeoutOf(point);
-  if (slowTripMs(point) > timeoutMs - tickOf(point)) {
-    return `needs up to ${ms(slowTripMs(point))} to reach a majority and back`;
+  if (worstRoundTripMs(point) > timeoutMs - tickOf(point)) {
+    return `needs up to ${ms(worstRoundTripMs(point))} to reach a majority and back`;
   }
-  if (slowCallMs(point) >= resendIntervalOf(point)) {
-    return `needs up to ${ms(slowCallMs(point))} to respond to a client`;
+  if (worstCallMs(point) >= resendIntervalOf(point)) {
+    return `needs up to ${ms(worstCallMs(point))} to respond to a client`;
   }
   // Count at most two followers. A larger cluster has more of them, but also needs more for a
   // majority.

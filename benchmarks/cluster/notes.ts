@@ -6,25 +6,28 @@
  */
 import { faultPlanOf } from './fault-steps.js';
 import { electionTimeoutOf, hasNetwork, type Point } from './point.js';
-import type { Throughput } from './run.js';
+import type { RunResult } from './run.js';
 import { timeoutAdvice } from './theory.js';
 
-export type Limit = 'cpu' | 'bandwidth' | 'outstanding';
+export type Bottleneck = 'cpu' | 'bandwidth' | 'outstanding';
 
 /** The utilization at which a resource counts as saturated. */
-const busy = 0.85;
+const saturationRatio = 0.85;
 
 /** Returns the bottleneck that limited throughput, or `undefined` if none is evident. */
-export function limitOf(point: Point, run: Throughput): Limit | undefined {
+export function bottleneckOf(point: Point, run: RunResult): Bottleneck | undefined {
   const { bytesPerSecond = Infinity, rate = Infinity, outstanding } = point;
-  if (run.traffic.busiestLinkBytesPerSecond >= busy * bytesPerSecond) return 'bandwidth';
-  if (!point.virtualTime && Math.max(run.cpu.allCores, run.cpu.busiestThread) >= busy) return 'cpu';
+  if (run.traffic.busiestLinkBytesPerSecond >= saturationRatio * bytesPerSecond) return 'bandwidth';
+  if (!point.virtualTime && Math.max(run.cpu.allCores, run.cpu.busiestThread) >= saturationRatio)
+    return 'cpu';
   // By Little's law, this many calls were on average waiting for the network alone.
   const waiting = (run.opsPerSecond * (run.boundMicros?.call ?? 0)) / 1e6;
-  return waiting >= outstanding / 2 && run.opsPerSecond < busy * rate ? 'outstanding' : undefined;
+  return waiting >= outstanding / 2 && run.opsPerSecond < saturationRatio * rate
+    ? 'outstanding'
+    : undefined;
 }
 
-const limits: Readonly<Record<Limit, string>> = {
+const bottleneckNotes: Readonly<Record<Bottleneck, string>> = {
   cpu: 'Throughput was limited by the CPUs, which all nodes and clients share.',
   bandwidth: 'Throughput was limited by the bandwidth.',
   outstanding:
@@ -42,7 +45,7 @@ const reads: Readonly<Record<Point['readMode'], string>> = {
 /** A note, or `false` if it does not apply. */
 type Note = string | false;
 
-export function notesOf(point: Point, run: Throughput): string[] {
+export function notesOf(point: Point, run: RunResult): string[] {
   const notes = [...setupNotes(point), ...loadNotes(point, run), ...faultNotes(point, run)];
   return notes.filter((note) => note !== false);
 }
@@ -62,9 +65,9 @@ function setupNotes(point: Point): Note[] {
   ];
 }
 
-function loadNotes(point: Point, run: Throughput): Note[] {
+function loadNotes(point: Point, run: RunResult): Note[] {
   const { rate, seconds, fault } = point;
-  const limit = limitOf(point, run);
+  const limit = bottleneckOf(point, run);
   // Correct for the run's duration, which includes the wait for its last call.
   const tail = 1 + (run.boundMicros?.write ?? 0) / 1e6 / seconds;
   const isBehind = rate !== undefined && run.opsPerSecond * tail + 1 / seconds < 0.9 * rate;
@@ -72,7 +75,7 @@ function loadNotes(point: Point, run: Throughput): Note[] {
   const backlog =
     fault === undefined && !hasErrors ? ' Calls queued up, so latency grows with --seconds.' : '';
   return [
-    limit !== undefined && limits[limit],
+    limit !== undefined && bottleneckNotes[limit],
     !point.virtualTime &&
       run.cpu.otherProcesses > 0.25 &&
       'Other processes used more than a quarter of the CPU time.',
@@ -85,7 +88,7 @@ function loadNotes(point: Point, run: Throughput): Note[] {
   ];
 }
 
-function faultNotes(point: Point, run: Throughput): Note[] {
+function faultNotes(point: Point, run: RunResult): Note[] {
   const { fault, rate, readRatio, outstanding } = point;
   if (fault === undefined) {
     const deposed = 'A leader stepped down because messages were late or lost.';

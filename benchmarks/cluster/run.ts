@@ -24,18 +24,18 @@ import type { Context } from '../harness/benchmark.js';
 import type { DiskFigures } from '../harness/disk.js';
 import { warmupOf } from '../harness/settings.js';
 import { requestTimeoutOf } from './cluster-options.js';
-import { type Timeline, underFaults } from './fault-run.js';
+import { measureUnderFaults, type Timeline } from './fault-run.js';
 import { faultPlanOf } from './fault-steps.js';
 import { linksOf } from './links.js';
 import { type CpuUse, Meter, type Traffic } from './meter.js';
 import type { Modules } from './modules.js';
 import { hasNetwork, type Point } from './point.js';
 import type { Testbed } from './testbed.js';
-import { type Bounds, boundsOf } from './theory.js';
-import { bounded } from './workload-checks.js';
+import { type LatencyBounds, latencyBoundsOf } from './theory.js';
+import { withTimeLimit } from './workload-checks.js';
 
 /** The measurements of one run. */
-export interface Throughput extends WindowsSummary {
+export interface RunResult extends WindowsSummary {
   readonly baseline: Baseline | undefined;
   readonly machine: { readonly roundTripMicros: number; readonly ringMessagesPerSecond: number };
   readonly disk: DiskFigures | undefined;
@@ -47,7 +47,7 @@ export interface Throughput extends WindowsSummary {
   /** How often a leader stepped down under load. */
   readonly stepDowns: number;
   /** The theoretical minimum latencies. Absent without an emulated network or `syncMs`. */
-  readonly boundMicros: Bounds | undefined;
+  readonly boundMicros: LatencyBounds | undefined;
   readonly traffic: Traffic;
   readonly cpu: CpuUse;
   /** Absent without faults. */
@@ -63,7 +63,7 @@ export interface Baseline
   readonly ratio: number;
 }
 
-export interface RunContext extends Context, Pick<Modules, 'urls'>, Pick<Throughput, 'machine'> {
+export interface RunContext extends Context, Pick<Modules, 'urls'>, Pick<RunResult, 'machine'> {
   /**
    * The first of the load ids that this run uses. A load id tells apart loads that write the same
    * keys, so no earlier run on this cluster may have used these ids.
@@ -92,7 +92,7 @@ export async function runPoint(
   testbed: Testbed,
   point: Point,
   outer: RunContext,
-): Promise<Throughput> {
+): Promise<RunResult> {
   const { keys, valueBytes, leader } = point;
   const { cluster, clock, disk, signal } = testbed;
   // Every client adds a listener to the signal, so lift the limit on listeners.
@@ -104,7 +104,7 @@ export async function runPoint(
   const load = loadOf(point, urls);
   await using clients = await testbed.openClients(point, { load, seed, firstLoadId: loadId + 1 });
   const calls =
-    urls.workload === undefined ? clients.calls : bounded(clients.calls, clock, timeoutMs);
+    urls.workload === undefined ? clients.calls : withTimeLimit(clients.calls, clock, timeoutMs);
   const measured = new Windows(calls, clock);
   const without = solo && new Windows(clientHere(solo.client, load, context));
   if (urls.workload === undefined && point.readRatio > 0) {
@@ -118,17 +118,19 @@ export async function runPoint(
   // Stop waiting as soon as Ctrl-C is pressed. Under a fault, the load's last calls may otherwise
   // block until they time out.
   const seen = await untilAborted(
-    alternate({ testbed, measured, without }, point, context),
+    measureAlternately({ testbed, measured, without }, point, context),
     signal,
   );
   context.reportProgress(0.9, 'reading everything back');
-  if (solo) await assertKept(solo.client, without?.writeRecords ?? [], signal);
+  if (solo) await assertNoLostWrites(solo.client, without?.writeRecords ?? [], signal);
   const verified = await verify(testbed, point, measured, context);
   const elections = 1 + (await cluster.metrics()).elections - before.elections;
   const summary = measured.summary();
   const baseline = without && baselineOf(summary, without.summary());
   const boundMicros =
-    hasNetwork(point) || point.syncMs !== undefined ? boundsOf(point, seen.leaders) : undefined;
+    hasNetwork(point) || point.syncMs !== undefined
+      ? latencyBoundsOf(point, seen.leaders)
+      : undefined;
   return { ...summary, baseline, machine, disk, verified, elections, boundMicros, ...seen };
 }
 
@@ -148,7 +150,7 @@ export function loadOf(
 }
 
 /** The two loads to compare: `measured` runs on the cluster, and `without` on the baseline. */
-interface Contest {
+interface Comparison {
   readonly testbed: Testbed;
   readonly measured: Windows;
   readonly without: Windows | undefined;
@@ -158,11 +160,11 @@ interface Contest {
  * Installs the emulated network, warms up, and then measures the cluster and the baseline in
  * alternating windows.
  */
-async function alternate(
-  { testbed, measured, without }: Contest,
+async function measureAlternately(
+  { testbed, measured, without }: Comparison,
   point: Point,
   { reportProgress, signal, seed }: Context,
-): Promise<Pick<Throughput, 'leaders' | 'stepDowns' | 'traffic' | 'cpu' | 'timeline'>> {
+): Promise<Pick<RunResult, 'leaders' | 'stepDowns' | 'traffic' | 'cpu' | 'timeline'>> {
   const { seconds, fault, workload } = point;
   const { cluster } = testbed;
   const leaders = new Set([await cluster.waitForLeader({ signal })]);
@@ -198,7 +200,7 @@ async function alternate(
     const done = 0.3 + (0.6 * at) / windows;
     reportProgress(done, 'measuring the cluster');
     if (fault === undefined) await measure();
-    else timeline = await underFaults(testbed, point, seed, measure);
+    else timeline = await measureUnderFaults(testbed, point, seed, measure);
     if (without !== undefined) reportProgress(done, 'measuring without consensus');
     await without?.measure((seconds / windows) * baselineShare);
   }
@@ -233,7 +235,7 @@ async function verify(
 }
 
 /** Throws if the baseline has lost writes, which would make it worthless as a reference. */
-async function assertKept(
+async function assertNoLostWrites(
   store: Store,
   writeRecords: Windows['writeRecords'],
   signal: AbortSignal,

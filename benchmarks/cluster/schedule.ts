@@ -20,10 +20,10 @@ export interface PlannedRun {
    * The first point with the same load. The baseline (the store without consensus) is measured only
    * for that point, and its result is shared.
    */
-  readonly twin: Point;
+  readonly baselinePoint: Point;
   readonly baseline: boolean;
   /** How long to warm up the testbed, if this run opens a new one. */
-  readonly primeSeconds: number;
+  readonly jitWarmupSeconds: number;
   /** Whether to close the testbed after this run. */
   readonly isLast: boolean;
   /** The estimated duration of the run, including setup and verification. */
@@ -35,7 +35,7 @@ export interface PlannedRun {
  */
 const openThreadsMax = 20;
 const openBytesMax = 2 ** 28;
-const primeSecondsMax = 10;
+const jitWarmupSecondsMax = 10;
 /** The approximate time to prepare a load and to verify it. */
 const overheadSeconds = 0.4;
 /** An initial estimate of how much real time a run in virtual time takes. */
@@ -50,20 +50,20 @@ export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun
   return groups.flatMap((group) => {
     const keys = group.map(testbedKey);
     const runOf = (point: Point, at: number, round: number): PlannedRun => {
-      const twin = ordered[loads.indexOf(JSON.stringify(loadOf(point)))] ?? point;
-      const baseline = point.baseline && round === 0 && twin === point;
+      const baselinePoint = ordered[loads.indexOf(JSON.stringify(loadOf(point)))] ?? point;
+      const baseline = point.baseline && round === 0 && baselinePoint === point;
       // These runs get a fresh testbed: a crash leaves a node that is no longer warmed up, and a
       // simulated run must not depend on earlier ones.
       const isAlone = point.virtualTime || point.fault !== undefined;
       const isFirst = isAlone || (round === 0 && keys.indexOf(testbedKey(point)) === at);
       const isLast =
         isAlone || (round === rounds - 1 && keys.lastIndexOf(testbedKey(point)) === at);
-      const primeSeconds = primeSecondsOf(point, points.length * rounds);
+      const jitWarmupSeconds = jitWarmupSecondsOf(point, points.length * rounds);
       const loadSeconds = (point.seconds + warmupOf(point)) * (baseline ? 1 + baselineShare : 1);
       const seconds = point.virtualTime
         ? simulatedRunSeconds
-        : loadSeconds + overheadSeconds + (isFirst ? primeSeconds + 1 : 0);
-      return { point, round, twin, baseline, primeSeconds, isLast, seconds };
+        : loadSeconds + overheadSeconds + (isFirst ? jitWarmupSeconds + 1 : 0);
+      return { point, round, baselinePoint, baseline, jitWarmupSeconds, isLast, seconds };
     };
     return Array.from({ length: rounds }, (_, round) =>
       group.map((point, at) => runOf(point, at, round)),
@@ -75,9 +75,9 @@ export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun
  * Returns how long to warm up a new testbed. The time is proportional to the run, so that a short
  * benchmark stays short. A single run without an emulated network gets only its own warm-up.
  */
-function primeSecondsOf(point: Point, runs: number): number {
+function jitWarmupSecondsOf(point: Point, runs: number): number {
   const factor = runs > 1 ? 5 : hasNetwork(point) ? 1 : 0;
-  return point.warmup === 0 ? 0 : Math.min(primeSecondsMax, factor * point.seconds);
+  return point.warmup === 0 ? 0 : Math.min(jitWarmupSecondsMax, factor * point.seconds);
 }
 
 function groupsOf(points: readonly Point[]): Point[][] {

@@ -20,12 +20,12 @@ import { sum } from '../../src/lab/load/windows.js';
 import type { Context, Result } from '../harness/benchmark.js';
 import { measureRing, measureRoundTrip } from '../mailbox.js';
 import { requestTimeoutOf } from './cluster-options.js';
-import { type JoinedRuns, joinRuns } from './joined-runs.js';
+import { type AggregatedRuns, aggregateRuns } from './joined-runs.js';
 import { Modules } from './modules.js';
-import { type Limit, limitOf, notesOf } from './notes.js';
+import { type Bottleneck, bottleneckOf, notesOf } from './notes.js';
 import { type Point, type PointOptions, pointOf } from './point.js';
 import { checkPoints } from './point-checks.js';
-import { loadOf, type RunContext, runPoint, type Throughput } from './run.js';
+import { loadOf, type RunContext, type RunResult, runPoint } from './run.js';
 import { type PlannedRun, scheduleOf } from './schedule.js';
 import { type Testbed, testbedKey } from './testbed.js';
 import { openThreadedTestbed } from './threaded-testbed.js';
@@ -33,8 +33,8 @@ import { openSimulatedTestbed } from './virtual/simulated-testbed.js';
 import { tryWorkload } from './workload-checks.js';
 
 /** The aggregated results of a point, with its bottleneck, explanatory notes and any failure. */
-export interface Figures extends JoinedRuns {
-  readonly limitedBy: Limit | undefined;
+export interface Figures extends AggregatedRuns {
+  readonly limitedBy: Bottleneck | undefined;
   readonly notes: readonly string[];
   readonly problem: string | undefined;
 }
@@ -57,7 +57,7 @@ export interface SweepProgress {
 const loadsPerRun = 100;
 
 export class Sweep {
-  readonly #runs: ReadonlyMap<Point, Throughput[]>;
+  readonly #runs: ReadonlyMap<Point, RunResult[]>;
   readonly #rounds: number;
   /** The open testbeds, by `testbedKey`. */
   readonly #testbeds = new Map<string, Testbed>();
@@ -78,11 +78,15 @@ export class Sweep {
   get measured(): MeasuredPoint[] {
     return [...this.#runs].flatMap(([point, runs]) => {
       if (runs.length === 0) return [];
-      const joined = joinRuns(runs);
+      const joined = aggregateRuns(runs);
       const isVoid = joined.opsPerSecond === 0 && Object.keys(joined.errors).length > 0;
       const problem =
         point.workload && isVoid ? 'the calls of the workload have failed' : undefined;
-      const remarks = { limitedBy: limitOf(point, joined), notes: notesOf(point, joined), problem };
+      const remarks = {
+        limitedBy: bottleneckOf(point, joined),
+        notes: notesOf(point, joined),
+        problem,
+      };
       return { point, figures: { ...joined, ...remarks } };
     });
   }
@@ -132,11 +136,11 @@ export class Sweep {
   }
 
   async #runOne(planned: PlannedRun, context: RunContext): Promise<void> {
-    const { point, twin, baseline, isLast } = planned;
+    const { point, baselinePoint, baseline, isLast } = planned;
     const key = testbedKey(point);
     const testbed = this.#testbeds.get(key) ?? (await this.#open(planned, context));
     const run = await testbed.run(() => runPoint(testbed, { ...point, baseline }, context));
-    const [measure = run] = this.#runs.get(twin) ?? [];
+    const [measure = run] = this.#runs.get(baselinePoint) ?? [];
     // Only the timeline of the first run is reported.
     const timeline = planned.round === 0 ? run.timeline : undefined;
     this.#runs.get(point)?.push({ ...run, timeline, baseline: measure.baseline });
@@ -147,7 +151,7 @@ export class Sweep {
     await testbed[Symbol.asyncDispose]();
   }
 
-  async #open({ point, primeSeconds }: PlannedRun, context: RunContext): Promise<Testbed> {
+  async #open({ point, jitWarmupSeconds }: PlannedRun, context: RunContext): Promise<Testbed> {
     const { urls, seed, reportProgress } = context;
     const key = testbedKey(point);
     const open = point.virtualTime ? openSimulatedTestbed : openThreadedTestbed;
@@ -167,7 +171,7 @@ export class Sweep {
     }
     reportProgress(0.05, 'warming up');
     const sharers = [...this.#runs.keys()].filter((one) => testbedKey(one) === key);
-    await testbed.prime?.(sharers, primeSeconds);
+    await testbed.warmUpJit?.(sharers, jitWarmupSeconds);
     return testbed;
   }
 }
@@ -198,7 +202,7 @@ export async function measurePoint(
 async function measureMachine(
   point: Point,
   { reportProgress, signal }: Context,
-): Promise<Throughput['machine']> {
+): Promise<RunResult['machine']> {
   if (point.virtualTime) return { roundTripMicros: 0, ringMessagesPerSecond: 0 };
   reportProgress(0, 'what threads and rings can do');
   const seconds = Math.min(0.5, point.seconds / 4);

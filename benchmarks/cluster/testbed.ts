@@ -48,7 +48,7 @@ export interface Testbed extends AsyncDisposable, Pick<Subject, 'disk' | 'signal
   /** Runs work that uses the cluster or the clock. Virtual time advances only during this call. */
   run<T>(work: () => Promise<T>): Promise<T>;
   /** Warms up the JIT compiler for these points. */
-  prime?(points: readonly Point[], seconds: number): Promise<void>;
+  warmUpJit?(points: readonly Point[], seconds: number): Promise<void>;
   openClients(point: Point, load: RunLoad): Promise<{ readonly calls: Clients } & AsyncDisposable>;
   /** Sets the emulated disk sync latency of all running nodes. */
   setSyncMs(syncMs: number): Promise<void>;

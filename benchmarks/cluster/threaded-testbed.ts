@@ -63,7 +63,7 @@ export async function openThreadedTestbed(
     disk: isDiskEmulated ? undefined : subject.disk,
     signal: subject.signal,
     run: (work) => work(),
-    prime: (points, seconds) => prime(threads, points, seconds),
+    warmUpJit: (points, seconds) => warmUpJit(threads, points, seconds),
     openClients: (one, load) => openClients(threads, one, load),
     // On a real disk the fault stalls both the write and the fsync, so each gets half the time.
     setSyncMs: (syncMs) => stallDisks(threads, isDiskEmulated ? syncMs : syncMs / 2),
@@ -98,7 +98,7 @@ async function stallDisks({ cluster }: Threads, stallMs: number): Promise<void> 
  * too few messages pass at a low rate or with a long delay. This load sends many messages, over
  * links with almost no delay.
  */
-async function prime(
+async function warmUpJit(
   { cluster, signal }: Threads,
   points: readonly Point[],
   seconds: number,

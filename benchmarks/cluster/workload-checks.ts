@@ -1,7 +1,7 @@
 /**
  * Guards `balsa bench` against a broken `--workload`, the user's module whose default export makes
  * one call. `tryWorkload` detects a workload that always fails, before the measurement starts.
- * `bounded` detects calls that never settle during it.
+ * `withTimeLimit` detects calls that never settle during it.
  */
 
 import { invalidOption } from '../../src/base/options/options.js';
@@ -62,7 +62,7 @@ function machineAdvice({ machineName }: Trial): string {
  * Wraps the clients with a time limit, so that they reject with `RAFT_INVALID_OPTION` instead of
  * waiting forever for a call.
  */
-export function bounded(clients: Clients, clock: Clock, timeoutMs: number): Clients {
+export function withTimeLimit(clients: Clients, clock: Clock, timeoutMs: number): Clients {
   return (seconds) =>
     within(clock, 1_000 * seconds + timeoutsPerCall * timeoutMs, clients(seconds));
 }

@@ -26,7 +26,7 @@ export interface BareNode {
 const recordBytes = 256;
 const fileBytes = 2 ** 21;
 
-export function raise(counters: Int32Array, at: number): void {
+export function incrementAndNotify(counters: Int32Array, at: number): void {
   Atomics.add(counters, at, 1);
   Atomics.notify(counters, at);
 }
@@ -42,12 +42,12 @@ export function runBareNode({ counters, isLeader, file }: BareNode): never {
   };
   for (let done = 0; ; done += 1) {
     waitBeyond(isLeader ? counter.requested : counter.sent, done);
-    if (isLeader) raise(counters, counter.sent);
+    if (isLeader) incrementAndNotify(counters, counter.sent);
     if (descriptor !== undefined) {
       writeSync(descriptor, record, 0, recordBytes, (done * recordBytes) % fileBytes);
       fdatasyncSync(descriptor);
     }
     if (isLeader) waitBeyond(counter.stored, done);
-    raise(counters, isLeader ? counter.acknowledged : counter.stored);
+    incrementAndNotify(counters, isLeader ? counter.acknowledged : counter.stored);
   }
 }

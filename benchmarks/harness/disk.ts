@@ -64,7 +64,7 @@ export function measureDisk(directory: ScratchDirectory, seconds: number): DiskF
  * Returns the total size of all files under a directory. Files that a running store removes in the
  * meantime are ignored.
  */
-export function bytesBelow(directory: string): number {
+export function directoryBytes(directory: string): number {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .map((name) => statSync(join(directory, name), { throwIfNoEntry: false }))
     .reduce((sum, one) => sum + (one?.isFile() ? one.size : 0), 0);

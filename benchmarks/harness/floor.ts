@@ -2,16 +2,16 @@
  * Measures the "floor" for the single-write benchmark: the lowest latency that a write could have
  * in a three-node cluster with one thread per node.
  *
- * A write needs a majority, so `Floor` starts two threads, a leader and a follower. They do nothing
+ * A write needs a majority, so `LatencyFloor` starts two threads, a leader and a follower. They do nothing
  * but wake each other and sync a record (`bare-node.ts`).
  */
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { builtFile } from '../../src/built-file.js';
-import { type BareNode, counter, raise } from './bare-node.js';
+import { type BareNode, counter, incrementAndNotify } from './bare-node.js';
 import { PeerFailure } from './peer-failure.js';
 
-export class Floor implements AsyncDisposable {
+export class LatencyFloor implements AsyncDisposable {
   readonly #counters = new Int32Array(new SharedArrayBuffer(512));
   readonly #threads: readonly Worker[];
   #failure: PeerFailure | undefined;
@@ -27,7 +27,7 @@ export class Floor implements AsyncDisposable {
       const workerData: BareNode = { counters, isLeader: role === 'leader', file };
       return new Worker(builtFile('workers/bare-node.js'), { workerData }).on('error', (cause) => {
         this.#failure = new PeerFailure(`a bare thread has failed: ${cause}`, { cause });
-        raise(counters, counter.acknowledged);
+        incrementAndNotify(counters, counter.acknowledged);
       });
     });
   }
@@ -39,7 +39,7 @@ export class Floor implements AsyncDisposable {
   async write(): Promise<void> {
     const counters = this.#counters;
     const done = Atomics.load(counters, counter.requested);
-    raise(counters, counter.requested);
+    incrementAndNotify(counters, counter.requested);
     while (Atomics.load(counters, counter.acknowledged) === done) {
       await Atomics.waitAsync(counters, counter.acknowledged, done).value;
     }

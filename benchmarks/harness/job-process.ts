@@ -21,7 +21,7 @@ const program = fileURLToPath(builtFile('workers/job.js'));
 const ownEntry = builtFile('src/index.js').href;
 
 /** Returns the Node.js command-line arguments that run a job. */
-export function jobWords(name: keyof Jobs, input: object, entry: string = ownEntry): string[] {
+export function jobArguments(name: keyof Jobs, input: object, entry: string = ownEntry): string[] {
   return [program, entry, name, JSON.stringify(input)];
 }
 
@@ -37,7 +37,7 @@ export async function runJob<Name extends keyof Jobs>(
   signal.throwIfAborted();
   let kill = (): void => {};
   const ended = new Promise<{ failure: string | undefined; stdout: string }>((resolve) => {
-    const words = jobWords(name, input, entry);
+    const words = jobArguments(name, input, entry);
     const child = execFile(process.execPath, words, (error, stdout, stderr) => {
       const how = `its process ended with ${error?.signal ?? error?.code}`;
       resolve({ failure: error === null ? undefined : stderr.trim() || how, stdout });

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { value } from '../jobs/keys.js';
-import { coresUnder, type LightLoad } from '../jobs/light-load.js';
+import { type LightLoad, measureCpuUnderLoad } from '../jobs/light-load.js';
 import { connectRedis } from '../jobs/targets.js';
 import { cpuSecondsOf } from './etcd/etcd-load.js';
 import { EtcdMembers, etcdVersion } from './etcd/etcd-members.js';
@@ -29,7 +29,11 @@ export async function coresOfEtcd(load: LightLoad, place: Place): Promise<number
   if (Number.isNaN(cpuSeconds())) return undefined;
   await using store = await openEtcdStore(`etcd://${members.addresses.join()}`, { codec: 'bytes' });
   const signal = AbortSignal.any([place.signal, members.signal]);
-  return await coresUnder({ set: (key) => store.set(key, value), cpuSeconds }, load, signal);
+  return await measureCpuUnderLoad(
+    { set: (key) => store.set(key, value), cpuSeconds },
+    load,
+    signal,
+  );
 }
 
 /** Measures Redis. Resolves to `undefined` if Redis or ioredis is not installed. */
@@ -44,5 +48,5 @@ export async function coresOfRedis(
   await using _server = await startRedis({ directory, socket }, signal);
   const { set, cpuSeconds } = await connectRedis({ path: socket, enableAutoPipelining: false });
   const bytes = Buffer.from(value);
-  return await coresUnder({ set: (key) => set(key, bytes), cpuSeconds }, load, signal);
+  return await measureCpuUnderLoad({ set: (key) => set(key, bytes), cpuSeconds }, load, signal);
 }

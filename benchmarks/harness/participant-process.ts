@@ -10,7 +10,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { CacheDriver } from '../jobs/caches.js';
 import type { Participant, ParticipantReply } from '../jobs/participant.js';
 import type { QueueDriver } from '../jobs/queues.js';
-import { jobWords } from './job-process.js';
+import { jobArguments } from './job-process.js';
 import { PeerFailure } from './peer-failure.js';
 
 export class ParticipantProcess {
@@ -25,7 +25,7 @@ export class ParticipantProcess {
     this.#signal = signal;
     // Use a separate process group, so that Ctrl-C reaches only the benchmark, which then kills the
     // child.
-    this.#child = spawn(process.execPath, jobWords('participate', {}), {
+    this.#child = spawn(process.execPath, jobArguments('participate', {}), {
       stdio: ['pipe', 'ignore', 'pipe', 'ipc'],
       detached: true,
     });

@@ -15,7 +15,7 @@ import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import type { CallName } from '../jobs/calls.js';
 import { dataBytesOf } from '../jobs/keys.js';
 import type { Context } from './benchmark.js';
-import { bytesBelow } from './disk.js';
+import { directoryBytes } from './disk.js';
 import { runJob } from './job-process.js';
 import type { OtherBuild } from './other-build.js';
 import type { Figure } from './ratio-row.js';
@@ -74,7 +74,12 @@ async function disk({ nodes, keys, dataDir, signal, reportProgress }: Run): Prom
     { path }: ScratchDirectory,
     reference: Ratio['reference'],
   ): Ratio => {
-    return { what: `disk, closed: ${what}`, unit: 'bytes', figure: bytesBelow(path), reference };
+    return {
+      what: `disk, closed: ${what}`,
+      unit: 'bytes',
+      figure: directoryBytes(path),
+      reference,
+    };
   };
   const [writes, valueBytes] = [Math.ceil(keys / 50), 1_000];
   reportProgress(0, 'one key');
@@ -95,7 +100,7 @@ async function disk({ nodes, keys, dataDir, signal, reportProgress }: Run): Prom
  * Measures a new cluster's throughput in consecutive time slices of one second, or less in a
  * shorter run. Resolves to a function that gives the mean of the slice `first` and the next one.
  */
-async function youngSpeeds(
+async function earlyThroughput(
   { nodes, seconds, signal }: Run,
   load: { readonly outstanding: number; readonly slices: number },
   build?: OtherBuild,
@@ -109,7 +114,7 @@ async function warmup(run: Run): Promise<Ratio[]> {
   const rows: Ratio[] = [];
   for (const outstanding of [1, 64]) {
     run.reportProgress(rows.length / 2, `${outstanding} outstanding`);
-    const speedFrom = await youngSpeeds(run, { outstanding, slices: 8 });
+    const speedFrom = await earlyThroughput(run, { outstanding, slices: 8 });
     rows.push({
       what: `sets a second in seconds 1 and 2, ${outstanding} outstanding`,
       ...{ unit: 'perSecond', figure: speedFrom(0) },
@@ -205,15 +210,15 @@ async function speed(run: Run): Promise<Ratio[]> {
   const input = { outstanding, nodes, keys: smallKeys, seconds: seconds / rounds, seed };
   const sets = outstanding.map((calls) => `sets a second, ${count(calls)} outstanding`);
   const young = sets.map((what) => `${what}, in seconds 2 and 3`);
-  const whats = [...sets, 'gets a second, 1 outstanding', ...young];
+  const labels = [...sets, 'gets a second, 1 outstanding', ...young];
   const measure = async (build?: OtherBuild): Promise<number[]> => {
     const figures = await runJob('speeds', input, { signal, entry: build?.entry });
     for (const calls of outstanding) {
-      figures.push((await youngSpeeds(run, { outstanding: calls, slices: 3 }, build))(1));
+      figures.push((await earlyThroughput(run, { outstanding: calls, slices: 3 }, build))(1));
     }
     return figures;
   };
-  return await inTurns({ whats, unit: 'perSecond', measure }, run);
+  return await compareBuilds({ labels, unit: 'perSecond', measure }, run);
 }
 
 async function failover(run: Run): Promise<Ratio[]> {
@@ -224,7 +229,7 @@ async function failover(run: Run): Promise<Ratio[]> {
   const measure = async (build?: OtherBuild): Promise<number[]> => [
     await runJob('failovers', input, { signal, entry: build?.entry }),
   ];
-  return await inTurns({ whats: ['a failover'], unit: 'ms', measure }, run);
+  return await compareBuilds({ labels: ['a failover'], unit: 'ms', measure }, run);
 }
 
 async function opening(run: Run): Promise<Ratio[]> {
@@ -240,21 +245,21 @@ async function opening(run: Run): Promise<Ratio[]> {
   const measure = async (build?: OtherBuild): Promise<number[]> => [
     await runJob('open', inputOf(build), { signal, entry: build?.entry }),
   ];
-  return await inTurns({ whats: [`opening ${count(keys)} keys`], unit: 'ms', measure }, run);
+  return await compareBuilds({ labels: [`opening ${count(keys)} keys`], unit: 'ms', measure }, run);
 }
 
 interface Comparison {
-  readonly whats: readonly string[];
+  readonly labels: readonly string[];
   readonly unit: Ratio['unit'];
-  /** Measures `build`, or by default this build, and returns a figure for each label in `whats`. */
+  /** Measures `build`, or by default this build, and returns a figure for each label in `labels`. */
   readonly measure: (build?: OtherBuild) => Promise<readonly number[]>;
 }
 
 /**
  * Measures both builds in every round, alternating which goes first, and compares their medians.
  */
-async function inTurns(
-  { whats, unit, measure }: Comparison,
+async function compareBuilds(
+  { labels, unit, measure }: Comparison,
   { other, rounds, reportProgress }: Run,
 ): Promise<Ratio[]> {
   const builds = [...new Set([undefined, other])];
@@ -264,7 +269,7 @@ async function inTurns(
     for (const build of builds) found.push({ build, figures: await measure(build) });
     builds.reverse();
   }
-  return whats.map((what, at) => {
+  return labels.map((what, at) => {
     const medianOf = (build?: OtherBuild): number =>
       spreadOf(found.flatMap((one) => (one.build === build ? (one.figures[at] ?? []) : []))).median;
     const reference = other && { what: other.name, figure: medianOf(other) };

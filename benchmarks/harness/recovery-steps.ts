@@ -28,7 +28,7 @@ export const stepNames = ['read', 'crc', 'decode', 'copy', 'apply'] as const;
 export type RecoverySteps = Readonly<Record<(typeof stepNames)[number], Elapsed>>;
 
 /** The number of entries to apply between checks of the abort signal. */
-const entriesPerTurn = 512;
+const entriesPerYield = 512;
 
 /** Times the recovery of a node directory that has a log and no snapshot, without modifying it. */
 export async function measureSteps(
@@ -67,7 +67,7 @@ async function applyAll(log: DiskLog, signal: AbortSignal): Promise<Elapsed> {
     const payload = log.payload(index);
     const term = log.termAt(index) ?? 0;
     if (payload.end > payload.start) machine.apply(payload, { index, term });
-    if (index % entriesPerTurn !== 0) continue;
+    if (index % entriesPerYield !== 0) continue;
     await setImmediate();
     signal.throwIfAborted();
   }

@@ -19,7 +19,7 @@ import { clusterSize } from '../../src/cluster/options.js';
 export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
 
 /** The cluster size for a benchmark that takes down a node, so at least 3. */
-export const survivors: Setting<number> = setting(
+export const faultTolerantNodes: Setting<number> = setting(
   'nodes of the cluster',
   integer({ min: 3, max: 9, default: 3, why: 'fewer do not survive the loss of one' }),
 );

@@ -15,7 +15,7 @@ export type Speeds<All> = {
  * Measures each contestant `slices` times and resolves to its median. The order is reversed after
  * every round. A contestant that is `undefined` is skipped.
  */
-export async function medians<All extends Readonly<Record<string, unknown>>>(
+export async function interleavedMedians<All extends Readonly<Record<string, unknown>>>(
   contestants: All,
   slices: number,
   measureSlice: (one: NonNullable<All[keyof All]>) => Promise<number>,

@@ -49,7 +49,7 @@ const cacheEntry = 'balsa/cache';
  * The number of reads per clock check. Reading the clock costs a significant fraction of an
  * in-memory read.
  */
-const hitsTogether = 16;
+const hitsPerClockCheck = 16;
 const floodOutstanding = 256;
 
 /** Runs cache workloads in this process. Call `open` first. */
@@ -134,14 +134,14 @@ export class CacheDriver {
     const { keys, outstanding: loops } = load;
     let next = 0;
     const several = async (): Promise<true> => {
-      for (let left = hitsTogether; left > 0; left -= 1) {
+      for (let left = hitsPerClockCheck; left > 0; left -= 1) {
         next = (next + 1) % keys;
         const key = `page/${next}`;
         if ((await read(key)) === undefined) missing(key);
       }
       return true;
     };
-    return hitsTogether * (await rateOf(several, { loops, keys: 1, sliceMs }));
+    return hitsPerClockCheck * (await rateOf(several, { loops, keys: 1, sliceMs }));
   }
 
   /** Writes for `sliceMs` and returns the writes per second. */

@@ -20,7 +20,7 @@ type Call = (store: Store, nextKey: () => string) => Promise<unknown>;
  * The batch size: the number of keys in `setMany`, and of calls in `sets`, `keyedSets` and
  * `keyedSubmits`.
  */
-const together = 1_000;
+const batchSize = 1_000;
 const { signal } = new AbortController();
 
 export type CallName =
@@ -56,7 +56,7 @@ const keyedSubmit: Call = (store, key) => (store as Client).submit([key(), value
 const concurrently =
   (call: Call): Call =>
   (store, key) =>
-    Promise.all(Array.from({ length: together }, () => call(store, key)));
+    Promise.all(Array.from({ length: batchSize }, () => call(store, key)));
 
 const calls: Readonly<Record<CallName, Call>> = {
   get: (store, key) => store.get(key()),
@@ -73,8 +73,8 @@ const calls: Readonly<Record<CallName, Call>> = {
   },
   lock: async (store) => await (await store.lock('lock')).release(),
   sets: (store, key) =>
-    Promise.all(Array.from({ length: together }, () => store.set(key(), value))),
-  setMany: (store, key) => store.setMany(Array.from({ length: together }, () => [key(), value])),
+    Promise.all(Array.from({ length: batchSize }, () => store.set(key(), value))),
+  setMany: (store, key) => store.setMany(Array.from({ length: batchSize }, () => [key(), value])),
   keyedSet,
   keyedSubmit,
   keyedSets: concurrently(keyedSet),
@@ -102,7 +102,7 @@ export async function timeCalls(
   store: Store,
   { names, keys, seconds, seed }: CallsInput,
 ): Promise<Record<CallName, number>> {
-  const nextKey = keysInTurn(keys, new Prng(seed));
+  const nextKey = keyCycler(keys, new Prng(seed));
   const timed = names.map((name) => ({ name, count: 1, micros: [] as number[] }));
   for (const phaseSeconds of [seconds / 2, seconds]) {
     for (const one of timed) one.micros = [];
@@ -128,7 +128,7 @@ export async function timeCalls(
  * Returns a function that cycles through a shuffled sample of keys from the whole store. The key
  * strings are built in advance.
  */
-function keysInTurn(keys: number, prng: Prng): () => string {
+function keyCycler(keys: number, prng: Prng): () => string {
   const count = Math.min(keys, drawnKeysMax);
   const spread = Array.from({ length: count }, (_, at) => Math.floor((at * keys) / count));
   const names = prng.shuffle(spread).map((key) => `key${key}`);

@@ -90,7 +90,7 @@ export function countersIn(other: OtherStore): CounterStore | undefined {
   return ioredis && countersInRedis(() => new ioredis.Redis(options));
 }
 
-type InFiles = Extract<OtherStore, { directory: string }>;
+type FileStoreConfig = Extract<OtherStore, { directory: string }>;
 
 interface Lmdb {
   transaction(body: () => void): Promise<unknown>;
@@ -98,7 +98,7 @@ interface Lmdb {
   put(key: string, value: number): unknown;
 }
 
-function inLmdb({ directory, isSynced }: InFiles): CounterStore | undefined {
+function inLmdb({ directory, isSynced }: FileStoreConfig): CounterStore | undefined {
   const lmdb = loadInstalled<{ open(options: object): Lmdb }>('lmdb');
   // With `overlappingSync` off, a commit includes its sync. That is faster than awaiting `flushed`.
   const syncing = isSynced && { overlappingSync: false };
@@ -121,7 +121,7 @@ interface Sqlite {
 
 type SqliteClass = new (file: string) => Sqlite;
 
-function inSqlite({ directory, isSynced }: InFiles): CounterStore | undefined {
+function inSqlite({ directory, isSynced }: FileStoreConfig): CounterStore | undefined {
   const Database =
     loadInstalled<SqliteClass>('better-sqlite3') ??
     loadInstalled<{ DatabaseSync: SqliteClass }>('node:sqlite')?.DatabaseSync;

@@ -1,6 +1,6 @@
 /**
  * Measures the CPU use of a store that receives only a few sequential writes per second, for
- * `balsa bench idle`. `coresUnder` works with any store, and `lightLoad` applies it to balsa in a
+ * `balsa bench idle`. `measureCpuUnderLoad` works with any store, and `lightLoad` applies it to balsa in a
  * child process.
  */
 
@@ -25,7 +25,7 @@ interface LoadedStore {
 const keys = 500;
 
 /** Runs the load, and returns the store's CPU use as a fraction of one core. */
-export async function coresUnder(
+export async function measureCpuUnderLoad(
   store: LoadedStore,
   { rate, seconds }: LightLoad,
   signal: AbortSignal,
@@ -66,5 +66,5 @@ export async function lightLoad(
     set: (key) => cluster.set(key, value),
     cpuSeconds: () => elapsed().cpuMs / 1_000,
   };
-  return await coresUnder(store, { rate, seconds }, new AbortController().signal);
+  return await measureCpuUnderLoad(store, { rate, seconds }, new AbortController().signal);
 }

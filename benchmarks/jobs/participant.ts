@@ -71,7 +71,7 @@ export const loadKeys = 10_000;
  * The number of gets per clock check. Reading the clock costs a significant fraction of an
  * in-memory read.
  */
-const getsTogether = 32;
+const getsPerClockCheck = 32;
 
 /**
  * The state of a participant process, and the methods that the parent can call. `sets`, `gets`,
@@ -225,7 +225,7 @@ export class Participant {
   async gets(sliceMs: number): Promise<number> {
     const [target, before, beganMs] = [this.#target, this.#gets, systemClock.nowMs()];
     do {
-      for (const end = this.#gets + getsTogether; this.#gets < end; this.#gets += 1) {
+      for (const end = this.#gets + getsPerClockCheck; this.#gets < end; this.#gets += 1) {
         const key = this.#keys[this.#gets % loadKeys] as string;
         if (!(await target.get(key))) throw new Error(`the key ${key} is missing`);
       }

@@ -2,7 +2,7 @@
  * The workloads of `balsa bench queue`. They run in a participant, a child process that the
  * benchmark controls by calling the methods of `QueueDriver` over IPC.
  *
- * The driver adds jobs, runs a worker and reads the job counts through the `Product` interface,
+ * The driver adds jobs, runs a worker and reads the job counts through the `QueueBackend` interface,
  * which has one implementation for balsa's queue and one for BullMQ. Both therefore get the same
  * workload.
  */
@@ -21,7 +21,7 @@ export interface QueueName {
 }
 
 /** A worker's results. `count` is the number of handler calls. */
-export interface Worked {
+export interface WorkerStats {
   readonly count: number;
   /** The delay from `add` to the handler, for each job that `trickle` added. */
   readonly waitsMs: readonly number[];
@@ -41,7 +41,7 @@ export interface JobKind {
 export const batchJobs = 100;
 export const pollMs = 25;
 export const pauseMs = 5;
-const countings = 21;
+const countSamples = 21;
 
 /**
  * The queue is imported through the package's public entry, as an application would. A string
@@ -56,7 +56,7 @@ interface Closable {
 }
 
 /** The common interface of balsa's queue and BullMQ. */
-interface Product {
+interface QueueBackend {
   add(data: JobData): Promise<unknown>;
   addMany(list: JobData[], kind: JobKind): Promise<unknown>;
   /** Returns the number of jobs that are waiting or active. */
@@ -67,13 +67,13 @@ interface Product {
 
 /** Acts as a producer or a worker for one queue in this process. */
 export class QueueDriver {
-  readonly #product: Product;
+  readonly #backend: QueueBackend;
   #worked = { count: 0, waitsMs: [] as number[] };
   #worker: Closable | undefined;
-  #letGo: (() => void) | undefined;
+  #releaseHeldJob: (() => void) | undefined;
 
-  constructor(product: Product) {
-    this.#product = product;
+  constructor(backend: QueueBackend) {
+    this.#backend = backend;
   }
 
   /** Adds `count` jobs in batches of `batchJobs`. */
@@ -82,7 +82,7 @@ export class QueueDriver {
     for (let added = 0; added < count; added += batchJobs) {
       const length = Math.min(batchJobs, count - added);
       const list = Array.from({ length }, (_, at) => ({ order: added + at, ...mark }));
-      await this.#product.addMany(list, kind);
+      await this.#backend.addMany(list, kind);
     }
   }
 
@@ -91,7 +91,7 @@ export class QueueDriver {
    */
   async trickle(count: number): Promise<void> {
     for (let order = 0; order < count; order += 1) {
-      await this.#product.add({ order, addedAtMs: machineMs() });
+      await this.#backend.add({ order, addedAtMs: machineMs() });
       await sleep(systemClock, pauseMs);
     }
   }
@@ -99,7 +99,7 @@ export class QueueDriver {
   /** Polls until at most `countMax` jobs are waiting or active, and returns their number. */
   async untilLeft(countMax: number): Promise<number> {
     for (;;) {
-      const left = await this.#product.left();
+      const left = await this.#backend.left();
       if (left <= countMax) return left;
       await sleep(systemClock, pollMs);
     }
@@ -108,9 +108,9 @@ export class QueueDriver {
   /** Returns the median time that it takes to read the job counts. */
   async countingMs(): Promise<number> {
     const timesMs: number[] = [];
-    while (timesMs.length < countings) {
+    while (timesMs.length < countSamples) {
       const elapsed = stopwatch();
-      await this.#product.left();
+      await this.#backend.left();
       timesMs.push(elapsed().ms);
     }
     return spreadOf(timesMs).median;
@@ -119,7 +119,7 @@ export class QueueDriver {
   /** Starts a worker whose handler only records statistics, which `stop` returns. */
   async work(concurrency: number): Promise<void> {
     this.#worked = { count: 0, waitsMs: [] };
-    this.#worker = this.#product.work(async ({ data: { order, addedAtMs, isKept } }) => {
+    this.#worker = this.#backend.work(async ({ data: { order, addedAtMs, isKept } }) => {
       this.#worked.count += 1;
       if (addedAtMs !== undefined) this.#worked.waitsMs.push(machineMs() - addedAtMs);
       return isKept && `/exports/${order}.zip`;
@@ -132,24 +132,24 @@ export class QueueDriver {
    */
   hold(): Promise<void> {
     const stopped = new Promise<void>((resolve) => {
-      this.#letGo = resolve;
+      this.#releaseHeldJob = resolve;
     });
     return new Promise((onStart) => {
-      this.#worker = this.#product.work(() => {
+      this.#worker = this.#backend.work(() => {
         onStart();
         return stopped;
       }, 1);
     });
   }
 
-  async stop(): Promise<Worked> {
-    this.#letGo?.();
+  async stop(): Promise<WorkerStats> {
+    this.#releaseHeldJob?.();
     await this.#worker?.close();
     return this.#worked;
   }
 
   async clear(): Promise<void> {
-    await this.#product.clear();
+    await this.#backend.clear();
   }
 }
 
@@ -166,11 +166,11 @@ export async function driverOf(
   { name, redis }: QueueName,
 ): Promise<QueueDriver> {
   return new QueueDriver(
-    redis === undefined ? await ownQueue(store, name) : bullQueue(redis, name),
+    redis === undefined ? await balsaQueue(store, name) : bullQueue(redis, name),
   );
 }
 
-async function ownQueue(store: BalsaStore, name: string): Promise<Product> {
+async function balsaQueue(store: BalsaStore, name: string): Promise<QueueBackend> {
   const entry: { openQueue: typeof openQueue } = await import(queueEntry);
   const queue = entry.openQueue<JobData>(store, name);
   return {
@@ -199,7 +199,7 @@ interface BullMq {
   readonly Worker: new (name: string, handler: unknown, options: object) => Closable;
 }
 
-function bullQueue(path: string, name: string): Product {
+function bullQueue(path: string, name: string): QueueBackend {
   const bullmq = loadInstalled<BullMq>('bullmq');
   if (bullmq === undefined) throw new Error('bullmq is not installed');
   // Disable reconnection, so that calls fail if the server exits.

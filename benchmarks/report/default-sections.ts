@@ -3,7 +3,7 @@
  *
  * Most sections are excerpts of a benchmark (`excerptOf`): they choose the commands to run
  * (`examples`), keep some rows and columns of the table, and have a shorter description.
- * `ofFixedSize` gives a section its own size options in place of the report's `--seconds`.
+ * `withFixedSize` gives a section its own size options in place of the report's `--seconds`.
  *
  * Each measurement is published in only one section. A section that needs the same measurement as a
  * reference shows only the ratio.
@@ -12,7 +12,7 @@ import { mebibytes, ms, ratioText } from '../../src/base/format/figures.js';
 import { backup } from '../backup.js';
 import { cache } from '../cache.js';
 import { catchUp } from '../catch-up.js';
-import { type Compared, compare, type Times } from '../compare.js';
+import { compare, type StoreResult, type Times } from '../compare.js';
 import { downtime } from '../downtime.js';
 import { etcd } from '../etcd.js';
 import { failover } from '../failover.js';
@@ -31,7 +31,7 @@ import { start } from '../start.js';
 import { throughput } from '../throughput.js';
 import { transactions } from '../transactions.js';
 import { verbs } from '../verbs.js';
-import { excerptOf, ofFixedSize, type Section } from './section.js';
+import { excerptOf, type Section, withFixedSize } from './section.js';
 import { sweep } from './sweep-section.js';
 
 const loads = {
@@ -218,9 +218,9 @@ const caching = excerptOf(cache, {
 });
 
 /** The results of another store, with those of the balsa configuration that it is compared with. */
-interface Peer extends Compared {
+interface Peer extends StoreResult {
   readonly place: string;
-  readonly balsa: Compared | undefined;
+  readonly balsa: StoreResult | undefined;
 }
 
 /**
@@ -246,7 +246,7 @@ const comparedWithOthers = benchmark<object, Result, Peer>({
     'of the nodes syncs each one. SQLite has a write-ahead log and `synchronous = NORMAL`; one ' +
     'transaction for all sets would be much faster. At once means 10,000 calls.',
   rows: (result): Peer[] => {
-    const stores = result['stores'] as readonly Compared[];
+    const stores = result['stores'] as readonly StoreResult[];
     const others = stores.filter(({ name }) => !/^(?:balsa|etcd)/.test(name));
     return others.map((store) => {
       const place = /^(?:Map|redis)/.test(store.name) ? 'in memory' : 'on disk';
@@ -339,23 +339,23 @@ export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['sweep', sweep],
   ['single', oneSet],
   ['verbs', reads],
-  ['ratios', ofFixedSize(costs)],
-  ['growth', ofFixedSize(sizes, '--seconds 0.1')],
+  ['ratios', withFixedSize(costs)],
+  ['growth', withFixedSize(sizes, '--seconds 0.1')],
   ['start', firstWrite],
   ['idle', atRest],
-  ['processes', ofFixedSize(comparedWithRedis, '--seconds 2')],
-  ['queue', ofFixedSize(jobs, '--rounds 3 --samples 500')],
-  ['backlog', ofFixedSize(backlog)],
-  ['cache', ofFixedSize(caching)],
+  ['processes', withFixedSize(comparedWithRedis, '--seconds 2')],
+  ['queue', withFixedSize(jobs, '--rounds 3 --samples 500')],
+  ['backlog', withFixedSize(backlog)],
+  ['cache', withFixedSize(caching)],
   ['compare', comparedWithOthers],
   ['transactions', transactions],
   ['etcd', comparedWithEtcd],
   ['outgrow', onEtcd],
   ['downtime', faults],
   ['failover', failover],
-  ['takeover', ofFixedSize(takeover)],
+  ['takeover', withFixedSize(takeover)],
   ['catch-up', catchingUp],
   ['replace', replacing],
-  ['backup', ofFixedSize(exporting, '--rounds 2')],
-  ['simulate', ofFixedSize(seeds, '--seeds 500')],
+  ['backup', withFixedSize(exporting, '--rounds 2')],
+  ['simulate', withFixedSize(seeds, '--seeds 500')],
 ]);

@@ -16,12 +16,12 @@ import { markdownLines, type Table, withoutEmpty } from '../../src/base/format/t
 import { describeMachine } from '../../src/lab/measure/machine.js';
 import { benchmarks, commandOf } from '../catalogue.js';
 import type { Benchmark } from '../harness/benchmark.js';
-import type { Measured } from './runs.js';
+import type { MeasuredExample } from './runs.js';
 import type { Section } from './section.js';
 import { otherBenchmarks, sections } from './sections.js';
 
 /** The directory for the plots, relative to the page. */
-export const plotFolder = 'plots';
+export const plotDirectory = 'plots';
 
 export interface WrittenSection {
   readonly text: string;
@@ -33,7 +33,10 @@ export interface WrittenSection {
  * Renders one section: its heading, its method, the result table, a line that says where it was
  * measured, and its plots.
  */
-export function sectionOf(benchmark: Section, measured: readonly Measured[]): WrittenSection {
+export function sectionOf(
+  benchmark: Section,
+  measured: readonly MeasuredExample[],
+): WrittenSection {
   const opening = `## ${benchmark.question}\n\n${withLinks(benchmark.method)}`;
   const [skipped] = measured.flatMap(({ runs }) => runs.flatMap((one) => one.skipped ?? []));
   if (skipped !== undefined) return { text: `${opening}\n\nNot measured: ${skipped}.`, plots: {} };
@@ -41,9 +44,9 @@ export function sectionOf(benchmark: Section, measured: readonly Measured[]): Wr
   const joined = (isJoined ? sideBySide : stacked)(benchmark, measured);
   const table = markdownLines(withoutEmpty(joined)).join('\n');
   const commands = measured.map(({ command }) => `\`${command}\``).join(' and ');
-  const origin = `${originOf(measured)}${isJoined ? ` Run ${commands}.` : ''}`;
+  const origin = `${provenanceOf(measured)}${isJoined ? ` Run ${commands}.` : ''}`;
   const drawn = plotsOf(benchmark, measured);
-  const images = drawn.map(({ name, title }) => `![${title}](${plotFolder}/${name}.svg)`);
+  const images = drawn.map(({ name, title }) => `![${title}](${plotDirectory}/${name}.svg)`);
   return {
     text: [opening, table, origin, ...images].join('\n\n'),
     plots: Object.fromEntries(drawn.map(({ name, svg }) => [`${name}.svg`, svg])),
@@ -52,7 +55,7 @@ export function sectionOf(benchmark: Section, measured: readonly Measured[]): Wr
 
 function plotsOf(
   section: Section,
-  measured: readonly Measured[],
+  measured: readonly MeasuredExample[],
 ): (Pick<Plot, 'name' | 'title'> & { readonly svg: string })[] {
   const note = captionOf(section, measured);
   const first = measured[0]?.runs[0];
@@ -76,7 +79,7 @@ function withLinks(method: string): string {
  * Combines the tables of all examples vertically, adding the example's label and command to each
  * row.
  */
-function stacked({ table }: Section, measured: readonly Measured[]): Table {
+function stacked({ table }: Section, measured: readonly MeasuredExample[]): Table {
   const rows = measured.flatMap(({ label, command, runs }) =>
     table(runs).rows.map((row) => [label, ...row, `\`${command}\``]),
   );
@@ -84,7 +87,7 @@ function stacked({ table }: Section, measured: readonly Measured[]): Table {
 }
 
 /** Combines the tables of all examples horizontally, keeping the first column only once. */
-function sideBySide({ table, isSideBySide }: Section, measured: readonly Measured[]): Table {
+function sideBySide({ table, isSideBySide }: Section, measured: readonly MeasuredExample[]): Table {
   const tables = measured.map(({ label, runs }) => {
     const { head, rows } = table(runs);
     return { head: isSideBySide ? head.with(1, label) : head, rows };
@@ -149,12 +152,12 @@ function pageEnd(): string {
   ].join('\n');
 }
 
-function commitsOf(measured: readonly Measured[]): string {
+function commitsOf(measured: readonly MeasuredExample[]): string {
   const commits = measured.flatMap(({ runs }) => runs.map(({ commit }) => commit ?? 'unknown'));
   return [...new Set(commits)].join(' and ');
 }
 
-function runCount([first]: readonly Measured[]): number {
+function runCount([first]: readonly MeasuredExample[]): number {
   return first?.runs.length ?? 0;
 }
 
@@ -162,7 +165,7 @@ function runCount([first]: readonly Measured[]): number {
  * Returns a section's provenance line, such as `Measured at commit 1234abcd in 3 runs: AMD EPYC, 2
  * cores, 24 GiB, linux x64, Node.js v20.1.`
  */
-function originOf(measured: readonly Measured[]): string {
+function provenanceOf(measured: readonly MeasuredExample[]): string {
   const { cpu, cores, memoryBytes, system, node } = describeMachine();
   const memory = `${Math.round(memoryBytes / 2 ** 30)} GiB`;
   const machine = [cpu, counted(cores, 'core'), memory, system, `Node.js ${node}`].join(', ');
@@ -174,7 +177,7 @@ function originOf(measured: readonly Measured[]): string {
  * Returns a plot's caption, such as `AMD EPYC, 2 cores; commit 1234abcd; medians and ranges of 3
  * runs of balsa bench`.
  */
-function captionOf(benchmark: Benchmark, measured: readonly Measured[]): string {
+function captionOf(benchmark: Benchmark, measured: readonly MeasuredExample[]): string {
   const { cpu, cores } = describeMachine();
   const runs = runCount(measured);
   const how = runs === 1 ? '1 run' : `medians and ranges of ${runs} runs`;

@@ -37,7 +37,7 @@ export interface RunReport extends Result {
 }
 
 /** One example's command, and the results of its runs. */
-export interface Measured {
+export interface MeasuredExample {
   readonly label: string;
   readonly command: string;
   readonly runs: readonly RunReport[];
@@ -47,7 +47,7 @@ export interface Measured {
 export function planOf(section: Section, options: ReportOptions): Omit<ExampleOptions, 'onRun'> {
   const { runs = section.isSteady ? 1 : 3, against, signal } = options;
   const examples = { ...section.examples, ...(against !== undefined && section.examplesAgainst) };
-  return { examples, words: sizeOf(section, options), runs, against, signal };
+  return { examples, words: sizeFlagsOf(section, options), runs, against, signal };
 }
 
 export interface ExampleOptions {
@@ -70,10 +70,10 @@ export interface ExampleOptions {
 export async function measureExamples(
   benchmark: Benchmark,
   { examples, words: common, runs: count, against, signal, onRun }: ExampleOptions,
-): Promise<Measured[]> {
+): Promise<MeasuredExample[]> {
   const other =
     against !== undefined && 'against' in benchmark.options ? [`--against=${against}`] : [];
-  const measured: Measured[] = [];
+  const measured: MeasuredExample[] = [];
   for (const [label, words] of Object.entries(examples)) {
     const command = withLastFlags(`${commandOf(benchmark)} ${words} ${common}`);
     const runs: RunReport[] = [];
@@ -97,9 +97,9 @@ function withLastFlags(command: string): string {
 /**
  * Returns the flags that set the size of a run, which are appended to every example of the section.
  */
-function sizeOf({ name, tiny, options, wordsFor }: Section, requested: ReportOptions): string {
+function sizeFlagsOf({ name, tiny, options, flagsFor }: Section, requested: ReportOptions): string {
   if (requested.tiny) return tiny;
-  if (wordsFor !== undefined) return wordsFor(requested.seconds);
+  if (flagsFor !== undefined) return flagsFor(requested.seconds);
   const given = {
     seconds: 'seconds' in options ? requested.seconds : undefined,
     kills: name === 'failover' ? requested.kills : undefined,

@@ -14,7 +14,7 @@ export interface Section extends Benchmark {
    * Translates the report's `--seconds` into flags for this benchmark. By default `--seconds` is
    * passed on, if the benchmark has that option.
    */
-  readonly wordsFor?: (seconds: number | undefined) => string;
+  readonly flagsFor?: (seconds: number | undefined) => string;
   /** Additional examples that run only if `--against` names another build to compare with. */
   readonly examplesAgainst?: Benchmark['examples'];
   /**
@@ -36,8 +36,8 @@ export interface Section extends Benchmark {
  * benchmarks whose size is not just a duration. As an exception, a `--seconds` below 1 selects the
  * benchmark's `tiny` smoke test.
  */
-export function ofFixedSize(one: Section, words = ''): Section {
-  return { ...one, wordsFor: (seconds = 1) => (seconds < 1 ? one.tiny : words) };
+export function withFixedSize(one: Section, words = ''): Section {
+  return { ...one, flagsFor: (seconds = 1) => (seconds < 1 ? one.tiny : words) };
 }
 
 export interface Excerpt extends Partial<Omit<Section, 'table' | 'plots'>> {

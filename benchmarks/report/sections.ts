@@ -14,9 +14,9 @@ import { pauses } from '../pauses.js';
 import { recovery } from '../recovery.js';
 import { simulation } from '../simulation.js';
 import { snapshot } from '../snapshot.js';
-import { type Throughput, throughput } from '../throughput.js';
+import { type RunResult, throughput } from '../throughput.js';
 import { defaultSections } from './default-sections.js';
-import { ofFixedSize, type Section } from './section.js';
+import { type Section, withFixedSize } from './section.js';
 
 const durable: Section = {
   ...throughput,
@@ -37,7 +37,7 @@ const memory: Section = {
     options: throughput.options,
     examples: { '1,024 sets at a time': '--no-baseline' },
     tiny: throughput.tiny,
-    run: throughput.run as (...all: Parameters<Benchmark['run']>) => Promise<Result & Throughput>,
+    run: throughput.run as (...all: Parameters<Benchmark['run']>) => Promise<Result & RunResult>,
     columns: [
       { head: 'seconds', of: ({ seconds }) => seconds },
       { head: 'writes', of: ({ verified }) => verified.acknowledged },
@@ -45,7 +45,7 @@ const memory: Section = {
       { head: 'at most', show: mebibytes, hasRange: true, of: (run) => run.rssBytes },
     ],
   }),
-  wordsFor: (seconds = 10) => `--seconds ${Math.min(3_600, Math.round(60 * seconds) / 10)}`,
+  flagsFor: (seconds = 10) => `--seconds ${Math.min(3_600, Math.round(60 * seconds) / 10)}`,
 };
 
 /**
@@ -54,11 +54,11 @@ const memory: Section = {
  * section `saving` runs `snapshot`.
  */
 const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
-  [recovery.name]: ['recovery', ofFixedSize(recovery, '--recoveries 1')],
-  [pauses.name]: ['snapshot', ofFixedSize(pauses)],
-  [snapshot.name]: ['saving', ofFixedSize(snapshot)],
-  [simulation.name]: ['simulation', ofFixedSize(simulation, '--seeds 50')],
-  [changes.name]: ['changes', ofFixedSize(changes)],
+  [recovery.name]: ['recovery', withFixedSize(recovery, '--recoveries 1')],
+  [pauses.name]: ['snapshot', withFixedSize(pauses)],
+  [snapshot.name]: ['saving', withFixedSize(snapshot)],
+  [simulation.name]: ['simulation', withFixedSize(simulation, '--seeds 50')],
+  [changes.name]: ['changes', withFixedSize(changes)],
 };
 
 /** The benchmarks that no default section runs. */

@@ -1,12 +1,12 @@
 import test from 'ava';
 import { faultPlanOf } from '../../benchmarks/cluster/fault-steps.js';
 import { delaysOf, linksOf } from '../../benchmarks/cluster/links.js';
-import { limitOf } from '../../benchmarks/cluster/notes.js';
+import { bottleneckOf } from '../../benchmarks/cluster/notes.js';
 import { nodeIdsOf, pointOf } from '../../benchmarks/cluster/point.js';
 import { checkPoints } from '../../benchmarks/cluster/point-checks.js';
-import type { Throughput } from '../../benchmarks/cluster/run.js';
+import type { RunResult } from '../../benchmarks/cluster/run.js';
 import { scheduleOf } from '../../benchmarks/cluster/schedule.js';
-import { advisedTimeoutMs, boundsOf } from '../../benchmarks/cluster/theory.js';
+import { advisedTimeoutMs, latencyBoundsOf } from '../../benchmarks/cluster/theory.js';
 import { csvOf } from '../../src/base/format/csv.js';
 import { Prng } from '../../src/base/prng.js';
 
@@ -37,15 +37,16 @@ test('the latency bound is that of the fastest majority, and the advised timeout
       .filter(({ length }) => length + 1 > nodes / 2)
       .map((followers) => 2_000 * Math.max(...followers));
 
-    t.is(boundsOf(point, ['n1']).write, Math.min(...trips));
-    t.true(boundsOf(point, nodeIdsOf(point)).write <= Math.min(...trips));
+    t.is(latencyBoundsOf(point, ['n1']).write, Math.min(...trips));
+    t.true(latencyBoundsOf(point, nodeIdsOf(point)).write <= Math.min(...trips));
     t.notThrows(() => checkPoints([{ ...point, electionTimeoutMs: advisedTimeoutMs(point) }]));
   }
 });
 
 test('the latency bound depends on bandwidth for a write, and on the read mode for a read', (t) => {
   const network = { delayMs: 5, bytesPerSecond: 100_000, readRatio: 0.5 };
-  const of = (more: object) => Object.values(boundsOf(pointOf({ ...network, ...more }), ['n1']));
+  const of = (more: object) =>
+    Object.values(latencyBoundsOf(pointOf({ ...network, ...more }), ['n1']));
 
   t.deepEqual(of({}), [11_000, 10_000, 10_000]);
   t.deepEqual(of({ readMode: 'lease' }), [11_000, 0, 0]);
@@ -65,7 +66,11 @@ test('the limit of a run is the resource that it has used up', (t) => {
   const point = pointOf({ bytesPerSecond: 1e6, outstanding: 100 });
   const of = (allCores: number, busiestThread: number, bytes: number, opsPerSecond: number) => {
     const use = { cpu: { allCores, busiestThread }, traffic: { busiestLinkBytesPerSecond: bytes } };
-    return limitOf(point, { ...use, opsPerSecond, boundMicros: { call: 10_000 } } as Throughput);
+    return bottleneckOf(point, {
+      ...use,
+      opsPerSecond,
+      boundMicros: { call: 10_000 },
+    } as RunResult);
   };
 
   t.deepEqual(

@@ -7,7 +7,7 @@
  */
 import { invalidOption } from '../../../src/base/options/options.js';
 import type { Point } from '../point.js';
-import { boundsOf } from '../theory.js';
+import { latencyBoundsOf } from '../theory.js';
 
 /**
  * Calls shorter than this count as instant. On real threads, CPU time would dominate their latency.
@@ -39,7 +39,7 @@ export function checkVirtualPoint(point: Point): void {
     if (value !== undefined)
       throw invalidOption(flag, 'has no effect with --virtual-time', expected);
   }
-  const { read, write } = boundsOf(point, [leader]);
+  const { read, write } = latencyBoundsOf(point, [leader]);
   const isReadOnly = readRatio === 1;
   const needsQuorum = nodes > 1 && (!isReadOnly || readMode === 'read-index');
   if ((isReadOnly ? read : write) / 1_000 + (needsQuorum ? jitterMs : 0) >= callMsMin) return;

@@ -174,7 +174,7 @@ export class EtcdMembers implements AsyncDisposable {
       const all = await Promise.all(
         this.#members.filter(({ isKilled }) => !isKilled).map(statusAt),
       );
-      const leader = agreed(all);
+      const leader = agreedLeader(all);
       if (leader !== undefined) return leader;
       await wait(pollMs, undefined, { signal }).catch(() => signal.throwIfAborted());
     }
@@ -244,7 +244,7 @@ export class EtcdMembers implements AsyncDisposable {
       });
       child.once('exit', (code, signalName) => {
         killGroup(child);
-        const words = lastWordsOf(logFile);
+        const words = exitReasonIn(logFile);
         const isKilled = this.#members.some((one) => one.process === child && one.isKilled);
         if (!isKilled) {
           this.#fail(`member ${name} of etcd ended with ${code ?? signalName}: ${words}`);
@@ -337,7 +337,7 @@ async function statusAt({ port }: Member): Promise<MemberStatus> {
   return { port, ...(header && { id: header.member_id }), ...(leader && { leaderId: leader }) };
 }
 
-function agreed(all: readonly MemberStatus[]): EtcdLeader | undefined {
+function agreedLeader(all: readonly MemberStatus[]): EtcdLeader | undefined {
   const leaderId = all[0]?.leaderId;
   if (leaderId === undefined || all.some((one) => one.leaderId !== leaderId)) return undefined;
   return all.find(({ id }) => id === leaderId);
@@ -353,7 +353,7 @@ function killGroup({ pid }: ChildProcess): void {
 }
 
 /** Extracts from a member's log why it exited: the last fatal message, or else the last line. */
-function lastWordsOf(file: string): string {
+function exitReasonIn(file: string): string {
   const text = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
   const lines = text === '' ? ['it said nothing'] : text.split('\n');
   // After a panic, the last lines are the stack trace, so search for the message before it.

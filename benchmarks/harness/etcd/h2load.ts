@@ -77,13 +77,13 @@ export function h2load({ port, signal, ...options }: H2loadOptions): Clients {
       return [{ operations, seconds, latencies, errors: {}, writeRecord }];
     } catch (error) {
       signal.throwIfAborted();
-      throw new PeerFailure(`h2load: ${whyOf(error)}`, { cause: error });
+      throw new PeerFailure(`h2load: ${errorTextOf(error)}`, { cause: error });
     }
   };
 }
 
 /** Returns h2load's error output, or else the error's message, as one line. */
-function whyOf(error: unknown): string {
+function errorTextOf(error: unknown): string {
   const { stderr = '', message = String(error) } = error as { stderr?: string; message?: string };
   const words = stderr.trim() === '' ? message : stderr;
   return words.trim().replace(/\s+/g, ' ').slice(0, 300);

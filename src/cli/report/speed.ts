@@ -7,7 +7,7 @@
 import { downtime as downtimeBenchmark } from '../../../benchmarks/downtime.js';
 import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
 import { reelection as reelectionBenchmark } from '../../../benchmarks/reelection.js';
-import { type Measured, measureExamples } from '../../../benchmarks/report/runs.js';
+import { type MeasuredExample, measureExamples } from '../../../benchmarks/report/runs.js';
 import { throughput } from '../../../benchmarks/throughput.js';
 import { count } from '../../base/format/figures.js';
 import { type Markup, markup } from '../../base/format/markup.js';
@@ -151,7 +151,7 @@ function runsText(runs: number): string {
 
 function tableOf(
   { table }: Benchmark,
-  measured: readonly Measured[],
+  measured: readonly MeasuredExample[],
   hidden: readonly string[],
 ): Markup {
   const isSingle = measured.length === 1;

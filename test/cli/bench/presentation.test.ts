@@ -1,8 +1,8 @@
 import test from 'ava';
-import { joinRuns } from '../../../benchmarks/cluster/joined-runs.js';
+import { aggregateRuns } from '../../../benchmarks/cluster/joined-runs.js';
 import { notesOf } from '../../../benchmarks/cluster/notes.js';
 import { type PointOptions, pointOf } from '../../../benchmarks/cluster/point.js';
-import type { Throughput } from '../../../benchmarks/cluster/run.js';
+import type { RunResult } from '../../../benchmarks/cluster/run.js';
 import { flagAxis } from '../../../src/cli/commands/bench/sweep/axes.js';
 import { downtimeCharts } from '../../../src/cli/commands/bench/sweep/downtime-plot.js';
 import type { Outcome } from '../../../src/cli/commands/bench/sweep/outcome.js';
@@ -16,7 +16,7 @@ const run = {
   ...{ opsPerSecond: 100, latencyMicros: latency(20), errors: {}, traffic: {}, cpu: {} },
   ...{ readLatencyMicros: latency(10), writeLatencyMicros: latency(30), verified: {} },
   timeline: { stepMs: 50, steps: [{ atMs: 0 }], events: [] },
-} as unknown as Throughput;
+} as unknown as RunResult;
 
 /** The point with a delay of 40 ms has one run that did not recover. */
 const outcome = {
@@ -27,7 +27,7 @@ const outcome = {
       latencyMicros: latency(100 + 2_000 * delayMs),
       downtimeSamples: [{ ms, isLowerBound: delayMs === 40 && ms === 300 }],
     }));
-    return { point: pointOf({ delayMs }), figures: joinRuns(runs) };
+    return { point: pointOf({ delayMs }), figures: aggregateRuns(runs) };
   }),
 } as unknown as Outcome;
 

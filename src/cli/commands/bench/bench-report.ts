@@ -10,9 +10,13 @@ import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { against, findBuild } from '../../../../benchmarks/harness/other-build.js';
 import { defaultSections } from '../../../../benchmarks/report/default-sections.js';
-import { plotFolder, sectionOf, withSection } from '../../../../benchmarks/report/page.js';
+import { plotDirectory, sectionOf, withSection } from '../../../../benchmarks/report/page.js';
 import { withSpeeds } from '../../../../benchmarks/report/readme.js';
-import { type Measured, measureExamples, planOf } from '../../../../benchmarks/report/runs.js';
+import {
+  type MeasuredExample,
+  measureExamples,
+  planOf,
+} from '../../../../benchmarks/report/runs.js';
 import { sections } from '../../../../benchmarks/report/sections.js';
 import {
   decimal,
@@ -97,7 +101,7 @@ async function run(
   const total = plans.reduce((sum, plan) => sum + plan.runs * Object.keys(plan.examples).length, 0);
   let [begun, failures] = [0, 0];
   for (const { name, section, ...plan } of plans) {
-    let measured: Measured[];
+    let measured: MeasuredExample[];
     try {
       using progress = createProgress(stderr);
       const onRun = (command: string): void => {
@@ -112,7 +116,7 @@ async function run(
       continue;
     }
     const { text: written, plots } = sectionOf(section, measured);
-    await writePlots(join(dirname(out), plotFolder), plots);
+    await writePlots(join(dirname(out), plotDirectory), plots);
     page = withSection(page, written);
     if (!isPipe) await writeOutput('--out', out, page);
     if (out === settings.out.default) renewReadme(page);

@@ -6,9 +6,9 @@
  * a number of runs. A run with injected faults also has a timeline, which shows throughput and
  * latency over time.
  */
-import { joinRuns } from '../../../../../benchmarks/cluster/joined-runs.js';
+import { aggregateRuns } from '../../../../../benchmarks/cluster/joined-runs.js';
 import type { Point } from '../../../../../benchmarks/cluster/point.js';
-import type { Throughput } from '../../../../../benchmarks/cluster/run.js';
+import type { RunResult } from '../../../../../benchmarks/cluster/run.js';
 import type { MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
 import { flagOf } from '../../../define-command.js';
 import { syncPolicyOf } from '../bench-output.js';
@@ -33,7 +33,7 @@ export function headOf(name: PointName): string {
   return flagOf(name).slice(2);
 }
 
-export function hasReadsAndWrites(figures: Throughput): boolean {
+export function hasReadsAndWrites(figures: RunResult): boolean {
   return figures.readLatencyMicros !== undefined && figures.writeLatencyMicros !== undefined;
 }
 
@@ -74,8 +74,8 @@ export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
   return config;
 }
 
-export function totalsOf({ measured }: Outcome): Pick<Throughput, 'verified' | 'errors' | 'disk'> {
-  const { verified, errors, disk } = joinRuns(measured.map(({ figures }) => figures));
+export function totalsOf({ measured }: Outcome): Pick<RunResult, 'verified' | 'errors' | 'disk'> {
+  const { verified, errors, disk } = aggregateRuns(measured.map(({ figures }) => figures));
   return { verified, errors, disk };
 }
 
