@@ -30,7 +30,7 @@ import {
 } from '../shared/arguments.js';
 import { SizeLimit } from './capacity/size-limit.js';
 import { SpaceAllocator } from './capacity/space-allocator.js';
-import { guardStore } from './capacity/store-share.js';
+import { monitorFreeSpace } from './capacity/store-share.js';
 import { tagPath } from './format/keys.js';
 import { type Packed, pack } from './format/payload.js';
 import { isExpired, kindOf } from './format/record.js';
@@ -48,11 +48,18 @@ import {
   checkTags,
 } from './options.js';
 import { statsOf } from './overview.js';
-import { type Found, Reader } from './reader.js';
+import { type LookupResult, Reader } from './reader.js';
 import { Reporter } from './reporter.js';
 import type * as api from './types.js';
-import { entryBytesMaxOf, fits, removal, type Step, tagSteps, valueSteps } from './writes/steps.js';
-import { Writer, type Written } from './writes/writer.js';
+import {
+  entryBytesMaxOf,
+  fits,
+  removeStep,
+  type Step,
+  tagSteps,
+  valueSteps,
+} from './writes/steps.js';
+import { type WriteResult, Writer } from './writes/writer.js';
 
 const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
 
@@ -65,13 +72,13 @@ const copyBytesMax = 2 ** 28;
 /** A handle emits `BALSA_CACHE_CLASS_LOST` for at most this many different classes. */
 const warnedClassesMax = 100;
 
-const unlimited = new CallLimit(undefined);
+const noTimeout = new CallLimit(undefined);
 
 export class StoreCache<T = Value> implements api.Cache<T> {
   readonly name: string;
   readonly #parts: LoaderParts;
   readonly #space: CacheSpace;
-  readonly #limit: CallLimit;
+  readonly #callLimit: CallLimit;
   readonly #loader: Loader;
   readonly #reporter: Reporter;
   /**
@@ -113,10 +120,10 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     this.#parts = { space, readLog, sizeLimit, allocator, reader, writer, options, onError, pack };
     this.#writer = new Writer(space, allocator, waiting);
     this.#space = space;
-    this.#limit = new CallLimit(options.timeoutMs);
+    this.#callLimit = new CallLimit(options.timeoutMs);
     this.#loader = new Loader(this.#parts);
     this.#reporter = new Reporter(this.#parts);
-    guardStore(space);
+    monitorFreeSpace(space);
     space.observer?.methods(this, name, callNames);
   }
 
@@ -124,9 +131,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     try {
       checkKey(key);
       const value = options === undefined ? this.#parts.reader.peek(key) : undefined;
-      if (value !== undefined) return Promise.resolve(this.#count(value) as V);
+      if (value !== undefined) return Promise.resolve(this.#recordLookup(value) as V);
       const get = (call: Call): Promise<Value> => this.#get(key, call.bind(this.#space.store));
-      return this.#limit.run(get, checkCallOptions(options)) as Promise<V | undefined>;
+      return this.#callLimit.run(get, checkCallOptions(options)) as Promise<V | undefined>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -145,7 +152,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const isCached = steps !== undefined && fits(space, steps, bytesMax);
     // If the value is too large to cache, remove the key so that its old value is not served.
     const written = await this.#write(isCached ? steps : removalOf([storeKey]), checked);
-    this.#reporter.wake();
+    this.#reporter.schedule();
     return isCached && !written.isTooLarge;
   }
 
@@ -160,8 +167,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
       const checked = checkLoad(options);
       const { signal } = checked;
       const value = signal?.aborted ? undefined : this.#parts.reader.peek(key, checked.tags);
-      if (value !== undefined) return Promise.resolve(this.#count(value) as V);
-      return unlimited.run(() => this.#getOrLoad(key, load, checked), { signal }) as Promise<V>;
+      if (value !== undefined) return Promise.resolve(this.#recordLookup(value) as V);
+      return noTimeout.run(() => this.#getOrLoad(key, load, checked), { signal }) as Promise<V>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -170,12 +177,12 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   async delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
     const keys = [this.#space.keys.entry(checkKey(key))];
     const change = changeOf(options);
-    if (change.tx) this.#removeWithin(change.tx, keys, change);
+    if (change.tx) this.#removeInTransaction(change.tx, keys, change);
     // Read through the store, because a read through `tx` would make the transaction conflict with
     // the cache's own writes.
-    const read = (call: Call) => this.#space.records(keys, call.bind(this.#space.store));
+    const read = (call: Call) => this.#space.readRecords(keys, call.bind(this.#space.store));
     const record = change.tx
-      ? (await this.#limit.run(read, change))[0]
+      ? (await this.#callLimit.run(read, change))[0]
       : (await this.#write(removalOf(keys), change)).replaced;
     return record !== undefined && kindOf(record) !== 'l' && !isExpired(record);
   }
@@ -186,45 +193,45 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   ): Promise<void> {
     const keys = checkTags(tags).map((tag) => this.#space.keys.tag(tag));
     const change = changeOf(options);
-    if (change.tx) this.#removeWithin(change.tx, keys, change);
+    if (change.tx) this.#removeInTransaction(change.tx, keys, change);
     else if (keys.length > 0) await this.#write(removalOf(keys), change);
   }
 
   async clear(options?: api.CacheCallOptions): Promise<void> {
     const clear = (call: Call): Promise<unknown> =>
-      call.track(this.#writer.clear(checkOf(call)).then(() => this.#parts.readLog.clear()));
-    await this.#limit.run(clear, checkCallOptions(options));
+      call.track(this.#writer.clear(abortCheckOf(call)).then(() => this.#parts.readLog.clear()));
+    await this.#callLimit.run(clear, checkCallOptions(options));
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
     const { space, readLog, allocator } = this.#parts;
-    return await this.#limit.run(async (call) => {
+    return await this.#callLimit.run(async (call) => {
       if (readLog.counts.hits + readLog.counts.misses + readLog.hits.size > 0)
         await this.#reporter.report();
-      await allocator.swept();
+      await allocator.evictionFinished();
       return await statsOf(this.#parts, call.bind(space.store));
     }, checkCallOptions(options));
   }
 
   #get(key: string, store: BalsaStore): Promise<Value | undefined> {
-    return this.#parts.reader.find(key, store).then((found) => this.#count(valueIn(found)));
+    return this.#parts.reader.find(key, store).then((found) => this.#recordLookup(valueIn(found)));
   }
 
   #getOrLoad(key: string, load: (key: string) => Value, options: CheckedLoad): Promise<Value> {
     return this.#loader.find(key, options.tags).then((found) => {
-      const value = this.#count(found && valueIn(found));
+      const value = this.#recordLookup(found && valueIn(found));
       if (value !== undefined) return value;
       const request = { key, load, ttlMs: this.#ttlOf(options), tags: options.tags };
-      return this.#loader.load(request, found).finally(() => this.#reporter.wake());
+      return this.#loader.load(request, found).finally(() => this.#reporter.schedule());
     });
   }
 
   /** Records a hit, or a miss if `value` is `undefined`, and returns `value`. */
-  #count(value: Value | undefined): Value | undefined {
+  #recordLookup(value: Value | undefined): Value | undefined {
     const { counts } = this.#parts.readLog;
     if (value === undefined) counts.misses += 1;
     else counts.hits += 1;
-    this.#reporter.wake();
+    this.#reporter.schedule();
     return value;
   }
 
@@ -232,11 +239,18 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     return ttlMs === Infinity ? undefined : ttlMs;
   }
 
-  #write(steps: readonly Step[], bounds: CallLimitOptions): Promise<Written> {
-    return this.#limit.run((call) => call.track(this.#writer.write(steps, checkOf(call))), bounds);
+  #write(steps: readonly Step[], bounds: CallLimitOptions): Promise<WriteResult> {
+    return this.#callLimit.run(
+      (call) => call.track(this.#writer.write(steps, abortCheckOf(call))),
+      bounds,
+    );
   }
 
-  #removeWithin(tx: BalsaTransaction, keys: readonly string[], { signal }: CallLimitOptions): void {
+  #removeInTransaction(
+    tx: BalsaTransaction,
+    keys: readonly string[],
+    { signal }: CallLimitOptions,
+  ): void {
     checkOwn(this.#space.traits, tx, 'openCache');
     signal?.throwIfAborted();
     for (const key of keys) tx.delete(key);
@@ -267,14 +281,14 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 }
 
 function removalOf(keys: readonly string[]): Step[] {
-  return keys.map((key) => removal(key));
+  return keys.map((key) => removeStep(key));
 }
 
 /** Returns a function that throws once the call is aborted, so the writer can skip the call. */
-function checkOf({ signal }: Call): (() => void) | undefined {
+function abortCheckOf({ signal }: Call): (() => void) | undefined {
   return signal && (() => signal.throwIfAborted());
 }
 
-function valueIn(found: Found): Value | undefined {
+function valueIn(found: LookupResult): Value | undefined {
   return found.kind === 'hit' ? found.value : undefined;
 }

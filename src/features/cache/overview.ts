@@ -10,7 +10,7 @@ import { pagesOf } from './capacity/records.js';
 import { CacheKeys, rootPrefix } from './format/keys.js';
 import { isExpired } from './format/record.js';
 import { CacheSpace } from './format/space.js';
-import { type State, UsageCounters, usageCountersBytes } from './format/usage-counters.js';
+import { type CacheState, UsageCounters, usageCountersBytes } from './format/usage-counters.js';
 import { cacheLimits } from './limits.js';
 import type { ReadLog } from './notes.js';
 import type { CacheStats } from './types.js';
@@ -50,22 +50,26 @@ export async function statsOf(
     space,
     sizeLimit,
     readLog,
-  }: { space: CacheSpace; sizeLimit?: { in(state: State): number }; readLog?: ReadLog },
+  }: {
+    space: CacheSpace;
+    sizeLimit?: { effectiveBytesMax(state: CacheState): number };
+    readLog?: ReadLog;
+  },
   store: BalsaStore,
 ): Promise<CacheStats> {
-  const { kind, state, sweep, paidBytes } = await UsageCounters.read(space, store);
+  const { kind, state, eviction, allocatedBytes } = await UsageCounters.read(space, store);
   const sumOf = (name: keyof ReadLog['counts']): number =>
     state[name] + (readLog?.counts[name] ?? 0);
   const [hits, misses, loads] = [sumOf('hits'), sumOf('misses'), sumOf('loads')];
   let bytes = kind === 'none' ? 0 : usageCountersBytes(space);
-  if (paidBytes > countedBytes) bytes = Math.min(bytes + paidBytes, state.bytesMax);
+  if (allocatedBytes > countedBytes) bytes = Math.min(bytes + allocatedBytes, state.bytesMax);
   else bytes += await countBytes(space, store);
   const entries = await store.count({ prefix: `${space.keys.prefix}e` });
   const [bytesMax, hitRatio] = [
-    sizeLimit?.in(state) ?? state.bytesMax,
+    sizeLimit?.effectiveBytesMax(state) ?? state.bytesMax,
     hits && hits / (hits + misses),
   ];
-  const evictions = state.evictions + sweep.evictions;
+  const evictions = state.evictions + eviction.evictions;
   return { entries, bytes, bytesMax, hits, misses, hitRatio, loads, evictions };
 }
 

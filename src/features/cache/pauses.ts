@@ -14,7 +14,9 @@ export function pause(ms: number): Promise<undefined> {
 /** Throws `RAFT_OVERLOADED` if a writer has had too many consecutive conflicts. */
 export function checkConflicts({ limits }: CacheSpace, conflicts: number): void {
   if (conflicts > limits.conflictsMax) {
-    throw overloaded('other writers have kept this one from finding room in the cache; try again');
+    throw overloadedError(
+      'other writers have kept this one from finding room in the cache; try again',
+    );
   }
 }
 
@@ -27,6 +29,6 @@ export async function backOff(space: CacheSpace, conflicts: number): Promise<voi
   if (conflicts > 1) await pause(random() * Math.min(2 ** conflicts, 100));
 }
 
-export function overloaded(message: string): RaftError {
+export function overloadedError(message: string): RaftError {
   return new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
 }

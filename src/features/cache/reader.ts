@@ -34,7 +34,7 @@ import type { ReadLog } from './notes.js';
  * A load lock: the right to fill a key with a loaded value. Overwriting or deleting the key, or
  * invalidating one of `tags`, cancels the lock.
  */
-export interface Claim {
+export interface LoadLock {
   readonly token: string;
   readonly tags: readonly TagLink[];
 }
@@ -47,9 +47,9 @@ export interface Miss {
   readonly validTags?: readonly TagLink[];
 }
 
-export type Found =
+export type LookupResult =
   | { readonly kind: 'hit'; readonly value: Value }
-  | { readonly kind: 'claim'; readonly claim: Claim }
+  | { readonly kind: 'claim'; readonly claim: LoadLock }
   | Miss;
 
 /**
@@ -68,7 +68,7 @@ export class Reader {
   readonly #space: CacheSpace;
   readonly #readLog: ReadLog;
   /** Counts consecutive fast-path reads. Negative while the fast path is suspended. */
-  #turn = 0;
+  #peekCount = 0;
 
   constructor(space: CacheSpace, readLog: ReadLog) {
     this.#space = space;
@@ -81,8 +81,8 @@ export class Reader {
    * miss: the caller must then use `find`.
    */
   peek(key: string, tags: readonly string[] = noTags): Value | undefined {
-    this.#turn = this.#turn < peeksInRow ? this.#turn + 1 : 0;
-    if (this.#turn <= 0) return undefined;
+    this.#peekCount = this.#peekCount < peeksInRow ? this.#peekCount + 1 : 0;
+    if (this.#peekCount <= 0) return undefined;
     const knownStoreKey = this.#readLog.recent.get(key);
     const storeKey = knownStoreKey ?? this.#space.keys.entry(key);
     try {
@@ -92,14 +92,14 @@ export class Reader {
         const links = linksOf(record);
         // Leave chunked values to `find`. Copying one takes a long time, so the event loop may need
         // to run first.
-        if (links.chunks || links.claim || !this.#covers(links, tags)) return undefined;
+        if (links.chunks || links.claim || !this.#hasAllTags(links, tags)) return undefined;
         const records = this.#space.linkedKeys(links).map((one) => this.#peekAt(one));
         if (!isValid(links, records)) return undefined;
       }
       if (knownStoreKey === undefined) this.#readLog.addHit(key, storeKey);
       return unpack(kindOf(record), payloadOf(record));
     } catch {
-      this.#turn = -readsSkippedAfterError;
+      this.#peekCount = -readsSkippedAfterError;
       return undefined;
     }
   }
@@ -109,15 +109,15 @@ export class Reader {
    * of `tags` is a miss. Every hit in a client process takes this path, so it avoids the overhead
    * of an async function.
    */
-  find(key: string, store: BalsaStore, tags: readonly string[] = noTags): Promise<Found> {
+  find(key: string, store: BalsaStore, tags: readonly string[] = noTags): Promise<LookupResult> {
     const knownStoreKey = this.#readLog.recent.get(key);
     const storeKey = knownStoreKey ?? this.#space.keys.entry(key);
-    return store.get(storeKey).then((stored): Found | Promise<Found> => {
+    return store.get(storeKey).then((stored): LookupResult | Promise<LookupResult> => {
       const record = this.#space.fromValue(stored);
       if (record === undefined || isExpired(record)) return { kind: 'miss', stale: record };
       if (knownStoreKey === undefined && kindOf(record) !== 'l')
         this.#readLog.addHit(key, storeKey);
-      if (hasLinks(record) || tags.length > 0) return this.#follow(record, store, tags);
+      if (hasLinks(record) || tags.length > 0) return this.#resolveLinks(record, store, tags);
       return { kind: 'hit', value: unpack(kindOf(record), payloadOf(record)) };
     });
   }
@@ -130,16 +130,16 @@ export class Reader {
   }
 
   /** Reads the tags and chunks that a record links to, and classifies the record. */
-  async #follow(
+  async #resolveLinks(
     record: StoredRecord,
     store: BalsaStore,
     wanted: readonly string[],
-  ): Promise<Found> {
+  ): Promise<LookupResult> {
     const links = linksOf(record);
     const { tags = [], chunks, claim } = links;
-    const records = await this.#space.records(this.#space.linkedKeys(links), store);
+    const records = await this.#space.readRecords(this.#space.linkedKeys(links), store);
     if (!isValid(links, records)) return { kind: 'miss', stale: record };
-    if (!this.#covers(links, wanted)) return { kind: 'miss', stale: record, validTags: tags };
+    if (!this.#hasAllTags(links, wanted)) return { kind: 'miss', stale: record, validTags: tags };
     if (claim !== undefined) return { kind: 'claim', claim: { token: claim, tags } };
     const parts = chunks && records.slice(tags.length).map((one) => bytesIn(payloadOf(one)));
     const value = unpack(kindOf(record), parts ? Buffer.concat(parts) : payloadOf(record));
@@ -147,7 +147,7 @@ export class Reader {
   }
 
   /** Whether the links include every wanted tag, so that invalidating any of them takes effect. */
-  #covers({ tags = [] }: Links, wanted: readonly string[]): boolean {
+  #hasAllTags({ tags = [] }: Links, wanted: readonly string[]): boolean {
     return wanted.every((tag, at) => {
       const path = tagPath(tag);
       return tags[at]?.[0] === path || tags.some(([other]) => other === path);

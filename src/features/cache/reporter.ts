@@ -12,7 +12,7 @@
 import { isRaftError } from '../../base/errors.js';
 import { afterInBackground, newToken, random } from '../shared/ambient.js';
 import type { SpaceAllocator } from './capacity/space-allocator.js';
-import { accessDigits, accessOf, digitsOf } from './format/keys.js';
+import { accessHashDigits, accessHashOf, toBase36 } from './format/keys.js';
 import type { CacheSpace } from './format/space.js';
 import { UsageCounters } from './format/usage-counters.js';
 import type { ReadLog } from './notes.js';
@@ -34,7 +34,7 @@ const delayMs = { min: 50, max: 800, retry: 200 } as const;
  * etcd keeps every report in its history, so there a report is postponed until the handle has
  * served `calls` reads, or the timer has fired `delays` times.
  */
-const onEtcd = { calls: 32, delays: 32 } as const;
+const etcdThresholds = { calls: 32, delays: 32 } as const;
 /**
  * The length of a reporting period, measured in bytes written to the cache, as a fraction of its
  * size limit. A key is reported at most once per period.
@@ -44,14 +44,14 @@ const periodShare = 1 / 16;
  * When a period ends, at least this many unreported keys are reported immediately. Fewer keys wait
  * for the timer.
  */
-const earlyKeys = 16;
+const earlyReportKeysMin = 16;
 
 export class Reporter {
   readonly #parts: ReporterParts;
-  #isDue = false;
+  #isScheduled = false;
   #delayMs: number = delayMs.min;
   #period = 0;
-  #last: Promise<void> = Promise.resolve();
+  #lastReport: Promise<void> = Promise.resolve();
 
   constructor(parts: ReporterParts) {
     this.#parts = parts;
@@ -61,17 +61,19 @@ export class Reporter {
    * Schedules a report, unless one is already scheduled. Call this after each use of the handle.
    * `delays` counts the timer runs of a report that is being postponed on etcd.
    */
-  wake(delays = 1): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
+  schedule(delays = 1): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     afterInBackground(this.#delayMs * (1 - random() / 4), async () => {
       const { space, readLog } = this.#parts;
       const isQuiet =
-        this.#delayMs === delayMs.max && readLog.counts.hits + readLog.counts.misses < onEtcd.calls;
+        this.#delayMs === delayMs.max &&
+        readLog.counts.hits + readLog.counts.misses < etcdThresholds.calls;
       this.#delayMs = Math.min(4 * this.#delayMs, delayMs.max);
-      await this.#last;
-      this.#isDue = false;
-      if (space.traits.isEtcd && isQuiet && delays < onEtcd.delays) this.wake(delays + 1);
+      await this.#lastReport;
+      this.#isScheduled = false;
+      if (space.traits.isEtcd && isQuiet && delays < etcdThresholds.delays)
+        this.schedule(delays + 1);
       else void this.report();
     });
   }
@@ -82,24 +84,25 @@ export class Reporter {
     if (period === this.#period) return;
     this.#period = period;
     this.#parts.readLog.recent.clear();
-    if (this.#parts.readLog.hits.size >= earlyKeys) void this.#inTurn(() => this.#reportHits());
+    if (this.#parts.readLog.hits.size >= earlyReportKeysMin)
+      void this.#enqueue(() => this.#reportHits());
   }
 
   /** Reports now, after any report in progress. Never rejects: errors go to `onError`. */
   report(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#reportCounts();
-      await this.#parts.allocator.trim();
+      await this.#parts.allocator.evictIfOverLimit();
       await this.#reportHits();
     });
   }
 
   /** Runs `work` after all earlier work has finished. */
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    this.#last = this.#last.then(work).catch((error) => {
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    this.#lastReport = this.#lastReport.then(work).catch((error) => {
       if (!isRaftError(error, 'RAFT_STOPPED')) this.#parts.onError(error);
     });
-    return this.#last;
+    return this.#lastReport;
   }
 
   async #reportCounts(): Promise<void> {
@@ -112,7 +115,8 @@ export class Reporter {
       const sums = Object.fromEntries(
         names.map((name) => [name, usageCounters.state[name] + counts[name]]),
       );
-      if (!(await allocator.update(usageCounters, names.length > 0 ? sums : undefined))) continue;
+      if (!(await allocator.updateState(usageCounters, names.length > 0 ? sums : undefined)))
+        continue;
       for (const name of names)
         readLog.counts[name] = Math.max(0, readLog.counts[name] - counts[name]);
       return;
@@ -122,11 +126,11 @@ export class Reporter {
   async #reportHits(): Promise<void> {
     const { space, readLog, allocator } = this.#parts;
     const count = Math.ceil(
-      Math.min(space.recordBytesMax / 2, allocator.capacity / 64 + 1) / accessDigits,
+      Math.min(space.recordBytesMax / 2, allocator.capacity / 64 + 1) / accessHashDigits,
     );
     for (const all = [...readLog.hits]; all.length > 0; ) {
       const keys = all.splice(0, count);
-      const text = keys.map((key) => digitsOf(accessOf(key), accessDigits)).join('');
+      const text = keys.map((key) => toBase36(accessHashOf(key), accessHashDigits)).join('');
       if (!(await allocator.writeIfSpare(`a/${newToken()}`, text))) return;
       for (const key of keys) readLog.hits.delete(key);
     }

@@ -127,7 +127,8 @@ test.serial(
 /** Each leaves dead bytes in a cache, and returns the size of the data that then fills the store. */
 const deadBytes = {
   async overwrites(other, store) {
-    const paidBytes = async () => (await UsageCounters.read(spaceOf(store, 'other'))).paidBytes;
+    const paidBytes = async () =>
+      (await UsageCounters.read(spaceOf(store, 'other'))).allocatedBytes;
     // The caches take 110 kB, but their ledgers say 300 kB.
     while ((await paidBytes()) < 190_000) await setAll(other, ['hot'], 2_000);
     // This leaves 50 kB free, which is more than a third of the first figure, but not of the second.
@@ -139,7 +140,7 @@ const deadBytes = {
     await Promise.all(keys.map((key) => other.delete(key)));
     // Another process is sweeping, and the last complete sweep counted the deleted entries.
     await (await UsageCounters.read(space))
-      .withSweep({ aliveAt: Date.now(), keptBytes: 110_000 })
+      .withEviction({ aliveAt: Date.now(), keptBytes: 110_000 })
       .commit();
     return 235_000;
   },
@@ -162,7 +163,7 @@ for (const [name, leave] of Object.entries(deadBytes)) {
 
     await until(async () => shrinkCaches(store, await usageOf(store)));
 
-    t.true((await UsageCounters.read(spaceOf(store, 'other'))).paidBytes < 10_000);
+    t.true((await UsageCounters.read(spaceOf(store, 'other'))).allocatedBytes < 10_000);
     t.like(await cacheOverviewOf(store, 'idle'), { entries: 100, evictions: 0 });
   });
 }

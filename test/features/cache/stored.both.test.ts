@@ -1,13 +1,13 @@
 /** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
 import { readFileSync } from 'node:fs';
-import { Sweep } from '../../../src/features/cache/capacity/sweep.js';
+import { EvictionPass } from '../../../src/features/cache/capacity/sweep.js';
 import {
   UsageCounters,
   usageCountersBytes,
 } from '../../../src/features/cache/format/usage-counters.js';
 import {
-  hasOldPages,
-  isShared,
+  hasLegacyPages,
+  isSharedWithVersion1,
   replaceDirectory,
 } from '../../../src/features/cache/format/version-1.js';
 import { openCache } from '../../../src/features/cache/index.js';
@@ -120,7 +120,7 @@ test.serial('a full store leaves version 1 no count of pages that are gone @slow
 
   await replaceDirectory(space);
 
-  t.deepEqual([await hasOldPages(space), await countedBytes()], [false, 0]);
+  t.deepEqual([await hasLegacyPages(space), await countedBytes()], [false, 0]);
 });
 
 test.serial(
@@ -141,7 +141,7 @@ test.serial(
       );
 
       t.true((await store.has(page)) || (await countedBytes()) < 90_000, `after ${calls} calls`);
-      t.is(await hasOldPages(space), !hasEnded, 'the next sweep finishes the work');
+      t.is(await hasLegacyPages(space), !hasEnded, 'the next sweep finishes the work');
       if (calls > 20) throw new Error('the sweep does not end');
     }
   },
@@ -179,7 +179,9 @@ test.serial(
       get: (_, name) => (name === 'keys' ? undefined : store[name].bind(store)),
     });
     const sweepIn = async (own) => {
-      const sweep = new Sweep(own, await UsageCounters.read(space), { hasOldPages: true });
+      const sweep = new EvictionPass(own, await UsageCounters.read(space), {
+        hasLegacyPages: true,
+      });
       await sweep.begin();
       await sweep.run({ capacityOf: () => 100_000 });
     };
@@ -188,7 +190,7 @@ test.serial(
     await sweepIn(space);
 
     t.deepEqual(
-      [await hasOldPages(space), isShared(await UsageCounters.read(space))],
+      [await hasLegacyPages(space), isSharedWithVersion1(await UsageCounters.read(space))],
       [false, false],
     );
   },
@@ -202,15 +204,17 @@ test.serial(
     await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 60));
     await store.set(`${prefix}p/000000001`, '0'.repeat(30_000));
     await store.set(`${prefix}o/00000000001-000000001`, '');
-    const sweep = new Sweep(space, await UsageCounters.read(space), { hasOldPages: true });
+    const sweep = new EvictionPass(space, await UsageCounters.read(space), {
+      hasLegacyPages: true,
+    });
 
     await sweep.begin();
     await sweep.run({ capacityOf: () => 100_000 });
 
-    const { paidBytes, sweep: last } = await UsageCounters.read(space);
-    const unpaidBytes = (await storedBytes(store)) - paidBytes;
+    const { allocatedBytes, eviction: last } = await UsageCounters.read(space);
+    const unpaidBytes = (await storedBytes(store)) - allocatedBytes;
     t.is(await store.count({ prefix: `${prefix}e/` }), 60);
-    t.is(last.keptBytes, paidBytes);
+    t.is(last.keptBytes, allocatedBytes);
     t.true(unpaidBytes > 0 && unpaidBytes <= usageCountersBytes(space), `${unpaidBytes}`);
   },
 );

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { StoreCache } from '../../../src/features/cache/cache.js';
-import { Census } from '../../../src/features/cache/capacity/census.js';
-import { isSweeping } from '../../../src/features/cache/capacity/sweep.js';
+import { EvictionScan } from '../../../src/features/cache/capacity/census.js';
+import { isEvictionRunning } from '../../../src/features/cache/capacity/sweep.js';
 import {
   UsageCounters,
   usageCountersBytes,
@@ -137,7 +137,7 @@ test('in a flood of writes, an eviction pass finishes without a second scan @slo
   const { store, cache, scans } = await filled(t, orders.falling);
 
   await setAll(cache, ['0'], 55_000);
-  await until(async () => !isSweeping(await UsageCounters.read(spaceOf(store, 'c'))));
+  await until(async () => !isEvictionRunning(await UsageCounters.read(spaceOf(store, 'c'))));
 
   t.is(scans.passes, 1);
 });
@@ -151,9 +151,9 @@ for (const codec of ['balsa', 'json', 'bytes']) {
       await store.delete(key);
     const entries = (range) => read.push(range.gt) && store.entries(range);
     const space = spaceOf(withEntries(store, entries), 'c');
-    const census = new Census(space, { epoch: 1_000, capacity: bytesMax, hits: [] });
+    const census = new EvictionScan(space, { epoch: 1_000, capacity: bytesMax, hits: [] });
 
-    for await (const _ of census.scan());
+    for await (const _ of census.run());
 
     t.is(census.bytes + usageCountersBytes(space), (await cache.stats()).bytes);
     t.is(read.filter((gt) => gt.includes('/c/c/')).length, 1);

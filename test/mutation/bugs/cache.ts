@@ -42,7 +42,7 @@ const bugs: readonly Mutant[] = [
     id: 'cache-fill-unconditional',
     title: 'a load that began before a delete stores its value',
     seen: 'every look-aside cache without leases (stale set)',
-    edits: [editOf('loads/claims')('tags, condition: isClaim(claim.token)', 'tags')],
+    edits: [editOf('loads/claims')('tags, condition: isLockWithToken(lock.token)', 'tags')],
   },
   {
     id: 'cache-shares-any-load',

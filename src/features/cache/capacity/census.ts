@@ -15,23 +15,30 @@
  * Accesses and tag reference counts are kept in fixed-size hash tables that do not resolve
  * collisions. A collision only keeps a record longer, and the hash function differs in each epoch.
  */
-import { accessDigits, accessOf, numberAt } from '../format/keys.js';
+import { accessHashDigits, accessHashOf, readBase36 } from '../format/keys.js';
 import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-import { type Candidate, Pool } from './pool.js';
-import { bytesOf, chunkTokensOf, type Item, pagesOf, requestsOf, type Scanned } from './records.js';
+import { type Candidate, EvictionPool } from './pool.js';
+import {
+  bytesOf,
+  chunkTokensOf,
+  pagesOf,
+  type RecordRef,
+  type ScannedRecord,
+  splitIntoRequests,
+} from './records.js';
 
 /**
  * How many times more slowly an entry ages if 0, 1, or at least 2 access reports list it. This lets
  * frequently read entries outlast a crawler that touches each key once.
  */
-const slowdowns = [1, 2.5, 3] as const;
+const agingDivisors = [1, 2.5, 3] as const;
 /** The fraction of the capacity that access reports may take. Older reports become garbage. */
 const reportsShare = 1 / 20;
 const tableBits = { min: 12, max: 22 } as const;
 const none: readonly never[] = [];
 
-export class Census {
+export class EvictionScan {
   /**
    * The total size of the records written before the epoch. Later records are accounted for by the
    * space that their writers reserved in this epoch.
@@ -39,9 +46,9 @@ export class Census {
   bytes = 0;
   /** The part of `bytes` that is taken by the page directory of format version 1. */
   directoryBytes = 0;
-  readonly pool: Pool;
+  readonly pool: EvictionPool;
   /** The records to delete even if there is enough space. The eviction pass drains this list. */
-  readonly garbage: Item[] = [];
+  readonly garbage: RecordRef[] = [];
   readonly #space: CacheSpace;
   readonly #epoch: number;
   readonly #capacity: number;
@@ -52,7 +59,7 @@ export class Census {
    */
   readonly #accesses: Uint32Array;
   /** By tag hash: the number of valid entries and load locks that have the tag. */
-  readonly #tagUsers: Uint32Array;
+  readonly #tagRefCounts: Uint32Array;
   #isComplete = false;
 
   /** `hits` contains the store keys that this handle has read but not yet reported. */
@@ -63,25 +70,25 @@ export class Census {
     this.#space = space;
     this.#epoch = epoch;
     this.#capacity = capacity;
-    this.pool = new Pool(space.limits.poolRecords);
+    this.pool = new EvictionPool(space.limits.poolRecords);
     const bits = Math.ceil(Math.log2(capacity / 16));
     this.#bits = Math.max(tableBits.min, Math.min(tableBits.max, bits));
     this.#accesses = new Uint32Array(2 ** this.#bits);
-    this.#tagUsers = new Uint32Array(2 ** this.#bits);
-    for (const key of hits) this.#access(accessOf(key), epoch);
+    this.#tagRefCounts = new Uint32Array(2 ** this.#bits);
+    for (const key of hits) this.#access(accessHashOf(key), epoch);
   }
 
   /**
    * Scans the cache and fills `bytes`, `garbage` and `pool`. Yields after each page, and after each
    * large value whose entry does not record the size of its chunks.
    */
-  async *scan(): AsyncGenerator<void> {
+  async *run(): AsyncGenerator<void> {
     const space = this.#space;
     // A pin is a marker that protects the chunks of a large value until its entry is written.
     // Reading pins before entries ensures that we see at least one of the two.
     const [tokens] = await Promise.all([chunkTokensOf(space), this.#addReports()]);
     for await (const page of pagesOf(space, ['e', '~'])) {
-      const links = page.map((one) => (this.#letterOf(one) === 'e' ? linksOf(one.record) : {}));
+      const links = page.map((one) => (this.#keyTypeOf(one) === 'e' ? linksOf(one.record) : {}));
       const tags = await this.#tokensOfTags(links);
       for (const [at, one] of page.entries()) {
         const own = links[at] as Links;
@@ -106,9 +113,9 @@ export class Census {
    * down to `rankMin`. Once the scan is complete, the result includes the tags that they leave
    * unused.
    */
-  async victims(bytes: number, rankMin: number): Promise<Item[]> {
+  async victims(bytes: number, rankMin: number): Promise<RecordRef[]> {
     const space = this.#space;
-    const [victims, tagKeys]: [Item[], string[]] = [[], []];
+    const [victims, tagKeys]: [RecordRef[], string[]] = [[], []];
     for (
       let left = bytes;
       left > 0 && victims.length + tagKeys.length < space.limits.pageRecords;
@@ -118,13 +125,13 @@ export class Census {
       victims.push(victim, ...victim.chunks);
       left -= victim.bytes + bytesOf(victim.chunks);
       for (const [path, token] of victim.tags ?? none) {
-        if (this.#addUsers(path, -1) > 0 || !this.#isComplete) continue;
+        if (this.#addTagRefs(path, -1) > 0 || !this.#isComplete) continue;
         tagKeys.push(space.keys.prefix + path);
         left -= space.costOf(space.keys.prefix + path, token) + headerBytes;
       }
     }
     const addTag = async (key: string): Promise<void> => {
-      const { record, revision } = await space.versioned(key);
+      const { record, revision } = await space.readVersioned(key);
       if (record === undefined || revision > this.#epoch) return;
       victims.push({ key, revision, bytes: space.costOfRecord(key, record) });
     };
@@ -133,41 +140,46 @@ export class Census {
   }
 
   /** Counts one scanned record, and classifies it as garbage, an eviction candidate, or neither. */
-  #add(one: Scanned, links: Links, chunks: readonly Item[], tags: Map<string, unknown>): void {
+  #add(
+    one: ScannedRecord,
+    links: Links,
+    chunks: readonly RecordRef[],
+    tags: Map<string, unknown>,
+  ): void {
     const { key, revision, bytes, record } = one;
-    const [letter, isOld] = [this.#letterOf(one), this.#count(one)];
-    if ('opx'.includes(letter)) {
+    const [keyType, isOld] = [this.#keyTypeOf(one), this.#count(one)];
+    if ('opx'.includes(keyType)) {
       // The page directory of format version 1 is not covered by reserved space, so count even the
       // keys that were written after the epoch.
       if (!isOld) this.bytes += bytes;
       this.directoryBytes += bytes;
-    } else if (letter === 't') {
+    } else if (keyType === 't') {
       // A writer may be about to reuse an unused tag, so keep the tag while there is space. Its age
       // makes it the first to be evicted.
-      const isUnused = this.#addUsers(this.#space.keys.pathOf(key), 0) === 0;
+      const isUnused = this.#addTagRefs(this.#space.keys.pathOf(key), 0) === 0;
       if (isOld && isUnused) this.#addCandidate(one, 2 * this.#epoch);
     } else if (isExpired(record) || links.tags?.some(([path, token]) => tags.get(path) !== token)) {
       if (isOld) this.garbage.push({ key, revision, bytes }, ...chunks);
     } else {
-      for (const [path] of links.tags ?? none) this.#addUsers(path, 1);
+      for (const [path] of links.tags ?? none) this.#addTagRefs(path, 1);
       if (isOld) this.#addCandidate(one, links.claim ? 0 : this.#ageOf(one), chunks, links.tags);
     }
   }
 
   async #addReports(): Promise<void> {
-    const reports: Item[] = [];
+    const reports: RecordRef[] = [];
     for await (const page of pagesOf(this.#space, ['a', 'b'])) {
       for (const { record, ...report } of page) {
         const text = payloadOf(record) as string;
-        for (let at = 0; at < text.length; at += accessDigits) {
-          this.#access(numberAt(text, at, accessDigits), report.revision);
+        for (let at = 0; at < text.length; at += accessHashDigits) {
+          this.#access(readBase36(text, at, accessHashDigits), report.revision);
         }
         if (this.#count(report)) reports.push(report);
       }
     }
     let left = reportsShare * this.#capacity;
     for (const report of reports.sort((one, other) => other.revision - one.revision)) {
-      if (left > 0) this.#addCandidate(report, (this.#epoch - report.revision) / slowdowns[2]);
+      if (left > 0) this.#addCandidate(report, (this.#epoch - report.revision) / agingDivisors[2]);
       else this.garbage.push(report);
       left -= report.bytes;
     }
@@ -178,7 +190,11 @@ export class Census {
    * older than their entry, so they need not be read if the entry predates the epoch, records their
    * size, and none of them is missing.
    */
-  async #linkedChunks(entry: Item, links: Links, tokens: Map<string, number>): Promise<Item[]> {
+  async #linkedChunks(
+    entry: RecordRef,
+    links: Links,
+    tokens: Map<string, number>,
+  ): Promise<RecordRef[]> {
     const { chunks, bytes } = links;
     const hasAllChunks = chunks && tokens.get(chunks.token) === chunks.pages.length;
     if (!chunks || !tokens.delete(chunks.token)) return [];
@@ -192,8 +208,8 @@ export class Census {
   /**
    * Reads and counts the pin and the chunks of a large value. Returns those from before the epoch.
    */
-  async #chunksOf(token: string): Promise<Item[]> {
-    const chunks: Item[] = [];
+  async #chunksOf(token: string): Promise<RecordRef[]> {
+    const chunks: RecordRef[] = [];
     for await (const page of pagesOf(this.#space, [`c/${token}`, `c/${token}.`])) {
       for (const { record: _, ...chunk } of page) if (this.#count(chunk)) chunks.push(chunk);
     }
@@ -208,8 +224,8 @@ export class Census {
     const [space, tokens] = [this.#space, new Map<string, unknown>()];
     const keyOf = (path: string): string => space.keys.prefix + path;
     for (const { tags = none } of links) for (const [path] of tags) tokens.set(path, undefined);
-    for (const paths of requestsOf(space, [...tokens.keys()], keyOf)) {
-      const records = await space.records(paths.map(keyOf));
+    for (const paths of splitIntoRequests(space, [...tokens.keys()], keyOf)) {
+      const records = await space.readRecords(paths.map(keyOf));
       for (const [at, path] of paths.entries())
         tokens.set(path, records[at] && payloadOf(records[at]));
     }
@@ -220,23 +236,23 @@ export class Census {
    * Adds a record to `bytes` and returns true if it was written before the epoch. An eviction pass
    * deletes only such records.
    */
-  #count({ revision, bytes }: Item): boolean {
+  #count({ revision, bytes }: RecordRef): boolean {
     if (revision < this.#epoch) this.bytes += bytes;
     return revision < this.#epoch;
   }
 
   #addCandidate(
-    item: Item,
+    item: RecordRef,
     age: number,
-    chunks: readonly Item[] = none,
+    chunks: readonly RecordRef[] = none,
     tags?: Candidate['tags'],
   ): void {
     this.pool.add({ key: item.key, revision: item.revision, bytes: item.bytes, chunks, tags }, age);
   }
 
-  #ageOf({ key, revision }: Item): number {
-    const [age, access] = [this.#epoch - revision, this.#accesses[this.#slotOf(accessOf(key))]];
-    return access ? Math.min(age, access >>> 2) / (slowdowns[access & 3] ?? 1) : age;
+  #ageOf({ key, revision }: RecordRef): number {
+    const [age, access] = [this.#epoch - revision, this.#accesses[this.#slotOf(accessHashOf(key))]];
+    return access ? Math.min(age, access >>> 2) / (agingDivisors[access & 3] ?? 1) : age;
   }
 
   /** Records that the key with this hash was reported as read at `revision`. */
@@ -248,10 +264,10 @@ export class Census {
   }
 
   /** Adds `count` to the reference count of a tag, and returns the new count. */
-  #addUsers(path: string, count: number): number {
-    const slot = this.#slotOf(accessOf(path));
-    this.#tagUsers[slot] = (this.#tagUsers[slot] ?? 0) + count;
-    return this.#tagUsers[slot];
+  #addTagRefs(path: string, count: number): number {
+    const slot = this.#slotOf(accessHashOf(path));
+    this.#tagRefCounts[slot] = (this.#tagRefCounts[slot] ?? 0) + count;
+    return this.#tagRefCounts[slot];
   }
 
   /**
@@ -265,7 +281,7 @@ export class Census {
   /**
    * The first character after the cache's prefix, which gives the type of key (see `CacheKeys`).
    */
-  #letterOf({ key }: Item): string {
+  #keyTypeOf({ key }: RecordRef): string {
     return key.charAt(this.#space.keys.prefix.length);
   }
 }

@@ -8,29 +8,29 @@
  * small.
  */
 import type { TagLink } from '../format/record.js';
-import { bytesOf, type Item } from './records.js';
+import { bytesOf, type RecordRef } from './records.js';
 
-export interface Candidate extends Item {
+export interface Candidate extends RecordRef {
   readonly tags: readonly TagLink[] | undefined;
   /** The chunks of a large value, which are deleted together with its entry. */
-  readonly chunks: readonly Item[];
+  readonly chunks: readonly RecordRef[];
 }
 
 /** Ages within about 1% of each other share a rank, which avoids sorting. */
 const ranksPerDoubling = 64;
 
-export class Pool {
+export class EvictionPool {
   /** The highest rank of any candidate that was dropped because the pool was full, or 0. */
   droppedRank = 0;
-  #placesLeft: number;
+  #freeSlots: number;
   /** Every kept candidate has a rank from `#lowest` to `#highest`. */
   #lowest = Infinity;
   #highest = -1;
   /** The buckets, by rank. `bytes` includes the dropped candidates. */
   readonly #ranks: { readonly kept: Candidate[]; bytes: number }[] = [];
 
-  constructor(places: number) {
-    this.#placesLeft = places;
+  constructor(sizeMax: number) {
+    this.#freeSlots = sizeMax;
   }
 
   add(candidate: Candidate, age: number): void {
@@ -41,7 +41,7 @@ export class Pool {
     this.#ranks[rank].bytes += candidate.bytes + bytesOf(candidate.chunks);
     this.#lowest = Math.min(this.#lowest, rank);
     this.#highest = Math.max(this.#highest, rank);
-    if (this.#placesLeft > 0) this.#placesLeft -= 1;
+    if (this.#freeSlots > 0) this.#freeSlots -= 1;
     else {
       while (!this.#ranks[this.#lowest]?.kept.pop()) this.#lowest += 1;
       this.droppedRank = Math.max(this.droppedRank, this.#lowest);
@@ -55,7 +55,7 @@ export class Pool {
       const candidate = rank?.kept.shift();
       if (!rank || !candidate) continue;
       rank.bytes -= candidate.bytes + bytesOf(candidate.chunks);
-      this.#placesLeft += 1;
+      this.#freeSlots += 1;
       return candidate;
     }
     return undefined;

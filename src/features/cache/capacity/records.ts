@@ -9,7 +9,7 @@ import type { StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
 
 /** What eviction needs to know to delete a record and account for the freed space. */
-export interface Item {
+export interface RecordRef {
   readonly key: string;
   /**
    * The revision that the delete checks, or 0 for a chunk that was not read. A chunk is never
@@ -19,7 +19,7 @@ export interface Item {
   readonly bytes: number;
 }
 
-export interface Scanned extends Item {
+export interface ScannedRecord extends RecordRef {
   readonly record: StoredRecord;
 }
 
@@ -34,9 +34,9 @@ export async function* pagesOf(
   space: CacheSpace,
   [from, to]: readonly [string, string],
   store: BalsaStore = space.store,
-): AsyncGenerator<Scanned[]> {
+): AsyncGenerator<ScannedRecord[]> {
   const { prefix, state } = space.keys;
-  let [page, bytesOfPage]: [Scanned[], number] = [[], 0];
+  let [page, bytesOfPage]: [ScannedRecord[], number] = [[], 0];
   for (let gt = prefix + from; ; ) {
     try {
       // `prefix` is included because `simulate` uses it to recognize the cache's calls.
@@ -83,8 +83,11 @@ export async function chunkTokensOf({ store, keys }: CacheSpace): Promise<Map<st
  * Deletes the records whose keys have not changed since they were read. A changed key keeps its new
  * record. The scanned record is gone in either case, so the caller can count all items as freed.
  */
-export async function deleteUnchanged(space: CacheSpace, items: readonly Item[]): Promise<void> {
-  for (let left of requestsOf(space, items, ({ key }) => key)) {
+export async function deleteUnchanged(
+  space: CacheSpace,
+  items: readonly RecordRef[],
+): Promise<void> {
+  for (let left of splitIntoRequests(space, items, ({ key }) => key)) {
     while (left.length > 0) {
       const write = space.store.atomic();
       const checked = left.filter(({ revision }) => revision > 0);
@@ -100,7 +103,7 @@ export async function deleteUnchanged(space: CacheSpace, items: readonly Item[])
 }
 
 /** Splits a list into parts whose keys each fit in one request. */
-export function* requestsOf<T>(
+export function* splitIntoRequests<T>(
   { traits, batchBytesMax }: CacheSpace,
   list: readonly T[],
   keyOf: (one: T) => string,
@@ -110,6 +113,6 @@ export function* requestsOf<T>(
   for (let start = 0; start < list.length; start += count) yield list.slice(start, start + count);
 }
 
-export function bytesOf(items: readonly Item[]): number {
+export function bytesOf(items: readonly RecordRef[]): number {
   return items.reduce((sum, { bytes }) => sum + bytes, 0);
 }

@@ -8,7 +8,7 @@
  * result minus `freed` is within the capacity. Later writes draw on the grant without touching the
  * counters.
  *
- * When the cache is nearly full, the allocator starts an eviction pass (`Sweep`), or waits for
+ * When the cache is nearly full, the allocator starts an eviction pass (`EvictionPass`), or waits for
  * another handle's pass to raise `freed`. Each pass begins a new _epoch_, which cancels all unused
  * grants, including those of dead processes. Every commit that uses a grant must therefore check
  * its epoch.
@@ -19,12 +19,18 @@ import { nowMs } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-import { type State, UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
-import { hasOldPages, isShared, unusedPageBytes } from '../format/version-1.js';
+import { type CacheState, UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
+import { hasLegacyPages, isSharedWithVersion1, placeholderPageBytes } from '../format/version-1.js';
 import { checkConflicts, pause } from '../pauses.js';
 import type { SizeLimit } from './size-limit.js';
-import { shareOf } from './store-share.js';
-import { dueBytesOf, isSweeping, Sweep, silenceMs, watermarks } from './sweep.js';
+import { cacheShareOf } from './store-share.js';
+import {
+  EvictionPass,
+  evictionThresholdOf,
+  heartbeatTimeoutMs,
+  isEvictionRunning,
+  watermarks,
+} from './sweep.js';
 
 export interface SpaceAllocatorParts {
   readonly space: CacheSpace;
@@ -38,10 +44,10 @@ export interface SpaceAllocatorParts {
 }
 
 /** One reading of everything that determines the capacity. */
-interface View {
+interface CapacitySnapshot {
   readonly usageCounters: UsageCounters;
   readonly usage: Usage | undefined;
-  readonly hasOldPages: boolean;
+  readonly hasLegacyPages: boolean;
 }
 
 const pollMsMax = 50;
@@ -62,16 +68,16 @@ export class SpaceAllocator {
    */
   #spentBytes = 0;
   #refilling: Promise<boolean> | undefined;
-  #sweeping: Promise<void> | undefined;
-  #spending: Promise<unknown> | undefined;
+  #evicting: Promise<void> | undefined;
+  #commitInFlight: Promise<unknown> | undefined;
 
   constructor(parts: SpaceAllocatorParts) {
     this.#parts = parts;
     this.capacity = parts.sizeLimit.bytesMax;
   }
 
-  /** Whether the current grant covers `bytes`, so that `take` needs no request to the store. */
-  has(bytes: number): boolean {
+  /** Whether the current grant covers `bytes`, so that `reserve` needs no request to the store. */
+  hasReserved(bytes: number): boolean {
     return this.#grant.bytes >= bytes;
   }
 
@@ -90,8 +96,8 @@ export class SpaceAllocator {
    * that the commit must check. Resolves to `undefined` if `bytes` or `entryBytes`, the size of the
    * whole entry being written, is too large for the cache.
    */
-  async take(bytes: number, entryBytes: number): Promise<number | undefined> {
-    while (!this.has(bytes)) {
+  async reserve(bytes: number, entryBytes: number): Promise<number | undefined> {
+    while (!this.hasReserved(bytes)) {
       if (this.#refilling) await this.#refilling;
       else {
         this.#refilling = this.#refill(bytes, entryBytes).finally(() => {
@@ -109,8 +115,8 @@ export class SpaceAllocator {
    * Registers a commit in flight. The handle's other writer waits for it before starting an
    * eviction pass, because the new epoch would make the commit fail.
    */
-  spendOn(commit: Promise<unknown>): void {
-    this.#spending = commit.catch(() => undefined);
+  trackCommit(commit: Promise<unknown>): void {
+    this.#commitInFlight = commit.catch(() => undefined);
   }
 
   /**
@@ -134,16 +140,16 @@ export class SpaceAllocator {
       space.keys.prefix + path,
       recordOf({ kind: 'a', expiresAt: 0, payload }),
     ];
-    const [bytes, view] = [space.costOfRecord(key, record), await this.#readSnapshot()];
-    const { kind, epoch, paidBytes, sweep } = view.usageCounters;
-    const spareMax = watermarks.urgent * this.#capacityIn(view);
-    if (kind !== 'whole' || paidBytes + bytes > spareMax) return false;
+    const [bytes, snapshot] = [space.costOfRecord(key, record), await this.#readSnapshot()];
+    const { kind, epoch, allocatedBytes, eviction } = snapshot.usageCounters;
+    const spareMax = watermarks.urgent * this.#capacityIn(snapshot);
+    if (kind !== 'whole' || allocatedBytes + bytes > spareMax) return false;
     const write = () => space.store.atomic().check({ key: space.keys.epoch, revision: epoch });
-    if (epoch === this.#grant.epoch && this.has(bytes)) this.#grant.bytes -= bytes;
+    if (epoch === this.#grant.epoch && this.hasReserved(bytes)) this.#grant.bytes -= bytes;
     else {
       // Check the epoch, because a plain `increment` would recreate the counter after a `clear`.
       await write().increment(space.keys.taken, bytes).commit();
-      if ((await UsageCounters.read(space)).taken - sweep.freed > spareMax) return false;
+      if ((await UsageCounters.read(space)).taken - eviction.freed > spareMax) return false;
     }
     return (await write().set(key, space.toValue(record), expiry).commit()).succeeded;
   }
@@ -152,9 +158,9 @@ export class SpaceAllocator {
    * Stores `change` in the shared state, along with this handle's size limit if that needs storing.
    * Creates any missing counters. Resolves to false after a conflict.
    */
-  async update(usageCounters: UsageCounters, change?: Partial<State>): Promise<boolean> {
+  async updateState(usageCounters: UsageCounters, change?: Partial<CacheState>): Promise<boolean> {
     const { space, sizeLimit } = this.#parts;
-    const own = sizeLimit.changeOf(usageCounters.state);
+    const own = sizeLimit.stateUpdateOf(usageCounters.state);
     if (!own && !change && usageCounters.kind === 'whole') return true;
     const write = usageCounters.withState({ ...change, ...own });
     // A changed size limit begins a new epoch, so that no grant outlives the limit it was made
@@ -171,19 +177,20 @@ export class SpaceAllocator {
    * Starts an eviction pass if the cache is over capacity and this handle's limit is the stored
    * one.
    */
-  async trim(): Promise<void> {
-    const view = await this.#readSnapshot();
-    const { usageCounters } = view;
-    if (usageCounters.kind !== 'whole' || this.#sweeping || isSweeping(usageCounters)) return;
+  async evictIfOverLimit(): Promise<void> {
+    const snapshot = await this.#readSnapshot();
+    const { usageCounters } = snapshot;
+    if (usageCounters.kind !== 'whole' || this.#evicting || isEvictionRunning(usageCounters))
+      return;
     if (usageCounters.state.bytesMax !== this.#parts.sizeLimit.bytesMax) return;
-    if (usageCounters.paidBytes <= this.#capacityIn(view)) return;
-    const sweep = new Sweep(this.#parts.space, usageCounters, view);
-    if (await sweep.begin()) this.#run(sweep, view, 0);
+    if (usageCounters.allocatedBytes <= this.#capacityIn(snapshot)) return;
+    const eviction = new EvictionPass(this.#parts.space, usageCounters, snapshot);
+    if (await eviction.begin()) this.#runEviction(eviction, snapshot, 0);
   }
 
   /** Resolves when this handle's eviction pass, if any, has finished. */
-  async swept(): Promise<void> {
-    await this.#sweeping?.catch(() => undefined);
+  async evictionFinished(): Promise<void> {
+    await this.#evicting?.catch(() => undefined);
   }
 
   /**
@@ -196,40 +203,47 @@ export class SpaceAllocator {
       // Retry without backoff. Grants are served in the order of their `increment`, so pausing
       // would lose our place.
       checkConflicts(space, attempts);
-      let view = await this.#readSnapshot();
-      while (view.usageCounters.kind !== 'whole' || sizeLimit.isNewIn(view.usageCounters.state)) {
-        await this.update(view.usageCounters);
-        view = await this.#readSnapshot();
+      let snapshot = await this.#readSnapshot();
+      while (
+        snapshot.usageCounters.kind !== 'whole' ||
+        sizeLimit.needsStoringIn(snapshot.usageCounters.state)
+      ) {
+        await this.updateState(snapshot.usageCounters);
+        snapshot = await this.#readSnapshot();
       }
-      const [{ usageCounters }, capacity] = [view, this.#capacityIn(view)];
+      const [{ usageCounters }, capacity] = [snapshot, this.#capacityIn(snapshot)];
       if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
       // If the last pass left enough space, other writers simply got it first. Don't count that
       // toward the conflict limit.
-      if (usageCounters.sweep.keptBytes + bytes <= watermarks.high * capacity)
+      if (usageCounters.eviction.keptBytes + bytes <= watermarks.high * capacity)
         attempts = Math.min(attempts, 1);
-      const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
-      const wanted = Math.max(bytes, Math.floor(usual));
+      const preferredBytes = Math.min(
+        this.#spentBytes / 2,
+        capacity / 64,
+        space.limits.grantBytesMax,
+      );
+      const wanted = Math.max(bytes, Math.floor(preferredBytes));
       const isDue =
-        usageCounters.paidBytes + wanted > dueBytesOf(usageCounters, capacity) ||
-        (view.hasOldPages && !isShared(usageCounters));
-      const sweep = new Sweep(space, usageCounters, view);
-      const isFree = !this.#sweeping && (isStuck || !isSweeping(usageCounters));
+        usageCounters.allocatedBytes + wanted > evictionThresholdOf(usageCounters, capacity) ||
+        (snapshot.hasLegacyPages && !isSharedWithVersion1(usageCounters));
+      const eviction = new EvictionPass(space, usageCounters, snapshot);
+      const canBeginEviction = !this.#evicting && (isStuck || !isEvictionRunning(usageCounters));
       isStuck = false;
-      if (isDue && isFree) {
+      if (isDue && canBeginEviction) {
         // Other writers are already waiting. Let one of them begin the pass, which gives it the
         // first grant.
-        if (attempts === 0 && usageCounters.paidBytes > capacity) {
+        if (attempts === 0 && usageCounters.allocatedBytes > capacity) {
           await pause(pollMsMax);
           continue;
         }
-        await this.#spending;
-        if (!(await sweep.begin())) continue;
+        await this.#commitInFlight;
+        if (!(await eviction.begin())) continue;
       }
-      const epoch = sweep.epoch || usageCounters.epoch;
+      const epoch = eviction.epoch || usageCounters.epoch;
       const end = await space.store.increment(space.keys.taken, wanted);
-      if (sweep.epoch > 0) this.#run(sweep, view, bytes);
-      const isCovered = end - usageCounters.sweep.freed <= capacity;
-      const outcome = isCovered ? 'granted' : await this.#await(epoch, end - capacity);
+      if (eviction.epoch > 0) this.#runEviction(eviction, snapshot, bytes);
+      const isCovered = end - usageCounters.eviction.freed <= capacity;
+      const outcome = isCovered ? 'granted' : await this.#waitForSpace(epoch, end - capacity);
       isStuck = outcome === 'stuck';
       if (outcome !== 'granted') continue;
       if (epoch !== this.#grant.epoch) {
@@ -247,64 +261,67 @@ export class SpaceAllocator {
    * its heartbeat stops. A dead pass is detected by adding up our own pauses, without the wall
    * clock.
    */
-  async #await(epoch: number, freed: number): Promise<'granted' | 'ended' | 'stuck'> {
+  async #waitForSpace(epoch: number, freed: number): Promise<'granted' | 'ended' | 'stuck'> {
     const { space } = this.#parts;
     const startMs = nowMs();
     for (
       let [ms, silentMs, seen] = [1, 0, 0];
-      silentMs < silenceMs;
+      silentMs < heartbeatTimeoutMs;
       ms = Math.min(1.1 * ms + 0.2, pollMsMax)
     ) {
-      await (this.#sweeping ? Promise.race([this.#sweeping, pause(ms)]) : pause(ms));
+      await (this.#evicting ? Promise.race([this.#evicting, pause(ms)]) : pause(ms));
       const usageCounters = await UsageCounters.read(space);
       if (usageCounters.epoch !== epoch) return 'ended';
-      if (usageCounters.sweep.freed >= freed) return 'granted';
-      if (usageCounters.sweep.aliveAt === 0) {
+      if (usageCounters.eviction.freed >= freed) return 'granted';
+      if (usageCounters.eviction.aliveAt === 0) {
         // The next pass will cancel the grants that this one made space for, so give their owners
         // time to use them first.
         await pause(Math.min(Math.abs(nowMs() - startMs) / 2, pollMsMax));
         return 'ended';
       }
-      const revision = usageCounters.revisionOf(space.keys.sweep);
-      [silentMs, seen] = [revision === seen && !this.#sweeping ? silentMs + ms : 0, revision];
+      const revision = usageCounters.revisionOf(space.keys.eviction);
+      [silentMs, seen] = [revision === seen && !this.#evicting ? silentMs + ms : 0, revision];
     }
     return 'stuck';
   }
 
   /** Runs an eviction pass that has begun, in the background. */
-  #run(sweep: Sweep, view: View, writeBytes: number): void {
+  #runEviction(eviction: EvictionPass, snapshot: CapacitySnapshot, writeBytes: number): void {
     const { hits, onError } = this.#parts;
-    this.#sweeping = sweep
-      .run({ capacityOf: (bytes) => this.#capacityIn(view, bytes), writeBytes, hits })
+    this.#evicting = eviction
+      .run({ capacityOf: (bytes) => this.#capacityIn(snapshot, bytes), writeBytes, hits })
       .finally(() => {
-        this.#sweeping = undefined;
+        this.#evicting = undefined;
       });
-    this.#sweeping.catch((error) => isRaftError(error, 'RAFT_STOPPED') || onError(error));
+    this.#evicting.catch((error) => isRaftError(error, 'RAFT_STOPPED') || onError(error));
   }
 
   /** Reads the usage counters and the store's free space, and updates `capacity`. */
-  async #readSnapshot(): Promise<View> {
+  async #readSnapshot(): Promise<CapacitySnapshot> {
     const { space, onUsageCounters } = this.#parts;
     const found = await Promise.all([
       UsageCounters.read(space),
       usageOf(space.store),
-      hasOldPages(space),
+      hasLegacyPages(space),
     ]);
-    const view = { usageCounters: found[0], usage: found[1], hasOldPages: found[2] };
-    const isInherited = view.hasOldPages || view.usageCounters.state.nextPage > 0;
-    this.#fixedBytes = isInherited ? unusedPageBytes(space) : 0;
-    this.capacity = this.#capacityIn(view);
-    onUsageCounters(view.usageCounters);
-    return view;
+    const snapshot = { usageCounters: found[0], usage: found[1], hasLegacyPages: found[2] };
+    const isInherited = snapshot.hasLegacyPages || snapshot.usageCounters.state.nextPage > 0;
+    this.#fixedBytes = isInherited ? placeholderPageBytes(space) : 0;
+    this.capacity = this.#capacityIn(snapshot);
+    onUsageCounters(snapshot.usageCounters);
+    return snapshot;
   }
 
-  #capacityIn({ usageCounters, usage }: View, bytes = usageCounters.paidBytes): number {
+  #capacityIn(
+    { usageCounters, usage }: CapacitySnapshot,
+    bytes = usageCounters.allocatedBytes,
+  ): number {
     const { space, sizeLimit } = this.#parts;
-    const bytesMax = sizeLimit.in(usageCounters.state);
+    const bytesMax = sizeLimit.effectiveBytesMax(usageCounters.state);
     const whole = bytesMax - usageCountersBytes(space);
     // Even with a tiny size limit, our half must have space for the largest allowed entry.
     const half = Math.max(whole / 2, bytesMax / 4 + this.#fixedBytes);
-    const own = isShared(usageCounters) ? Math.min(whole, half) : whole;
-    return Math.max(0, Math.min(own, usage ? shareOf(usage, bytes) : own));
+    const own = isSharedWithVersion1(usageCounters) ? Math.min(whole, half) : whole;
+    return Math.max(0, Math.min(own, usage ? cacheShareOf(usage, bytes) : own));
   }
 }

@@ -2,9 +2,9 @@
  * Shrinks the caches in a store as the store fills up, so that they don't crowd out other data.
  * Together, the caches may use at most 75% of the space that the other data leaves.
  *
- * `guardStore` polls the store's free space in the background: once per second, or every 100 ms
+ * `monitorFreeSpace` polls the store's free space in the background: once per second, or every 100 ms
  * while it is changing. When the caches exceed their share, `shrinkCaches` runs an eviction pass
- * (`Sweep`) on each of them, including caches that this process never opened.
+ * (`EvictionPass`) on each of them, including caches that this process never opened.
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -12,9 +12,9 @@ import { afterInBackground } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
 import type { CacheSpace } from '../format/space.js';
 import { UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
-import { hasOldPages } from '../format/version-1.js';
+import { hasLegacyPages } from '../format/version-1.js';
 import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
-import { isSweeping, Sweep } from './sweep.js';
+import { EvictionPass, isEvictionRunning } from './sweep.js';
 
 interface CacheSize {
   readonly space: CacheSpace;
@@ -22,10 +22,10 @@ interface CacheSize {
 }
 
 const pollMs = { growing: 100, idle: 1_000 } as const;
-const guarded = new WeakSet<object>();
+const monitoredStores = new WeakSet<object>();
 
 /** Returns how many bytes caches may use in the store, given that they now use at most `bytes`. */
-export function shareOf({ storeBytes, storeFreeBytes }: Usage, bytes: number): number {
+export function cacheShareOf({ storeBytes, storeFreeBytes }: Usage, bytes: number): number {
   return 0.75 * (Math.min(bytes, storeBytes) + storeFreeBytes);
 }
 
@@ -33,9 +33,9 @@ export function shareOf({ storeBytes, storeFreeBytes }: Usage, bytes: number): n
  * Starts polling the store's free space and shrinking its caches, once per store. Does nothing in
  * `simulate` or on etcd. The polling keeps neither the store nor the thread alive.
  */
-export function guardStore({ store, traits, observer }: CacheSpace): void {
-  if (observer || guarded.has(store) || (traits.isEtcd && traits.client !== store)) return;
-  guarded.add(store);
+export function monitorFreeSpace({ store, traits, observer }: CacheSpace): void {
+  if (observer || monitoredStores.has(store) || (traits.isEtcd && traits.client !== store)) return;
+  monitoredStores.add(store);
   schedulePoll(new WeakRef(store), pollMs.growing, Infinity);
 }
 
@@ -61,9 +61,9 @@ function schedulePoll(weak: WeakRef<BalsaStore>, ms: number, settledBytes: numbe
  * Shrinks all caches by the same factor to fit their share. Resolves to true if they already fit.
  */
 export async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
-  if (usage.storeBytes <= shareOf(usage, usage.storeBytes)) return true;
+  if (usage.storeBytes <= cacheShareOf(usage, usage.storeBytes)) return true;
   const caches = await upperBoundsOf(store);
-  if (caches.length === 0 || factorOf(usage, totalBytesOf(caches)) >= 1) return true;
+  if (caches.length === 0 || shrinkFactorOf(usage, totalBytesOf(caches)) >= 1) return true;
   // An eviction pass measures its own cache, but its target also depends on the actual size of the
   // others, so measure them all first.
   let current = usage;
@@ -71,22 +71,25 @@ export async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boo
     for (const cache of caches) {
       // This capacity is too large to cause eviction, so only expired and invalidated entries are
       // deleted.
-      await sweepCache(cache.space, (bytes) => 2 * bytes);
+      await runEviction(cache.space, (bytes) => 2 * bytes);
       cache.bytes = await countBytes(cache.space, store);
     }
     current = (await usageOf(store)) ?? usage;
-    if (factorOf(current, totalBytesOf(caches)) >= 1) return false;
+    if (shrinkFactorOf(current, totalBytesOf(caches)) >= 1) return false;
   }
   for (const { space, bytes } of caches) {
     const otherBytes = totalBytesOf(caches) - bytes;
-    await sweepCache(space, (ownBytes) => ownBytes * factorOf(current, ownBytes + otherBytes));
+    await runEviction(
+      space,
+      (ownBytes) => ownBytes * shrinkFactorOf(current, ownBytes + otherBytes),
+    );
   }
   return false;
 }
 
 /** The ratio of the space that the caches may use to the `bytes` that they do use. */
-function factorOf(usage: Usage, bytes: number): number {
-  return shareOf(usage, bytes) / Math.max(1, Math.min(bytes, usage.storeBytes));
+function shrinkFactorOf(usage: Usage, bytes: number): number {
+  return cacheShareOf(usage, bytes) / Math.max(1, Math.min(bytes, usage.storeBytes));
 }
 
 function totalBytesOf(caches: readonly CacheSize[]): number {
@@ -98,7 +101,7 @@ async function upperBoundsOf(store: BalsaStore): Promise<CacheSize[]> {
   const caches: CacheSize[] = [];
   for await (const name of cacheNamesFrom(store)) {
     const space = spaceOf(store, name);
-    const bytes = (await UsageCounters.read(space)).paidBytes;
+    const bytes = (await UsageCounters.read(space)).allocatedBytes;
     // Skip nearly empty caches. Eviction may be unable to free the last few bytes, and must not
     // keep trying forever.
     if (bytes > usageCountersBytes(space)) caches.push({ space, bytes });
@@ -110,13 +113,18 @@ async function upperBoundsOf(store: BalsaStore): Promise<CacheSize[]> {
  * Runs one eviction pass, unless one is already running. A cache of format version 1 only gets its
  * missing usage counters, so that a later call can evict from it.
  */
-async function sweepCache(space: CacheSpace, capacityOf: (bytes: number) => number): Promise<void> {
+async function runEviction(
+  space: CacheSpace,
+  capacityOf: (bytes: number) => number,
+): Promise<void> {
   try {
     const usageCounters = await UsageCounters.read(space);
-    if (usageCounters.kind === 'none' || isSweeping(usageCounters)) return;
+    if (usageCounters.kind === 'none' || isEvictionRunning(usageCounters)) return;
     if (usageCounters.kind !== 'whole') return void (await usageCounters.withState({}).commit());
-    const sweep = new Sweep(space, usageCounters, { hasOldPages: await hasOldPages(space) });
-    if (await sweep.begin()) await sweep.run({ capacityOf });
+    const eviction = new EvictionPass(space, usageCounters, {
+      hasLegacyPages: await hasLegacyPages(space),
+    });
+    if (await eviction.begin()) await eviction.run({ capacityOf });
   } catch (error) {
     // A cache of format version 1 lacks the usage counters, and a full store has no space to create
     // them. Delete the whole cache instead.

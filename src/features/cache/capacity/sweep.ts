@@ -5,7 +5,7 @@
  * write while `taken - freed` is within the capacity. Only an eviction pass raises `freed`:
  *
  * 1. It begins a new _epoch_, which cancels all unused grants.
- * 2. It scans the records written before the epoch (`Census`), and deletes expired and invalidated
+ * 2. It scans the records written before the epoch (`EvictionScan`), and deletes expired and invalidated
  *    ones. Whatever the scan did not find counts as freed.
  * 3. If the cache is still too full, it evicts the least recently used records, raising `freed` as
  *    it goes.
@@ -18,14 +18,14 @@
  * heartbeat only avoids duplicate work.
  *
  * Processes that use format version 1 account for space in a directory of pages instead
- * (`version-1.ts`). If `hasOldPages` is set, the pass also replaces that directory.
+ * (`version-1.ts`). If `hasLegacyPages` is set, the pass also replaces that directory.
  */
 import { afterInBackground, nowMs } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
-import { type SweepState, UsageCounters } from '../format/usage-counters.js';
-import { replaceDirectory, unusedPageBytes } from '../format/version-1.js';
-import { Census } from './census.js';
-import { bytesOf, deleteUnchanged, type Item, pageBytes } from './records.js';
+import { type EvictionState, UsageCounters } from '../format/usage-counters.js';
+import { placeholderPageBytes, replaceDirectory } from '../format/version-1.js';
+import { EvictionScan } from './census.js';
+import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.js';
 
 /**
  * Thresholds, as fractions of the capacity. A pass begins at `high`, so that writers still have
@@ -37,28 +37,28 @@ const longScanBytes = 8 * pageBytes;
 /**
  * A writer that is waiting for space takes over after polling this long without seeing a heartbeat.
  */
-export const silenceMs = 400;
+export const heartbeatTimeoutMs = 400;
 /**
  * Everyone else considers a pass dead when its heartbeat is this old by the wall clock. The value
  * has to allow for a slow store and for clock skew.
  */
-const deadMs = 5_000;
+const heartbeatExpiryMs = 5_000;
 
 /** Whether some process is running an eviction pass, judging by its heartbeat. */
-export function isSweeping({ sweep }: UsageCounters): boolean {
-  return sweep.aliveAt > 0 && Math.abs(nowMs() - sweep.aliveAt) < deadMs;
+export function isEvictionRunning({ eviction }: UsageCounters): boolean {
+  return eviction.aliveAt > 0 && Math.abs(nowMs() - eviction.aliveAt) < heartbeatExpiryMs;
 }
 
 /**
  * Returns the number of reserved bytes above which a pass is due. A large cache starts earlier, so
  * that the scan finishes before space runs out.
  */
-export function dueBytesOf({ sweep }: UsageCounters, capacity: number): number {
-  const headroom = capacity > longScanBytes ? (capacity - sweep.keptBytes) / 3 : 0;
+export function evictionThresholdOf({ eviction }: UsageCounters, capacity: number): number {
+  const headroom = capacity > longScanBytes ? (capacity - eviction.keptBytes) / 3 : 0;
   return Math.min(watermarks.high * capacity, capacity - headroom);
 }
 
-export interface SweepPlan {
+export interface EvictionPlan {
   /** Returns the capacity of the cache, given the total size of its records. */
   readonly capacityOf: (bytes: number) => number;
   /** The size of the write that triggered the pass. Default: 0. */
@@ -68,12 +68,12 @@ export interface SweepPlan {
 }
 
 /** One eviction pass. Call `begin`, and then `run` if that succeeds. */
-export class Sweep {
+export class EvictionPass {
   /** The store revision at which the pass began, or 0 before `begin` succeeds. */
   epoch = 0;
   readonly #space: CacheSpace;
   readonly #usageCounters: UsageCounters;
-  readonly #hasOldPages: boolean;
+  readonly #hasLegacyPages: boolean;
   /** An upper bound on the size of the remaining records from before the epoch. */
   #keptBytes: number;
   #isCounted = false;
@@ -83,12 +83,12 @@ export class Sweep {
   constructor(
     space: CacheSpace,
     usageCounters: UsageCounters,
-    { hasOldPages }: { hasOldPages: boolean },
+    { hasLegacyPages }: { hasLegacyPages: boolean },
   ) {
     this.#space = space;
     this.#usageCounters = usageCounters;
-    this.#hasOldPages = hasOldPages;
-    this.#keptBytes = usageCounters.paidBytes;
+    this.#hasLegacyPages = hasLegacyPages;
+    this.#keptBytes = usageCounters.allocatedBytes;
   }
 
   /**
@@ -98,89 +98,93 @@ export class Sweep {
     const [space, usageCounters] = [this.#space, this.#usageCounters];
     // Until one pass has deleted them, version 1 pages may be left over from a process that exited
     // long ago. After that, they show that such a process is still writing.
-    const isInherited = usageCounters.sweep.keptBytes === 0;
-    if (this.#hasOldPages && !isInherited) usageCounters.sweep.sharedAt = nowMs();
+    const isInherited = usageCounters.eviction.keptBytes === 0;
+    if (this.#hasLegacyPages && !isInherited) usageCounters.eviction.sharedAt = nowMs();
     const write = usageCounters
-      .withSweep({ aliveAt: nowMs() })
+      .withEviction({ aliveAt: nowMs() })
       .set(space.keys.epoch, space.toValue(''));
     const { succeeded, revision } = await write.commit({ reserveBytes: 0 });
     if (succeeded) this.epoch = revision;
     return succeeded;
   }
 
-  async run({ capacityOf, writeBytes = 0, hits = [] }: SweepPlan): Promise<void> {
-    const [space, { paidBytes }] = [this.#space, this.#usageCounters];
+  async run({ capacityOf, writeBytes = 0, hits = [] }: EvictionPlan): Promise<void> {
+    const [space, { allocatedBytes }] = [this.#space, this.#usageCounters];
     const stopHeartbeat = this.#startHeartbeat();
-    let leavesOldPages = this.#hasOldPages;
+    let hasRemainingLegacyPages = this.#hasLegacyPages;
     try {
-      const setup = { epoch: this.epoch, capacity: capacityOf(paidBytes), hits: [...hits] };
-      const census = new Census(space, setup);
-      for await (const _ of this.#scan(census));
-      this.#keptBytes += census.bytes - paidBytes;
+      const setup = { epoch: this.epoch, capacity: capacityOf(allocatedBytes), hits: [...hits] };
+      const scan = new EvictionScan(space, setup);
+      for await (const _ of this.#runScan(scan));
+      this.#keptBytes += scan.bytes - allocatedBytes;
       this.#isCounted = true;
-      const leavingBytes = this.#hasOldPages ? census.directoryBytes - unusedPageBytes(space) : 0;
-      const capacity = capacityOf(census.bytes);
-      await this.#evict(census, () => new Census(space, setup), {
+      const legacyBytes = this.#hasLegacyPages
+        ? scan.directoryBytes - placeholderPageBytes(space)
+        : 0;
+      const capacity = capacityOf(scan.bytes);
+      await this.#evict(scan, () => new EvictionScan(space, setup), {
         capacity,
-        leavingBytes,
+        legacyBytes,
         writeBytes,
       });
-      if (!this.#hasOldPages) return;
+      if (!this.#hasLegacyPages) return;
       // Replacing the directory gives version 1 processes new space, so do it last: a short-lived
       // process may exit before it gets to evict.
       await replaceDirectory(space);
-      leavesOldPages = false;
-      this.#keptBytes -= leavingBytes;
+      hasRemainingLegacyPages = false;
+      this.#keptBytes -= legacyBytes;
     } finally {
       await stopHeartbeat();
       const keptBytes = Math.max(0, this.#keptBytes);
-      await this.#store(leavesOldPages ? { aliveAt: 0 } : { aliveAt: 0, keptBytes });
+      await this.#saveProgress(
+        hasRemainingLegacyPages ? { aliveAt: 0 } : { aliveAt: 0, keptBytes },
+      );
     }
   }
 
   /**
-   * Evicts records if the scan shows that the cache is full. `leavingBytes` is the size of the
+   * Evicts records if the scan shows that the cache is full. `legacyBytes` is the size of the
    * version 1 page directory, which the pass deletes afterwards in any case.
    */
   async #evict(
-    census: Census,
-    newCensus: () => Census,
-    sizes: { capacity: number; leavingBytes: number; writeBytes: number },
+    scan: EvictionScan,
+    newScan: () => EvictionScan,
+    sizes: { capacity: number; legacyBytes: number; writeBytes: number },
   ): Promise<void> {
-    const [{ capacity, leavingBytes, writeBytes }, { low, high }] = [sizes, watermarks];
+    const [{ capacity, legacyBytes, writeBytes }, { low, high }] = [sizes, watermarks];
     // Stay below the high watermark even after the triggering write. Otherwise another pass would
     // begin and cancel the grant for that write.
     const fullBytes = Math.min(low * capacity, high * capacity - writeBytes);
-    const liveBytes = this.#keptBytes - bytesOf(census.garbage) - leavingBytes;
-    if (liveBytes <= fullBytes) return void (await this.#shrink(census, Infinity, 0));
+    const liveBytes = this.#keptBytes - bytesOf(scan.garbage) - legacyBytes;
+    if (liveBytes <= fullBytes) return void (await this.#shrink(scan, Infinity, 0));
     // Also make space for the other waiting writers, plus a margin that delays the next pass.
-    const wantedBytes = await this.#wantedBytes();
-    const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
+    const newGrantBytes = await this.#newGrantBytes();
+    const spareBytes = Math.min(newGrantBytes, (high - low) * capacity);
     const targetBytes =
-      leavingBytes + Math.min(fullBytes, high * capacity - wantedBytes - spareBytes);
-    await this.#shrink(census, targetBytes, census.pool.droppedRank);
-    if (this.#keptBytes <= targetBytes || census.pool.droppedRank === 0) return;
+      legacyBytes + Math.min(fullBytes, high * capacity - newGrantBytes - spareBytes);
+    await this.#shrink(scan, targetBytes, scan.pool.droppedRank);
+    if (this.#keptBytes <= targetBytes || scan.pool.droppedRank === 0) return;
     // During a flood of writes, a second scan would read many new records that only the next pass
     // may evict. Skip it if the waiting writers already have enough space.
-    const isCovered = this.#keptBytes - leavingBytes + wantedBytes <= capacity;
-    if (wantedBytes > (1 - high) * capacity && isCovered) return;
+    const isCovered = this.#keptBytes - legacyBytes + newGrantBytes <= capacity;
+    if (newGrantBytes > (1 - high) * capacity && isCovered) return;
     // The pool did not hold enough candidates, but its histogram gives the age above which records
     // must be evicted. Scan again and evict those.
-    const rank = census.pool.rankFor(this.#keptBytes - targetBytes);
-    const second = newCensus();
-    for await (const _ of this.#scan(second)) {
-      if (await this.#shrink(second, targetBytes, rank + 1)) await this.#store();
+    const rank = scan.pool.rankFor(this.#keptBytes - targetBytes);
+    const second = newScan();
+    for await (const _ of this.#runScan(second)) {
+      if (await this.#shrink(second, targetBytes, rank + 1)) await this.#saveProgress();
       if (this.#keptBytes <= targetBytes) return;
     }
     await this.#shrink(second, targetBytes, 0);
   }
 
   /** Runs the scan, deleting expired and invalidated entries as it goes. Yields after each page. */
-  async *#scan(census: Census): AsyncGenerator<void> {
-    for await (const _ of census.scan()) {
+  async *#runScan(scan: EvictionScan): AsyncGenerator<void> {
+    for await (const _ of scan.run()) {
       yield;
-      if (census.garbage.length < this.#space.limits.pageRecords) continue;
-      if (await this.#shrink(census, Infinity, 0)) await this.#store();
+      if (scan.garbage.length < this.#space.limits.pageRecords) continue;
+      if (await this.#shrink(scan, Infinity, 0)) await this.#saveProgress();
     }
   }
 
@@ -188,7 +192,7 @@ export class Sweep {
    * Returns the bytes that writers have reserved in this epoch. Returns 0 if another pass has taken
    * over, because that pass makes space for them.
    */
-  async #wantedBytes(): Promise<number> {
+  async #newGrantBytes(): Promise<number> {
     const { epoch, taken } = await UsageCounters.read(this.#space);
     return epoch === this.epoch ? taken - this.#usageCounters.taken : 0;
   }
@@ -197,18 +201,15 @@ export class Sweep {
    * Deletes the garbage, then evicts candidates of at least `rankMin` until `targetBytes` remain.
    * Resolves to false if there was nothing to delete.
    */
-  async #shrink(census: Census, targetBytes: number, rankMin: number): Promise<boolean> {
+  async #shrink(scan: EvictionScan, targetBytes: number, rankMin: number): Promise<boolean> {
     const space = this.#space;
-    const isEntry = ({ key }: Item): boolean => key[space.keys.prefix.length] === 'e';
+    const isEntry = ({ key }: RecordRef): boolean => key[space.keys.prefix.length] === 'e';
     for (let hasDeleted = false; ; hasDeleted = true) {
-      const garbage = census.garbage.splice(0);
-      const victims = await census.victims(
-        this.#keptBytes - bytesOf(garbage) - targetBytes,
-        rankMin,
-      );
+      const garbage = scan.garbage.splice(0);
+      const victims = await scan.victims(this.#keptBytes - bytesOf(garbage) - targetBytes, rankMin);
       const items = garbage.concat(victims);
       if (items.length === 0) return hasDeleted;
-      if (hasDeleted) await this.#store();
+      if (hasDeleted) await this.#saveProgress();
       await deleteUnchanged(space, items);
       this.#keptBytes -= bytesOf(items);
       this.#evictions += victims.filter(isEntry).length;
@@ -219,15 +220,15 @@ export class Sweep {
    * Stores the new `freed`, which makes the space available to writers. `freed` can fall only
    * because of records from version 1 processes, which do not reserve space through `taken`.
    */
-  async #store(change?: Partial<SweepState>): Promise<void> {
+  async #saveProgress(change?: Partial<EvictionState>): Promise<void> {
     const [freed, evictions] = [
       this.#usageCounters.taken - Math.max(0, this.#keptBytes),
       this.#evictions,
     ];
     this.#evictions = 0;
-    await this.#update((sweep) => ({
-      freed: this.#hasOldPages && this.#isCounted ? freed : Math.max(sweep.freed, freed),
-      evictions: sweep.evictions + evictions,
+    await this.#update((eviction) => ({
+      freed: this.#hasLegacyPages && this.#isCounted ? freed : Math.max(eviction.freed, freed),
+      evictions: eviction.evictions + evictions,
       ...change,
     }));
   }
@@ -240,9 +241,9 @@ export class Sweep {
     };
     const beat = (): void => {
       beating ??= this.#update(() => ({ aliveAt: nowMs() })).then(onEnd, onEnd);
-      cancel = afterInBackground(silenceMs / 3, beat);
+      cancel = afterInBackground(heartbeatTimeoutMs / 3, beat);
     };
-    let cancel = afterInBackground(silenceMs / 3, beat);
+    let cancel = afterInBackground(heartbeatTimeoutMs / 3, beat);
     return () => {
       cancel();
       return beating;
@@ -250,11 +251,11 @@ export class Sweep {
   }
 
   /** Updates the stored state of the pass by compare-and-set, unless the cache was cleared. */
-  async #update(change: (sweep: SweepState) => Partial<SweepState>): Promise<void> {
+  async #update(change: (eviction: EvictionState) => Partial<EvictionState>): Promise<void> {
     for (;;) {
       const usageCounters = await UsageCounters.read(this.#space);
       if (usageCounters.createdAt !== this.#usageCounters.createdAt) return;
-      const write = usageCounters.withSweep(change(usageCounters.sweep));
+      const write = usageCounters.withEviction(change(usageCounters.eviction));
       if ((await write.commit({ reserveBytes: 0 })).succeeded) return;
     }
   }

@@ -23,7 +23,7 @@ export const featurePrefix = 'balsa-cache/';
 export const rootPrefix = 'balsa-cache/v1/';
 
 /** The number of base-36 digits for each key hash in an access report. */
-export const accessDigits = 5;
+export const accessHashDigits = 5;
 
 /**
  * The longest key or tag that is stored verbatim. In UTF-8 that is at most 600 bytes, which fits in
@@ -35,7 +35,7 @@ export class CacheKeys {
   readonly prefix: string;
   readonly state: string;
   readonly epoch: string;
-  readonly sweep: string;
+  readonly eviction: string;
   readonly taken: string;
   readonly #entries: string;
 
@@ -43,7 +43,7 @@ export class CacheKeys {
     this.prefix = `${rootPrefix}${escapedName(name)}/`;
     this.state = `${this.prefix}state`;
     this.epoch = `${this.state}-epoch`;
-    this.sweep = `${this.state}-sweep`;
+    this.eviction = `${this.state}-sweep`;
     this.taken = `${this.state}-taken`;
     this.#entries = `${this.prefix}e/`;
   }
@@ -75,10 +75,10 @@ export function tagPath(tag: string): string {
  * Returns the hash (FNV-1a) that identifies a key in an access report. A collision only keeps an
  * entry in the cache longer.
  */
-export function accessOf(key: string): number {
+export function accessHashOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x1000193);
-  return (hash >>> 0) % 36 ** accessDigits;
+  return (hash >>> 0) % 36 ** accessHashDigits;
 }
 
 /** Whether a cache key or tag appears verbatim in its store key, rather than as a hash. */
@@ -87,15 +87,15 @@ export function isPlain(text: string): boolean {
 }
 
 /** Formats a number in base 36 with a fixed width, so that the strings sort in numeric order. */
-export function digitsOf(number: number, length: number): string {
+export function toBase36(number: number, length: number): string {
   return number.toString(36).padStart(length, '0');
 }
 
 /**
- * Parses a number written by `digitsOf`. This runs on every hit, so it avoids the substring that
+ * Parses a number written by `toBase36`. This runs on every hit, so it avoids the substring that
  * `parseInt` would need.
  */
-export function numberAt(text: string, start: number, length: number): number {
+export function readBase36(text: string, start: number, length: number): number {
   let number = 0;
   for (let at = start; at < start + length; at += 1) {
     const code = text.charCodeAt(at);

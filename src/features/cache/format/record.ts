@@ -14,7 +14,7 @@
  * `[header, bytes]`.
  */
 import { nowMs } from '../../shared/ambient.js';
-import { digitsOf, numberAt } from './keys.js';
+import { readBase36, toBase36 } from './keys.js';
 import type { Payload, ValueKind } from './payload.js';
 
 export type StoredRecord = string | readonly [header: string, payload: Uint8Array];
@@ -46,7 +46,7 @@ export interface Links {
   readonly claim?: string;
 }
 
-export interface Content {
+export interface RecordContent {
   readonly kind: RecordKind;
   readonly expiresAt: number;
   readonly links?: Links | undefined;
@@ -64,8 +64,8 @@ export const headerBytes: number = linksAt + 1;
 
 const noLinks: Links = {};
 
-export function recordOf({ kind, expiresAt, links, payload }: Content): StoredRecord {
-  const fixed = noPage + digitsOf(expiresAt, timeDigits) + kind;
+export function recordOf({ kind, expiresAt, links, payload }: RecordContent): StoredRecord {
+  const fixed = noPage + toBase36(expiresAt, timeDigits) + kind;
   const header = `${fixed}${links ? JSON.stringify(links) : ''}\n`;
   return typeof payload === 'string' ? header + payload : [header, payload];
 }
@@ -75,7 +75,7 @@ export function recordOf({ kind, expiresAt, links, payload }: Content): StoredRe
  * does so late, and `store.peek` may still return them.
  */
 export function isExpired(record: StoredRecord): boolean {
-  const expiresAt = numberAt(textOf(record), pageDigits, timeDigits);
+  const expiresAt = readBase36(textOf(record), pageDigits, timeDigits);
   return expiresAt > 0 && expiresAt <= nowMs();
 }
 

@@ -24,9 +24,9 @@ export interface Versioned {
 }
 
 /** The store's overhead for a key with a TTL, in addition to the key's name and value. */
-const keyBytes = 40;
+const keyOverheadBytes = 40;
 /** The most bytes that a codec adds around a string, and around a `[header, bytes]` pair. */
-const frameBytes = { text: 2, pair: 12 } as const;
+const codecOverheadBytes = { text: 2, pair: 12 } as const;
 /** The size limit of one commit. etcd rejects requests of 1.5 MiB. */
 const commitBytesMax = 2 ** 20;
 
@@ -42,7 +42,7 @@ export class CacheSpace {
   /** The maximum cost of one record. A larger value is split into chunks. */
   readonly recordBytesMax: number;
   /** Whether the codec can store bytes inside a value. If not, binary payloads become Base64. */
-  readonly hasBytes: boolean;
+  readonly canStoreBytes: boolean;
   /** Whether the codec stores only raw bytes, so that records must be encoded as UTF-8. */
   readonly isRaw: boolean;
 
@@ -54,7 +54,7 @@ export class CacheSpace {
     this.keys = new CacheKeys(name);
     this.batchBytesMax = Math.floor(0.75 * Math.min(writeBytesMax, commitBytesMax));
     this.recordBytesMax = Math.min(valueBytesMax, this.batchBytesMax);
-    this.hasBytes = tryOrUndefined(() => codec.encode(0n)) !== undefined;
+    this.canStoreBytes = tryOrUndefined(() => codec.encode(0n)) !== undefined;
     this.isRaw = tryOrUndefined(() => codec.encode(0)) === undefined;
   }
 
@@ -65,7 +65,7 @@ export class CacheSpace {
 
   toValue(stored: StoredRecord): Value {
     const text =
-      typeof stored === 'string' || this.hasBytes
+      typeof stored === 'string' || this.canStoreBytes
         ? stored
         : stored[0] + bufferOf(stored[1]).toString('base64');
     return this.isRaw ? Buffer.from(text as string) : text;
@@ -81,10 +81,12 @@ export class CacheSpace {
    * a few bytes.
    */
   costOf(key: string, payload: Payload): number {
-    const own = keyBytes + Buffer.byteLength(key);
-    if (typeof payload === 'string') return own + frameBytes.text + this.bytesOf(payload);
+    const own = keyOverheadBytes + Buffer.byteLength(key);
+    if (typeof payload === 'string') return own + codecOverheadBytes.text + this.bytesOf(payload);
     const { length } = payload;
-    return own + frameBytes.pair + (this.hasBytes ? length : 4 * Math.ceil(length / 3));
+    return (
+      own + codecOverheadBytes.pair + (this.canStoreBytes ? length : 4 * Math.ceil(length / 3))
+    );
   }
 
   costOfRecord(key: string, record: StoredRecord): number {
@@ -101,14 +103,14 @@ export class CacheSpace {
 
   /** Returns the encoded size of a string, including the escapes that the JSON codec adds. */
   bytesOf(text: string): number {
-    if (this.hasBytes || this.isRaw) return Buffer.byteLength(text);
-    return Buffer.byteLength(JSON.stringify(text)) - frameBytes.text;
+    if (this.canStoreBytes || this.isRaw) return Buffer.byteLength(text);
+    return Buffer.byteLength(JSON.stringify(text)) - codecOverheadBytes.text;
   }
 
   /**
    * Reads several records at a single revision. Pass `store` to apply a call's timeout and signal.
    */
-  async records(
+  async readRecords(
     keys: readonly string[],
     store: BalsaStore = this.store,
   ): Promise<(StoredRecord | undefined)[]> {
@@ -116,7 +118,7 @@ export class CacheSpace {
     return (await store.getMany(keys)).map((value) => this.fromValue(value));
   }
 
-  async versioned(key: string): Promise<Versioned> {
+  async readVersioned(key: string): Promise<Versioned> {
     const entry = await this.store.entry(key);
     return { record: this.fromValue(entry?.value), revision: entry?.revision ?? 0 };
   }

@@ -18,7 +18,7 @@
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import type { Atomic, StoreEntry } from '../../../api/store.js';
-import { digitsOf, numberAt } from './keys.js';
+import { readBase36, toBase36 } from './keys.js';
 import type { CacheSpace } from './space.js';
 
 /**
@@ -38,18 +38,18 @@ const stateFields = [
   'evictions',
   'usedAt',
 ] as const;
-const sweepFields = ['freed', 'aliveAt', 'sharedAt', 'evictions', 'keptBytes'] as const;
-const sweepDigits = 11;
+const evictionFields = ['freed', 'aliveAt', 'sharedAt', 'evictions', 'keptBytes'] as const;
+const evictionDigits = 11;
 /** The space allowed for the four values together. */
 const valueBytes = 191;
 /** The initial value of `taken`, chosen so that the counter always has 16 digits. */
-const origin = 1e15;
+const initialTaken = 1e15;
 
 /**
  * The contents of the `state` key. `bytesMax` is the size limit of the handle that was opened at
  * `openedAt`, and `usedAt` is when a handle with that limit was last active.
  */
-export type State = Record<(typeof stateFields)[number], number>;
+export type CacheState = Record<(typeof stateFields)[number], number>;
 /**
  * The contents of the `state-sweep` key, which eviction passes maintain.
  *
@@ -59,13 +59,13 @@ export type State = Record<(typeof stateFields)[number], number>;
  * - `evictions`: the number of entries evicted.
  * - `keptBytes`: the bytes that the last pass counted and did not delete.
  */
-export type SweepState = Record<(typeof sweepFields)[number], number>;
+export type EvictionState = Record<(typeof evictionFields)[number], number>;
 
 /** A snapshot of the four keys, with methods that build compare-and-set updates from it. */
 export class UsageCounters {
-  readonly state: State;
-  readonly sweep: SweepState;
-  /** The sum of all grants, plus `origin`. */
+  readonly state: CacheState;
+  readonly eviction: EvictionState;
+  /** The sum of all grants, plus `initialTaken`. */
   readonly taken: number;
   /** The revision of the epoch key. A grant is valid only within its epoch. */
   readonly epoch: number;
@@ -81,17 +81,19 @@ export class UsageCounters {
   readonly #entries: ReadonlyMap<string, StoreEntry>;
 
   private constructor(space: CacheSpace, entries: ReadonlyMap<string, StoreEntry>) {
-    const { state, sweep, taken, epoch } = space.keys;
+    const { state, eviction, taken, epoch } = space.keys;
     this.#space = space;
     this.#entries = entries;
     const textOf = (key: string): string => space.fromValue<string>(entries.get(key)?.value) ?? '';
     const numbers = textOf(state).split(',');
     this.state = named(stateFields, (at) => Number(numbers[at]));
-    this.sweep = named(sweepFields, (at) => numberAt(textOf(sweep), at * sweepDigits, sweepDigits));
+    this.eviction = named(evictionFields, (at) =>
+      readBase36(textOf(eviction), at * evictionDigits, evictionDigits),
+    );
     this.taken = Number(textOf(taken));
     this.epoch = this.revisionOf(epoch);
     this.createdAt = entries.get(epoch)?.createRevision ?? 0;
-    const isComplete = entries.size >= 4 && this.taken >= origin;
+    const isComplete = entries.size >= 4 && this.taken >= initialTaken;
     this.kind = isComplete ? 'whole' : entries.has(state) ? 'version 1' : 'none';
   }
 
@@ -102,8 +104,8 @@ export class UsageCounters {
   }
 
   /** The bytes reserved and not yet freed, which is an upper bound on the size of the records. */
-  get paidBytes(): number {
-    return this.kind === 'whole' ? this.taken - this.sweep.freed : this.state.bytes;
+  get allocatedBytes(): number {
+    return this.kind === 'whole' ? this.taken - this.eviction.freed : this.state.bytes;
   }
 
   revisionOf(key: string): number {
@@ -114,22 +116,24 @@ export class UsageCounters {
    * Builds a write that changes `state`, provided that nobody has changed it since this snapshot.
    * The write also creates any missing keys.
    */
-  withState(change: Partial<State>): Atomic {
+  withState(change: Partial<CacheState>): Atomic {
     const [space, state] = [this.#space, { ...this.state, ...change }];
     const write =
       this.kind === 'whole'
         ? space.store.atomic()
-        : this.withSweep({ freed: origin - this.state.bytes })
-            .set(space.keys.taken, space.isRaw ? space.toValue(`${origin}`) : origin)
+        : this.withEviction({ freed: initialTaken - this.state.bytes })
+            .set(space.keys.taken, space.isRaw ? space.toValue(`${initialTaken}`) : initialTaken)
             .set(space.keys.epoch, space.toValue(''));
     return this.#replace(write, space.keys.state, stateFields.map((name) => state[name]).join());
   }
 
   /** Builds a write that changes `state-sweep`, provided that nobody has changed it since. */
-  withSweep(change: Partial<SweepState>): Atomic {
-    const [{ store, keys }, sweep] = [this.#space, { ...this.sweep, ...change }];
-    const texts = sweepFields.map((name) => digitsOf(Math.floor(sweep[name]), sweepDigits));
-    return this.#replace(store.atomic(), keys.sweep, texts.join(''));
+  withEviction(change: Partial<EvictionState>): Atomic {
+    const [{ store, keys }, eviction] = [this.#space, { ...this.eviction, ...change }];
+    const texts = evictionFields.map((name) =>
+      toBase36(Math.floor(eviction[name]), evictionDigits),
+    );
+    return this.#replace(store.atomic(), keys.eviction, texts.join(''));
   }
 
   #replace(write: Atomic, key: string, text: string): Atomic {
@@ -139,7 +143,7 @@ export class UsageCounters {
 
 /** Returns the space that the four keys themselves take in the store. */
 export function usageCountersBytes(space: CacheSpace): number {
-  return 4 * space.costOf(space.keys.sweep, '') + valueBytes;
+  return 4 * space.costOf(space.keys.eviction, '') + valueBytes;
 }
 
 function named<N extends string>(names: readonly N[], read: (at: number) => number) {

@@ -14,7 +14,7 @@
 import type { Atomic } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { nowMs } from '../../shared/ambient.js';
-import { digitsOf } from './keys.js';
+import { toBase36 } from './keys.js';
 import type { CacheSpace } from './space.js';
 import { UsageCounters, usageCountersBytes } from './usage-counters.js';
 
@@ -24,11 +24,11 @@ const lastPriority = '10000000000';
 const sharedMs = 60_000;
 
 /** Whether a version 1 process has stored a record since the last eviction pass. */
-export async function hasOldPages(space: CacheSpace): Promise<boolean> {
-  return (await firstOldPage(space)) !== undefined;
+export async function hasLegacyPages(space: CacheSpace): Promise<boolean> {
+  return (await firstLegacyPage(space)) !== undefined;
 }
 
-async function firstOldPage({ store, keys }: CacheSpace): Promise<string | undefined> {
+async function firstLegacyPage({ store, keys }: CacheSpace): Promise<string | undefined> {
   for await (const key of store.keys({ prefix: `${keys.prefix}o/0`, limit: 1 })) return key;
   return undefined;
 }
@@ -37,25 +37,25 @@ async function firstOldPage({ store, keys }: CacheSpace): Promise<string | undef
  * Whether a version 1 process appears to be active: a recent eviction pass found pages that were
  * written after the previous pass.
  */
-export function isShared({ sweep }: UsageCounters): boolean {
-  return sweep.sharedAt > 0 && Math.abs(nowMs() - sweep.sharedAt) < sharedMs;
+export function isSharedWithVersion1({ eviction }: UsageCounters): boolean {
+  return eviction.sharedAt > 0 && Math.abs(nowMs() - eviction.sharedAt) < sharedMs;
 }
 
 /** Returns the size of the placeholder page's own keys, which are never evicted. */
-export function unusedPageBytes(space: CacheSpace): number {
-  return unusedPage(space, { room: 0, page: 0 }).reduce(
+export function placeholderPageBytes(space: CacheSpace): number {
+  return placeholderPage(space, { room: 0, page: 0 }).reduce(
     (sum, [key, text]) => sum + space.costOf(key, text),
     0,
   );
 }
 
-function unusedPage(
+function placeholderPage(
   { keys: { prefix } }: CacheSpace,
   { room: capacity, page }: { room: number; page: number },
 ): [key: string, text: string][] {
-  const id = digitsOf(page, 9);
+  const id = toBase36(page, 9);
   return [
-    [`${prefix}p/${id}`, digitsOf(capacity, 8) + lastPriority],
+    [`${prefix}p/${id}`, toBase36(capacity, 8) + lastPriority],
     [`${prefix}o/${lastPriority}-${id}`, ''],
   ];
 }
@@ -70,14 +70,14 @@ function unusedPage(
  */
 export async function replaceDirectory(space: CacheSpace): Promise<void> {
   const { prefix } = space.keys;
-  const first = await firstOldPage(space);
+  const first = await firstLegacyPage(space);
   if (first === undefined) return;
   await space.store.delete({ prefix: `${prefix}x/` });
   await changeUsageCounters(space, (usageCounters) => usageCounters.withState({ bytes: 0 }));
   await space.store.delete({ gt: first, lt: `${prefix}q` });
   try {
     await changeUsageCounters(space, (usageCounters) =>
-      withUnusedPage(space, usageCounters).delete(first),
+      withPlaceholderPage(space, usageCounters).delete(first),
     );
   } catch (error) {
     if (!isRaftError(error, 'RAFT_OVERLOADED')) throw error;
@@ -87,14 +87,14 @@ export async function replaceDirectory(space: CacheSpace): Promise<void> {
   }
 }
 
-function withUnusedPage(space: CacheSpace, usageCounters: UsageCounters): Atomic {
+function withPlaceholderPage(space: CacheSpace, usageCounters: UsageCounters): Atomic {
   const { bytesMax, nextPage } = usageCounters.state;
   const capacity = Math.floor(bytesMax / 2);
   const write = usageCounters.withState({
     bytes: usageCountersBytes(space) + capacity,
     nextPage: nextPage + 1,
   });
-  for (const [key, text] of unusedPage(space, { room: capacity, page: nextPage })) {
+  for (const [key, text] of placeholderPage(space, { room: capacity, page: nextPage })) {
     write.set(key, space.toValue(text));
   }
   return write;

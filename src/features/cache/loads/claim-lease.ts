@@ -18,10 +18,10 @@ export interface LeaseUse {
    * it may still be there. After `left`, the lease takes no new locks and is closed when its last
    * user finishes, which deletes the leftover lock.
    */
-  end(claim: 'gone' | 'left'): void;
+  end(lock: 'gone' | 'left'): void;
 }
 
-interface Shared {
+interface SharedLease {
   readonly lease: Promise<Lease>;
   uses: number;
   cancelClose?: Cancel;
@@ -34,9 +34,9 @@ const idleMs = 1_000;
  */
 const ttlMs = 3_000;
 
-export class ClaimLease {
+export class LoadLockLease {
   readonly #space: CacheSpace;
-  #current: Shared | undefined;
+  #current: SharedLease | undefined;
 
   constructor(space: CacheSpace) {
     this.#space = space;
@@ -47,9 +47,9 @@ export class ClaimLease {
     const shared = this.#current;
     shared.cancelClose?.();
     shared.uses += 1;
-    const end = (claim: 'gone' | 'left'): void => {
+    const end = (lock: 'gone' | 'left'): void => {
       shared.uses -= 1;
-      if (claim === 'left') this.#retire(shared);
+      if (lock === 'left') this.#retire(shared);
       if (shared.uses > 0) return;
       if (this.#current !== shared) this.#close(shared);
       else shared.cancelClose = afterInBackground(idleMs, () => this.#close(shared));
@@ -57,9 +57,9 @@ export class ClaimLease {
     return { lease: shared.lease, end };
   }
 
-  #open(): Shared {
-    const shared: Shared = {
-      lease: this.#hidden(() => this.#space.store.lease({ ttlMs })),
+  #open(): SharedLease {
+    const shared: SharedLease = {
+      lease: this.#asInternalCall(() => this.#space.store.lease({ ttlMs })),
       uses: 0,
     };
     const retire = (): void => this.#retire(shared);
@@ -68,7 +68,7 @@ export class ClaimLease {
   }
 
   /** Stops handing out this lease, so that the next `use` opens a new one. */
-  #retire(shared: Shared): void {
+  #retire(shared: SharedLease): void {
     if (this.#current === shared) this.#current = undefined;
   }
 
@@ -76,16 +76,16 @@ export class ClaimLease {
    * Closes a lease. Errors are ignored, because a lease whose `close` fails is still released as
    * soon as the store is reachable.
    */
-  #close(shared: Shared): void {
+  #close(shared: SharedLease): void {
     this.#retire(shared);
-    shared.lease.then((lease) => this.#hidden(() => lease.close())).catch(() => undefined);
+    shared.lease.then((lease) => this.#asInternalCall(() => lease.close())).catch(() => undefined);
   }
 
   /**
    * Marks a store call as internal to the cache. `simulate` normally recognizes such calls by their
    * keys, but a lease call has no key.
    */
-  async #hidden<T>(call: () => Promise<T>): Promise<T> {
+  async #asInternalCall<T>(call: () => Promise<T>): Promise<T> {
     return await (this.#space.observer?.hide(call) ?? call());
   }
 }

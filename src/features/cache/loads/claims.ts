@@ -18,22 +18,22 @@ import type { Packed } from '../format/payload.js';
 import { headerOf, linksOf, type TagLink } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { type CheckedEntry, tagsMax } from '../options.js';
-import type { Claim, Miss } from '../reader.js';
+import type { LoadLock, Miss } from '../reader.js';
 import {
   type Condition,
-  claimStep,
   entryBytesMaxOf,
   fits,
-  removal,
+  loadLockStep,
+  removeStep,
   type Step,
   tagSteps,
   valueSteps,
 } from '../writes/steps.js';
-import type { Writer, Written } from '../writes/writer.js';
-import { ClaimLease, type LeaseUse } from './claim-lease.js';
+import type { WriteResult, Writer } from '../writes/writer.js';
+import { type LeaseUse, LoadLockLease } from './claim-lease.js';
 
 /** The entry that a load is meant to produce: its key, TTL and tags. */
-export interface Wanted extends CheckedEntry {
+export interface LoadTarget extends CheckedEntry {
   readonly key: string;
 }
 
@@ -41,7 +41,7 @@ export interface Wanted extends CheckedEntry {
  * A load lock. `use`, the reference to its lease, is set only if this load acquired the lock
  * itself.
  */
-export interface HeldClaim extends Claim {
+export interface HeldLoadLock extends LoadLock {
   readonly use?: LeaseUse;
 }
 
@@ -49,24 +49,24 @@ export interface HeldClaim extends Claim {
  * The acquired lock, or the reason for failure. `taken` means that the key has changed since the
  * miss, and `none` that the cache has no space for a lock.
  */
-export type ClaimResult = HeldClaim | 'taken' | 'none';
+export type LoadLockResult = HeldLoadLock | 'taken' | 'none';
 
-export interface ClaimParts {
+export interface LoadLockParts {
   readonly space: CacheSpace;
   readonly sizeLimit: SizeLimit;
   readonly allocator: SpaceAllocator;
   readonly writer: Writer;
 }
 
-export class Claims {
-  readonly #parts: ClaimParts;
-  readonly #lease: ClaimLease;
+export class LoadLocks {
+  readonly #parts: LoadLockParts;
+  readonly #lease: LoadLockLease;
   /** The total size of the locks that are waiting to be committed. */
   #waitingBytes = 0;
 
-  constructor(parts: ClaimParts) {
+  constructor(parts: LoadLockParts) {
     this.#parts = parts;
-    this.#lease = new ClaimLease(parts.space);
+    this.#lease = new LoadLockLease(parts.space);
   }
 
   /**
@@ -77,30 +77,30 @@ export class Claims {
    * Otherwise, callers that read one key with different tags would keep replacing each other's
    * entries.
    */
-  async take(
-    wanted: Wanted,
+  async acquire(
+    entry: LoadTarget,
     { stale, validTags = [] }: Miss,
     check: () => void,
-  ): Promise<ClaimResult> {
+  ): Promise<LoadLockResult> {
     const { space, sizeLimit } = this.#parts;
-    const [use, token, key] = [this.#lease.use(), newToken(), space.keys.entry(wanted.key)];
-    const ownPaths = wanted.tags.map(tagPath);
+    const [use, token, key] = [this.#lease.use(), newToken(), space.keys.entry(entry.key)];
+    const ownPaths = entry.tags.map(tagPath);
     const allPaths = [...new Set([...ownPaths, ...validTags.map(([path]) => path)])];
     const condition: Condition = (record) =>
       record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
     try {
       const leaseId = (await use.lease).id;
-      const claimWith = (paths: readonly string[]) => {
+      const lockWith = (paths: readonly string[]) => {
         const { steps, links } = tagSteps(space, paths);
         const target = { key, ttlMs: undefined, tags: links, condition };
-        const step = claimStep(space, target, { token, leaseId });
+        const step = loadLockStep(space, target, { token, leaseId });
         const all = [...steps, step];
         return fits(space, all, sizeLimit.bytesMax) ? { all, step, links } : undefined;
       };
-      const claim = claimWith(allPaths.slice(0, tagsMax)) ?? claimWith(ownPaths);
-      const written = claim && (await this.#write(claim.all, claim.step.bytes, check));
-      if (claim && written && !written.hasFailedCondition && !written.isTooLarge) {
-        return { token, tags: claim.links(), use };
+      const lock = lockWith(allPaths.slice(0, tagsMax)) ?? lockWith(ownPaths);
+      const written = lock && (await this.#write(lock.all, lock.step.bytes, check));
+      if (lock && written && !written.hasFailedCondition && !written.isTooLarge) {
+        return { token, tags: lock.links(), use };
       }
       use.end('gone');
       return written?.hasFailedCondition ? 'taken' : 'none';
@@ -114,14 +114,14 @@ export class Claims {
    * Replaces the lock with the loaded value, if the lock is still there. If there is no value, or
    * it is too large, releases the lock instead.
    */
-  async fill(wanted: Wanted, claim: HeldClaim, packed: Packed | undefined): Promise<void> {
-    const steps = packed && this.#valueSteps(wanted, claim, packed);
-    if (!steps) return await this.release(wanted, claim);
+  async fill(entry: LoadTarget, lock: HeldLoadLock, packed: Packed | undefined): Promise<void> {
+    const steps = packed && this.#valueSteps(entry, lock, packed);
+    if (!steps) return await this.release(entry, lock);
     try {
       await this.#parts.writer.write(steps);
-      claim.use?.end('gone');
+      lock.use?.end('gone');
     } catch (error) {
-      void this.release(wanted, claim);
+      void this.release(entry, lock);
       throw error;
     }
   }
@@ -130,10 +130,10 @@ export class Claims {
    * Deletes the lock if it is still there. Never rejects: if the delete fails, the lock is removed
    * when its lease is closed.
    */
-  async release({ key }: Wanted, { token, use }: HeldClaim): Promise<void> {
+  async release({ key }: LoadTarget, { token, use }: HeldLoadLock): Promise<void> {
     const storeKey = this.#parts.space.keys.entry(key);
     try {
-      await this.#parts.writer.write([removal(storeKey, isClaim(token))]);
+      await this.#parts.writer.write([removeStep(storeKey, isLockWithToken(token))]);
       use?.end('gone');
     } catch {
       use?.end('left');
@@ -162,24 +162,24 @@ export class Claims {
    * Builds the writes that store the value, or returns `undefined` if it is too large. Drops the
    * inherited tags if the value would not fit with them.
    */
-  #valueSteps(wanted: Wanted, claim: Claim, packed: Packed): Step[] | undefined {
+  #valueSteps(entry: LoadTarget, lock: LoadLock, packed: Packed): Step[] | undefined {
     const { space, sizeLimit } = this.#parts;
     if (packed.payload.length > entryBytesMaxOf(sizeLimit.bytesMax)) return undefined;
-    const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
+    const [key, ttlMs] = [space.keys.entry(entry.key), entry.ttlMs];
     const stepsWith = (tags: readonly TagLink[]): Step[] | undefined => {
-      const target = { key, ttlMs, tags: () => tags, condition: isClaim(claim.token) };
+      const target = { key, ttlMs, tags: () => tags, condition: isLockWithToken(lock.token) };
       const steps = valueSteps(space, target, packed);
       return fits(space, steps, sizeLimit.bytesMax) ? steps : undefined;
     };
-    const isOwn = ([path]: TagLink): boolean => wanted.tags.some((tag) => tagPath(tag) === path);
-    return stepsWith(claim.tags) ?? stepsWith(claim.tags.filter(isOwn));
+    const isOwn = ([path]: TagLink): boolean => entry.tags.some((tag) => tagPath(tag) === path);
+    return stepsWith(lock.tags) ?? stepsWith(lock.tags.filter(isOwn));
   }
 
   /**
    * Writes a lock, unless the pending locks would exceed 75% of the capacity. More locks than that
    * would evict the earlier ones before their values arrive.
    */
-  async #write(steps: Step[], bytes: number, check: () => void): Promise<Written | undefined> {
+  async #write(steps: Step[], bytes: number, check: () => void): Promise<WriteResult | undefined> {
     const { allocator, writer } = this.#parts;
     const bytesMax = 0.75 * allocator.capacity;
     if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > bytesMax) return undefined;
@@ -192,6 +192,6 @@ export class Claims {
   }
 }
 
-function isClaim(token: string): Condition {
+function isLockWithToken(token: string): Condition {
   return (record) => record !== undefined && linksOf(record).claim === token;
 }

@@ -20,24 +20,24 @@ import { copyOf, type Packed } from '../format/payload.js';
 import type { ReadLog } from '../notes.js';
 import type { CheckedCache } from '../options.js';
 import { pause } from '../pauses.js';
-import type { Claim, Found, Miss, Reader } from '../reader.js';
+import type { LoadLock, LookupResult, Miss, Reader } from '../reader.js';
 import {
-  type ClaimParts,
-  type ClaimResult,
-  Claims,
-  type HeldClaim,
-  type Wanted,
+  type HeldLoadLock,
+  type LoadLockParts,
+  type LoadLockResult,
+  LoadLocks,
+  type LoadTarget,
 } from './claims.js';
 import { StoreWaits } from './store-waits.js';
 import { Timeouts } from './timeouts.js';
 
 /** One call of `getOrLoad`. */
-export interface Request extends Wanted {
+export interface LoadRequest extends LoadTarget {
   readonly load: (key: string) => Value;
 }
 
 interface Loaded {
-  readonly request: Request;
+  readonly request: LoadRequest;
   readonly value: Value;
   readonly packed: Packed | undefined;
 }
@@ -82,7 +82,7 @@ interface Waiter {
  */
 type LockOutcome = 'filled' | 'died' | 'no value' | 'running';
 
-export interface LoaderParts extends ClaimParts {
+export interface LoaderParts extends LoadLockParts {
   readonly readLog: ReadLog;
   readonly reader: Reader;
   readonly options: CheckedCache;
@@ -96,14 +96,14 @@ export class Loader {
   readonly #parts: LoaderParts;
   readonly #storeWaits: StoreWaits;
   readonly #loadWaits: Timeouts;
-  readonly #claims: Claims;
+  readonly #locks: LoadLocks;
   /**
    * The attempts to lock and load, by key. Other callers can join one until its load begins. An
    * attempt resolves to `undefined` if someone else changed the key first.
    */
   readonly #attempts = new Map<string, Promise<Loaded | undefined>>();
   /** For each key, the latest load that is running without a lock. */
-  readonly #unclaimed = new Map<string, Promise<Loaded>>();
+  readonly #unlockedLoads = new Map<string, Promise<Loaded>>();
   /** The running loads, by the token of their lock. */
   readonly #runs = new Map<string, Run>();
   readonly #polls = new Map<string, Promise<LockOutcome>>();
@@ -114,11 +114,11 @@ export class Loader {
     this.#parts = parts;
     this.#storeWaits = new StoreWaits(options.storeWaitMs, writer, onError);
     this.#loadWaits = new Timeouts(options.loadWaitMs);
-    this.#claims = new Claims(parts);
+    this.#locks = new LoadLocks(parts);
   }
 
   /** Looks up a key. Resolves to `undefined` if the store fails or does not respond in time. */
-  find(key: string, tags?: readonly string[]): Promise<Found | undefined> {
+  find(key: string, tags?: readonly string[]): Promise<LookupResult | undefined> {
     return this.#storeWaits.run(() => this.#parts.reader.find(key, this.#parts.space.store, tags));
   }
 
@@ -126,7 +126,7 @@ export class Loader {
    * Resolves to the value for a call that missed, either by loading it or by waiting for another
    * caller's load. `first` is the result of the caller's initial `find`.
    */
-  async load(request: Request, first: Found | undefined): Promise<Value> {
+  async load(request: LoadRequest, first: LookupResult | undefined): Promise<Value> {
     const waiter: Waiter = { serial: this.#serial, state: 'patient', wake: () => undefined };
     const onTimeout = (): void => {
       advance(waiter, waiter.state === 'late' ? 'alone' : 'late');
@@ -138,8 +138,8 @@ export class Loader {
       for (let found = first; ; found = await this.find(request.key, request.tags)) {
         if (found?.kind === 'hit') return found.value;
         const loaded = await (found?.kind === 'claim'
-          ? this.#afterClaim(request, found.claim, waiter)
-          : this.#afterMiss(request, found, waiter));
+          ? this.#handleLocked(request, found.claim, waiter)
+          : this.#handleMiss(request, found, waiter));
         if (loaded !== undefined) return valueFor(request, loaded);
       }
     } finally {
@@ -151,12 +151,12 @@ export class Loader {
    * Handles a key that has no valid value or lock: joins this handle's attempt to load it, or
    * starts one. Resolves to `undefined` if the caller must read the key again.
    */
-  #afterMiss(
-    request: Request,
+  #handleMiss(
+    request: LoadRequest,
     miss: Miss | undefined,
     waiter: Waiter,
   ): Promise<Loaded | undefined> {
-    if (waiter.state === 'alone') return this.#call(request);
+    if (waiter.state === 'alone') return this.#callLoad(request);
     const shared = this.#attempts.get(request.key);
     if (shared) return waitFor([shared], waiter);
     const attempt = this.#attempt(request, miss);
@@ -169,11 +169,15 @@ export class Loader {
    * and otherwise starts an additional load under the same lock. The first result fills the key.
    * Resolves to `undefined` if the caller must read the key again.
    */
-  async #afterClaim(request: Request, claim: Claim, waiter: Waiter): Promise<Loaded | undefined> {
-    const [run, { state }] = [this.#runs.get(claim.token), waiter];
+  async #handleLocked(
+    request: LoadRequest,
+    lock: LoadLock,
+    waiter: Waiter,
+  ): Promise<Loaded | undefined> {
+    const [run, { state }] = [this.#runs.get(lock.token), waiter];
     if (run && state !== 'alone' && (state !== 'late' || run.serial > waiter.serial)) {
       // The caller has seen the lock, so it may use the result even after an invalidation.
-      const poll = this.#poll(request.key, claim);
+      const poll = this.#poll(request.key, lock);
       const filled = poll.then((end) =>
         end === 'filled' ? this.find(request.key, request.tags) : undefined,
       );
@@ -182,8 +186,8 @@ export class Loader {
       );
       return await waitFor([run.result, hit], waiter);
     }
-    if (state !== 'patient') return await this.#run(request, claim);
-    const end = await waitFor([this.#poll(request.key, claim)], waiter);
+    if (state !== 'patient') return await this.#run(request, lock);
+    const end = await waitFor([this.#poll(request.key, lock)], waiter);
     if (end !== 'died' && end !== 'running' && waiter.state === 'patient')
       advance(waiter, 'let down');
     return undefined;
@@ -193,24 +197,24 @@ export class Loader {
    * Tries to acquire the lock, then loads the value, without a lock if necessary. `miss` is
    * `undefined` if the store did not respond to the lookup.
    */
-  async #attempt(request: Request, miss: Miss | undefined): Promise<Loaded | undefined> {
+  async #attempt(request: LoadRequest, miss: Miss | undefined): Promise<Loaded | undefined> {
     const { key } = request;
     // Without a store response, pause briefly so that all calls that timed out in the same tick
     // share one load.
-    const claim = await (miss ? this.#claim(request, miss) : pause(0));
-    const running = this.#unclaimed.get(key);
+    const lock = await (miss ? this.#lock(request, miss) : pause(0));
+    const running = this.#unlockedLoads.get(key);
     // A full store rejects the lock immediately. Without this wait, each caller would start its own
     // load.
-    if (claim === 'none' && running) await this.#storeWaits.until(running);
+    if (lock === 'none' && running) await this.#storeWaits.until(running);
     assert(this.#attempts.delete(key), 'nobody joins an attempt after its load has begun');
-    if (claim === 'taken') return undefined;
-    if (typeof claim === 'object') return await this.#run(request, claim);
-    const loading = this.#call(request);
-    this.#unclaimed.set(key, loading);
+    if (lock === 'taken') return undefined;
+    if (typeof lock === 'object') return await this.#run(request, lock);
+    const loading = this.#callLoad(request);
+    this.#unlockedLoads.set(key, loading);
     try {
       return await loading;
     } finally {
-      if (this.#unclaimed.get(key) === loading) this.#unclaimed.delete(key);
+      if (this.#unlockedLoads.get(key) === loading) this.#unlockedLoads.delete(key);
     }
   }
 
@@ -218,45 +222,45 @@ export class Loader {
    * Tries to acquire the lock. Resolves to `none` if the write fails, and to `undefined` if the
    * store does not respond in time.
    */
-  async #claim(request: Request, miss: Miss): Promise<ClaimResult | undefined> {
+  async #lock(request: LoadRequest, miss: Miss): Promise<LoadLockResult | undefined> {
     let failure: 'none' | undefined;
-    let taking: Promise<ClaimResult> | undefined;
-    const claim = await this.#storeWaits.run((check) => {
-      taking = this.#claims.take(request, miss, check);
-      taking.catch(() => {
+    let acquiring: Promise<LoadLockResult> | undefined;
+    const lock = await this.#storeWaits.run((check) => {
+      acquiring = this.#locks.acquire(request, miss, check);
+      acquiring.catch(() => {
         failure = 'none';
       });
-      return taking;
+      return acquiring;
     });
-    if (claim !== undefined) return claim;
+    if (lock !== undefined) return lock;
     // The load now begins without a lock. A lock that arrives later cannot prove that the value is
     // fresh, so release it.
-    const release = (late: ClaimResult): unknown =>
-      typeof late === 'object' && this.#claims.release(request, late);
-    taking?.then(release, () => undefined);
+    const release = (late: LoadLockResult): unknown =>
+      typeof late === 'object' && this.#locks.release(request, late);
+    acquiring?.then(release, () => undefined);
     return failure;
   }
 
   /** Loads the value under a lock, then stores it or releases the lock. */
-  #run(request: Request, claim: HeldClaim): Promise<Loaded> {
+  #run(request: LoadRequest, lock: HeldLoadLock): Promise<Loaded> {
     const fill = async (): Promise<Loaded> => {
       let loaded: Loaded | undefined;
       try {
-        loaded = await this.#call(request);
+        loaded = await this.#callLoad(request);
         return loaded;
       } finally {
-        await this.#storeWaits.run(() => this.#claims.fill(request, claim, loaded?.packed));
-        if (this.#runs.get(claim.token) === run) this.#runs.delete(claim.token);
+        await this.#storeWaits.run(() => this.#locks.fill(request, lock, loaded?.packed));
+        if (this.#runs.get(lock.token) === run) this.#runs.delete(lock.token);
       }
     };
     this.#serial += 1;
-    const run: Run = { result: fill(), serial: claim.use ? 0 : this.#serial };
-    this.#runs.set(claim.token, run);
+    const run: Run = { result: fill(), serial: lock.use ? 0 : this.#serial };
+    this.#runs.set(lock.token, run);
     return run.result;
   }
 
   /** Calls the user's `load` function and serializes its result. */
-  async #call(request: Request): Promise<Loaded> {
+  async #callLoad(request: LoadRequest): Promise<Loaded> {
     const { readLog, pack } = this.#parts;
     const { key, load } = request;
     readLog.counts.loads += 1;
@@ -269,10 +273,10 @@ export class Loader {
    * Polls the key until the lock is gone or `loadWaitMs` passes. Callers share one poll per lock. A
    * watch would not do, because it would miss an invalidated tag or a store that is down.
    */
-  #poll(key: string, { token }: Claim): Promise<LockOutcome> {
+  #poll(key: string, { token }: LoadLock): Promise<LockOutcome> {
     const poll = async (): Promise<LockOutcome> => {
-      const [claims, waits] = [this.#claims, this.#storeWaits];
-      const lease = this.#runs.has(token) ? undefined : waits.run(() => claims.leaseAt(key));
+      const [locks, waits] = [this.#locks, this.#storeWaits];
+      const lease = this.#runs.has(token) ? undefined : waits.run(() => locks.leaseAt(key));
       let ms: number = pollMs.min;
       for (let waitedMs = 0; waitedMs < this.#parts.options.loadWaitMs; waitedMs += ms) {
         await pause(ms);
@@ -280,7 +284,7 @@ export class Loader {
         if (found?.kind === 'hit') return 'filled';
         if (found?.kind !== 'claim' || found.claim.token !== token) {
           const id = found && (await lease);
-          return id && (await waits.run(() => claims.isLeaseGone(id))) ? 'died' : 'no value';
+          return id && (await waits.run(() => locks.isLeaseGone(id))) ? 'died' : 'no value';
         }
         ms = Math.min(pollMs.max, pollMs.growth * ms);
       }
@@ -301,7 +305,7 @@ function advance(waiter: Waiter, state: Waiter['state']): void {
  * Returns a caller's own copy of the loaded value, as a hit would. The call that ran the load keeps
  * the original if a copy would be equal to it.
  */
-function valueFor(caller: Request, { request, value, packed }: Loaded): Value {
+function valueFor(caller: LoadRequest, { request, value, packed }: Loaded): Value {
   return packed && (request !== caller || !packed.isLossless) ? copyOf(packed) : value;
 }
 

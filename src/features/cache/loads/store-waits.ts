@@ -47,12 +47,12 @@ export class StoreWaits {
         const isBacklog = this.#writer.completed - completed >= backlogCalls;
         [periods, completed] = [periods + 1, this.#writer.completed];
         if (isBacklog && periods <= periodsMax) wait = timeouts.begin(onTimeout);
-        else giveUp(this.#late('unknown'));
+        else giveUp(this.#timeoutError('unknown'));
       };
       let wait = timeouts.begin(onTimeout);
       const fail = (error: unknown): unknown => timeouts.end(wait) && giveUp(error);
       const check = (): void => {
-        if (wait.onTimeout === undefined) throw this.#late('rejected');
+        if (wait.onTimeout === undefined) throw this.#timeoutError('rejected');
       };
       try {
         request(check).then((response) => timeouts.end(wait) && resolve(response), fail);
@@ -71,7 +71,7 @@ export class StoreWaits {
     });
   }
 
-  #late(outcome: FailedOutcome): RaftError {
+  #timeoutError(outcome: FailedOutcome): RaftError {
     const { timeoutMs } = this.#timeouts;
     const message = `the cache has had no answer within storeWaitMs (${timeoutMs} ms); getOrLoad goes on without it`;
     return new RaftError('RAFT_TIMEOUT', message, { details: { outcome, timeoutMs } });

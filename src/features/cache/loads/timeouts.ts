@@ -17,7 +17,7 @@ export interface Wait {
   onTimeout: (() => void) | undefined;
 }
 
-const ticksOfTimeout = 8;
+const ticksPerTimeout = 8;
 
 export class Timeouts {
   readonly timeoutMs: number;
@@ -57,9 +57,9 @@ export class Timeouts {
     this.#isTicking = true;
     // Round up, because timers truncate fractions of a millisecond, which would expire a short wait
     // early.
-    afterInBackground(Math.ceil(this.timeoutMs / ticksOfTimeout), () => {
+    afterInBackground(Math.ceil(this.timeoutMs / ticksPerTimeout), () => {
       this.#tick += 1;
-      while (this.#tick - this.#head.next.tick > ticksOfTimeout) {
+      while (this.#tick - this.#head.next.tick > ticksPerTimeout) {
         const { onTimeout } = this.#head.next;
         this.end(this.#head.next);
         onTimeout?.();

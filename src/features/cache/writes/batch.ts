@@ -15,7 +15,7 @@
  */
 import assert from 'node:assert';
 import type { Atomic, ExpiryOptions } from '../../../api/store.js';
-import { isSweeping } from '../capacity/sweep.js';
+import { isEvictionRunning } from '../capacity/sweep.js';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
 import { UsageCounters } from '../format/usage-counters.js';
@@ -33,7 +33,7 @@ export interface Task {
 }
 
 /** The batch's view of one key. `revision` is set if the commit may have to check it. */
-interface Slot {
+interface KeyState {
   record?: StoredRecord | undefined;
   revision?: number;
   write?: ExpiryOptions | 'delete';
@@ -42,7 +42,7 @@ interface Slot {
    * Set for a tag that the running eviction pass may delete as unused. Rewriting the tag makes that
    * delete fail its revision check.
    */
-  isAtRisk?: boolean;
+  needsRewrite?: boolean;
 }
 
 /**
@@ -58,7 +58,7 @@ export class Batch<T extends Task> {
   spentBytes = 0;
   readonly #space: CacheSpace;
   readonly #bytesMax: number;
-  readonly #slots = new Map<string, Slot>();
+  readonly #slots = new Map<string, KeyState>();
   readonly #tags = new Set<string>();
   #requestBytes = 0;
 
@@ -93,15 +93,16 @@ export class Batch<T extends Task> {
     const [space, slots] = [this.#space, [...this.#slots]];
     const plain = slots.filter(([, slot]) => slot.revision === undefined);
     const [head, records] = await Promise.all([
-      this.#tags.size > 0 ? UsageCounters.read(space) : space.versioned(space.keys.epoch),
-      space.records(plain.map(([key]) => key)),
+      this.#tags.size > 0 ? UsageCounters.read(space) : space.readVersioned(space.keys.epoch),
+      space.readRecords(plain.map(([key]) => key)),
       ...slots
         .filter(([, slot]) => slot.revision !== undefined)
-        .map(async ([key, slot]) => Object.assign(slot, await space.versioned(key))),
+        .map(async ([key, slot]) => Object.assign(slot, await space.readVersioned(key))),
     ]);
     for (const [at, [, slot]] of plain.entries()) slot.record = records[at];
     if (!(head instanceof UsageCounters)) return head.revision;
-    if (isSweeping(head)) await Promise.all([...this.#tags].map((key) => this.#readTag(key, head)));
+    if (isEvictionRunning(head))
+      await Promise.all([...this.#tags].map((key) => this.#readTag(key, head)));
     return head.epoch;
   }
 
@@ -132,8 +133,8 @@ export class Batch<T extends Task> {
 
   async #readTag(key: string, { epoch }: UsageCounters): Promise<void> {
     if (this.#slots.get(key)?.record === undefined) return;
-    const tag = await this.#space.versioned(key);
-    this.#slots.set(key, { ...tag, isAtRisk: tag.revision < epoch });
+    const tag = await this.#space.readVersioned(key);
+    this.#slots.set(key, { ...tag, needsRewrite: tag.revision < epoch });
   }
 
   /** Whether the steps still fit in one request. One operation is left over for the epoch check. */
@@ -148,12 +149,12 @@ export class Batch<T extends Task> {
 
   /** Applies one step to the batch's view of its key. An existing tag keeps its token. */
   #apply(task: Task, step: Step): void {
-    const slot = this.#slots.get(step.key) as Slot;
+    const slot = this.#slots.get(step.key) as KeyState;
     const { record } = slot;
     task.hasFailedCondition = step.condition?.(record) === false;
     if (step.kind === 'tag') step.token = payloadOf(record ?? recordOf(step.content())) as string;
     const tag = step.kind === 'tag' ? record : undefined;
-    if (task.hasFailedCondition || (tag && (slot.write || !slot.isAtRisk))) return;
+    if (task.hasFailedCondition || (tag && (slot.write || !slot.needsRewrite))) return;
     // No check is needed if an earlier step in this commit already writes the key.
     if ((step.condition || step.kind === 'tag') && slot.write === undefined) slot.isChecked = true;
     task.replaced = record;

@@ -5,7 +5,7 @@
  * A `set` becomes one step per tag, followed by a step for the entry. A value that is too large for
  * one key is split into chunks, which may take several commits. Its first step writes a _pin_, a
  * marker that keeps eviction from discarding the chunks as garbage before the entry exists.
- * `getOrLoad` also writes a _load lock_ (`claimStep`), which occupies the entry's key during the
+ * `getOrLoad` also writes a _load lock_ (`loadLockStep`), which occupies the entry's key during the
  * load.
  */
 
@@ -13,9 +13,9 @@ import type { ExpiryOptions } from '../../../api/store.js';
 import { newToken, nowMs } from '../../shared/ambient.js';
 import type { Packed } from '../format/payload.js';
 import {
-  type Content,
   headerBytes,
   type Links,
+  type RecordContent,
   recordOf,
   type StoredRecord,
   type TagLink,
@@ -46,7 +46,7 @@ export interface PutStep extends KeyStep {
   /**
    * Builds the record. Called at commit time, because links need the tag tokens from earlier steps.
    */
-  readonly content: () => Content;
+  readonly content: () => RecordContent;
   readonly expiry?: ExpiryOptions | undefined;
   /** Result of a `tag` step: the tag's token. */
   token?: string;
@@ -65,11 +65,11 @@ export interface Target {
 /**
  * A placeholder with the length of a real token, for sizing records before their tokens are known.
  */
-const anyToken = 'f'.repeat(12);
+const placeholderToken = 'f'.repeat(12);
 /** The TTL of a pin. If the writer dies, its chunks become garbage after this time. */
 const pinExpiry = { ttlMs: 60_000 };
 
-export function removal(key: string, condition?: Condition): Step {
+export function removeStep(key: string, condition?: Condition): Step {
   return { kind: 'remove', key, bytes: 0, condition };
 }
 
@@ -84,11 +84,11 @@ export function tagSteps(
   const steps = paths.map((path): PutStep => {
     const key = space.keys.prefix + path;
     const token = newToken();
-    const content = (): Content => ({ kind: 't', expiresAt: 0, payload: token });
+    const content = (): RecordContent => ({ kind: 't', expiresAt: 0, payload: token });
     return putStep(space, { kind: 'tag', key, content });
   });
   const links = (): TagLink[] =>
-    steps.map(({ key, token = anyToken }) => [space.keys.pathOf(key), token]);
+    steps.map(({ key, token = placeholderToken }) => [space.keys.pathOf(key), token]);
   return { steps, links };
 }
 
@@ -96,12 +96,12 @@ export function tagSteps(
  * Returns the step that writes a load lock, attached to a lease so that it cannot outlive its
  * holder.
  */
-export function claimStep(
+export function loadLockStep(
   space: CacheSpace,
   { key, tags, condition }: Target,
   { token, leaseId }: { readonly token: string; readonly leaseId: string },
 ): PutStep {
-  const content = (): Content => {
+  const content = (): RecordContent => {
     return { kind: 'l', expiresAt: 0, links: { claim: token, tags: tags() }, payload: '' };
   };
   return putStep(space, { kind: 'put', key, content, expiry: { leaseId }, condition });
@@ -116,19 +116,20 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
   const expiresAt = ttlMs === undefined ? 0 : Math.floor(nowMs()) + ttlMs;
   const expiry = ttlMs === undefined ? undefined : { ttlMs };
   const contentOf =
-    (kind: Content['kind'], payload: Packed['payload'], large?: Links) => (): Content => ({
+    (kind: RecordContent['kind'], payload: Packed['payload'], large?: Links) =>
+    (): RecordContent => ({
       kind,
       expiresAt,
       links: linksOf(tags(), large),
       payload,
     });
-  const entry = (content: () => Content): PutStep =>
+  const entry = (content: () => RecordContent): PutStep =>
     putStep(space, { kind: 'put', key, content, expiry, condition });
   const whole = entry(contentOf(packed.kind, packed.payload));
   if (whole.bytes <= space.recordBytesMax) return [whole];
   const token = newToken();
-  const parts = partsOf(space, packed).map((payload, at): PutStep => {
-    const content = (): Content => ({ kind: 'c', expiresAt, payload });
+  const parts = splitIntoChunks(space, packed).map((payload, at): PutStep => {
+    const content = (): RecordContent => ({ kind: 'c', expiresAt, payload });
     return putStep(space, { kind: 'put', key: space.keys.chunk(token, at), content, expiry });
   });
   const chunks = { token, pages: parts.map(() => 0) };
@@ -180,13 +181,13 @@ function linksOf(tags: readonly TagLink[], large: Links | undefined): Links | un
 }
 
 /** Splits a payload into chunks that each fit in one record. */
-function partsOf(space: CacheSpace, { payload }: Packed): Uint8Array[] {
+function splitIntoChunks(space: CacheSpace, { payload }: Packed): Uint8Array[] {
   const bytes = typeof payload === 'string' ? Buffer.from(payload) : payload;
-  const key = space.keys.chunk(anyToken, bytes.length);
-  const content = (): Content => ({ kind: 'c', expiresAt: 0, payload: new Uint8Array(3) });
+  const key = space.keys.chunk(placeholderToken, bytes.length);
+  const content = (): RecordContent => ({ kind: 'c', expiresAt: 0, payload: new Uint8Array(3) });
   const empty = putStep(space, { kind: 'put', key, content }).bytes;
   const free = Math.max(headerBytes, space.recordBytesMax - empty);
-  const size = space.hasBytes ? free : 3 * Math.floor(free / 4);
+  const size = space.canStoreBytes ? free : 3 * Math.floor(free / 4);
   return Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>
     bytes.subarray(at * size, (at + 1) * size),
   );

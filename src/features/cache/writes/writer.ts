@@ -21,11 +21,11 @@ import { allSettled } from '../../../base/runtime/promises.js';
 import type { SpaceAllocator } from '../capacity/space-allocator.js';
 import { linksOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-import { backOff, overloaded } from '../pauses.js';
+import { backOff, overloadedError } from '../pauses.js';
 import { Batch, type Task } from './batch.js';
-import { removal, type Step } from './steps.js';
+import { removeStep, type Step } from './steps.js';
 
-export type Written = Pick<Task, 'hasFailedCondition' | 'replaced'> & {
+export type WriteResult = Pick<Task, 'hasFailedCondition' | 'replaced'> & {
   /**
    * True if the cache had no space for the value. The write was then replaced by a removal of its
    * key, under the same condition if it had one.
@@ -41,12 +41,12 @@ interface Call extends Task {
   readonly bytes: number;
   /** Throws if the caller is no longer waiting, in which case the remaining steps are skipped. */
   readonly check: (() => void) | undefined;
-  readonly resolve: (written: Written | Promise<Written>) => void;
+  readonly resolve: (written: WriteResult | Promise<WriteResult>) => void;
   readonly reject: (error: unknown) => void;
 }
 
 /** The allowed state transitions. */
-const successors = {
+const transitions = {
   idle: ['gathering'],
   gathering: ['idle', 'preparing'],
   preparing: ['committing', 'gathering'],
@@ -54,7 +54,7 @@ const successors = {
 };
 
 /** The estimated memory of a queued call, in addition to its records. */
-const callBytes = 400;
+const callOverheadBytes = 400;
 
 export class Writer {
   /** The number of calls completed so far. `StoreWaits` reads this to detect progress. */
@@ -66,7 +66,7 @@ export class Writer {
   /** The queued calls that need no space. */
   readonly #removals = new Set<Call>();
   #onRemoval: (() => void) | undefined;
-  #state: keyof typeof successors = 'idle';
+  #state: keyof typeof transitions = 'idle';
 
   /** `waiting` counts the bytes of queued calls, and is shared by both writers of a handle. */
   constructor(space: CacheSpace, allocator: SpaceAllocator, waiting: { bytes: number }) {
@@ -79,16 +79,16 @@ export class Writer {
    * Queues a call, and resolves once its steps are committed or one of their conditions fails.
    * Rejects with `RAFT_OVERLOADED` if the queue is full.
    */
-  write(steps: readonly Step[], check?: () => void): Promise<Written> {
+  write(steps: readonly Step[], check?: () => void): Promise<WriteResult> {
     return new Promise((resolve, reject) => {
       const bytes = steps.reduce((sum, step) => sum + step.bytes, 0);
       // Removals have a higher limit, so a burst of writes cannot block an invalidation.
       const bytesMax = (bytes > 0 ? 1 : 2) * this.#space.limits.waitingBytesMax;
-      if (this.#waiting.bytes + callBytes + bytes > bytesMax) {
+      if (this.#waiting.bytes + callOverheadBytes + bytes > bytesMax) {
         const advice = 'await some of them before you make more';
-        throw overloaded(`too many writes wait in this handle of a cache; ${advice}`);
+        throw overloadedError(`too many writes wait in this handle of a cache; ${advice}`);
       }
-      this.#waiting.bytes += callBytes + bytes;
+      this.#waiting.bytes += callOverheadBytes + bytes;
       const results = {
         done: 0,
         hasFailedCondition: false,
@@ -109,9 +109,9 @@ export class Writer {
     return this.write([], check);
   }
 
-  #enter(state: keyof typeof successors): void {
+  #enter(state: keyof typeof transitions): void {
     assert(
-      successors[this.#state].includes(state),
+      transitions[this.#state].includes(state),
       `a writer goes from ${this.#state} to ${state}`,
     );
     this.#state = state;
@@ -157,11 +157,11 @@ export class Writer {
     assert(first, 'a batch takes at least one step');
     const [entryBytes, hasCapacity] = [
       first.isTooLarge ? 0 : first.bytes,
-      allocator.has(neededBytes),
+      allocator.hasReserved(neededBytes),
     ];
-    const taking = allocator.take(neededBytes, entryBytes);
-    if (!hasCapacity) await this.#removeDuring(taking, batch);
-    const epoch = await taking;
+    const reserving = allocator.reserve(neededBytes, entryBytes);
+    if (!hasCapacity) await this.#commitRemovalsWhileWaiting(reserving, batch);
+    const epoch = await reserving;
     if (epoch === undefined) {
       // Either the first entry is too large, or the capacity has shrunk and the next batch will be
       // smaller.
@@ -169,7 +169,7 @@ export class Writer {
       return 'no room';
     }
     const sending = this.#send(batch, epoch);
-    if (neededBytes > 0) allocator.spendOn(sending);
+    if (neededBytes > 0) allocator.trackCommit(sending);
     return await sending;
   }
 
@@ -188,21 +188,24 @@ export class Writer {
       call.done = done;
       if (!call.hasFailedCondition && done < call.steps.length) continue;
       this.completed += 1;
-      this.#dequeue(call).resolve(this.#withoutLeftovers(call));
+      this.#dequeue(call).resolve(this.#cleanUpChunks(call));
     }
     return 'done';
   }
 
   /** Commits removals for as long as the batch `waiting` is blocked on its space reservation. */
-  async #removeDuring(taking: Promise<unknown>, waiting: Batch<Call>): Promise<void> {
-    let isTaken = false;
-    const onTaken = (): void => {
-      isTaken = true;
+  async #commitRemovalsWhileWaiting(
+    reserving: Promise<unknown>,
+    waiting: Batch<Call>,
+  ): Promise<void> {
+    let isReserved = false;
+    const onReserved = (): void => {
+      isReserved = true;
       this.#onRemoval?.();
     };
-    taking.then(onTaken, onTaken);
-    while (!isTaken) {
-      const batch = this.#gather(this.#passingRemovals());
+    reserving.then(onReserved, onReserved);
+    while (!isReserved) {
+      const batch = this.#gather(this.#overtakingRemovals());
       if (batch.tasks.size === 0) {
         await new Promise<void>((resolve) => {
           this.#onRemoval = resolve;
@@ -219,7 +222,7 @@ export class Writer {
    * Yields the removals that can safely overtake: those that share no key with an earlier call that
    * has to wait.
    */
-  *#passingRemovals(): Generator<Call> {
+  *#overtakingRemovals(): Generator<Call> {
     const free = new Set([...this.#removals].flatMap(({ steps }) => steps.map(({ key }) => key)));
     for (const call of this.#calls) {
       if (free.size === 0) return;
@@ -245,7 +248,7 @@ export class Writer {
    * new chunks, and any chunks that are no longer needed. If this fails, eviction deletes them
    * later.
    */
-  #withoutLeftovers(call: Call): Written | Promise<Written> {
+  #cleanUpChunks(call: Call): WriteResult | Promise<WriteResult> {
     const { store, keys } = this.#space;
     const pin = call.steps.find(({ kind }) => kind === 'pin')?.key;
     const old = call.replaced && linksOf(call.replaced).chunks;
@@ -264,9 +267,9 @@ export class Writer {
    */
   #fail(error: unknown, { tasks }: Batch<Call>, calls: Iterable<Call>): void {
     const waiting = [...calls];
-    const concerned = waiting.filter((call) => call.steps.some((step) => isAbout(error, step)));
+    const affected = waiting.filter((call) => call.steps.some((step) => affectsStep(error, step)));
     const unsent = failureOf(error, 'rejected');
-    for (const call of concerned.length > 0 ? concerned : waiting) {
+    for (const call of affected.length > 0 ? affected : waiting) {
       const isSent = this.#state === 'committing' && tasks.get(call) === call.steps.length;
       this.#dequeue(call).reject(isSent ? error : unsent);
     }
@@ -275,7 +278,7 @@ export class Writer {
   #dequeue(call: Call): Call {
     assert(this.#calls.delete(call), 'a call ends once');
     this.#removals.delete(call);
-    this.#waiting.bytes -= callBytes + call.bytes;
+    this.#waiting.bytes -= callOverheadBytes + call.bytes;
     return call;
   }
 }
@@ -283,10 +286,10 @@ export class Writer {
 /** Turns a write that is too large into a removal, so that the key does not keep its old value. */
 function convertToRemoval(call: Call): void {
   const { key, condition } = call.steps.at(-1) as Step;
-  Object.assign(call, { steps: [removal(key, condition)], done: 0, isTooLarge: true });
+  Object.assign(call, { steps: [removeStep(key, condition)], done: 0, isTooLarge: true });
 }
 
-function isAbout(error: unknown, step: Step): boolean {
+function affectsStep(error: unknown, step: Step): boolean {
   if (step.kind === 'remove') return false;
   if (isRaftError(error, 'RAFT_LEASE_ENDED')) return step.expiry?.leaseId !== undefined;
   return isRaftError(error, 'RAFT_OVERLOADED');
