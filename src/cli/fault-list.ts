@@ -7,7 +7,7 @@
 import { isRaftError } from '../base/errors.js';
 import { counted } from '../base/format/figures.js';
 import { printable } from '../base/runtime/printable.js';
-import { invalidHistory, parseLine, shown } from '../lab/check/event.js';
+import { formatValue, invalidHistory, parseLine } from '../lab/check/event.js';
 import type { Band, PageLeader } from '../lab/check/page/history-page.js';
 import { readInput } from './input-file.js';
 import type { Output } from './terminal/terminal.js';
@@ -63,14 +63,15 @@ export async function storyOf(history: string, stderr?: Output): Promise<Cluster
 function itemOf(text: string, line: number): Band | PageLeader {
   const { name, leader, term, at, until, ...others } = Object(parseLine(text, line));
   const invalidLine = (expected: string): Error =>
-    invalidHistory(line, `is ${shown(text)}; expected ${expected}`);
+    invalidHistory(line, `is ${formatValue(text)}; expected ${expected}`);
   if (!isInteger(at) || !isInteger(until ?? at) || (until ?? at) < at) {
     throw invalidLine('"at" and a later "until" in whole nanoseconds');
   }
   // Reject unknown keys when `until` is absent: with a misspelt `until`, the interval would appear
   // to last until the end of the history.
   const [stranger] = until === undefined ? Object.keys(others) : [];
-  if (stranger !== undefined) throw invalidLine(`"until" beside or instead of ${shown(stranger)}`);
+  if (stranger !== undefined)
+    throw invalidLine(`"until" beside or instead of ${formatValue(stranger)}`);
   const time = { at, until: until ?? undefined };
   if (typeof name === 'string') return { name, ...time };
   if (typeof leader === 'string' && Number.isInteger(term)) return { leader, term, ...time };

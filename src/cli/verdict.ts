@@ -5,7 +5,7 @@
  */
 
 import { counted } from '../base/format/figures.js';
-import { shown } from '../lab/check/event.js';
+import { formatValue } from '../lab/check/event.js';
 import type { HistoryResult, KeyResult } from '../lab/check/history-check.js';
 import { fullLabelOf, labelOf } from '../lab/check/label.js';
 import type { Operation } from '../lab/check/operation.js';
@@ -80,7 +80,7 @@ export function sentence({ file, operations, result, seconds }: CheckedHistory):
   if (verdict === 'linearizable' || first === undefined) return `${verdict} ${file}: ${size}`;
   const others = blamed.length > 1 ? ` (and ${counted(blamed.length - 1, 'other key')})` : '';
   const detail = verdict === 'illegal' ? violation(first) : exhaustion(first);
-  const blame = isUnpartitioned ? '' : `key ${shown(first.key)}${others}: `;
+  const blame = isUnpartitioned ? '' : `key ${formatValue(first.key)}${others}: `;
   return `${verdict} ${file}: ${blame}${detail}; ${size}`;
 }
 

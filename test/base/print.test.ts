@@ -10,7 +10,7 @@ import { stringText } from '../../src/base/print/string-text.js';
 import { shortened } from '../../src/base/print/text-buffer.js';
 import { tableOfJobs } from '../../src/cli/commands/queue/job-text.js';
 import { jobErrorOf } from '../../src/features/queue/records.js';
-import { shown } from '../../src/lab/check/event.js';
+import { formatValue } from '../../src/lab/check/event.js';
 import { Console } from '../../src/lab/live/console.js';
 import { previewOf, textOf } from '../../src/lab/live/store/keys.js';
 import { valueText } from '../../src/lab/test/calls/call.js';
@@ -117,7 +117,7 @@ const printers: Record<string, [lengthMax: number, print: (value) => string | Pr
   'the console': [2_001, (value) => new Console({ get: () => value }, null).run('n1', 'get a')],
   'a refused option': [200, describe],
   'a call in a simulation': [81, valueText],
-  'a history': [60, shown],
+  'a history': [60, formatValue],
   'the error of a job': [2_000, (value) => jobErrorOf({ value }).message],
   'a thrown array': [10_100, (value) => packError([value]).message],
   'a table of jobs': [120, (data) => tableOfJobs([{ ...job, data }])[1]],

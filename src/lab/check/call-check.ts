@@ -25,7 +25,7 @@ import { type Clock, systemClock } from '../../base/time/clock.js';
 import { EntryList, type Positions, positionsOf, stuckAfter } from './entry-list.js';
 import type { Nanoseconds } from './event.js';
 import type { Call, Model } from './model.js';
-import { compare } from './operation.js';
+import { compareTimes } from './operation.js';
 import { type Exhausted, type SearchSpace, search, type Verdict } from './search.js';
 
 /** Limits on the time and memory that a check may use. */
@@ -97,7 +97,7 @@ export function checkCalls<State, Input, Output>(
   const list = checkOption(anyList<Call<Input, Output>>('calls'), 'calls', calls);
   for (const [number, call] of list.entries()) checkCall(call ?? {}, number);
   const numbered = list.map((call, number) => ({ call, number }));
-  const ordered = numbered.toSorted((a, b) => compare(a.call.invokedAt, b.call.invokedAt));
+  const ordered = numbered.toSorted((a, b) => compareTimes(a.call.invokedAt, b.call.invokedAt));
   const required = ordered.filter(({ call }) => call.outcome === 'ok');
   if (required.length === 0)
     return { verdict: 'unknown', exhausted: undefined, order: [], stuck: [] };

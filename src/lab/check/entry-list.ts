@@ -13,7 +13,7 @@
  * Operations are identified by their index, from 0.
  */
 import type { Nanoseconds } from './event.js';
-import { compare } from './operation.js';
+import { compareTimes } from './operation.js';
 
 /** When an operation was invoked and returned. Without a return, it stays open forever. */
 export interface Span {
@@ -44,7 +44,7 @@ export function positionsOf(spans: readonly Span[]): Positions {
     if (returnedAt !== undefined) events.push(2 * at + 1);
   }
   events.sort((a, b) => {
-    const order = compare(times[a] as Nanoseconds, times[b] as Nanoseconds);
+    const order = compareTimes(times[a] as Nanoseconds, times[b] as Nanoseconds);
     return order || (a & 1) - (b & 1) || a - b;
   });
   const calls = new Int32Array(spans.length);

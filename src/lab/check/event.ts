@@ -21,7 +21,7 @@ import { describe } from '../../base/options/options.js';
 import { jsonText } from '../../base/print/json-text.js';
 import { withoutStrings } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
-import { type StoreFields, wrongField } from './fields.js';
+import { findInvalidField, type StoreFields } from './fields.js';
 import { formatJson, type Json, parseJson } from './json.js';
 
 export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
@@ -98,32 +98,32 @@ export interface HistoryEvent extends StoreFields {
  * Validates an event, including the fields that its type and operation require. Throws
  * `RAFT_INVALID_HISTORY`, citing `line`, which counts from 1.
  */
-export function checkedEvent(event: Json, line: number): HistoryEvent {
+export function validateEvent(event: Json, line: number): HistoryEvent {
   if (typeof event !== 'object' || event === null || Array.isArray(event)) {
-    throw invalidHistory(line, `is ${shown(event)}; expected an object`);
+    throw invalidHistory(line, `is ${formatValue(event)}; expected an object`);
   }
   const fields = event as { readonly [name: string]: Json };
   const { process, client, type, op, key, time, error } = fields;
   if (!Number.isSafeInteger(process)) {
-    throw wrong(line, 'process', process, 'an integer from -(2^53 - 1) to 2^53 - 1');
+    throw invalidField(line, 'process', process, 'an integer from -(2^53 - 1) to 2^53 - 1');
   }
   if (client !== undefined && client !== null && typeof client !== 'string') {
-    throw wrong(line, 'client', client, 'a string');
+    throw invalidField(line, 'client', client, 'a string');
   }
-  if (!isOneOf(eventTypes, type)) throw wrong(line, 'type', type, eventTypes.join(', '));
-  if (!isOneOf(operationNames, op)) throw wrong(line, 'op', op, operationNames.join(', '));
-  if (typeof key !== 'string') throw wrong(line, 'key', key, 'a string');
+  if (!isOneOf(eventTypes, type)) throw invalidField(line, 'type', type, eventTypes.join(', '));
+  if (!isOneOf(operationNames, op)) throw invalidField(line, 'op', op, operationNames.join(', '));
+  if (typeof key !== 'string') throw invalidField(line, 'key', key, 'a string');
   if (!Number.isInteger(time) && typeof time !== 'bigint') {
-    throw wrong(line, 'time', time, 'an integer of nanoseconds');
+    throw invalidField(line, 'time', time, 'an integer of nanoseconds');
   }
   if (error !== undefined && error !== null && typeof error !== 'string') {
-    throw wrong(line, 'error', error, 'a string');
+    throw invalidField(line, 'error', error, 'a string');
   }
   checkValues(fields, line);
-  const needed = type === 'invoke' || type === 'ok' ? (neededFields[`${op} ${type}`] ?? []) : [];
-  const found = wrongField(fields, needed);
+  const needed = type === 'invoke' || type === 'ok' ? (requiredFields[`${op} ${type}`] ?? []) : [];
+  const found = findInvalidField(fields, needed);
   if (found !== undefined) {
-    throw wrong(line, `${found.name} of a ${op}`, fields[found.name], found.expected);
+    throw invalidField(line, `${found.name} of a ${op}`, fields[found.name], found.expected);
   }
   return fields as unknown as HistoryEvent;
 }
@@ -139,15 +139,17 @@ export function invalidHistory(line: number, problem: string): RaftError {
 }
 
 /** Formats a value for a message, truncated if it is long. */
-export function shown(value: Json | undefined): string {
+export function formatValue(value: Json | undefined): string {
   if (value === undefined) return 'missing';
   // Symbols, functions and cyclic values have no JSON form.
-  const json = tryOrUndefined(() => jsonText(value, { lengthMax: shownMax, hasBigInts: true }));
+  const json = tryOrUndefined(() =>
+    jsonText(value, { lengthMax: formattedLengthMax, hasBigInts: true }),
+  );
   const text = json ?? describe(value);
-  return text.length <= shownMax ? text : `${text.slice(0, shownMax - 1)}…`;
+  return text.length <= formattedLengthMax ? text : `${text.slice(0, formattedLengthMax - 1)}…`;
 }
 
-const shownMax = 60;
+const formattedLengthMax = 60;
 
 /** Parses the JSON of one event. `line` counts from 1. Throws `RAFT_INVALID_HISTORY`. */
 export function parseLine(text: string, line: number): Json {
@@ -179,7 +181,7 @@ function parseLargeTime(text: string): Json | undefined {
 }
 
 /** The extra fields that an event requires, keyed by its operation and type. */
-const neededFields: { readonly [event: string]: readonly string[] } = {
+const requiredFields: { readonly [event: string]: readonly string[] } = {
   'entries invoke': ['range'],
   'entries ok': ['entries'],
   'count invoke': ['range'],
@@ -194,35 +196,50 @@ function checkValues(fields: { readonly [name: string]: Json }, line: number): v
   const { type, op, value, expected } = fields;
   if (type === 'invoke') {
     if ((op === 'set' || op === 'cas') && value === undefined) {
-      throw wrong(line, `value of a ${op}`, value, 'a value');
+      throw invalidField(line, `value of a ${op}`, value, 'a value');
     }
     if (op === 'set' && value === null) {
-      throw wrong(line, 'value of a set', value, 'one that is not null: null means absent');
+      throw invalidField(line, 'value of a set', value, 'one that is not null: null means absent');
     }
     if (op === 'cas' && expected === undefined) {
-      throw wrong(line, 'expected of a cas', expected, 'a value, or null for absent');
+      throw invalidField(line, 'expected of a cas', expected, 'a value, or null for absent');
     }
     if (op === 'increment' && typeof value !== 'number') {
-      throw wrong(line, 'value of an increment', value, 'the number that is added');
+      throw invalidField(line, 'value of an increment', value, 'the number that is added');
     }
   } else if (type === 'ok') {
     if ((op === 'count' || op === 'lock') && !Number.isSafeInteger(value)) {
-      throw wrong(line, `value of a ${op}`, value, 'a whole number');
+      throw invalidField(line, `value of a ${op}`, value, 'a whole number');
     }
     if (op === 'ttl' && value !== null && typeof value !== 'number') {
-      throw wrong(line, 'value of a ttl', value, 'the ms that are left, -1 for none, or null');
+      throw invalidField(
+        line,
+        'value of a ttl',
+        value,
+        'the ms that are left, -1 for none, or null',
+      );
     }
     if (op === 'get' && value === undefined) {
-      throw wrong(line, 'value of a get', value, 'what was read, or null for absent');
+      throw invalidField(line, 'value of a get', value, 'what was read, or null for absent');
     }
     if (op === 'delete' && value !== undefined && value !== null && typeof value !== 'boolean') {
-      throw wrong(line, 'value of a delete', value, 'true or false: whether the key was there');
+      throw invalidField(
+        line,
+        'value of a delete',
+        value,
+        'true or false: whether the key was there',
+      );
     }
   }
 }
 
-function wrong(line: number, field: string, found: Json | undefined, expected: string): RaftError {
-  const what = found === undefined ? `has no ${field}` : `has ${field} ${shown(found)}`;
+function invalidField(
+  line: number,
+  field: string,
+  found: Json | undefined,
+  expected: string,
+): RaftError {
+  const what = found === undefined ? `has no ${field}` : `has ${field} ${formatValue(found)}`;
   return invalidHistory(line, `${what}; expected ${expected}`);
 }
 

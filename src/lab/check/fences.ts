@@ -14,23 +14,26 @@
  */
 import type { Nanoseconds } from './event.js';
 import { groupBy } from './groups.js';
-import { fullLabelOf, whereIs } from './label.js';
-import { compare, type Operation } from './operation.js';
-import { byCompletion, type Contradiction, type Searched } from './repeats.js';
+import { fullLabelOf, locationOf } from './label.js';
+import { compareTimes, type Operation } from './operation.js';
+import { byCompletion, type Contradiction, type SearchOperations } from './repeats.js';
 
 /**
  * Rewrites the operations for the search. A fenced write is dropped if it was invoked after its
  * lock was lost, and a successful one is cut off at that moment. If a lock was broken by force, all
  * unlocks of that token are merged into one operation.
  */
-export function withFences(searched: Searched): Searched {
+export function withFences(searched: SearchOperations): SearchOperations {
   const all = new Map(searched);
   const lockLossOf = lockLossFinder([...searched.keys()]);
   for (const [write, call] of searched) {
     const completedAt = lockLossOf(write)?.completedAt;
     if (completedAt === undefined) continue;
-    if (compare(completedAt, write.invokedAt) < 0) all.delete(write);
-    else if (write.outcome === 'ok' && compare(completedAt, write.completedAt as Nanoseconds) < 0) {
+    if (compareTimes(completedAt, write.invokedAt) < 0) all.delete(write);
+    else if (
+      write.outcome === 'ok' &&
+      compareTimes(completedAt, write.completedAt as Nanoseconds) < 0
+    ) {
       all.delete(write);
       all.set({ ...write, completedAt }, call);
     }
@@ -53,8 +56,9 @@ export function findLateWrite(operations: readonly Operation[]): Contradiction |
   const lockLossOf = lockLossFinder(operations);
   for (const call of operations) {
     const end = call.outcome === 'ok' ? lockLossOf(call) : undefined;
-    if (end === undefined || compare(end.completedAt as Nanoseconds, call.invokedAt) >= 0) continue;
-    return { call, reason: `its lock was gone since '${fullLabelOf(end)}' ${whereIs(end)}` };
+    if (end === undefined || compareTimes(end.completedAt as Nanoseconds, call.invokedAt) >= 0)
+      continue;
+    return { call, reason: `its lock was gone since '${fullLabelOf(end)}' ${locationOf(end)}` };
   }
   return undefined;
 }

@@ -190,17 +190,17 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
 const fieldList = Object.entries(fields);
 
 /** Returns the first field that is invalid, or that is listed in `needed` but missing. */
-export function wrongField(
+export function findInvalidField(
   event: { readonly [name: string]: Json },
   needed: readonly string[],
 ): { readonly name: string; readonly expected: string } | undefined {
   for (const [name, field] of fieldList) {
     const value = event[name];
     if (value === undefined && needed.length === 0) continue;
-    const isRight = needed.includes(name)
+    const isValid = needed.includes(name)
       ? value !== undefined && value !== null && field.accepts(value)
       : isMissingOr(field, value);
-    if (!isRight) return { name, expected: field.expected };
+    if (!isValid) return { name, expected: field.expected };
   }
   return undefined;
 }

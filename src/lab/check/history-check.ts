@@ -92,7 +92,7 @@ export interface HistoryResult {
  * The step budget on the calling thread. Most keys need far fewer steps. A part that needs more is
  * checked on a worker thread.
  */
-const stepsHereMax = 20_000;
+const inlineStepsMax = 20_000;
 
 /**
  * Checks whether the history of an initially empty store is linearizable.
@@ -117,7 +117,7 @@ export async function checkHistory(
     signal?.throwIfAborted();
     const { length } = part.operations;
     const problem = problemOf(part);
-    const stepsMax = part.key === undefined ? stepsHereMax : stepsHereMax + 2 * length;
+    const stepsMax = part.key === undefined ? inlineStepsMax : inlineStepsMax + 2 * length;
     // Each operation takes at least one step, so a longer part goes straight to the pool.
     const result =
       length > stepsMax
@@ -131,14 +131,14 @@ export async function checkHistory(
     keys[at] = keyResult(parts[at] as Part, result);
   }
   const results = keys as KeyResult[];
-  const verdict = worst(results.map(({ verdict }) => verdict));
+  const verdict = worstVerdict(results.map(({ verdict }) => verdict));
   if (verdict !== 'linearizable' || list.some(hasKnownOutcome)) return { verdict, keys: results };
   const why = list.length === 0 ? 'it has no operations' : 'no operation has succeeded';
   return { verdict: 'unknown', keys: results, reason: `nothing to check: ${why}` };
 }
 
 /** Combines verdicts: `illegal` takes precedence over `unknown`, and that over `linearizable`. */
-export function worst(verdicts: readonly Verdict[]): Verdict {
+export function worstVerdict(verdicts: readonly Verdict[]): Verdict {
   if (verdicts.includes('illegal')) return 'illegal';
   return verdicts.includes('unknown') ? 'unknown' : 'linearizable';
 }

@@ -5,7 +5,7 @@
  */
 
 import type { Json } from './json.js';
-import { compare, hasKnownOutcome, type Operation, pairEvents } from './operation.js';
+import { compareTimes, hasKnownOutcome, type Operation, pairEvents } from './operation.js';
 
 /** Prepends a successful set of `value` for each key. The synthetic sets have line number 0. */
 export function withInitialValue(operations: readonly Operation[], value: Json): Operation[] {
@@ -26,5 +26,5 @@ export function withInitialValue(operations: readonly Operation[], value: Json):
 const onOneKey: readonly string[] = ['get', 'set', 'cas', 'delete', 'increment'];
 
 function earlier<T extends number | bigint>(one: T, other: T): T {
-  return compare(one, other) <= 0 ? one : other;
+  return compareTimes(one, other) <= 0 ? one : other;
 }

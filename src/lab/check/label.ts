@@ -2,18 +2,18 @@
  * Formats the operations of a history as short human-readable labels, such as `get "x" = 1`. The
  * linearizability checker uses them in its explanations and in its HTML view.
  */
-import { shown } from './event.js';
+import { formatValue } from './event.js';
 import { isRead, type SeenStep } from './fields.js';
 import type { Operation } from './operation.js';
 
 /** Labels an operation without its key, for a view of one key: `cas 1 → 2`, `get = "a"`. */
 export function labelOf(operation: Operation): string {
-  return wordsOf(operation, '');
+  return describeOperation(operation, '');
 }
 
 /** Labels an operation including its key: `cas "x": 1 → 2`, `get "x" = "a"`. */
 export function fullLabelOf(operation: Operation): string {
-  return wordsOf(operation, operation.key === '' ? '' : ` ${shown(operation.key)}`);
+  return describeOperation(operation, operation.key === '' ? '' : ` ${formatValue(operation.key)}`);
 }
 
 /** Returns the name of the client that made the call. */
@@ -22,11 +22,11 @@ export function clientOf({ process, invocation }: Operation): string {
 }
 
 /** Describes where an operation is in the history: `of process 3 (line 17)`. */
-export function whereIs({ process, line }: Operation): string {
+export function locationOf({ process, line }: Operation): string {
   return `of process ${process} (line ${line})`;
 }
 
-function wordsOf(operation: Operation, key: string): string {
+function describeOperation(operation: Operation, key: string): string {
   const { completion, outcome } = operation;
   if (!completion?.isSettled) return callText(operation, key);
   return `${callText(operation, key)}, settled as ${outcome === 'ok' ? 'done' : 'not done'}`;
@@ -35,7 +35,7 @@ function wordsOf(operation: Operation, key: string): string {
 function callText(operation: Operation, key: string): string {
   const { op, value, expected, outcome, result, error, invocation, completion } = operation;
   const errorText = outcome === 'ok' ? '' : ` (${error ?? outcome})`;
-  const resultText = outcome === 'ok' ? ` = ${shown(result)}` : errorText;
+  const resultText = outcome === 'ok' ? ` = ${formatValue(result)}` : errorText;
   switch (op) {
     case 'get':
       return `${invocation.peek ? 'peek' : op}${key}${resultText}`;
@@ -44,30 +44,30 @@ function callText(operation: Operation, key: string): string {
     case 'expire':
       return `expire${key} in ${invocation.ttlMs} ms${errorText}`;
     case 'set':
-      return `set${key} ${shown(value)}${invocation.ifPresent ? ' if present' : ''}${errorText}`;
+      return `set${key} ${formatValue(value)}${invocation.ifPresent ? ' if present' : ''}${errorText}`;
     case 'cas':
-      return `cas${key}${key && ':'} ${shown(expected)} → ${shown(value)}${errorText}`;
+      return `cas${key}${key && ':'} ${formatValue(expected)} → ${formatValue(value)}${errorText}`;
     case 'delete':
       return `delete${key}${typeof result === 'boolean' ? ` = ${result}` : errorText}`;
     case 'increment':
-      return `increment${key} by ${shown(value)}${result === undefined ? errorText : resultText}`;
+      return `increment${key} by ${formatValue(value)}${result === undefined ? errorText : resultText}`;
     case 'lock':
-      return `lock${key}${outcome === 'ok' ? ` with token ${shown(result)}` : errorText}`;
+      return `lock${key}${outcome === 'ok' ? ` with token ${formatValue(result)}` : errorText}`;
     case 'count':
-      return `count ${shown({ ...invocation.range })}${resultText}`;
+      return `count ${formatValue({ ...invocation.range })}${resultText}`;
     case 'watch':
     case 'entries': {
       const entries = completion?.entries ?? [];
-      const list = entries.map((entry) => `${entry.key}: ${shown(entry.value)}`).join(', ');
+      const list = entries.map((entry) => `${entry.key}: ${formatValue(entry.value)}`).join(', ');
       const at = op === 'watch' ? ` at revision ${completion?.revision}` : '';
       const entriesText = outcome === 'ok' ? ` = {${list}}${at}` : errorText;
-      return `${op} ${shown({ ...invocation.range })}${entriesText}`;
+      return `${op} ${formatValue({ ...invocation.range })}${entriesText}`;
     }
     case 'transaction': {
       const results = completion?.results ?? [];
       const steps = (invocation.steps ?? []).map((step, at) => {
         const hasResult = isRead(step) && results[at] !== undefined;
-        return `${stepText(step)}${hasResult ? ` = ${shown(results[at])}` : ''}`;
+        return `${stepText(step)}${hasResult ? ` = ${formatValue(results[at])}` : ''}`;
       });
       return `transaction (${steps.join(', ')})${errorText}`;
     }
@@ -83,7 +83,7 @@ function stepText(step: SeenStep): string {
     case 'check':
       return `check ${step.key} at ${step.revision}`;
     case 'set':
-      return `set ${step.key} ${shown(step.value)}`;
+      return `set ${step.key} ${formatValue(step.value)}`;
     case 'increment':
       return `add ${step.value} to ${step.key}`;
     case 'get':
@@ -91,8 +91,8 @@ function stepText(step: SeenStep): string {
     case 'entries':
     case 'keys':
     case 'count':
-      return `${step.op} ${shown({ ...step.range })}`;
+      return `${step.op} ${formatValue({ ...step.range })}`;
     case 'delete':
-      return `delete ${'key' in step ? step.key : shown({ ...step.range })}`;
+      return `delete ${'key' in step ? step.key : formatValue({ ...step.range })}`;
   }
 }

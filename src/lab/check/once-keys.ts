@@ -3,7 +3,7 @@
  *
  * The first write that the store evaluates consumes the key. From then on, a retry of the same
  * write must get the original response, and a different write must be rejected with `key used`.
- * `findKeyMisuse` checks these rules directly. `joinKeyed` then merges the attempts into one
+ * `findKeyMisuse` checks these rules directly. `mergeByOnceKey` then merges the attempts into one
  * operation for the search.
  *
  * Unlike with a `writeName` (see `repeats.ts`), a call that was not applied leaves the key free for
@@ -12,14 +12,14 @@
 import { keyUsed, precondition } from './event.js';
 import { groupBy } from './groups.js';
 import { canonicalJson, type Json } from './json.js';
-import { fullLabelOf, whereIs } from './label.js';
-import { compare, type Operation } from './operation.js';
+import { fullLabelOf, locationOf } from './label.js';
+import { compareTimes, type Operation } from './operation.js';
 import {
   byCompletion,
   type Contradiction,
   contradicts,
-  joined,
-  type Searched,
+  mergeAttempts,
+  type SearchOperations,
   wasEvaluated,
 } from './repeats.js';
 
@@ -28,19 +28,20 @@ import {
  * applied twice shows up as a change that no operation explains. If no call got a response, one
  * operation of unknown outcome remains for each distinct write.
  */
-export function joinKeyed(searched: Searched): Searched {
+export function mergeByOnceKey(searched: SearchOperations): SearchOperations {
   const all = new Map(searched);
   for (const calls of byKey(searched.keys())) {
-    const tries = calls.filter((call) => !leavesKey(call));
-    for (const call of tries) all.delete(call);
-    const responses = tries.filter(wasEvaluated).sort(byCompletion);
+    const attempts = calls.filter((call) => !leavesKeyFree(call));
+    for (const call of attempts) all.delete(call);
+    const responses = attempts.filter(wasEvaluated).sort(byCompletion);
     const [response] = responses;
     if (response === undefined) {
-      const doubts = tries.filter(({ outcome }) => outcome === 'info');
-      for (const [first] of groupBy(doubts, writeOf).values()) if (first) all.set(first, first);
+      const unknowns = attempts.filter(({ outcome }) => outcome === 'info');
+      for (const [first] of groupBy(unknowns, writeIdentityOf).values())
+        if (first) all.set(first, first);
     } else {
-      const first = tries.find((call) => mayHaveLed(call, response)) ?? response;
-      all.set(joined(first, responses), response);
+      const first = attempts.find((call) => mayBeOriginal(call, response)) ?? response;
+      all.set(mergeAttempts(first, responses), response);
     }
   }
   return all;
@@ -50,10 +51,10 @@ export function joinKeyed(searched: Searched): Searched {
 export function findKeyMisuse(operations: readonly Operation[]): Contradiction | undefined {
   for (const calls of byKey(operations)) {
     const responses = calls
-      .filter((call) => wasEvaluated(call) && !leavesKey(call))
+      .filter((call) => wasEvaluated(call) && !leavesKeyFree(call))
       .sort(byCompletion);
     for (const call of calls) {
-      const reason = whyWrong(call, calls, responses);
+      const reason = violationOf(call, calls, responses);
       if (reason !== undefined) return { call, reason };
     }
   }
@@ -65,7 +66,7 @@ export function findKeyMisuse(operations: readonly Operation[]): Contradiction |
  * `responses` are the calls that returned the result of the write that consumed the key, in
  * completion order.
  */
-function whyWrong(
+function violationOf(
   call: Operation,
   calls: readonly Operation[],
   responses: readonly Operation[],
@@ -73,29 +74,35 @@ function whyWrong(
   const [first] = responses;
   const earlier = calls.filter((other) => other !== call && !endsBefore(call, other));
   if (call.error === keyUsed) {
-    const users = earlier.filter((other) => writeOf(other) === writeOf(first ?? other));
-    const isRight = users.some((other) => writeOf(other) !== writeOf(call) && !leavesKey(other));
-    return isRight ? undefined : 'it was refused, but no other write has used its key';
+    const users = earlier.filter(
+      (other) => writeIdentityOf(other) === writeIdentityOf(first ?? other),
+    );
+    const isValid = users.some(
+      (other) => writeIdentityOf(other) !== writeIdentityOf(call) && !leavesKeyFree(other),
+    );
+    return isValid ? undefined : 'it was refused, but no other write has used its key';
   }
   if (!wasEvaluated(call)) return undefined;
-  if (leavesKey(call)) {
+  if (leavesKeyFree(call)) {
     if (call.completion?.isRepeat) return 'it is called a repeat, but a failed check takes no key';
-    return first && endsBefore(first, call) ? `its key was used by ${wordsOf(first)}` : undefined;
+    return first && endsBefore(first, call)
+      ? `its key was used by ${describeCall(first)}`
+      : undefined;
   }
-  if (first && writeOf(first) !== writeOf(call)) {
-    return `its key was used by another write, ${wordsOf(first)}`;
+  if (first && writeIdentityOf(first) !== writeIdentityOf(call)) {
+    return `its key was used by another write, ${describeCall(first)}`;
   }
   const other = responses.find((response) => contradicts(call, response));
-  if (other) return `it repeats ${wordsOf(other)}, and has another answer`;
+  if (other) return `it repeats ${describeCall(other)}, and has another answer`;
   if (call.completion?.isRepeat) {
-    const isRight = earlier.some((one) => mayHaveLed(one, call));
-    return isRight ? undefined : 'it is called a repeat, but no call has done the write';
+    const isValid = earlier.some((one) => mayBeOriginal(one, call));
+    return isValid ? undefined : 'it is called a repeat, but no call has done the write';
   }
-  const leader = responses.find((response) => response.completion?.isRepeat === false);
+  const original = responses.find((response) => response.completion?.isRepeat === false);
   if (call.completion?.isRepeat !== false) return undefined;
   const before =
-    leader === call ? responses.find((response) => endsBefore(response, call)) : leader;
-  return before && `it repeats ${wordsOf(before)}, but is called the first`;
+    original === call ? responses.find((response) => endsBefore(response, call)) : original;
+  return before && `it repeats ${describeCall(before)}, but is called the first`;
 }
 
 function byKey(operations: Iterable<Operation>): Iterable<Operation[]> {
@@ -104,13 +111,13 @@ function byKey(operations: Iterable<Operation>): Iterable<Operation[]> {
 }
 
 /** Returns a string that is equal for two calls exactly if they are the same write. */
-function writeOf({ op, key, value, expected, invocation }: Operation): string {
+function writeIdentityOf({ op, key, value, expected, invocation }: Operation): string {
   const parts = [op, key, value, expected, invocation.steps, invocation.onceFingerprint];
   return canonicalJson(parts.map((part) => part ?? null) as Json);
 }
 
 /** Whether a call is a transaction whose check failed, which does not consume the key. */
-function leavesKey({ op, error }: Operation): boolean {
+function leavesKeyFree({ op, error }: Operation): boolean {
   return op === 'transaction' && error === precondition;
 }
 
@@ -118,15 +125,18 @@ function leavesKey({ op, error }: Operation): boolean {
  * Whether `call` may be the original attempt whose result `response` reports. A failed call qualifies
  * only if `response` failed too, since it may have found its condition false.
  */
-function mayHaveLed(call: Operation, response: Operation): boolean {
-  if (writeOf(call) !== writeOf(response) || call.completion?.isRepeat) return false;
+function mayBeOriginal(call: Operation, response: Operation): boolean {
+  if (writeIdentityOf(call) !== writeIdentityOf(response) || call.completion?.isRepeat)
+    return false;
   return call.outcome !== 'fail' || response.outcome === 'fail';
 }
 
 function endsBefore({ outcome, completedAt }: Operation, { invokedAt }: Operation): boolean {
-  return outcome !== 'info' && completedAt !== undefined && compare(completedAt, invokedAt) < 0;
+  return (
+    outcome !== 'info' && completedAt !== undefined && compareTimes(completedAt, invokedAt) < 0
+  );
 }
 
-function wordsOf(operation: Operation): string {
-  return `'${fullLabelOf(operation)}' ${whereIs(operation)}`;
+function describeCall(operation: Operation): string {
+  return `'${fullLabelOf(operation)}' ${locationOf(operation)}`;
 }

@@ -9,13 +9,13 @@
 import { anyList, checkOption } from '../../base/options/options.js';
 import { firstDifference } from '../text/typography.js';
 import {
-  checkedEvent,
+  formatValue,
   type HistoryEvent,
   invalidHistory,
   type Nanoseconds,
   type OperationName,
   precondition,
-  shown,
+  validateEvent,
 } from './event.js';
 import type { Json } from './json.js';
 
@@ -81,18 +81,19 @@ export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
     const index = open.get(event.process);
     const invocation = index === undefined ? undefined : (operations[index] as NumberedEvent);
     if (event.type === 'invoke') {
-      if (invocation !== undefined) throw secondOpen(event, line, invocation);
+      if (invocation !== undefined) throw overlappingInvocationError(event, line, invocation);
       open.set(event.process, operations.length);
       operations.push(numbered);
     } else {
-      if (invocation === undefined || index === undefined) throw noneOpen(event, line);
+      if (invocation === undefined || index === undefined)
+        throw unmatchedCompletionError(event, line);
       checkCompletion(event, line, invocation);
-      operations[index] = joined(invocation, event);
+      operations[index] = toOperation(invocation, event);
       open.delete(event.process);
     }
   }
   for (const index of open.values()) {
-    operations[index] = joined(operations[index] as NumberedEvent, undefined);
+    operations[index] = toOperation(operations[index] as NumberedEvent, undefined);
   }
   return operations as Operation[];
 }
@@ -108,7 +109,7 @@ export function operationsOf(events: Iterable<HistoryEvent>): Operation[] {
   return pairEvents(
     checkOption(anyList<HistoryEvent>('events'), 'events', events).map((event, at) => {
       const line = at + 1;
-      return { event: checkedEvent(event as unknown as Json, line), line };
+      return { event: validateEvent(event as unknown as Json, line), line };
     }),
   );
 }
@@ -118,15 +119,18 @@ function inOrder(events: readonly NumberedEvent[]): readonly NumberedEvent[] {
   const isSorted = events.every(
     ({ event }, at) => at === 0 || (events[at - 1] as NumberedEvent).event.time <= event.time,
   );
-  return isSorted ? events : events.toSorted((a, b) => compare(a.event.time, b.event.time));
+  return isSorted ? events : events.toSorted((a, b) => compareTimes(a.event.time, b.event.time));
 }
 
 /** Compares two times, for sorting. Numbers and bigints can be mixed. */
-export function compare(a: Nanoseconds, b: Nanoseconds): number {
+export function compareTimes(a: Nanoseconds, b: Nanoseconds): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-function joined({ event, line }: NumberedEvent, completion: HistoryEvent | undefined): Operation {
+function toOperation(
+  { event, line }: NumberedEvent,
+  completion: HistoryEvent | undefined,
+): Operation {
   const outcome = completion?.type ?? 'info';
   return {
     process: event.process,
@@ -148,28 +152,32 @@ function joined({ event, line }: NumberedEvent, completion: HistoryEvent | undef
 function checkCompletion(event: HistoryEvent, line: number, invocation: NumberedEvent): void {
   const { op, key } = invocation.event;
   if (event.op === op && event.key === key) return;
-  const isPlain = shown(event.key) !== shown(key) && /^[ -~]*$/.test(event.key + key);
+  const isPlain = formatValue(event.key) !== formatValue(key) && /^[ -~]*$/.test(event.key + key);
   const difference = isPlain ? undefined : firstDifference(event.key, key);
   throw invalidHistory(
     line,
-    `completes ${event.op} ${shown(event.key)}, but process ${event.process} has invoked ` +
-      `${op} ${shown(key)} (line ${invocation.line})${difference ? `; the keys ${difference}` : ''}`,
+    `completes ${event.op} ${formatValue(event.key)}, but process ${event.process} has invoked ` +
+      `${op} ${formatValue(key)} (line ${invocation.line})${difference ? `; the keys ${difference}` : ''}`,
   );
 }
 
-function secondOpen(event: HistoryEvent, line: number, invocation: NumberedEvent): Error {
+function overlappingInvocationError(
+  event: HistoryEvent,
+  line: number,
+  invocation: NumberedEvent,
+): Error {
   const { op, key } = invocation.event;
   return invalidHistory(
     line,
-    `is a second open operation of process ${event.process}: ${op} ${shown(key)} ` +
+    `is a second open operation of process ${event.process}: ${op} ${formatValue(key)} ` +
       `(line ${invocation.line}) is not completed at ${event.time}`,
   );
 }
 
-function noneOpen(event: HistoryEvent, line: number): Error {
+function unmatchedCompletionError(event: HistoryEvent, line: number): Error {
   return invalidHistory(
     line,
-    `completes ${event.op} ${shown(event.key)}, but process ${event.process} has no open ` +
+    `completes ${event.op} ${formatValue(event.key)}, but process ${event.process} has no open ` +
       `operation at ${event.time}`,
   );
 }

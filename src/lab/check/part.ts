@@ -51,7 +51,7 @@ export interface PartResult {
 export type PartProblem = RegisterProblem | readonly Operation[];
 
 export function partsOf(operations: readonly Operation[]): Part[] {
-  if (operations.some(isOfStore)) return [{ key: undefined, operations }];
+  if (operations.some(needsWholeStore)) return [{ key: undefined, operations }];
   const keys = groupBy(operations, ({ key }) => key);
   return Array.from(keys, ([key, group]) => ({ key, operations: group }));
 }
@@ -79,7 +79,7 @@ const storeFields = [
  * Whether an operation forces a whole-store check, because it is not a plain register operation or
  * because it reports a revision.
  */
-function isOfStore({ op, invocation, completion }: Operation): boolean {
+function needsWholeStore({ op, invocation, completion }: Operation): boolean {
   const fields = [...storeFields.map((name) => invocation[name]), completion?.revision];
   return !['get', 'set', 'cas', 'delete'].includes(op) || fields.some((field) => field != null);
 }

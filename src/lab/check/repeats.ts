@@ -17,8 +17,8 @@
 import { precondition } from './event.js';
 import { groupBy } from './groups.js';
 import { canonicalJson } from './json.js';
-import { fullLabelOf, whereIs } from './label.js';
-import { compare, type Operation } from './operation.js';
+import { fullLabelOf, locationOf } from './label.js';
+import { compareTimes, type Operation } from './operation.js';
 
 /** A violation found without a search: a call that contradicts another call, and why. */
 export interface Contradiction {
@@ -30,13 +30,13 @@ export interface Contradiction {
  * The operations to search, some of them merged or shortened. Each maps to the original call that
  * represents it in the result.
  */
-export type Searched = ReadonlyMap<Operation, Operation>;
+export type SearchOperations = ReadonlyMap<Operation, Operation>;
 
 /**
  * Merges the attempts of each write into one operation, or drops them if the write is known not to
  * have been applied. Operations without a `writeName` are kept as they are.
  */
-export function mergeRetries(operations: readonly Operation[]): Searched {
+export function mergeRetries(operations: readonly Operation[]): SearchOperations {
   const writes = writesOf(operations);
   return new Map(
     operations.flatMap((operation): [Operation, Operation][] => {
@@ -46,12 +46,12 @@ export function mergeRetries(operations: readonly Operation[]): Searched {
       // one settled as not applied: its condition may have been false, and a retry then gets that
       // response.
       const first = calls.find(
-        (call) => call.outcome !== 'fail' || wasEvaluated(call) || isDenied(call),
+        (call) => call.outcome !== 'fail' || wasEvaluated(call) || isSettledAsNotApplied(call),
       );
       if (operation !== first) return [];
       const responses = calls.filter(wasEvaluated).sort(byCompletion);
-      if (responses.length === 0 && calls.some(isDenied)) return [];
-      return [[joined(first, responses), responses[0] ?? first]];
+      if (responses.length === 0 && calls.some(isSettledAsNotApplied)) return [];
+      return [[mergeAttempts(first, responses), responses[0] ?? first]];
     }),
   );
 }
@@ -63,10 +63,10 @@ export function findInconsistentRetry(operations: readonly Operation[]): Contrad
     for (const call of calls) {
       const other = responses.find((response) => contradicts(call, response));
       if (other === undefined) continue;
-      const words = `'${fullLabelOf(other)}' ${whereIs(other)}`;
+      const description = `'${fullLabelOf(other)}' ${locationOf(other)}`;
       const reason = wasEvaluated(call)
-        ? `it is the same named write as ${words}, and has another answer`
-        : `settle() says that it is not done, but it is the same named write as ${words}`;
+        ? `it is the same named write as ${description}, and has another answer`
+        : `settle() says that it is not done, but it is the same named write as ${description}`;
       return { call, reason };
     }
   }
@@ -84,11 +84,11 @@ export function wasEvaluated({ outcome, error }: Operation): boolean {
 }
 
 export function byCompletion(one: Operation, other: Operation): number {
-  return compare(one.completedAt ?? 0, other.completedAt ?? 0);
+  return compareTimes(one.completedAt ?? 0, other.completedAt ?? 0);
 }
 
 /** Whether `settle()` reported that the write with this name was not applied and never will be. */
-function isDenied({ outcome, completion }: Operation): boolean {
+function isSettledAsNotApplied({ outcome, completion }: Operation): boolean {
   return outcome === 'fail' && completion?.isSettled === true;
 }
 
@@ -97,7 +97,7 @@ function isDenied({ outcome, completion }: Operation): boolean {
  * responses disagree, the later one is blamed.
  */
 export function contradicts(call: Operation, response: Operation): boolean {
-  if (!wasEvaluated(call)) return isDenied(call) && response.outcome === 'ok';
+  if (!wasEvaluated(call)) return isSettledAsNotApplied(call) && response.outcome === 'ok';
   if (byCompletion(response, call) > 0) return false;
   if (call.outcome !== response.outcome) return true;
   return (['revision', 'value', 'results'] as const).some((name) => {
@@ -110,7 +110,7 @@ export function contradicts(call: Operation, response: Operation): boolean {
  * Builds one operation that spans from the invocation of `first` to the earliest response, and that
  * combines the details of all responses. `responses` must be in completion order.
  */
-export function joined(first: Operation, responses: readonly Operation[]): Operation {
+export function mergeAttempts(first: Operation, responses: readonly Operation[]): Operation {
   const [earliest] = responses;
   if (earliest?.completion === undefined) return first;
   const revision = responses.find((one) => one.completion?.revision != null)?.completion?.revision;

@@ -25,7 +25,7 @@ export interface SearchSpace {
   /** Returns the operations to try next, most promising first. */
   moves(state: number): readonly number[];
   /** Returns fallback operations, which are tried only after all of `moves` have failed. */
-  lastMoves?(state: number): readonly number[];
+  fallbackMoves?(state: number): readonly number[];
   /** Returns the state after an operation, or -1 if the operation is impossible in this state. */
   step(state: number, operation: number): number;
   /**
@@ -86,13 +86,13 @@ class Search {
   readonly #states: number[] = [];
   readonly #moves: (readonly number[])[] = [];
   readonly #nexts: number[] = [];
-  /** For each level, whether `lastMoves` has yet to be consulted. */
-  readonly #hasMore: boolean[] = [];
+  /** For each level, whether `fallbackMoves` has yet to be consulted. */
+  readonly #hasFallbackMoves: boolean[] = [];
   /** The number of stack levels that still have an untried move. */
   #alternatives = 0;
   #requiredLeft: number;
   /** The lowest `#requiredLeft` so far, which marks the best partial linearization. */
-  #leastLeft: number;
+  #requiredLeftMin: number;
   #isBestOnStack = true;
   #best: Int32Array = new Int32Array(0);
   #steps = 0;
@@ -102,7 +102,7 @@ class Search {
     this.#limits = limits;
     this.#placed = new PlacedSet(space.count, space.required);
     this.#requiredLeft = space.required;
-    this.#leastLeft = space.required;
+    this.#requiredLeftMin = space.required;
   }
 
   run(): SearchResult {
@@ -112,7 +112,7 @@ class Search {
       if (exhausted !== undefined) return this.#end('unknown', exhausted);
       if (this.#advance()) continue;
       const isHopeless = this.#space.isHopeless?.(this.#states.at(-1) as number);
-      if (isHopeless || !this.#retreat()) return this.#end('illegal');
+      if (isHopeless || !this.#backtrack()) return this.#end('illegal');
     }
     return this.#end('linearizable');
   }
@@ -122,11 +122,11 @@ class Search {
     const top = this.#states.length - 1;
     let moves = this.#moves[top] as readonly number[];
     let at = this.#nexts[top] as number;
-    if (at === moves.length && this.#hasMore[top]) {
-      moves = this.#space.lastMoves?.(this.#states[top] as number) ?? [];
+    if (at === moves.length && this.#hasFallbackMoves[top]) {
+      moves = this.#space.fallbackMoves?.(this.#states[top] as number) ?? [];
       at = 0;
       this.#moves[top] = moves;
-      this.#hasMore[top] = false;
+      this.#hasFallbackMoves[top] = false;
     }
     const operation = moves[at];
     if (operation === undefined) return false;
@@ -144,8 +144,8 @@ class Search {
     this.#order.push(operation);
     this.#space.lift(operation);
     if (operation < this.#space.required) this.#requiredLeft -= 1;
-    if (this.#requiredLeft < this.#leastLeft) {
-      this.#leastLeft = this.#requiredLeft;
+    if (this.#requiredLeft < this.#requiredLeftMin) {
+      this.#requiredLeftMin = this.#requiredLeft;
       this.#isBestOnStack = true;
     }
     this.#enter(state);
@@ -153,16 +153,16 @@ class Search {
   }
 
   /** Backtracks by removing the last placed operation. Returns false if there is none. */
-  #retreat(): boolean {
+  #backtrack(): boolean {
     this.#keepBest();
     const state = this.#states.pop() as number;
     this.#moves.pop();
     this.#nexts.pop();
-    this.#hasMore.pop();
+    this.#hasFallbackMoves.pop();
     const operation = this.#order.pop();
     if (operation === undefined) return false;
     // Cache the dead end only if untried moves remain, since otherwise it cannot be reached again.
-    if (this.#alternatives > 0 || this.#space.lastMoves)
+    if (this.#alternatives > 0 || this.#space.fallbackMoves)
       this.#deadEnds.add(this.#placed.keyWith(state));
     this.#space.unlift(operation);
     this.#placed.remove(operation);
@@ -174,7 +174,7 @@ class Search {
     this.#states.push(state);
     this.#moves.push(this.#requiredLeft > 0 ? this.#space.moves(state) : []);
     this.#nexts.push(0);
-    this.#hasMore.push(this.#space.lastMoves !== undefined);
+    this.#hasFallbackMoves.push(this.#space.fallbackMoves !== undefined);
   }
 
   #exhausted(): Exhausted | undefined {

@@ -8,7 +8,7 @@ import { canonicalJson, type Json } from './json.js';
 /** The number that represents a missing value (null or undefined). */
 export const absent = 0;
 
-export class Values {
+export class ValueTable {
   readonly #list: Json[] = [null];
   readonly #numbers = new Map<string, number>([[canonicalJson(null), absent]]);
   readonly #simple = new Map<string | number, number>();

@@ -12,7 +12,7 @@ import { systemClock, wallClockMs } from '../../base/time/clock.js';
 import type { HistoryEvent } from '../check/event.js';
 import { checkHistory, type KeyResult } from '../check/history-check.js';
 import { fullLabelOf } from '../check/label.js';
-import { compare, operationsOf } from '../check/operation.js';
+import { compareTimes, operationsOf } from '../check/operation.js';
 import { HistoryRecorder } from '../faults/recorder.js';
 import type { VerdictEvent } from '../recording/recording.js';
 import type { LiveStore } from './live-cluster.js';
@@ -78,7 +78,7 @@ export class LiveClients implements AsyncDisposable {
   async check(signal: AbortSignal): Promise<CheckResult | undefined> {
     this.#forget();
     const events = [...this.#histories.values()].flatMap((history) => history.events);
-    events.sort((a, b) => compare(a.time, b.time));
+    events.sort((a, b) => compareTimes(a.time, b.time));
     const [first] = events;
     if (first === undefined) return undefined;
     const operations = operationsOf(events);

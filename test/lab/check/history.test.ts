@@ -1,9 +1,9 @@
 import test from 'ava';
 import {
-  checkedEvent,
   formatEvent,
   type HistoryEvent,
   parseLine,
+  validateEvent,
 } from '../../../src/lab/check/event.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import { canonicalJson, formatJson, parseJson } from '../../../src/lab/check/json.js';
@@ -13,7 +13,7 @@ const invoke = '{"process":0,"type":"invoke","op":"set","key":"x","value":1,"tim
 const ok = '{"process":0,"type":"ok","op":"set","key":"x","time":2}';
 
 const parseEvent = (text: string, line: number): HistoryEvent =>
-  checkedEvent(parseLine(text, line), line);
+  validateEvent(parseLine(text, line), line);
 
 /** The history of a text, in chunks of so many bytes. */
 function read(text: string | Uint8Array, chunkBytes = 7): ReturnType<typeof readHistory> {

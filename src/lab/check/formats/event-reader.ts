@@ -6,20 +6,20 @@
  * or a Jepsen log. The first map then determines whether the entries are balsa's own events or
  * Jepsen's, which are converted once all have been read.
  */
-import { checkedEvent, invalidHistory, parseLine, shown } from '../event.js';
+import { formatValue, invalidHistory, parseLine, validateEvent } from '../event.js';
 import type { Json } from '../json.js';
 import type { NumberedEvent } from '../operation.js';
 import { parseEdn } from './edn.js';
-import { eventsOfJepsen, isOfJepsen, type JepsenEntry, jepsenEntryOf } from './jepsen.js';
+import { eventsOfJepsen, isJepsenEntry, type JepsenEntry, jepsenEntryOf } from './jepsen.js';
 import { parseLogLine } from './jepsen-log.js';
-import { MapCutter } from './maps.js';
+import { MapSplitter } from './maps.js';
 
 type Layout = 'json lines' | 'maps' | 'log';
 
 export class EventReader {
   readonly #events: NumberedEvent[] = [];
   readonly #entries: JepsenEntry[] = [];
-  readonly #cutter = new MapCutter((text, line) => this.#addMap(parseMap(text, line), line));
+  readonly #splitter = new MapSplitter((text, line) => this.#addMap(parseMap(text, line), line));
   #layout: Layout | undefined;
   /** Whether the entries are in Jepsen's format. Undefined until the first map is read. */
   #isJepsen: boolean | undefined;
@@ -35,16 +35,19 @@ export class EventReader {
     if (!/\S/.test(text) && this.#layout !== 'maps') return;
     this.#layout ??= layoutOf(text);
     if (this.#layout === 'json lines') this.#addMap(parseLine(text, line), line);
-    else if (this.#layout === 'maps') this.#cutter.add(text, line);
+    else if (this.#layout === 'maps') this.#splitter.add(text, line);
     else this.#addLogLine(text, line);
   }
 
   /** Returns all events. Throws `RAFT_INVALID_HISTORY` if the input is truncated or malformed. */
   end(): NumberedEvent[] {
-    this.#cutter.end();
+    this.#splitter.end();
     if (this.#stray !== undefined && !this.#hasLogger) {
       const expected = 'an event in JSON or EDN, or an operation as Jepsen prints it';
-      throw invalidHistory(this.#stray.line, `is ${shown(this.#stray.text)}; expected ${expected}`);
+      throw invalidHistory(
+        this.#stray.line,
+        `is ${formatValue(this.#stray.text)}; expected ${expected}`,
+      );
     }
     return this.#isJepsen ? eventsOfJepsen(this.#entries) : this.#events;
   }
@@ -60,9 +63,9 @@ export class EventReader {
   }
 
   #addMap(map: Json, line: number): void {
-    this.#isJepsen ??= isOfJepsen(map);
+    this.#isJepsen ??= isJepsenEntry(map);
     if (!this.#isJepsen) {
-      this.#events.push({ event: checkedEvent(map, line), line });
+      this.#events.push({ event: validateEvent(map, line), line });
       return;
     }
     const entry = jepsenEntryOf(map, line);

@@ -5,13 +5,13 @@
  *     3   :fail   :cas   [1 4]                         history.txt
  *     INFO  jepsen.util - 3   :fail   :cas   [1 4]     a log, and the test data of Porcupine
  */
-import { invalidHistory, precondition, shown } from '../event.js';
+import { formatValue, invalidHistory, precondition } from '../event.js';
 import type { Json } from '../json.js';
 import { parseEdn } from './edn.js';
 
 const beginning = /(?:^|\bjepsen\.(?:util|print)\b(?:\s*[-:])?)\s*(\d+|:?nemesis)(?=\s+:|\s*$)/;
 const fields = /^\s+(:\S+)\s+(:\S+)\s+(\S.*)$/;
-const ofPorcupine = /^INFO\s+jepsen\.util\s+-\s/;
+const porcupinePrefix = /^INFO\s+jepsen\.util\s+-\s/;
 
 /**
  * Parses one line into a map with Jepsen's fields. Returns `undefined` if the line is not an
@@ -24,13 +24,16 @@ export function parseLogLine(text: string, line: number): Json | undefined {
   if (process.endsWith('nemesis')) return { process };
   const [, type, f, tail] = fields.exec(text.slice(begun.index + whole.length)) ?? [];
   if (type === undefined || f === undefined || tail === undefined) {
-    throw invalidHistory(line, `is ${shown(text)}; expected a process, :type, :f and a value`);
+    throw invalidHistory(
+      line,
+      `is ${formatValue(text)}; expected a process, :type, :f and a value`,
+    );
   }
   try {
     const { value, rest } = parseEdn(tail);
     // Porcupine treats such a failed cas as proof that the register held a different value.
     const isMismatch = type === ':fail' && f === ':cas' && Array.isArray(value);
-    const error = rest || (isMismatch && ofPorcupine.test(text) ? precondition : null);
+    const error = rest || (isMismatch && porcupinePrefix.test(text) ? precondition : null);
     return { process: Number(process), type, f, value, error };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;

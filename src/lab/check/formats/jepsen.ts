@@ -9,7 +9,7 @@
  * thread records its own, so they are adjusted to increase strictly. Entries of the nemesis,
  * Jepsen's fault injector, are skipped.
  */
-import { checkedEvent, invalidHistory, type Nanoseconds, shown } from '../event.js';
+import { formatValue, invalidHistory, type Nanoseconds, validateEvent } from '../event.js';
 import { canonicalJson, formatJson, type Json } from '../json.js';
 import type { NumberedEvent } from '../operation.js';
 
@@ -34,7 +34,7 @@ const onlyKey = 'register';
 const stepNanoseconds = 1_000_000n;
 
 /** Whether a map has Jepsen's fields rather than those of a balsa event. */
-export function isOfJepsen(map: Json): boolean {
+export function isJepsenEntry(map: Json): boolean {
   const { f, op, process } = Object(map) as Fields;
   return op === undefined && (f !== undefined || nameOf(process) === 'nemesis');
 }
@@ -47,7 +47,7 @@ export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined 
   if (nameOf(process) === 'nemesis') return undefined;
   const f = nameOf(given);
   if (f !== 'read' && f !== 'write' && f !== 'cas') {
-    const found = given === undefined ? 'no f' : `f ${shown(given)}`;
+    const found = given === undefined ? 'no f' : `f ${formatValue(given)}`;
     throw invalidHistory(line, `has ${found}; expected read, write or cas of a register`);
   }
   // If the value field were misspelled, every write would look like a delete and every read would
@@ -89,7 +89,7 @@ export function eventsOfJepsen(entries: readonly JepsenEntry[]): NumberedEvent[]
       ...(hasValue && valuesOf(entry, value)),
       ...(error != null && { error: typeof error === 'string' ? error : formatJson(error) }),
     };
-    return { event: checkedEvent(event as Json, line), line };
+    return { event: validateEvent(event as Json, line), line };
   });
 }
 
@@ -123,7 +123,7 @@ function valuesOf(entry: JepsenEntry, value: Json): Fields {
 
 function pairOf({ f, line }: JepsenEntry, value: Json, form: string): readonly [Json, Json] {
   if (isPair(value)) return value;
-  throw invalidHistory(line, `has the value ${shown(value)} in a ${f}; expected ${form}`);
+  throw invalidHistory(line, `has the value ${formatValue(value)} in a ${f}; expected ${form}`);
 }
 
 function isPair(value: Json): value is readonly [Json, Json] {

@@ -3,12 +3,12 @@
  * the linearizability checker. Input arrives line by line, but a map may span lines or share a line
  * with others. The maps may be wrapped in a list and separated by commas.
  *
- * `MapCutter` only tracks braces, strings and comments. It passes the text and first line number of
+ * `MapSplitter` only tracks braces, strings and comments. It passes the text and first line number of
  * each complete map to a callback, which parses it.
  */
 
 import { skipAll } from '../../text/scanning.js';
-import { invalidHistory, shown } from '../event.js';
+import { formatValue, invalidHistory } from '../event.js';
 
 /**
  * The maximum length of a map, in UTF-16 code units, so that an unclosed one cannot exhaust memory.
@@ -22,7 +22,7 @@ const mapLengthMax = 2 ** 26;
 const between = /[\s,]+|#[a-z][\w./-]*|;.*/y;
 const special = /\\.?|["{};]/g;
 
-export class MapCutter {
+export class MapSplitter {
   readonly #onMap: (text: string, line: number) => void;
   /** The list that encloses the maps, until it is closed. */
   #list: { readonly closer: string; readonly line: number } | undefined;
@@ -70,7 +70,7 @@ export class MapCutter {
     } else if (found === this.#list?.closer) {
       this.#list = undefined;
     } else if (found !== '') {
-      throw invalidHistory(line, `has ${shown(text.slice(at))}; expected an event in { }`);
+      throw invalidHistory(line, `has ${formatValue(text.slice(at))}; expected an event in { }`);
     }
     return at + 1;
   }

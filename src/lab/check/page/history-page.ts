@@ -9,11 +9,11 @@
  */
 
 import { checkOption, listOf, type Option } from '../../../base/options/options.js';
-import { type Nanoseconds, shown } from '../event.js';
+import { formatValue, type Nanoseconds } from '../event.js';
 import type { HistoryResult, KeyResult } from '../history-check.js';
 import type { Json } from '../json.js';
 import { clientOf, fullLabelOf, labelOf } from '../label.js';
-import { compare, type Operation } from '../operation.js';
+import { compareTimes, type Operation } from '../operation.js';
 import type { PageKey } from './page-key.js';
 import { webPage } from './web-page.js';
 
@@ -92,7 +92,7 @@ function keyOf({ name, bands = [], leaders = [] }: PageHistory, result: KeyResul
       isOfKey ? labelOf(operation) : fullLabelOf(operation),
       operation.line,
       operation.error ?? null,
-      isOfKey ? leftBy(operation) : null,
+      isOfKey ? valueAfter(operation) : null,
     ]),
     linearization: linearization.map(numberOf),
     stuck: stuck.map(numberOf),
@@ -116,11 +116,11 @@ function firstTime(
   others: readonly Pick<Band, 'at'>[],
 ): Nanoseconds {
   const times = others.map(({ at }) => at).concat(operations[0]?.invokedAt ?? []);
-  return times.sort(compare)[0] ?? 0;
+  return times.sort(compareTimes)[0] ?? 0;
 }
 
 /** Returns the key's value after the operation as text, or null if it is unchanged. */
-function leftBy({ op, value, outcome }: Operation): string | null {
+function valueAfter({ op, value, outcome }: Operation): string | null {
   if (op === 'get' || outcome === 'fail') return null;
-  return op === 'delete' ? 'absent' : value === null ? 'absent' : shown(value);
+  return op === 'delete' ? 'absent' : value === null ? 'absent' : formatValue(value);
 }

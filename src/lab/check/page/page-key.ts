@@ -21,7 +21,7 @@ export type PageOperation = readonly [
 /** A labelled period, such as a fault. An `until` of `null` means to the end of the history. */
 export type PageBand = readonly [name: string, begun: number, until: number | null];
 /** The period during which one node was the leader. */
-export type PageReign = readonly [
+export type PageLeadership = readonly [
   leader: string,
   term: number,
   begun: number,
@@ -44,5 +44,5 @@ export interface PageKey {
   /** Why the first operation in `stuck` cannot be linearized, if known. */
   readonly reason: string | null;
   readonly bands: readonly PageBand[];
-  readonly reigns: readonly PageReign[];
+  readonly reigns: readonly PageLeadership[];
 }

@@ -9,7 +9,7 @@
 import { never, stuckAfter } from '../entry-list.js';
 import { type SearchLimits, type SearchResult, search } from '../search.js';
 import { absent } from '../values.js';
-import { knownAt, none, type RegisterProblem } from './register-problem.js';
+import { none, prefixAt, type RegisterProblem } from './register-problem.js';
 import { RegisterSpace } from './register-space.js';
 
 /**
@@ -25,17 +25,17 @@ interface RegisterResult extends SearchResult {
  * `RegisterProblem.sources`.
  */
 export function checkRegister(problem: RegisterProblem, limits: SearchLimits): RegisterResult {
-  const { verdict, exhausted, order, stuck } = numbersOf(problem, limits);
+  const { verdict, exhausted, order, stuck } = checkEncoded(problem, limits);
   const sourceOf = (operation: number): number => problem.sources[operation] as number;
   return { verdict, exhausted, order: order.map(sourceOf), stuck: stuck.map(sourceOf) };
 }
 
 /** Like `checkRegister`, but identifies operations by their index in the encoded problem. */
-function numbersOf(problem: RegisterProblem, limits: SearchLimits): RegisterResult {
-  const found = searchOrSee(problem, limits);
+function checkEncoded(problem: RegisterProblem, limits: SearchLimits): RegisterResult {
+  const found = precheckAndSearch(problem, limits);
   if (found.verdict === 'linearizable') return { ...found, stuck: [] };
   if (found.verdict === 'illegal') {
-    const explained = explain(problem, limits);
+    const explained = locateViolation(problem, limits);
     if (explained !== undefined) return { ...found, ...explained };
   }
   return { ...found, stuck: stuckAfter(problem, problem.required, found.order) };
@@ -48,7 +48,7 @@ const explainMs = 5_000;
  * Uses bisection to find the operation whose return first made the history illegal, and a
  * linearization of everything before it. Returns `undefined` if a limit is reached first.
  */
-function explain(
+function locateViolation(
   problem: RegisterProblem,
   limits: SearchLimits,
 ): Pick<RegisterResult, 'order' | 'stuck'> | undefined {
@@ -65,22 +65,22 @@ function explain(
   let illegal = required;
   while (illegal - legal > 1) {
     const middle = (legal + illegal) >> 1;
-    const beginning = knownAt(problem, returns[byReturn[middle - 1] as number] as number);
-    const found = searchOrSee(beginning, within);
+    const prefix = prefixAt(problem, returns[byReturn[middle - 1] as number] as number);
+    const found = precheckAndSearch(prefix, within);
     if (found.verdict === 'unknown') return undefined;
     if (found.verdict === 'illegal') {
       illegal = middle;
     } else {
       legal = middle;
-      const sourceOf = (operation: number): number => beginning.sources[operation] as number;
+      const sourceOf = (operation: number): number => prefix.sources[operation] as number;
       order = found.order.map((operation) => numbers.get(sourceOf(operation)) as number);
     }
   }
   return { order, stuck: [byReturn[illegal - 1] as number] };
 }
 
-function searchOrSee(problem: RegisterProblem, limits: SearchLimits): SearchResult {
-  if (!isAnyTooEarly(problem)) return search(new RegisterSpace(problem), limits);
+function precheckAndSearch(problem: RegisterProblem, limits: SearchLimits): SearchResult {
+  if (!hasReadBeforeWrite(problem)) return search(new RegisterSpace(problem), limits);
   return { verdict: 'illegal', exhausted: undefined, order: new Int32Array(0) };
 }
 
@@ -88,7 +88,7 @@ function searchOrSee(problem: RegisterProblem, limits: SearchLimits): SearchResu
  * Whether some operation returned before any write of the value that it observed was invoked. Such
  * a history is illegal, so no search is needed.
  */
-function isAnyTooEarly(problem: RegisterProblem): boolean {
+function hasReadBeforeWrite(problem: RegisterProblem): boolean {
   const { calls, returns, required, values, needs, writes } = problem;
   const firstCalls = new Int32Array(values).fill(never);
   firstCalls[absent] = -1;

@@ -22,7 +22,7 @@ import { never, type Positions, positionsOf } from '../entry-list.js';
 import { precondition } from '../event.js';
 import { groupBy } from '../groups.js';
 import type { Operation } from '../operation.js';
-import { absent, Values } from '../values.js';
+import { absent, ValueTable } from '../values.js';
 
 /** The encoded operations of one key. Each array is indexed by operation. */
 export interface RegisterProblem extends Positions {
@@ -51,19 +51,19 @@ interface Act {
 
 /** Encodes the operations of one key, which must be in invocation order. */
 export function registerProblem(operations: readonly Operation[]): RegisterProblem {
-  const values = new Values();
+  const values = new ValueTable();
   const acts: Act[] = [];
   for (const [source, operation] of operations.entries()) {
     const act = values.numbering(operation.line, () => actOf(operation, source, values));
     if (act !== undefined) acts.push(act);
   }
   const required = acts.filter(({ isRequired }) => isRequired);
-  const optional = usefulOf(
+  const optional = selectUseful(
     acts.filter(({ isRequired }) => !isRequired),
     required,
   );
   const all = [...required, ...optional];
-  joinUnseen(all, values.count);
+  mergeUnobservedValues(all, values.count);
   const column = (numberOf: (act: Act) => number): Int32Array => Int32Array.from(all, numberOf);
   const spans = all.map(({ source, isRequired }) => {
     const { invokedAt, completedAt } = operations[source] as Operation;
@@ -85,7 +85,7 @@ export function registerProblem(operations: readonly Operation[]): RegisterProbl
  * required, and writes still in progress are optional. Every prefix of a linearizable history is
  * linearizable.
  */
-export function knownAt(problem: RegisterProblem, position: number): RegisterProblem {
+export function prefixAt(problem: RegisterProblem, position: number): RegisterProblem {
   const { calls, returns, required, writes } = problem;
   const isKnown = (operation: number): boolean =>
     operation < required && (returns[operation] as number) <= position;
@@ -115,7 +115,7 @@ export function knownAt(problem: RegisterProblem, position: number): RegisterPro
 }
 
 /** Encodes one operation. Returns `undefined` if it neither reveals nor changes anything. */
-function actOf(operation: Operation, source: number, values: Values): Act | undefined {
+function actOf(operation: Operation, source: number, values: ValueTable): Act | undefined {
   const { op, outcome, result, error } = operation;
   const act = (parts: Partial<Act>): Act => {
     const isRequired = outcome !== 'info';
@@ -149,7 +149,7 @@ function actOf(operation: Operation, source: number, values: Values): Act | unde
  * another operation needs. Other optional writes can be dropped, because nobody observed them.
  * However, if a required operation avoids a value, any write could explain that, so all are kept.
  */
-function usefulOf(optional: readonly Act[], required: readonly Act[]): Act[] {
+function selectUseful(optional: readonly Act[], required: readonly Act[]): Act[] {
   if (required.some(({ avoids }) => avoids !== none)) return [...optional];
   const writers = groupBy(optional, ({ writes }) => writes);
   const needed = new Set(required.map(({ needs }) => needs));
@@ -168,7 +168,7 @@ function usefulOf(optional: readonly Act[], required: readonly Act[]): Act[] {
  * Replaces every value that no operation needs or avoids with the single number `unseen`, since the
  * search cannot distinguish such values.
  */
-function joinUnseen(acts: readonly Act[], unseen: number): void {
+function mergeUnobservedValues(acts: readonly Act[], unseen: number): void {
   const seen = new Set([absent, ...acts.map(({ needs }) => needs)]);
   for (const { avoids } of acts) seen.add(avoids);
   for (const act of acts) {

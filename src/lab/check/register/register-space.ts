@@ -34,7 +34,7 @@ import { none, type RegisterProblem } from './register-problem.js';
  * A group of equivalent optional writes. They are placed in invocation order, and `used` counts
  * those placed so far.
  */
-interface Kind {
+interface WriteGroup {
   readonly needs: number;
   readonly writes: number;
   readonly operations: number[];
@@ -67,15 +67,15 @@ export class RegisterSpace implements SearchSpace {
   readonly #optionalNeeding: Int32Array;
   readonly #writing: Int32Array;
   /** By value: the unplaced required cas operations away from it, minus the writes of it. */
-  readonly #leaving: Int32Array;
-  /** The number of values for which `#leaving` is positive. */
-  #crowded = 0;
+  readonly #casSurplus: Int32Array;
+  /** The number of values for which `#casSurplus` is positive. */
+  #oversubscribed = 0;
   /** By value: how many open read-only operations need it. Filled only during `moves`. */
   readonly #openReads: Int32Array;
   /** By value: how many unplaced required operations avoid it. Zero counts are removed. */
   readonly #avoided: Map<number, number> = new Map();
-  readonly #kinds: (Kind | undefined)[];
-  readonly #kindsByWrites: ReadonlyMap<number, Kind[]>;
+  readonly #groups: (WriteGroup | undefined)[];
+  readonly #groupsByWrites: ReadonlyMap<number, WriteGroup[]>;
 
   constructor(problem: RegisterProblem) {
     const { calls, required, values } = problem;
@@ -86,12 +86,12 @@ export class RegisterSpace implements SearchSpace {
     this.#needing = new Int32Array(values);
     this.#optionalNeeding = new Int32Array(values);
     this.#writing = new Int32Array(values);
-    this.#leaving = new Int32Array(values);
+    this.#casSurplus = new Int32Array(values);
     this.#openReads = new Int32Array(values);
     for (let operation = 0; operation < this.count; operation++) this.#tally(operation, 1);
-    this.#kinds = kindsOf(problem);
-    const kinds = [...new Set(this.#kinds)].filter((kind) => kind !== undefined);
-    this.#kindsByWrites = groupBy(kinds, ({ writes }) => writes);
+    this.#groups = writeGroupsOf(problem);
+    const kinds = [...new Set(this.#groups)].filter((kind) => kind !== undefined);
+    this.#groupsByWrites = groupBy(kinds, ({ writes }) => writes);
   }
 
   step(state: number, operation: number): number {
@@ -102,21 +102,21 @@ export class RegisterSpace implements SearchSpace {
 
   lift(operation: number): void {
     this.#tally(operation, -1);
-    const kind = this.#kinds[operation];
+    const kind = this.#groups[operation];
     if (kind === undefined) this.#list.lift(operation);
     else kind.used += 1;
   }
 
   unlift(operation: number): void {
     this.#tally(operation, 1);
-    const kind = this.#kinds[operation];
+    const kind = this.#groups[operation];
     if (kind === undefined) this.#list.unlift(operation);
     else kind.used -= 1;
   }
 
   moves(state: number): readonly number[] {
     const value = state >> 1;
-    if (this.#isCrowdedBut(value)) return [];
+    if (this.#isOversubscribed(value)) return [];
     const isFresh = (state & 1) === 1;
     const firstReturn = this.#list.gather();
     const { open } = this.#list;
@@ -125,10 +125,10 @@ export class RegisterSpace implements SearchSpace {
     );
     if (matchingRead !== undefined) return [matchingRead];
     if (this.#isLocked(value)) return this.#lastUses(value);
-    const lookers = open.filter((operation) => this.#isReadOnly(operation));
-    for (const operation of lookers) this.#countOpenRead(operation, 1);
+    const reads = open.filter((operation) => this.#isReadOnly(operation));
+    for (const operation of reads) this.#countOpenRead(operation, 1);
     const moves = this.#choices({ value, isFresh, firstReturn });
-    for (const operation of lookers) this.#countOpenRead(operation, -1);
+    for (const operation of reads) this.#countOpenRead(operation, -1);
     return moves;
   }
 
@@ -141,12 +141,12 @@ export class RegisterSpace implements SearchSpace {
     }
     const writers = this.#list.open.filter((operation) => {
       if (this.#isReadOnly(operation) || !this.#isEnabled(operation, value)) return false;
-      return !isFresh || this.#makesUse(operation, value);
+      return !isFresh || this.#dependsOn(operation, value);
     });
     const urgent = this.#list.operationAt(firstReturn);
     return [
-      ...this.#oneOfAKind(writers, this.#at('needs', urgent)),
-      ...this.#explanations(current),
+      ...this.#distinctWrites(writers, this.#at('needs', urgent)),
+      ...this.#enablingWrites(current),
     ];
   }
 
@@ -163,8 +163,8 @@ export class RegisterSpace implements SearchSpace {
     if (writes !== none) {
       this.#writing[writes] = (this.#writing[writes] as number) + by;
       const isLeaving = needs !== none && needs !== writes && operation < this.required;
-      if (isLeaving) this.#leave(needs, by);
-      if (needs !== writes) this.#leave(writes, by === 1 ? -1 : 1);
+      if (isLeaving) this.#addCasSurplus(needs, by);
+      if (needs !== writes) this.#addCasSurplus(writes, by === 1 ? -1 : 1);
     }
     const avoids = this.#at('avoids', operation);
     if (avoids === none) return;
@@ -173,21 +173,21 @@ export class RegisterSpace implements SearchSpace {
     else this.#avoided.set(avoids, count);
   }
 
-  #leave(value: number, by: 1 | -1): void {
-    const before = this.#leaving[value] as number;
-    this.#leaving[value] = before + by;
-    if (before === 0 && by === 1) this.#crowded += 1;
-    if (before === 1 && by === -1) this.#crowded -= 1;
+  #addCasSurplus(value: number, by: 1 | -1): void {
+    const before = this.#casSurplus[value] as number;
+    this.#casSurplus[value] = before + by;
+    if (before === 0 && by === 1) this.#oversubscribed += 1;
+    if (before === 1 && by === -1) this.#oversubscribed -= 1;
   }
 
   /**
    * Rule 7: whether some value has more cas operations away from it than writes of it. The current
    * value is allowed one extra, since it has already been written.
    */
-  #isCrowdedBut(value: number): boolean {
-    if (this.#crowded === 0) return false;
-    const isHere = this.#leaving[value] === 1;
-    return this.#crowded > (isHere ? 1 : 0);
+  #isOversubscribed(value: number): boolean {
+    if (this.#oversubscribed === 0) return false;
+    const isHere = this.#casSurplus[value] === 1;
+    return this.#oversubscribed > (isHere ? 1 : 0);
   }
 
   /** Whether an unplaced operation avoids the current value, or one that can be written again. */
@@ -207,7 +207,7 @@ export class RegisterSpace implements SearchSpace {
     return needs === none ? this.#at('avoids', operation) !== value : needs === value;
   }
 
-  #makesUse(operation: number, value: number): boolean {
+  #dependsOn(operation: number, value: number): boolean {
     return this.#at('needs', operation) === value || this.#at('avoids', operation) !== none;
   }
 
@@ -232,13 +232,12 @@ export class RegisterSpace implements SearchSpace {
       const others = this.#at('needs', operation) === value ? needing - 1 : needing;
       return others === 0 && this.#areAllReadersOpen(this.#at('writes', operation));
     });
-    if (found !== undefined || needing > 0 || this.#kindsByWrites.size === 0) return found;
-    for (const looker of open) {
-      const wanted = this.#at('needs', looker);
-      if (!this.#isReadOnly(looker) || wanted === none || !this.#areAllReadersOpen(wanted))
-        continue;
-      for (const kind of this.#kindsByWrites.get(wanted) ?? []) {
-        const operation = kind.needs === none ? this.#firstOf(kind, firstReturn) : undefined;
+    if (found !== undefined || needing > 0 || this.#groupsByWrites.size === 0) return found;
+    for (const read of open) {
+      const wanted = this.#at('needs', read);
+      if (!this.#isReadOnly(read) || wanted === none || !this.#areAllReadersOpen(wanted)) continue;
+      for (const kind of this.#groupsByWrites.get(wanted) ?? []) {
+        const operation = kind.needs === none ? this.#nextUnusedOf(kind, firstReturn) : undefined;
         if (operation !== undefined) return operation;
       }
     }
@@ -259,11 +258,11 @@ export class RegisterSpace implements SearchSpace {
    * Rule 4: keeps one write from each group of equivalent ones, sorted by deadline. Writes of
    * `wanted`, the value that the urgent operation needs, come first.
    */
-  #oneOfAKind(operations: readonly number[], wanted: number): number[] {
+  #distinctWrites(operations: readonly number[], wanted: number): number[] {
     const first = new Map<string, { readonly operation: number; readonly returns: number }>();
     for (const operation of operations) {
       const returns = this.#deadlineOf(operation);
-      const kind = this.#kindOf(operation);
+      const kind = this.#equivalenceKeyOf(operation);
       const known = first.get(kind);
       const isFirst =
         known === undefined ||
@@ -282,7 +281,7 @@ export class RegisterSpace implements SearchSpace {
    * open, and whose value no operation avoids, differ only in their deadlines. Of two such writes,
    * the later one can always take the place of the earlier one.
    */
-  #kindOf(operation: number): string {
+  #equivalenceKeyOf(operation: number): string {
     const needs = this.#at('needs', operation);
     const avoids = this.#at('avoids', operation);
     const writes = this.#at('writes', operation);
@@ -311,15 +310,15 @@ export class RegisterSpace implements SearchSpace {
    * Rule 5: returns the optional writes that would enable an open operation, either directly or
    * through a chain of optional cas operations.
    */
-  #explanations({ value, isFresh, firstReturn }: SearchState): number[] {
-    if (this.#kindsByWrites.size === 0) return [];
+  #enablingWrites({ value, isFresh, firstReturn }: SearchState): number[] {
+    if (this.#groupsByWrites.size === 0) return [];
     const found: number[] = [];
     // Maps each wanted value to whether a set, which is possible in any state, may supply it.
     const wanted = this.#wanted(value);
     for (const [other, mayBeSet] of wanted) {
       if (other === value) continue;
-      const kinds = (this.#kindsByWrites.get(other) ?? []).filter(
-        (kind) => this.#firstOf(kind, firstReturn) !== undefined,
+      const kinds = (this.#groupsByWrites.get(other) ?? []).filter(
+        (kind) => this.#nextUnusedOf(kind, firstReturn) !== undefined,
       );
       const cas = kinds.find(({ needs }) => needs === value);
       const set = mayBeSet && !isFresh ? kinds.find(({ needs }) => needs === none) : undefined;
@@ -347,13 +346,13 @@ export class RegisterSpace implements SearchSpace {
       if (this.#isEnabled(operation, value)) continue;
       const needs = this.#at('needs', operation);
       if (needs !== none) wanted.set(needs, true);
-      else for (const other of this.#kindsByWrites.keys()) wanted.set(other, true);
+      else for (const other of this.#groupsByWrites.keys()) wanted.set(other, true);
     }
     return wanted;
   }
 
   /** Returns the next unused write of a group, if real-time order allows placing it now. */
-  #firstOf({ operations, used }: Kind, firstReturn: number): number | undefined {
+  #nextUnusedOf({ operations, used }: WriteGroup, firstReturn: number): number | undefined {
     const operation = operations[used];
     if (operation === undefined) return undefined;
     return (this.#problem.calls[operation] as number) < firstReturn ? operation : undefined;
@@ -361,8 +360,13 @@ export class RegisterSpace implements SearchSpace {
 }
 
 /** Returns the group of each optional operation, and `undefined` for each required one. */
-function kindsOf({ calls, required, needs, writes }: RegisterProblem): (Kind | undefined)[] {
-  const kinds = new Map<string, Kind>();
+function writeGroupsOf({
+  calls,
+  required,
+  needs,
+  writes,
+}: RegisterProblem): (WriteGroup | undefined)[] {
+  const kinds = new Map<string, WriteGroup>();
   return Array.from(calls, (_, operation) => {
     if (operation < required) return undefined;
     const [needed, written] = [needs[operation] as number, writes[operation] as number];

@@ -13,14 +13,14 @@ import { isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
 import { groupBy } from '../groups.js';
 import type { Json } from '../json.js';
 import type { Operation } from '../operation.js';
-import { absent, Values } from '../values.js';
+import { absent, ValueTable } from '../values.js';
 import { NumberedKeys } from './numbered-keys.js';
 import {
   type Condition,
+  certainlyWrites,
   type KeyNumbers,
   type KnownEntry,
   type Step,
-  surelyWrites,
   ttlLease,
 } from './store-model.js';
 
@@ -53,7 +53,7 @@ export class Translation {
   readonly keys: NumberedKeys;
   /** The name for each key number: first the real keys, then the locks. */
   readonly names: readonly string[];
-  readonly values: Values = new Values();
+  readonly values: ValueTable = new ValueTable();
   /** For each lease, all keys that were ever attached to it. */
   readonly #leased: ReadonlyMap<string, readonly number[]>;
   /** For each lock name, a map from each token to the token that was granted before it, or 0. */
@@ -65,12 +65,16 @@ export class Translation {
       ...parts.flatMap((list) => list.flatMap((part) => ('key' in part ? part.key : []))),
       ...operations.flatMap(({ completion }) => (completion?.entries ?? []).map(({ key }) => key)),
     ]);
-    const lent = parts.flatMap((list) => list.filter((part) => part.op === 'set' && part.leaseId));
+    const leasedSets = parts.flatMap((list) =>
+      list.filter((part) => part.op === 'set' && part.leaseId),
+    );
     this.#leased = new Map(
-      [...groupBy(lent as SetStep[], ({ leaseId }) => leaseId ?? '')].map(([leaseId, sets]) => {
-        const keys = new Set(sets.map(({ key }) => this.keys.of(key)));
-        return [leaseId, [...keys].sort((a, b) => a - b)];
-      }),
+      [...groupBy(leasedSets as SetStep[], ({ leaseId }) => leaseId ?? '')].map(
+        ([leaseId, sets]) => {
+          const keys = new Set(sets.map(({ key }) => this.keys.of(key)));
+          return [leaseId, [...keys].sort((a, b) => a - b)];
+        },
+      ),
     );
     const locks = operations.filter(({ op, outcome }) => op === 'lock' && outcome === 'ok');
     this.#locks = new Map(
@@ -108,7 +112,8 @@ export class Translation {
     };
     if (outcome === 'fail') return [act];
     const onlyDeletes =
-      !surelyWrites(act) && steps.some((step) => step.kind === 'delete' && step.seen === undefined);
+      !certainlyWrites(act) &&
+      steps.some((step) => step.kind === 'delete' && step.seen === undefined);
     if (onlyDeletes && completion?.isSettled && act.revision !== undefined) {
       return [{ ...act, revision: undefined, endsAt: act.revision }];
     }

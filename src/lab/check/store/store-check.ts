@@ -14,8 +14,8 @@
  */
 import { stuckAfter } from '../entry-list.js';
 import { findLateWrite, withFences } from '../fences.js';
-import { fullLabelOf, whereIs } from '../label.js';
-import { findKeyMisuse, joinKeyed } from '../once-keys.js';
+import { fullLabelOf, locationOf } from '../label.js';
+import { findKeyMisuse, mergeByOnceKey } from '../once-keys.js';
 import type { Operation } from '../operation.js';
 import { findInconsistentRetry, mergeRetries } from '../repeats.js';
 import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
@@ -40,7 +40,7 @@ export function checkStore(operations: readonly Operation[], limits: SearchLimit
     const stuck = [operations.indexOf(call)];
     return { verdict: 'illegal', exhausted: undefined, order: [], stuck, reason };
   }
-  const calls = withFences(joinKeyed(mergeRetries(operations)));
+  const calls = withFences(mergeByOnceKey(mergeRetries(operations)));
   const problem = storeProblem([...calls.keys()]);
   const space = new StoreSpace(problem);
   const { verdict, exhausted, order } = search(space, limits);
@@ -66,19 +66,22 @@ function blame(
   const mark = marks[space.nextMark(state)];
   const act = acts[urgent] as Act;
   if (act.revision === undefined || mark === undefined || mark.act === urgent) {
-    return { act, reason: space.complaint(state, urgent) };
+    return { act, reason: space.explainMismatch(state, urgent) };
   }
   // The act that returns first is not next in revision order: an earlier revision is blocking it.
   const earlier = acts[mark.act];
   if (earlier === undefined) {
-    const [sight] = mark.sights.filter(({ revision }) => revision === mark.revision);
-    const keys = sight?.entries.map(({ seen }) => seen.key).join(', ');
+    const [observation] = mark.observations.filter(({ revision }) => revision === mark.revision);
+    const keys = observation?.entries.map(({ seen }) => seen.key).join(', ');
     const reason = `no operation can have changed ${keys} at revision ${mark.revision}`;
-    return { act: acts.find(({ operation }) => operation === sight?.operation) ?? act, reason };
+    return {
+      act: acts.find(({ operation }) => operation === observation?.operation) ?? act,
+      reason,
+    };
   }
   const isOpen = (problem.calls[mark.act] as number) < (problem.returns[urgent] as number);
-  if (isOpen) return { act: earlier, reason: space.complaint(state, mark.act) };
-  const other = `'${fullLabelOf(earlier.operation)}' ${whereIs(earlier.operation)}`;
+  if (isOpen) return { act: earlier, reason: space.explainMismatch(state, mark.act) };
+  const other = `'${fullLabelOf(earlier.operation)}' ${locationOf(earlier.operation)}`;
   const times = `it has revision ${act.revision}, but ended before ${other} began`;
   return { act, reason: `${times}, which has revision ${earlier.revision}` };
 }

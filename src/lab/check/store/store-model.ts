@@ -11,9 +11,9 @@
  * step.
  */
 
-import { shown } from '../event.js';
+import { formatValue } from '../event.js';
 import type { SeenEntry } from '../fields.js';
-import { absent, type Values } from '../values.js';
+import { absent, type ValueTable } from '../values.js';
 import { ContentTrees } from './content-trees.js';
 
 /** A half-open interval of key numbers. Keys are numbered in sort order. */
@@ -92,7 +92,7 @@ export type Step =
   | { readonly kind: 'watch'; readonly since: number; readonly revision: number };
 
 /** An inclusive range of possible revisions. It is a single one if a response reported it. */
-export interface Moment {
+export interface RevisionRange {
   readonly from: number;
   readonly to: number;
 }
@@ -101,8 +101,8 @@ export interface Moment {
 interface StoredEntry {
   readonly value: number;
   readonly version: number;
-  readonly created: Moment;
-  readonly changed: Moment;
+  readonly created: RevisionRange;
+  readonly changed: RevisionRange;
   readonly leaseId: string | undefined;
 }
 
@@ -114,7 +114,7 @@ export interface Performed {
 }
 
 /** An explanation of why an observed result is impossible. */
-export interface Complaint {
+export interface Mismatch {
   readonly text: string;
   /** The key concerned, if there is one. */
   readonly key?: number | undefined;
@@ -124,7 +124,7 @@ export interface Complaint {
  * The prefix of the synthetic lease that models a key's TTL. Responses report a different lease id
  * for such a key.
  */
-const ownLease = 'ttl ';
+const ttlLeasePrefix = 'ttl ';
 
 /** The tolerance for a reported TTL. The store keeps its own time, and etcd uses whole seconds. */
 const ttlSlackMs = 5_000;
@@ -134,7 +134,7 @@ export function ttlLease(
   write: string,
   { ttlMs, fromMs }: { readonly ttlMs: number; readonly fromMs: number },
 ): string {
-  return `${ownLease}${ttlMs} ${fromMs} ${write}`;
+  return `${ttlLeasePrefix}${ttlMs} ${fromMs} ${write}`;
 }
 
 /** Returns the keys that the steps may write. */
@@ -150,7 +150,7 @@ export function writtenKeys(steps: readonly Step[]): ReadonlySet<number> {
 }
 
 /** Whether the steps are certain to change something, regardless of the previous contents. */
-export function surelyWrites({ steps }: { readonly steps: readonly Step[] }): boolean {
+export function certainlyWrites({ steps }: { readonly steps: readonly Step[] }): boolean {
   const isMerged = steps.at(-1)?.kind === 'merge';
   return steps.some((step, at) => {
     if (step.kind !== 'set' && step.kind !== 'increment') return false;
@@ -168,12 +168,12 @@ export function dependsOnTtl(step: Step): boolean {
 export class StoreModel {
   readonly empty: number;
   readonly #keys: readonly string[];
-  readonly #values: Values;
+  readonly #values: ValueTable;
   readonly #contents: ContentTrees;
   readonly #entries: (StoredEntry | undefined)[] = [undefined];
   readonly #numbers = new Map<string, number>();
 
-  constructor(keys: readonly string[], values: Values) {
+  constructor(keys: readonly string[], values: ValueTable) {
     this.#keys = keys;
     this.#values = values;
     this.#contents = new ContentTrees(keys.length);
@@ -184,11 +184,11 @@ export class StoreModel {
    * Applies the steps atomically to the contents `before`, at the revision `moment`. Returns
    * `undefined` if a correct store would have returned a different result.
    */
-  perform(before: number, steps: readonly Step[], moment: Moment): Performed | undefined {
+  perform(before: number, steps: readonly Step[], moment: RevisionRange): Performed | undefined {
     let contents = before;
     const changed: number[] = [];
     for (const step of steps) {
-      if (!this.#isRight(contents, step)) return undefined;
+      if (!this.#isPossible(contents, step)) return undefined;
       if (step.kind === 'merge')
         return this.#merged(before, { contents, changed: [...writtenKeys(steps)] }, moment);
       const keys = this.#writtenBy(contents, step);
@@ -201,10 +201,10 @@ export class StoreModel {
   }
 
   /** Explains why `perform` rejects the steps, or returns `undefined` if it accepts them. */
-  complaint(before: number, steps: readonly Step[]): Complaint | undefined {
+  explainMismatch(before: number, steps: readonly Step[]): Mismatch | undefined {
     let contents = before;
     for (const step of steps) {
-      if (!this.#isRight(contents, step)) return this.#wrong(contents, step);
+      if (!this.#isPossible(contents, step)) return this.#describeMismatch(contents, step);
       contents = this.perform(contents, [step], unknown)?.contents ?? contents;
     }
     return undefined;
@@ -229,7 +229,7 @@ export class StoreModel {
     );
   }
 
-  #merged(before: number, done: Performed, moment: Moment): Performed {
+  #merged(before: number, done: Performed, moment: RevisionRange): Performed {
     const changed = done.changed.filter((key) => {
       return this.#at(before, key) !== this.#at(done.contents, key);
     });
@@ -271,7 +271,7 @@ export class StoreModel {
   }
 
   /** Whether a step's observed result is possible with these contents. */
-  #isRight(contents: number, step: Step): boolean {
+  #isPossible(contents: number, step: Step): boolean {
     switch (step.kind) {
       case 'check':
         return this.#mayHold(contents, step.condition);
@@ -303,7 +303,7 @@ export class StoreModel {
       case 'watch':
         return step.revision > step.since;
       case 'ttl':
-        return mayBeLeft(this.#at(contents, step.key), step);
+        return isTtlPlausible(this.#at(contents, step.key), step);
       case 'set':
       case 'merge':
       case 'revoke':
@@ -328,7 +328,7 @@ export class StoreModel {
   /** Returns the number of the entry that a step leaves at a key, or 0 if it deletes the key. */
   #after(
     contents: number,
-    { key, step, moment }: { key: number; step: Step; moment: Moment },
+    { key, step, moment }: { key: number; step: Step; moment: RevisionRange },
   ): number {
     if (step.kind !== 'set' && step.kind !== 'increment') return 0;
     const before = this.#at(contents, key);
@@ -374,10 +374,10 @@ export class StoreModel {
     return (isReverse ? keys.reverse() : keys).slice(0, limit);
   }
 
-  #wrong(contents: number, step: Step): Complaint {
+  #describeMismatch(contents: number, step: Step): Mismatch {
     const textAt = (key: number): string => {
       const value = this.#valueAt(contents, key);
-      return value === absent ? 'absent' : shown(this.#values.at(value));
+      return value === absent ? 'absent' : formatValue(this.#values.at(value));
     };
     switch (step.kind) {
       case 'check': {
@@ -420,20 +420,20 @@ export class StoreModel {
 }
 
 /** The revision of an absent key. */
-const never: Moment = { from: 0, to: 0 };
-const unknown: Moment = { from: 0, to: Number.POSITIVE_INFINITY };
+const never: RevisionRange = { from: 0, to: 0 };
+const unknown: RevisionRange = { from: 0, to: Number.POSITIVE_INFINITY };
 
-function mayBe({ from, to }: Moment, revision: number | undefined): boolean {
+function mayBe({ from, to }: RevisionRange, revision: number | undefined): boolean {
   return revision === undefined || (from <= revision && revision <= to);
 }
 
 /** Extracts `[ttlMs, fromMs]` from an id made by `ttlLease`. Returns `[]` for any other lease. */
 function timesOf(leaseId: string | undefined): number[] {
-  return leaseId?.startsWith(ownLease) ? leaseId.split(' ').slice(1, 3).map(Number) : [];
+  return leaseId?.startsWith(ttlLeasePrefix) ? leaseId.split(' ').slice(1, 3).map(Number) : [];
 }
 
 /** Whether the remaining TTL that a `ttl` step observed is plausible for this entry. */
-function mayBeLeft(
+function isTtlPlausible(
   entry: StoredEntry | undefined,
   { seen, atMs }: Step & { kind: 'ttl' },
 ): boolean {
@@ -445,5 +445,5 @@ function mayBeLeft(
 }
 
 function isSameLease(stored: string | undefined, seen: string | null): boolean {
-  return stored?.startsWith(ownLease) ? seen !== null : (stored ?? null) === seen;
+  return stored?.startsWith(ttlLeasePrefix) ? seen !== null : (stored ?? null) === seen;
 }

@@ -11,14 +11,14 @@
  *                           ^ a watch saw "z: 7", but no write reported this revision
  *
  * A revision that only a watch has seen gets an *empty mark*, which a write of unknown outcome must
- * fill. Each mark also lists the watch responses that cover its revision (`sights`).
+ * fill. Each mark also lists the watch responses that cover its revision (`observations`).
  */
 import { type Positions, positionsOf } from '../entry-list.js';
 import type { Nanoseconds } from '../event.js';
-import { compare, type Operation } from '../operation.js';
-import type { Values } from '../values.js';
+import { compareTimes, type Operation } from '../operation.js';
+import type { ValueTable } from '../values.js';
 import { type Act, Translation } from './store-acts.js';
-import { type KeyNumbers, type KnownEntry, type Step, surelyWrites } from './store-model.js';
+import { certainlyWrites, type KeyNumbers, type KnownEntry, type Step } from './store-model.js';
 
 /** One position in the revision order. */
 export interface Mark {
@@ -26,14 +26,14 @@ export interface Mark {
   /** The index of the act that created or read this revision, or -1 for an empty mark. */
   readonly act: number;
   /** The watch responses that cover this revision, including those that saw no change in it. */
-  readonly sights: SeenChanges[];
+  readonly observations: WatchObservation[];
 }
 
 /**
  * One watch response. It proves that, after revision `since` and up to `revision`, the keys in
  * `span` changed only at `revision`.
  */
-export interface SeenChanges {
+export interface WatchObservation {
   readonly span: KeyNumbers;
   readonly since: number;
   readonly revision: number;
@@ -54,7 +54,7 @@ export interface StoreProblem extends Positions {
   /** The name for each key number. The first `keys` names are real keys, and the rest are locks. */
   readonly names: readonly string[];
   readonly keys: number;
-  readonly values: Values;
+  readonly values: ValueTable;
 }
 
 export function storeProblem(operations: readonly Operation[]): StoreProblem {
@@ -63,15 +63,15 @@ export function storeProblem(operations: readonly Operation[]): StoreProblem {
   const writers = translation.acts
     .filter((act) => act.revision !== undefined && mayWrite(act))
     .sort((a, b) => (a.revision as number) - (b.revision as number));
-  const sights = translation.acts.flatMap(({ operation }): SeenChanges[] => {
+  const observations = translation.acts.flatMap(({ operation }): WatchObservation[] => {
     const { revision, entries = [] } = operation.completion ?? {};
     if (operation.op !== 'watch' || revision === undefined) return [];
     const span = keys.spanOf(operation.invocation.range ?? {});
     const since = operation.invocation.since ?? startOf(operation, writers);
     return [{ span, since, revision, entries: translation.known(entries), operation }];
   });
-  const watches = new Map(sights.map((sight) => [sight.operation, sight]));
-  const calls = earliestCalls(writers);
+  const watches = new Map(observations.map((observation) => [observation.operation, observation]));
+  const calls = earliestInvocations(writers);
   const acts = translation.acts
     .map((act): Act => {
       const { since, revision } = watches.get(act.operation) ?? {};
@@ -82,13 +82,14 @@ export function storeProblem(operations: readonly Operation[]): StoreProblem {
       return { ...act, steps, invokedAt: act.isPast ? calls(act) : act.invokedAt };
     })
     .sort(
-      (a, b) => Number(a.isOptional) - Number(b.isOptional) || compare(a.invokedAt, b.invokedAt),
+      (a, b) =>
+        Number(a.isOptional) - Number(b.isOptional) || compareTimes(a.invokedAt, b.invokedAt),
     );
   return {
     ...positionsOf(acts),
     acts,
     required: acts.filter(({ isOptional }) => !isOptional).length,
-    marks: marksOf(acts, sights),
+    marks: marksOf(acts, observations),
     names,
     keys: keys.keys.length,
     values,
@@ -109,7 +110,7 @@ export function mayWrite({ steps }: Pick<Act, 'steps'>): boolean {
  * invoked after it, and may also start with an earlier change.
  */
 function startOf({ invokedAt, completion }: Operation, writers: readonly Act[]): number {
-  const next = writers.find((act) => surelyWrites(act) && act.invokedAt > invokedAt)?.revision;
+  const next = writers.find((act) => certainlyWrites(act) && act.invokedAt > invokedAt)?.revision;
   return Math.min(completion?.revision ?? 0, next ?? Number.POSITIVE_INFINITY) - 1;
 }
 
@@ -118,37 +119,37 @@ function startOf({ invokedAt, completion }: Operation, writers: readonly Act[]):
  * that it can be placed at that revision. The new time is the earliest at which the revision can
  * have existed: when all writes up to it had been invoked. `writers` is sorted by revision.
  */
-function earliestCalls(writers: readonly Act[]): (act: Act) => Nanoseconds {
+function earliestInvocations(writers: readonly Act[]): (act: Act) => Nanoseconds {
   const latest: Nanoseconds[] = [];
   for (const { invokedAt } of writers) {
     const before = latest.at(-1) ?? invokedAt;
-    latest.push(compare(before, invokedAt) > 0 ? before : invokedAt);
+    latest.push(compareTimes(before, invokedAt) > 0 ? before : invokedAt);
   }
   return ({ revision = 0, invokedAt }) => {
     const call = latest[firstFrom(writers, revision + 1) - 1] ?? Number.NEGATIVE_INFINITY;
-    return compare(call, invokedAt) < 0 ? call : invokedAt;
+    return compareTimes(call, invokedAt) < 0 ? call : invokedAt;
   };
 }
 
 /** Builds the sorted marks, and attaches each watch response to the marks that it covers. */
-function marksOf(acts: readonly Act[], sights: readonly SeenChanges[]): Mark[] {
+function marksOf(acts: readonly Act[], observations: readonly WatchObservation[]): Mark[] {
   const marks: Mark[] = [];
   const taken = new Set<number>();
   for (const [act, { revision, ...rest }] of acts.entries()) {
     if (revision === undefined) continue;
-    marks.push({ revision, act, sights: [] });
+    marks.push({ revision, act, observations: [] });
     if (mayWrite(rest)) taken.add(revision);
   }
-  for (const { revision } of sights) {
-    if (!taken.has(revision)) marks.push({ revision, act: -1, sights: [] });
+  for (const { revision } of observations) {
+    if (!taken.has(revision)) marks.push({ revision, act: -1, observations: [] });
     taken.add(revision);
   }
   const readRank = ({ act }: Mark): number => (act === -1 || mayWrite(acts[act] as Act) ? 0 : 1);
   marks.sort((a, b) => a.revision - b.revision || readRank(a) - readRank(b) || a.act - b.act);
-  for (const sight of sights) {
-    let at = firstFrom(marks, sight.since + 1);
-    for (let mark = marks[at]; mark && mark.revision <= sight.revision; mark = marks[++at]) {
-      mark.sights.push(sight);
+  for (const observation of observations) {
+    let at = firstFrom(marks, observation.since + 1);
+    for (let mark = marks[at]; mark && mark.revision <= observation.revision; mark = marks[++at]) {
+      mark.observations.push(observation);
     }
   }
   return marks;

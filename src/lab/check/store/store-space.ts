@@ -18,16 +18,16 @@
  */
 import { EntryList, never } from '../entry-list.js';
 import { groupBy } from '../groups.js';
-import { fullLabelOf, whereIs } from '../label.js';
+import { fullLabelOf, locationOf } from '../label.js';
 import type { SearchSpace } from '../search.js';
 import type { Act } from './store-acts.js';
 import {
+  certainlyWrites,
   dependsOnTtl,
   type KeyNumbers,
-  type Moment,
   type Performed,
+  type RevisionRange,
   StoreModel,
-  surelyWrites,
   writtenKeys,
 } from './store-model.js';
 import { type Mark, mayWrite, type StoreProblem } from './store-problem.js';
@@ -70,14 +70,14 @@ export class StoreSpace implements SearchSpace {
    * The optional acts, which may never have happened, in invocation order. The map below indexes
    * them by the keys that they may write.
    */
-  readonly #doubtful: readonly number[];
-  readonly #doubtfulByKey = new Map<number, number[]>();
+  readonly #optional: readonly number[];
+  readonly #optionalByKey = new Map<number, number[]>();
   /** The steps of each optional act as JSON, used to recognize equivalent acts. */
   readonly #kinds: ReadonlyMap<number, string>;
   /** A key range that contains every key that an optional act may write. */
-  readonly #doubts: KeyNumbers;
+  readonly #optionalKeyRange: KeyNumbers;
   /** The last mark up to which watches have seen every change to every key, or -1. */
-  readonly #certain: number;
+  readonly #lastFullyWatchedMark: number;
   /** For each empty mark, the keys that watches saw change there, in ascending order. */
   readonly #keysSeen: readonly (readonly number[])[];
   /** For each mark, the contents of the store before it. */
@@ -95,20 +95,20 @@ export class StoreSpace implements SearchSpace {
     this.#list = new EntryList(problem, required);
     this.#isEager = acts.map((act) => !mayWrite(act) || /lock$/.test(act.operation.op));
     this.#isPlaced = new Uint8Array(acts.length);
-    this.#doubtful = acts.flatMap(({ isOptional }, act) => (isOptional ? act : []));
-    this.#kinds = new Map(this.#doubtful.map((act) => [act, JSON.stringify(acts[act]?.steps)]));
-    for (const act of this.#doubtful) {
+    this.#optional = acts.flatMap(({ isOptional }, act) => (isOptional ? act : []));
+    this.#kinds = new Map(this.#optional.map((act) => [act, JSON.stringify(acts[act]?.steps)]));
+    for (const act of this.#optional) {
       for (const key of writtenKeys(acts[act]?.steps ?? [])) {
-        const others = this.#doubtfulByKey.get(key);
-        if (others === undefined) this.#doubtfulByKey.set(key, [act]);
+        const others = this.#optionalByKey.get(key);
+        if (others === undefined) this.#optionalByKey.set(key, [act]);
         else others.push(act);
       }
     }
-    const keys = [...this.#doubtfulByKey.keys()].sort((a, b) => a - b);
-    this.#doubts = { first: keys[0] ?? 0, end: (keys.at(-1) ?? -1) + 1 };
+    const keys = [...this.#optionalByKey.keys()].sort((a, b) => a - b);
+    this.#optionalKeyRange = { first: keys[0] ?? 0, end: (keys.at(-1) ?? -1) + 1 };
     const all = { first: 0, end: problem.keys };
     const unseen = problem.marks.findIndex((_, next) => !this.#isWatched(next, all));
-    this.#certain = unseen < 0 ? problem.marks.length - 1 : unseen - 1;
+    this.#lastFullyWatchedMark = unseen < 0 ? problem.marks.length - 1 : unseen - 1;
     this.#keysSeen = problem.marks.map((mark) => (mark.act === impossible ? keysSeenAt(mark) : []));
     this.#tried = new Int32Array(acts.length).fill(-1);
     this.#results = new Int32Array(acts.length);
@@ -140,7 +140,7 @@ export class StoreSpace implements SearchSpace {
 
   moves(state: number): readonly number[] {
     this.#firstReturn = this.#list.gather();
-    const free = this.#free(state);
+    const free = this.#eagerMove(state);
     return free === undefined ? this.#list.open.filter((act) => this.#fits(state, act)) : [free];
   }
 
@@ -148,12 +148,12 @@ export class StoreSpace implements SearchSpace {
    * Returns the optional writes that may have taken effect by now. Those that unblock a required
    * act come first.
    */
-  lastMoves(state: number): readonly number[] {
+  fallbackMoves(state: number): readonly number[] {
     this.#firstReturn = this.#list.gather();
-    if (this.#free(state) !== undefined) return [];
+    if (this.#eagerMove(state) !== undefined) return [];
     const { calls } = this.#problem;
     const kinds = new Set<string | undefined>();
-    const doubts = this.#unknown(this.#states[state] as State).filter((act) => {
+    const candidates = this.#optionalCandidates(this.#states[state] as State).filter((act) => {
       const isDue = this.#isPlaced[act] === 0 && (calls[act] as number) < this.#firstReturn;
       // Among equivalent acts, only the one that was invoked first is a candidate.
       if (!isDue || kinds.has(this.#kinds.get(act))) return false;
@@ -165,7 +165,7 @@ export class StoreSpace implements SearchSpace {
       const after = this.step(state, act);
       return stuck.some((other) => this.#try(after, other) !== impossible);
     };
-    const groups = groupBy(doubts, helps);
+    const groups = groupBy(candidates, helps);
     return [...(groups.get(true) ?? []), ...(groups.get(false) ?? [])];
   }
 
@@ -180,26 +180,27 @@ export class StoreSpace implements SearchSpace {
     const next = this.nextMark(state);
     const mark = this.#problem.marks[next];
     const firstReturn = this.#list.gather();
-    if (next > this.#certain || mark?.act === impossible || firstReturn === never) return false;
+    if (next > this.#lastFullyWatchedMark || mark?.act === impossible || firstReturn === never)
+      return false;
     const urgent = this.#list.operationAt(firstReturn);
     if (this.#fits(state, urgent)) return false;
     const isOpen = mark !== undefined && (this.#problem.calls[mark.act] as number) < firstReturn;
     const act = this.#problem.acts[isOpen ? mark.act : urgent] as Act;
     if (act.steps.some(dependsOnTtl)) return false;
     if (isOpen) return !this.#fits(state, mark.act);
-    return act.revision !== undefined || (!mayWrite(act) && !this.#hasFitted(urgent, next));
+    return act.revision !== undefined || (!mayWrite(act) && !this.#fitsEarlier(urgent, next));
   }
 
   /**
    * Whether a read-only act matches the contents before mark `next` or before an earlier mark. The
    * scan stops at a mark whose act returned before the read was invoked.
    */
-  #hasFitted(act: number, next: number): boolean {
+  #fitsEarlier(act: number, next: number): boolean {
     const { acts, marks, calls, returns } = this.#problem;
     const { steps } = acts[act] as Act;
     for (let index = next; index >= 0; index -= 1) {
       const contents = this.#contentsBefore[index] ?? this.#model.empty;
-      if (this.#model.perform(contents, steps, this.#between(index))) return true;
+      if (this.#model.perform(contents, steps, this.#unusedRevisionsBefore(index))) return true;
       const before = marks[index - 1]?.act ?? impossible;
       if (before !== impossible && (returns[before] as number) < (calls[act] as number)) break;
     }
@@ -212,13 +213,13 @@ export class StoreSpace implements SearchSpace {
   }
 
   /** Explains in words why an act is impossible in the state with this number. */
-  complaint(number: number, act: number): string {
+  explainMismatch(number: number, act: number): string {
     const { marks, acts } = this.#problem;
     const { contents, next, taken } = this.#states[number] as State;
     const { steps, revision } = acts[act] as Act;
-    const wrong = this.#model.complaint(contents, steps);
+    const wrong = this.#model.explainMismatch(contents, steps);
     const words = (other: Act | undefined): string =>
-      other === undefined ? '' : `'${fullLabelOf(other.operation)}' ${whereIs(other.operation)}`;
+      other === undefined ? '' : `'${fullLabelOf(other.operation)}' ${locationOf(other.operation)}`;
     if (wrong !== undefined) {
       const at = wrong.key === undefined ? 0 : this.#model.revisionOf(contents, wrong.key);
       const writer = marks.find((mark) => mark.revision === at && at > 0)?.act ?? impossible;
@@ -228,18 +229,22 @@ export class StoreSpace implements SearchSpace {
       const owner = marks.find((mark) => mark.revision === revision)?.act ?? impossible;
       return `revision ${revision} belongs to ${words(acts[owner])}`;
     }
-    const moment = revision === undefined ? this.#between(next) : { from: revision, to: revision };
+    const moment =
+      revision === undefined ? this.#unusedRevisionsBefore(next) : { from: revision, to: revision };
     const effect = this.#model.perform(contents, steps, moment);
-    const witness = marks[next]?.sights.find((sight) => {
-      return effect && !this.#isAsSeen({ ...(marks[next] as Mark), sights: [sight] }, effect);
+    const witness = marks[next]?.observations.find((observation) => {
+      return (
+        effect &&
+        !this.#matchesWatches({ ...(marks[next] as Mark), observations: [observation] }, effect)
+      );
     });
     if (witness === undefined) return 'no order explains it';
     const { operation } = witness;
-    return `'${fullLabelOf(operation)}' ${whereIs(operation)} saw something else`;
+    return `'${fullLabelOf(operation)}' ${locationOf(operation)} saw something else`;
   }
 
   /** Rule 1: finds an act that can be placed immediately, because it does not affect other acts. */
-  #free(state: number): number | undefined {
+  #eagerMove(state: number): number | undefined {
     const last = this.#problem.marks[this.nextMark(state) - 1]?.revision;
     return this.#list.open.find((act) => {
       // A read saw its revision complete, so no write placed after it may create that revision.
@@ -255,11 +260,11 @@ export class StoreSpace implements SearchSpace {
   }
 
   /** Returns the optional acts that are worth trying in a state. */
-  #unknown({ next, expired = 0 }: State): readonly number[] {
-    if (expired === 0 && !this.#isWatched(next, this.#doubts)) return this.#doubtful;
+  #optionalCandidates({ next, expired = 0 }: State): readonly number[] {
+    if (expired === 0 && !this.#isWatched(next, this.#optionalKeyRange)) return this.#optional;
     // Watches saw everything here, or a multi-key expiry is in progress. Either way, only a write
     // to the next key seen at an empty mark can follow.
-    return this.#doubtfulByKey.get(this.#keysSeen[next]?.[expired] ?? impossible) ?? [];
+    return this.#optionalByKey.get(this.#keysSeen[next]?.[expired] ?? impossible) ?? [];
   }
 
   /**
@@ -273,20 +278,28 @@ export class StoreSpace implements SearchSpace {
     const { steps, revision, endsAt, isExpiry = false } = this.#problem.acts[act] as Act;
     const mark = this.#problem.marks[next];
     if (isExpiry && mark?.act === impossible) {
-      const after = this.#expire(state, mark, this.#model.perform(contents, steps, momentOf(mark)));
+      const after = this.#expire(
+        state,
+        mark,
+        this.#model.perform(contents, steps, revisionRangeOf(mark)),
+      );
       if (after !== impossible) return after;
     }
     if (state.expired) return impossible;
     if (revision !== undefined) {
       if (mark?.act !== act) return impossible;
-      return this.#pass(state, mark, this.#model.perform(contents, steps, momentOf(mark)));
+      return this.#passMark(
+        state,
+        mark,
+        this.#model.perform(contents, steps, revisionRangeOf(mark)),
+      );
     }
     if (mark?.act === impossible && (endsAt ?? mark.revision) === mark.revision) {
-      const filling = this.#model.perform(contents, steps, momentOf(mark));
-      const after = filling?.changed.length ? this.#pass(state, mark, filling) : impossible;
+      const filling = this.#model.perform(contents, steps, revisionRangeOf(mark));
+      const after = filling?.changed.length ? this.#passMark(state, mark, filling) : impossible;
       if (after !== impossible) return after;
     }
-    const between = this.#between(next);
+    const between = this.#unusedRevisionsBefore(next);
     const effect = this.#model.perform(contents, steps, between);
     if (effect === undefined) return impossible;
     const after = { ...state, contents: effect.contents };
@@ -307,24 +320,27 @@ export class StoreSpace implements SearchSpace {
     const { contents } = effect;
     if (expired + 1 < keys.length)
       return this.#numberOf({ ...state, contents, expired: expired + 1 });
-    return this.#pass(state, mark, { contents, changed: keys });
+    return this.#passMark(state, mark, { contents, changed: keys });
   }
 
   /** Returns the range of revisions that are still unused before a mark. */
-  #between(next: number): Moment {
+  #unusedRevisionsBefore(next: number): RevisionRange {
     const { acts, marks } = this.#problem;
     const { revision: before = firstRevision - 1 } = marks[next - 1] ?? {};
     const { revision: after = Number.POSITIVE_INFINITY, act = impossible } = marks[next] ?? {};
-    const isTaken = act === impossible || surelyWrites(acts[act] as Act);
+    const isTaken = act === impossible || certainlyWrites(acts[act] as Act);
     return { from: before + 1, to: isTaken ? after - 1 : after };
   }
 
   /** Returns the state after an act created or read the revision of a mark, or `impossible`. */
-  #pass({ next, taken }: State, mark: Mark, effect: Performed | undefined): number {
+  #passMark({ next, taken }: State, mark: Mark, effect: Performed | undefined): number {
     if (effect === undefined) return impossible;
     const { contents, changed } = effect;
     const isWrite = changed.length > 0;
-    if (isWrite && (taken === mark.revision || !this.#isAsSeen(mark, { contents, changed }))) {
+    if (
+      isWrite &&
+      (taken === mark.revision || !this.#matchesWatches(mark, { contents, changed }))
+    ) {
       return impossible;
     }
     const last = isWrite ? mark.revision : taken;
@@ -332,8 +348,8 @@ export class StoreSpace implements SearchSpace {
   }
 
   /** Whether these changes match every watch response that covers the mark. */
-  #isAsSeen({ revision, sights }: Mark, { contents, changed }: Performed): boolean {
-    return sights.every(({ span, revision: at, entries }) => {
+  #matchesWatches({ revision, observations }: Mark, { contents, changed }: Performed): boolean {
+    return observations.every(({ span, revision: at, entries }) => {
       const seen = changed.filter((key) => span.first <= key && key < span.end);
       const reported = at === revision ? entries : [];
       return (
@@ -352,8 +368,8 @@ export class StoreSpace implements SearchSpace {
   #isWatched(next: number, { first, end }: KeyNumbers): boolean {
     const { marks } = this.#problem;
     const last = marks[next - 1]?.revision ?? firstRevision - 1;
-    const sights = marks[next]?.sights ?? [];
-    return sights.some(
+    const observations = marks[next]?.observations ?? [];
+    return observations.some(
       ({ since, span }) => since <= last && span.first <= first && end <= span.end,
     );
   }
@@ -370,11 +386,13 @@ export class StoreSpace implements SearchSpace {
   }
 }
 
-function keysSeenAt({ revision, sights }: Mark): number[] {
-  const entries = sights.flatMap((sight) => (sight.revision === revision ? sight.entries : []));
+function keysSeenAt({ revision, observations }: Mark): number[] {
+  const entries = observations.flatMap((observation) =>
+    observation.revision === revision ? observation.entries : [],
+  );
   return [...new Set(entries.map(({ key }) => key))].sort((a, b) => a - b);
 }
 
-function momentOf({ revision }: Mark): Moment {
+function revisionRangeOf({ revision }: Mark): RevisionRange {
   return { from: revision, to: revision };
 }
