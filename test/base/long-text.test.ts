@@ -21,7 +21,7 @@ const cases: Record<string, () => boolean> = {
     oneLine(`\n(Did you mean ${'a'.repeat(40)}`.repeat(40_000)).endsWith('a'),
   'an expectation with empty choices': () => {
     const expectation = new Expectation(`${'%% either\n%% or\n%% end\n'.repeat(60)}a`);
-    return expectation.departure('a') === undefined;
+    return expectation.firstMismatch('a') === undefined;
   },
 };
 

@@ -15,7 +15,7 @@ import { RaftError } from '../../base/errors.js';
 import { systemClock } from '../../base/time/clock.js';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { BatchRun, BatchTask } from '../../lab/chistributed/batch-task.js';
-import { type Departure, Expectation } from '../../lab/chistributed/expectation.js';
+import { Expectation, type Mismatch } from '../../lab/chistributed/expectation.js';
 import { mistakeText } from '../../lab/chistributed/mistake.js';
 import { firstDifference, lookalikeIn } from '../../lab/text/typography.js';
 import { readInput } from '../input-file.js';
@@ -228,13 +228,13 @@ function failureOf(run: BatchRun, script: BatchScript, limitMs: number): string 
   if (run.ended === 'interrupted') return overTime(limitMs);
   if (run.ended === 'node-crashed') return 'a node crashed while it started';
   if (run.exitCode !== 0) return `exit code ${run.exitCode}: ${(run.stdout + run.stderr).trim()}`;
-  const departure = script.expectation?.departure(run.stdout);
+  const departure = script.expectation?.firstMismatch(run.stdout);
   if (departure !== undefined) return departureText(departure);
   const mistake = run.mistakes.find(({ isInOutput }) => !(isInOutput && script.expectation));
   return mistake && mistakeText(mistake);
 }
 
-function departureText({ line, expected, found }: Departure): string {
+function departureText({ line, expected, found }: Mismatch): string {
   const quoted = (text: string): string => `'${text}'`;
   const wanted = expected.length === 0 ? 'the end' : expected.map(quoted).join(' or ');
   const seen = found === undefined ? 'the end' : quoted(found);

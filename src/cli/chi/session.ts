@@ -19,8 +19,8 @@ import {
   runScript,
 } from '../../lab/chistributed/run-script.js';
 import type { Runtime } from '../../lab/chistributed/runtime.js';
-import { Simulated } from '../../lab/chistributed/simulated.js';
-import { Threads } from '../../lab/chistributed/threads.js';
+import { SimulatedRuntime } from '../../lab/chistributed/simulated.js';
+import { ThreadRuntime } from '../../lab/chistributed/threads.js';
 import { linesOf, TextError } from '../../lab/text/line-reader.js';
 import { readInput } from '../input-file.js';
 import { Shell } from '../terminal/shell.js';
@@ -29,7 +29,7 @@ import type { ChiOptions } from './options.js';
 
 /** Chooses where a script's nodes run: in the simulator, or on real threads. */
 export function runtimeOf({ virtualTime }: { readonly virtualTime: boolean }): Runtime {
-  return virtualTime ? new Simulated() : new Threads();
+  return virtualTime ? new SimulatedRuntime() : new ThreadRuntime();
 }
 
 /**

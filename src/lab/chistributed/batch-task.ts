@@ -5,8 +5,8 @@
 import type { ConfigurationSource } from './configuration.js';
 import type { ChiOutput } from './printer.js';
 import { type RunScriptResult, runScript } from './run-script.js';
-import { Simulated } from './simulated.js';
-import { Threads } from './threads.js';
+import { SimulatedRuntime } from './simulated.js';
+import { ThreadRuntime } from './threads.js';
 
 /** Describes one run. Must be structured-cloneable, because it is sent to a worker thread. */
 export interface BatchTask {
@@ -39,7 +39,7 @@ export async function runBatchTask({
   });
   const result = await runScript({
     ...options,
-    runtime: virtualTime ? new Simulated() : new Threads(),
+    runtime: virtualTime ? new SimulatedRuntime() : new ThreadRuntime(),
     stdout: collect('stdout'),
     stderr: collect('stderr'),
     signal: AbortSignal.timeout(limitMs),

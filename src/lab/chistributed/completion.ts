@@ -31,8 +31,8 @@ export function completeLine(line: string, vocabulary: Vocabulary): Completion {
   }
   const words = text.split(/\s+/);
   const fragment = words.at(-1) ?? '';
-  const known = [...commands].filter(([name, { isOfTool }]) => {
-    return !name.startsWith('_') && (isOfTool || !vocabulary.options.isStrict);
+  const known = [...commands].filter(([name, { isInOriginal }]) => {
+    return !name.startsWith('_') && (isInOriginal || !vocabulary.options.isStrict);
   });
   const names = known.map(([name]) => name);
   const [command = ''] = words;

@@ -84,7 +84,7 @@ async function readEntries(
     // The original chistributed reads YAML 1.1, where `yes` is a boolean.
     mapping = parse(withoutTabs(text), { version: '1.1', logLevel: 'error' });
   } catch (error) {
-    throw invalid(`${file} is not valid YAML: ${faultOf(error, text)}`, error);
+    throw invalid(`${file} is not valid YAML: ${describeYamlError(error, text)}`, error);
   }
   if (typeof mapping !== 'object' || mapping === null || Array.isArray(mapping)) {
     const hint = isStrict ? '' : ": expected a line such as 'nodes: a b c'";
@@ -98,7 +98,7 @@ function withoutTabs(text: string): string {
   return text.replace(/^[ \t]+/gm, (indent) => indent.replaceAll('\t', '    '));
 }
 
-function faultOf(error: unknown, text: string): string {
+function describeYamlError(error: unknown, text: string): string {
   if (!(error instanceof YAMLParseError)) return String(error);
   const line = error.linePos?.[0].line ?? 1;
   const lookalike = lookalikeIn(text.split('\n')[line - 1] ?? '');

@@ -26,7 +26,7 @@ export async function execute(run: Run, { text: raw, where }: ScriptLine): Promi
     const { name, argumentText } = line;
     run.commandCount += name === 'quit' ? 0 : 1;
     const command = commands.get(name);
-    if (command !== undefined && (command.isOfTool || !options.isStrict)) {
+    if (command !== undefined && (command.isInOriginal || !options.isStrict)) {
       await act(run, name, command, argumentText);
     } else if (rejectedCommands.has(name)) printer.error(`${name} is not available in balsa`);
     else printer.rejection(`*** Unknown syntax: ${name} ${argumentText}`);
@@ -50,7 +50,7 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
   if (options.refused !== undefined) {
     printer.rejection(options.refused);
     printer.lines(usage);
-  } else if (stray !== undefined && !command.isOfTool) {
+  } else if (stray !== undefined && !command.isInOriginal) {
     // balsa's own commands reject stray words, so that `drop a` does not drop the messages of all
     // nodes.
     printer.error(`${name} has the word ${stray}, which belongs to no option; it was not run`);
@@ -73,7 +73,8 @@ const faultCommands: readonly string[] = ['fail_node', 'recover_node', 'create_p
  */
 function recordStrayNode({ nodes, printer }: Run, words: readonly string[]): void {
   const id = words.find((word) => nodes.has(word));
-  if (id !== undefined) printer.shortfall(`the node ${id} belongs to no option, and is ignored`);
+  if (id !== undefined)
+    printer.recordSilentMistake(`the node ${id} belongs to no option, and is ignored`);
 }
 
 /**
@@ -85,7 +86,7 @@ function reportLookalikes({ printer }: Run, text: string, stray: string | undefi
   const lookalike = lookalikeIn(unquoted.join(' '));
   if (lookalike === undefined) return;
   if (stray === undefined) printer.warning(`${printer.where}: the line has ${lookalike}`);
-  else printer.misreading(`${stray} is ignored, because the line has ${lookalike}`);
+  else printer.warnOfMistake(`${stray} is ignored, because the line has ${lookalike}`);
 }
 
 function report({ options, printer }: Run, error: unknown): void {

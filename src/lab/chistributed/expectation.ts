@@ -29,7 +29,7 @@ type State =
 type Item = (next: State) => State;
 
 /** The first place where a transcript differs from the expectation. */
-export interface Departure {
+export interface Mismatch {
   /** The line number, starting at 1. */
   readonly line: number;
   /** The lines that would have matched. Empty if the transcript should have ended. */
@@ -47,14 +47,14 @@ export class Expectation {
    * an unknown directive or an unclosed block.
    */
   constructor(text: string, path: string = 'the expectation') {
-    this.#start = new Reading(linesIn(text), path).whole()(undefined);
+    this.#start = new ExpectationParser(linesIn(text), path).whole()(undefined);
   }
 
   /**
    * Returns the first mismatch on the alternative that matches furthest, or `undefined` if the
    * transcript matches.
    */
-  departure(transcript: string): Departure | undefined {
+  firstMismatch(transcript: string): Mismatch | undefined {
     let states: Iterable<State> = [this.#start];
     const lines = linesIn(transcript);
     for (let at = 0; ; at += 1) {
@@ -101,7 +101,7 @@ function withoutChoices(
 }
 
 /** A recursive-descent parser for expectation files. */
-class Reading {
+class ExpectationParser {
   readonly #lines: readonly string[];
   readonly #path: string;
   #at = 0;

@@ -68,7 +68,7 @@ export class Printer {
    * Warns about a line that ran as it would in the original, but probably not as its author
    * intended, and records a mistake.
    */
-  misreading(text: string): void {
+  warnOfMistake(text: string): void {
     this.#recordMistake(text, { isInOutput: false });
     this.warning(`${this.where}: ${text}`);
   }
@@ -77,14 +77,14 @@ export class Printer {
    * Records a fault command that affected less than it names. The original prints nothing in this
    * case, so it shows only in the run's verdict.
    */
-  shortfall(text: string): void {
+  recordSilentMistake(text: string): void {
     this.#recordMistake(text, { isInOutput: false });
   }
 
   /**
    * Stops recording mistakes for the current line, because what it requests is already the case.
    */
-  excuse(): void {
+  ignoreMistakesInLine(): void {
     this.where = undefined;
   }
 
@@ -96,12 +96,12 @@ export class Printer {
   /** Prints `ERROR: TEXT` on standard error, and records a mistake. */
   error(text: string): void {
     this.#recordMistake(text, { isInOutput: false });
-    this.#complain('red', `ERROR: ${text}`);
+    this.#printToStderr('red', `ERROR: ${text}`);
   }
 
   /** Prints `WARNING: TEXT` on standard error. */
   warning(text: string): void {
-    this.#complain('yellow', `WARNING: ${text}`);
+    this.#printToStderr('yellow', `WARNING: ${text}`);
   }
 
   /**
@@ -110,8 +110,8 @@ export class Printer {
    */
   exception(type: string, text: string): void {
     this.#recordMistake(text, { isInOutput: false });
-    this.#complain('red', `EXCEPTION of type '${type}' occurred with message: '${text}'`);
-    this.#complain(
+    this.#printToStderr('red', `EXCEPTION of type '${type}' occurred with message: '${text}'`);
+    this.#printToStderr(
       'yellow',
       "To enable full traceback, run the following command:  'set debug true'",
     );
@@ -140,7 +140,7 @@ export class Printer {
     mistakes.push({ where, text, isInOutput });
   }
 
-  #complain(colour: Colour, text: string): void {
+  #printToStderr(colour: Colour, text: string): void {
     this.trace(painted(this.#options.stderr, colours[colour], text));
   }
 }

@@ -26,7 +26,7 @@ import { Run } from './run.js';
 import type { Runtime } from './runtime.js';
 import { readScript, type Script } from './script.js';
 import { nodesStarted } from './started-nodes.js';
-import { Threads } from './threads.js';
+import { ThreadRuntime } from './threads.js';
 
 /** Options for `runScript`. */
 export interface RunScriptOptions {
@@ -125,7 +125,7 @@ const linesPerTurn = 64;
 export async function runScript(options: RunScriptOptions): Promise<RunScriptResult> {
   const { stdout = process.stdout, stderr = process.stderr, logLevel = 'warning' } = options;
   const { signal = new AbortController().signal } = options;
-  const runtime: Runtime = options.runtime ?? new Threads();
+  const runtime: Runtime = options.runtime ?? new ThreadRuntime();
   const waitLimitMs = checkOption(limit, 'waitLimitMs', options.waitLimitMs);
   const startLimitMs = checkOption(limit, 'startLimitMs', options.startLimitMs);
   if (options.script === undefined && options.input === undefined) {

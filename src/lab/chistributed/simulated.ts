@@ -15,7 +15,7 @@ import { ObservedCluster } from './observed-cluster.js';
 import type { Printer } from './printer.js';
 import type { OpenCluster, Runtime } from './runtime.js';
 
-export class Simulated implements Runtime {
+export class SimulatedRuntime implements Runtime {
   readonly clock: Clock = {
     nowMs: () => this.#time.nowMs(),
     setTimer: (delayMs, callback) => this.#wait(delayMs, callback),

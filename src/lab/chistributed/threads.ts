@@ -22,7 +22,7 @@ const electionTimeout = { minMs: 500, maxMs: 1_000 };
 /** Longer than a script waits for a node to start. */
 const startTimeoutMs = 60_000;
 
-export class Threads implements Runtime {
+export class ThreadRuntime implements Runtime {
   readonly clock: typeof systemClock = systemClock;
   elections = 0;
 

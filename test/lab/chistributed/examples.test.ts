@@ -24,7 +24,7 @@ for (const script of scripts) {
 
     const run = await transcribe({ script: `${folder}${script}` });
 
-    t.is(new Expectation(expected).departure(run.stdout), undefined);
+    t.is(new Expectation(expected).firstMismatch(run.stdout), undefined);
     t.is(run.exitCode, 0);
     t.is(run.ended, 'quit');
     const errors = script === 'failed-node.chi' ? /not in a failed state/ : /^$/;

@@ -6,13 +6,13 @@ const text = (...lines: readonly string[]): string => lines.map((line) => `${lin
 test('a file without directives is the transcript itself, letter by letter', (t) => {
   const expectation = new Expectation(text('SET id=1 OK: A = 1', '', '# no comment'));
 
-  t.is(expectation.departure('SET id=1 OK: A = 1\n\n# no comment\n'), undefined);
-  t.deepEqual(expectation.departure('SET id=1 OK: A = 1 \n\n# no comment\n'), {
+  t.is(expectation.firstMismatch('SET id=1 OK: A = 1\n\n# no comment\n'), undefined);
+  t.deepEqual(expectation.firstMismatch('SET id=1 OK: A = 1 \n\n# no comment\n'), {
     line: 1,
     expected: ['SET id=1 OK: A = 1'],
     found: 'SET id=1 OK: A = 1 ',
   });
-  t.deepEqual(expectation.departure('SET id=1 OK: A = 1\n# no comment\n'), {
+  t.deepEqual(expectation.firstMismatch('SET id=1 OK: A = 1\n# no comment\n'), {
     line: 2,
     expected: [''],
     found: '# no comment',
@@ -22,15 +22,15 @@ test('a file without directives is the transcript itself, letter by letter', (t)
 test('a transcript with extra lines does not match, and trailing newlines are ignored', (t) => {
   const expectation = new Expectation(text('a'));
 
-  t.deepEqual(expectation.departure('a\nb\n'), { line: 2, expected: [], found: 'b' });
-  t.deepEqual(expectation.departure(''), { line: 1, expected: ['a'], found: undefined });
-  t.is(new Expectation('a').departure('a\n'), undefined);
-  t.is(new Expectation('a\n\n\n').departure('a\n'), undefined);
+  t.deepEqual(expectation.firstMismatch('a\nb\n'), { line: 2, expected: [], found: 'b' });
+  t.deepEqual(expectation.firstMismatch(''), { line: 1, expected: ['a'], found: undefined });
+  t.is(new Expectation('a').firstMismatch('a\n'), undefined);
+  t.is(new Expectation('a\n\n\n').firstMismatch('a\n'), undefined);
 });
 
 test('an empty file expects nothing', (t) => {
-  t.is(new Expectation('').departure(''), undefined);
-  t.not(new Expectation('').departure('a\n'), undefined);
+  t.is(new Expectation('').firstMismatch(''), undefined);
+  t.not(new Expectation('').firstMismatch('a\n'), undefined);
 });
 
 const anyOrder = new Expectation(text('%% any order', 'a', 'b', 'a', '%% end', 'z'));
@@ -45,13 +45,13 @@ for (const [transcript, fits] of [
 ] as const) {
   const shown = transcript.trim().replaceAll('\n', ' ');
   test(`lines in any order, each as often as written: ${shown} ${fits ? 'fits' : 'does not'}`, (t) => {
-    t.is(anyOrder.departure(transcript) === undefined, fits);
+    t.is(anyOrder.firstMismatch(transcript) === undefined, fits);
   });
 }
 
 test('a mismatch within a block lists all lines that would have matched', (t) => {
-  t.deepEqual(anyOrder.departure(text('b', 'x')), { line: 2, expected: ['a'], found: 'x' });
-  t.deepEqual(anyOrder.departure(text('x')), { line: 1, expected: ['a', 'b'], found: 'x' });
+  t.deepEqual(anyOrder.firstMismatch(text('b', 'x')), { line: 2, expected: ['a'], found: 'x' });
+  t.deepEqual(anyOrder.firstMismatch(text('x')), { line: 1, expected: ['a', 'b'], found: 'x' });
 });
 
 const either = new Expectation(
@@ -71,12 +71,12 @@ for (const [transcript, fits] of [
 ] as const) {
   const shown = transcript.trim().replaceAll('\n', ' ');
   test(`one of several sequences: ${shown} ${fits ? 'fits' : 'does not'}`, (t) => {
-    t.is(either.departure(transcript) === undefined, fits);
+    t.is(either.firstMismatch(transcript) === undefined, fits);
   });
 }
 
 test('the departure is that of the sequence which gets furthest', (t) => {
-  t.deepEqual(either.departure(text('start', 'a', 'b', 'x')), {
+  t.deepEqual(either.firstMismatch(text('start', 'a', 'b', 'x')), {
     line: 4,
     expected: ['end'],
     found: 'x',
@@ -86,15 +86,15 @@ test('the departure is that of the sequence which gets furthest', (t) => {
 test('a sequence may be empty', (t) => {
   const expectation = new Expectation(text('%% either', '%% or', 'a', '%% end', 'z'));
 
-  t.is(expectation.departure(text('z')), undefined);
-  t.is(expectation.departure(text('a', 'z')), undefined);
-  t.not(expectation.departure(text('a', 'a', 'z')), undefined);
+  t.is(expectation.firstMismatch(text('z')), undefined);
+  t.is(expectation.firstMismatch(text('a', 'z')), undefined);
+  t.not(expectation.firstMismatch(text('a', 'a', 'z')), undefined);
 });
 
 test('a line that looks like a directive is escaped with the prefix %% line', (t) => {
   const expectation = new Expectation(text('%% line %% end', '%% line ', 'x %% end'));
 
-  t.is(expectation.departure(text('%% end', '', 'x %% end')), undefined);
+  t.is(expectation.firstMismatch(text('%% end', '', 'x %% end')), undefined);
 });
 
 for (const [lines, says] of [
@@ -121,6 +121,6 @@ soak('many alternatives one after the other are read in one go', (t) => {
   const one = ['%% either', 'a', '%% or', 'a', 'a', '%% end'];
   const expectation = new Expectation(text(...Array.from({ length: 500 }, () => one).flat()));
 
-  t.is(expectation.departure('a\n'.repeat(800)), undefined);
-  t.not(expectation.departure('a\n'.repeat(1_001)), undefined);
+  t.is(expectation.firstMismatch('a\n'.repeat(800)), undefined);
+  t.not(expectation.firstMismatch('a\n'.repeat(1_001)), undefined);
 });

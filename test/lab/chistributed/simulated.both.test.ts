@@ -5,7 +5,7 @@ import { systemClock } from '../../../src/base/time/clock.js';
 import { runBatchTask } from '../../../src/lab/chistributed/batch-task.js';
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
 import { runScript } from '../../../src/lab/chistributed/run-script.js';
-import { Simulated } from '../../../src/lab/chistributed/simulated.js';
+import { SimulatedRuntime } from '../../../src/lab/chistributed/simulated.js';
 import { soak, times } from '../../support/soak.js';
 
 const examples = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
@@ -13,7 +13,7 @@ const scripts = readdirSync(examples).filter((file) => file.endsWith('.chi'));
 
 /** Runs lines on simulated nodes; resolves to what they printed and to the time that passed. */
 async function run(lines: string, seed = 1) {
-  const runtime = new Simulated();
+  const runtime = new SimulatedRuntime();
   let [text, log] = ['', ''];
   await runScript({
     input: (async function* () {
@@ -54,7 +54,7 @@ soak(
       t.is(first.exitCode, 0, script);
       if (at < again) t.is((await runBatchTask(task)).stdout, first.stdout, script);
       const expected = readFileSync(examples + script.replace('.chi', '.expected'), 'utf8');
-      t.is(new Expectation(expected).departure(first.stdout), undefined, script);
+      t.is(new Expectation(expected).firstMismatch(first.stdout), undefined, script);
       t.true(first.elections > 0, script);
     }
   },

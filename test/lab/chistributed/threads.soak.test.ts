@@ -4,7 +4,7 @@ import { systemClock } from '../../../src/base/time/clock.js';
 import type { Cluster } from '../../../src/cluster/cluster.js';
 import { Printer } from '../../../src/lab/chistributed/printer.js';
 import type { QueuedMessage } from '../../../src/lab/chistributed/runtime.js';
-import { Threads } from '../../../src/lab/chistributed/threads.js';
+import { ThreadRuntime } from '../../../src/lab/chistributed/threads.js';
 import type { InForce } from '../../../src/lab/faults/nemesis.js';
 
 const nodes = ['a', 'b', 'c'];
@@ -18,7 +18,7 @@ async function open(names: readonly string[] = nodes): Promise<Cluster> {
     logLevel: 'warning',
     clock: systemClock,
   } as const;
-  return (await new Threads().prepare(names, new Printer(output))(1)) as Cluster;
+  return (await new ThreadRuntime().prepare(names, new Printer(output))(1)) as Cluster;
 }
 
 async function running(names: readonly string[] = nodes): Promise<Cluster> {

@@ -64,7 +64,7 @@ export const timing = {
 } as const;
 
 /** The most responses buffered until the broker acknowledges the node, which may never happen. */
-const earlyMax = 10_000;
+const earlyResponsesMax = 10_000;
 
 export const entryBytesMax: number = 2 ** 20;
 
@@ -79,7 +79,7 @@ export class BrokerNode implements Disposable {
   readonly #client: NodeClient;
   readonly #ticks: TickCounter;
   /** Responses that are buffered until the broker acknowledges this node. */
-  #early: RecordFields[] = [];
+  #earlyResponses: RecordFields[] = [];
   #replica: Replica | undefined;
   #announcing: Timer | undefined;
   #ticking: Timer | undefined;
@@ -176,8 +176,8 @@ export class BrokerNode implements Disposable {
     this.#options.log(`begins, with ${this.#members.all.length - 1} peers`);
     this.#ticks.take(this.#options.clock.nowMs());
     this.#replica = this.#boot();
-    for (const response of this.#early) this.#options.send(response);
-    this.#early = [];
+    for (const response of this.#earlyResponses) this.#options.send(response);
+    this.#earlyResponses = [];
     this.turn();
     this.#tickLater();
   }
@@ -239,7 +239,7 @@ export class BrokerNode implements Disposable {
     const message = { type: `${type}Response`, id, ...(await this.#client.execute(request)) };
     this.#options.log(`answers ${JSON.stringify(message)}`);
     if (this.#replica !== undefined) this.#options.send(message);
-    else if (this.#early.length < earlyMax) this.#early.push(message);
+    else if (this.#earlyResponses.length < earlyResponsesMax) this.#earlyResponses.push(message);
   }
 
   #receiveFromPeer(message: RecordFields): void {

@@ -1,7 +1,7 @@
 /**
  * The table of commands in `.chi` scripts, with each command's options and handler. Some commands
- * come from the original chistributed simulator (`both`, `onText`), and the others are balsa's
- * extensions (`ours`). The handlers for `get`, `set`, `wait`, `seed` and `quit` are also here.
+ * come from the original chistributed simulator (`originalCommand`, `rawTextCommand`), and the others are balsa's
+ * extensions (`extensionCommand`). The handlers for `get`, `set`, `wait`, `seed` and `quit` are also here.
  */
 
 import { PythonError } from '../python.js';
@@ -29,7 +29,7 @@ export type Command = {
    * Whether the original chistributed has this command. Scripts meant for both tools must avoid the
    * others.
    */
-  readonly isOfTool: boolean;
+  readonly isInOriginal: boolean;
 } & (
   | { readonly options: readonly OptionSpec[]; readonly act: Act }
   /** A command without options receives the rest of the line unparsed. */
@@ -52,45 +52,48 @@ const verbose: OptionSpec = { short: '-v', long: '--verbose', takes: 'nothing' }
 const failedToo: OptionSpec = { short: '-f', long: '--include-failed-nodes', takes: 'nothing' };
 
 export const commands: ReadonlyMap<string, Command> = new Map([
-  ['start', both([nodeId, noWait], start)],
-  ['get', both([nodeId, key, wait], (run, options) => request(run, 'get', options))],
-  ['set', both([nodeId, key, value, wait], (run, options) => request(run, 'set', options))],
-  ['wait', both([time], sleep)],
-  ['fail_node', both([nodeId], failNode)],
-  ['recover_node', both([nodeId, deliver], recoverNode)],
-  ['create_partition', both([name, side1, side2], createPartition)],
-  ['remove_partition', both([name, deliver], removePartition)],
-  ['show_queue', both([verbose], showQueue)],
-  ['show_partitions', both([failedToo], showPartitions)],
-  ['crash', ours([nodeId], crash)],
-  ['restart', ours([nodeId], restart)],
-  ['pause', ours([nodeId], pause)],
-  ['resume', ours([nodeId], resume)],
-  ['delay', ours([nodeId, time], delay)],
-  ['drop', ours([nodeId, rate], drop)],
-  ['leader', ours([wait], showLeader)],
-  ['status', ours([], showStatus)],
-  ['logs', ours([nodeId], showLogs)],
-  ['seed', ours([seed], showSeed)],
-  ['send_msg', onText(sendMessage)],
-  ['load', onText((run, file) => run.script.load(file, { isRelative: false }))],
-  ['_relative_load', onText((run, file) => run.script.load(file, { isRelative: true }))],
-  ['quit', onText(quit)],
+  ['start', originalCommand([nodeId, noWait], start)],
+  ['get', originalCommand([nodeId, key, wait], (run, options) => request(run, 'get', options))],
+  [
+    'set',
+    originalCommand([nodeId, key, value, wait], (run, options) => request(run, 'set', options)),
+  ],
+  ['wait', originalCommand([time], sleep)],
+  ['fail_node', originalCommand([nodeId], failNode)],
+  ['recover_node', originalCommand([nodeId, deliver], recoverNode)],
+  ['create_partition', originalCommand([name, side1, side2], createPartition)],
+  ['remove_partition', originalCommand([name, deliver], removePartition)],
+  ['show_queue', originalCommand([verbose], showQueue)],
+  ['show_partitions', originalCommand([failedToo], showPartitions)],
+  ['crash', extensionCommand([nodeId], crash)],
+  ['restart', extensionCommand([nodeId], restart)],
+  ['pause', extensionCommand([nodeId], pause)],
+  ['resume', extensionCommand([nodeId], resume)],
+  ['delay', extensionCommand([nodeId, time], delay)],
+  ['drop', extensionCommand([nodeId, rate], drop)],
+  ['leader', extensionCommand([wait], showLeader)],
+  ['status', extensionCommand([], showStatus)],
+  ['logs', extensionCommand([nodeId], showLogs)],
+  ['seed', extensionCommand([seed], showSeed)],
+  ['send_msg', rawTextCommand(sendMessage)],
+  ['load', rawTextCommand((run, file) => run.script.load(file, { isRelative: false }))],
+  ['_relative_load', rawTextCommand((run, file) => run.script.load(file, { isRelative: true }))],
+  ['quit', rawTextCommand(quit)],
 ]);
 
 /** Commands of the original that would run external programs. balsa recognizes and rejects them. */
 export const rejectedCommands: ReadonlySet<string> = new Set(['shell', 'edit', 'py', 'pyscript']);
 
-function both(options: readonly OptionSpec[], act: Act): Command {
-  return { isOfTool: true, options, act };
+function originalCommand(options: readonly OptionSpec[], act: Act): Command {
+  return { isInOriginal: true, options, act };
 }
 
-function ours(options: readonly OptionSpec[], act: Act): Command {
-  return { isOfTool: false, options, act };
+function extensionCommand(options: readonly OptionSpec[], act: Act): Command {
+  return { isInOriginal: false, options, act };
 }
 
-function onText(act: ActOnText): Command {
-  return { isOfTool: true, act };
+function rawTextCommand(act: ActOnText): Command {
+  return { isInOriginal: true, act };
 }
 
 function quit(run: Run): void {

@@ -20,7 +20,7 @@ export async function failNode(run: Run, options: ParsedOptions): Promise<void> 
   if (node === undefined) return;
   const { id, state } = node;
   if (state === 'partitioned') {
-    run.printer.excuse();
+    run.printer.ignoreMistakesInLine();
     throw chistributedException(`Node ${id} is already in a failed state`);
   }
   if (state !== 'running') {
@@ -40,7 +40,7 @@ export async function recoverNode(run: Run, options: ParsedOptions): Promise<voi
   if (node === undefined) return;
   const { id, state } = node;
   if (state !== 'partitioned') {
-    run.printer.excuse();
+    run.printer.ignoreMistakesInLine();
     throw chistributedException(`Node ${id} is not in a failed state`);
   }
   const name = `${failurePrefix}${id}#`;
@@ -66,7 +66,7 @@ export async function createPartition(run: Run, { texts }: ParsedOptions): Promi
     return;
   }
   const isCut = side1.some((one) => side2.some((other) => other !== one));
-  if (!isCut) run.printer.shortfall('the partition cuts no link');
+  if (!isCut) run.printer.recordSilentMistake('the partition cuts no link');
   await cut(run, name, side1, side2);
 }
 

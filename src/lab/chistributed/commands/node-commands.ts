@@ -36,25 +36,25 @@ export async function restart(run: Run, options: ParsedOptions): Promise<void> {
 
 /** Handles `crash`: kills the node. A partitioned node stays partitioned. */
 export async function crash(run: Run, options: ParsedOptions): Promise<void> {
-  const node = await toRunning(run, options, (cluster, ids) => {
+  const node = await applyToRunningNode(run, options, (cluster, ids) => {
     return cluster.crash(ids, { restart: false });
   });
   if (node?.state === 'running') node.state = 'crashed';
 }
 
 export async function pause(run: Run, options: ParsedOptions): Promise<void> {
-  await toRunning(run, options, (cluster, ids) => cluster.pause(ids));
+  await applyToRunningNode(run, options, (cluster, ids) => cluster.pause(ids));
 }
 
 export async function resume(run: Run, options: ParsedOptions): Promise<void> {
-  await toRunning(run, options, (cluster, ids) => cluster.resume(ids));
+  await applyToRunningNode(run, options, (cluster, ids) => cluster.resume(ids));
 }
 
 /**
  * Applies `act` to the running node that `-n` names, and resolves to that node. Prints an error if
  * there is no such running node.
  */
-async function toRunning(
+async function applyToRunningNode(
   run: Run,
   options: ParsedOptions,
   act: (cluster: ScriptCluster, ids: readonly string[]) => unknown,
