@@ -5,10 +5,10 @@
  * and scripts, and returns the same exit codes, but runs the scripts on a balsa cluster in this
  * process.
  */
-import { runTool } from './chi/chistributed-program.js';
+import { runChistributed } from './chi/chistributed-program.js';
 import { Interruption } from './terminal/interruption.js';
 import { createTerminal } from './terminal/terminal.js';
 
 using interruption = new Interruption();
 const terminal = createTerminal(interruption.signal);
-process.exitCode = await runTool(process.argv.slice(2), { terminal, interruption });
+process.exitCode = await runChistributed(process.argv.slice(2), { terminal, interruption });

@@ -53,23 +53,30 @@ const defaultCommand = 'start';
  * Commands that only display something. A closed output pipe counts as success for them, because
  * the reader got what it wanted, as in `balsa keys | head`.
  */
-const viewers: readonly unknown[] = ['start', 'dashboard', 'top', 'explain', 'keys', 'watch'];
+const displayCommands: readonly unknown[] = [
+  'start',
+  'dashboard',
+  'top',
+  'explain',
+  'keys',
+  'watch',
+];
 
 /** Runs the command that `args` names and resolves to its exit code. Never rejects. */
 export async function runCommandLine(
   args: readonly string[],
   context: CommandContext,
 ): Promise<number> {
-  const words = withCommand(args);
+  const words = expandShorthands(args);
   const code = await runProgram(words, context, createProgram);
-  return code === exitCode.brokenPipe && viewers.includes(words[0]) ? exitCode.ok : code;
+  return code === exitCode.brokenPipe && displayCommands.includes(words[0]) ? exitCode.ok : code;
 }
 
 /**
  * Expands shorthands so that the arguments begin with a command name: `balsa --nodes 5` becomes
  * `balsa start --nodes 5`, and `balsa bench --peers etcd` becomes `balsa bench etcd`.
  */
-function withCommand(args: readonly string[]): readonly string[] {
+function expandShorthands(args: readonly string[]): readonly string[] {
   const [first] = args;
   const others = without(args, '--peers', 'etcd');
   if (first === 'bench' && others.length < args.length) {

@@ -20,23 +20,23 @@ const dashes = /[\u2010-\u2015\u2212\ufe58\ufe63\uff0d]/g;
 const curlyQuoted = /^[“”„‘‚][^ ]*$/;
 
 /** Names of the positional arguments that hold arbitrary user text. */
-const freeTexts = ['value', 'command'];
-const mayBeEmpty = [...freeTexts, 'key', 'prefix'];
+const freeTextArguments = ['value', 'command'];
+const mayBeEmpty = [...freeTextArguments, 'key', 'prefix'];
 
 /**
  * Checks the arguments of `command`, recursing into the subcommand if they name one. Throws
  * `RAFT_INVALID_OPTION`. Mistakes that Commander detects itself are left to Commander.
  */
-export function checkWords(command: Command, words: readonly string[]): void {
+export function checkArguments(command: Command, words: readonly string[]): void {
   const given = new Map<Flag, string | undefined>();
   let operands = 0;
   for (let at = 0; at < words.length && words[at] !== '--'; at += 1) {
     const word = words[at] ?? '';
-    const below = command.commands.find((one) => one.name() === word);
-    if (below !== undefined && operands === 0) {
+    const subcommand = command.commands.find((one) => one.name() === word);
+    if (subcommand !== undefined && operands === 0) {
       const [early] = given.keys();
       if (early) throw invalidOption(`${early.long}`, `stands before ${word}`, `it after ${word}`);
-      checkWords(below, words.slice(at + 1));
+      checkArguments(subcommand, words.slice(at + 1));
       return;
     }
     if (['-h', '--help', '-V', '--version'].includes(word)) return;
@@ -91,7 +91,7 @@ function checkOperand(command: Command, word: string, at: number): void {
   if (name === undefined) return;
   // An empty path would resolve to the working directory.
   if (word === '' && !mayBeEmpty.includes(name)) throw invalidOption(name, 'is empty', 'a word');
-  if (curlyQuoted.test(word) && !freeTexts.includes(name)) {
+  if (curlyQuoted.test(word) && !freeTextArguments.includes(name)) {
     throw invalidValue(name, word, `straight quotes, ${literal}`);
   }
 }

@@ -5,7 +5,7 @@
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../base/errors.js';
 import { printableLines } from '../base/runtime/printable.js';
-import { checkWords } from './command-words.js';
+import { checkArguments } from './command-words.js';
 import type { Terminal } from './terminal/terminal.js';
 
 /** The exit codes of `balsa`. */
@@ -66,7 +66,7 @@ export async function runProgram(
     ended = code;
   });
   try {
-    checkWords(program, args);
+    checkArguments(program, args);
     await program.parseAsync(args, { from: 'user' });
     // A command that ran to completion keeps its own exit code, even if its output pipe was closed.
     const isDone = interruption.exitCode === exitCode.brokenPipe && ended !== exitCode.interrupted;

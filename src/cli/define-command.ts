@@ -69,9 +69,9 @@ export function define<S extends Settings, Words extends readonly unknown[], Oth
 
 function addSettings(command: Command, settings: Settings): void {
   for (const [name, setting] of Object.entries(settings)) {
-    const { help, default: standard } = setting;
-    if (typeof standard === 'boolean') {
-      command.addOption(new Flag(standard ? `--no-${kebab(name)}` : flagOf(name), help));
+    const { help, default: defaultValue } = setting;
+    if (typeof defaultValue === 'boolean') {
+      command.addOption(new Flag(defaultValue ? `--no-${kebab(name)}` : flagOf(name), help));
       continue;
     }
     command.addOption(new ValueFlag(name, setting));
@@ -86,10 +86,10 @@ export class ValueFlag extends Flag {
   readonly setting: Setting<unknown>;
 
   constructor(name: string, setting: Setting<unknown>) {
-    const { help, expected, isBare = false, default: standard } = setting;
+    const { help, expected, isBare = false, default: defaultValue } = setting;
     const value = isBare ? '[value]' : '<value>';
-    const otherwise = standard === undefined ? '' : ` (default: ${standard})`;
-    super(`${flagOf(name)} ${value}`, `${help}: ${expected}${otherwise}`);
+    const defaultHint = defaultValue === undefined ? '' : ` (default: ${defaultValue})`;
+    super(`${flagOf(name)} ${value}`, `${help}: ${expected}${defaultHint}`);
     this.setting = setting;
     this.makeOptionMandatory(!('default' in setting));
   }
@@ -105,7 +105,10 @@ function readSettings<S extends Settings>(
 ): ValuesOf<S> {
   const read = ([name, setting]: [string, Setting<unknown>]): [string, unknown] => {
     const word = flags[name];
-    return [name, word === undefined ? setting.default : readWord(setting, flagOf(name), word)];
+    return [
+      name,
+      word === undefined ? setting.default : parseArgument(setting, flagOf(name), word),
+    ];
   };
   return Object.fromEntries(Object.entries(settings).map(read)) as ValuesOf<S>;
 }
@@ -114,7 +117,7 @@ function readSettings<S extends Settings>(
  * Parses one command-line argument with an option's validator, first as a number if it looks like
  * one and then as it is. Throws a `RAFT_INVALID_OPTION` error that mentions `name`.
  */
-export function readWord<T>({ accept, expected }: Option<T>, name: string, word: unknown): T {
+export function parseArgument<T>({ accept, expected }: Option<T>, name: string, word: unknown): T {
   // `1_000` counts as a number, but `1e3` does not.
   const isNumber = typeof word === 'string' && /^(?:\d[\d_]*|\d*\.\d+)$/.test(word);
   const number = isNumber ? accept(Number(word.replaceAll('_', '')), name) : undefined;

@@ -13,7 +13,7 @@ import { readInput } from './input-file.js';
 import type { Output } from './terminal/terminal.js';
 
 /** What happened in the cluster while a history was recorded: its faults (`bands`) and leaders. */
-export interface ClusterStory {
+export interface FaultsAndLeaders {
   readonly bands: readonly Band[];
   readonly leaders: readonly PageLeader[];
 }
@@ -32,7 +32,10 @@ export function faultsFile(history: string): string {
  * Reads the faults and leaders for the history at path `history`. A missing file yields empty
  * lists. Invalid lines are skipped with a warning, since the data is only for display.
  */
-export async function storyOf(history: string, stderr?: Output): Promise<ClusterStory> {
+export async function readFaultsAndLeaders(
+  history: string,
+  stderr?: Output,
+): Promise<FaultsAndLeaders> {
   const file = faultsFile(history);
   const warn = (what: string): void => {
     stderr?.write(`balsa: ${printable(`not shown from ${file}: ${what}`)}\n`);
@@ -69,9 +72,9 @@ function itemOf(text: string, line: number): Band | PageLeader {
   }
   // Reject unknown keys when `until` is absent: with a misspelt `until`, the interval would appear
   // to last until the end of the history.
-  const [stranger] = until === undefined ? Object.keys(others) : [];
-  if (stranger !== undefined)
-    throw invalidLine(`"until" beside or instead of ${formatValue(stranger)}`);
+  const [unknownKey] = until === undefined ? Object.keys(others) : [];
+  if (unknownKey !== undefined)
+    throw invalidLine(`"until" beside or instead of ${formatValue(unknownKey)}`);
   const time = { at, until: until ?? undefined };
   if (typeof name === 'string') return { name, ...time };
   if (typeof leader === 'string' && Number.isInteger(term)) return { leader, term, ...time };

@@ -1,7 +1,7 @@
 /**
  * Lets a CLI command use a data directory that no process has open, by running the cluster's nodes
  * in a child process (the host) and connecting to it as a client. This file contains both sides:
- * `openAsReader` for the command, and `runHostProcess` for the child.
+ * `openWithChildHost` for the command, and `runHostProcess` for the child.
  *
  * The host must release the directory as soon as the user's application wants to open it. The
  * command cannot guarantee that itself: users suspend read commands or leave them blocked behind a
@@ -15,7 +15,7 @@ import { builtFile } from '../built-file.js';
 import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/shared/operator.js';
 
 /** The parameters of the child process, passed as JSON in its first argument. */
-type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {
+type HostParameters = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {
   readonly dataDir: string;
 };
 
@@ -23,12 +23,15 @@ type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {
  * Connects to the cluster in `dataDir` like `openAsOperator`, except that this process never owns
  * the directory. If no process is running the cluster, a child process is forked to host it.
  */
-export async function openAsReader(dataDir: string, options: OperatorOptions): Promise<Operator> {
+export async function openWithChildHost(
+  dataDir: string,
+  options: OperatorOptions,
+): Promise<Operator> {
   const { timeoutMs, mayUpgrade = false, seed, signal } = options;
   const exits = new Map<ChildProcess, Promise<unknown>>();
   const delegate = async (): Promise<void> => {
-    const order: Order = { dataDir, timeoutMs, mayUpgrade, seed };
-    const child = fork(builtFile('workers/directory-host.js'), [JSON.stringify(order)], {
+    const parameters: HostParameters = { dataDir, timeoutMs, mayUpgrade, seed };
+    const child = fork(builtFile('workers/directory-host.js'), [JSON.stringify(parameters)], {
       detached: true,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       ...{ windowsHide: true },
@@ -83,10 +86,10 @@ function untilOpen(child: ChildProcess): Promise<void> {
  * disconnects.
  */
 export async function runHostProcess(): Promise<void> {
-  const { dataDir, ...options } = JSON.parse(process.argv[2] ?? '') as Order;
-  const left = new AbortController();
-  process.once('disconnect', () => left.abort());
-  const { signal } = left;
+  const { dataDir, ...options } = JSON.parse(process.argv[2] ?? '') as HostParameters;
+  const disconnected = new AbortController();
+  process.once('disconnect', () => disconnected.abort());
+  const { signal } = disconnected;
   const respond = (error?: ErrorRecord): Promise<unknown> =>
     new Promise((resolve) => process.send?.({ error }, resolve));
   try {

@@ -24,7 +24,7 @@ export async function readInput(path: string): Promise<string> {
  * Like `readInput`, for a file that balsa wrote itself and that may be truncated in the middle of a
  * character. The only modification expected is a conversion to CRLF line endings, as git may do.
  */
-export async function readWritten(path: string): Promise<string> {
+export async function readGeneratedFile(path: string): Promise<string> {
   await rejectSpecialFile(path);
   return (await readFile(path, 'utf8')).replaceAll('\r\n', '\n');
 }

@@ -11,13 +11,13 @@ import { Reigns } from '../lab/recording/reigns.js';
 import type { ClusterEvent } from '../status/event.js';
 
 export class LeaderWatch implements Disposable {
-  readonly #reigns = new Reigns();
+  readonly #leaderTerms = new Reigns();
   readonly #listener: Disposable;
 
   constructor(cluster: Cluster) {
     const atMs = systemClock.nowMs();
     for (const { id: leader, role, currentTerm: term } of cluster.status().nodes) {
-      if (role === 'leader') this.#reigns.lead(leader, term, atMs);
+      if (role === 'leader') this.#leaderTerms.lead(leader, term, atMs);
     }
     this.#listener = cluster.onAny((event) => this.#handleEvent(event));
   }
@@ -28,7 +28,7 @@ export class LeaderWatch implements Disposable {
    * omitted.
    */
   leaders(nanoseconds: (atMs: number) => number): PageLeader[] {
-    return this.#reigns.all.flatMap(({ id: leader, term, from, to }) => {
+    return this.#leaderTerms.all.flatMap(({ id: leader, term, from, to }) => {
       const at = Math.max(0, nanoseconds(from));
       if (to === Number.POSITIVE_INFINITY) return { leader, term, at };
       const until = nanoseconds(to);
@@ -42,13 +42,13 @@ export class LeaderWatch implements Disposable {
 
   #handleEvent(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') {
-      this.#reigns.lead(event.nodeId, event.term, event.at);
+      this.#leaderTerms.lead(event.nodeId, event.term, event.at);
     } else if (
       event.kind === 'leader-stepped-down' ||
       event.kind === 'node-down' ||
       event.kind === 'node-removed'
     ) {
-      this.#reigns.end(event.nodeId, event.at);
+      this.#leaderTerms.end(event.nodeId, event.at);
     }
   }
 }

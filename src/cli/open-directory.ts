@@ -1,7 +1,7 @@
 /**
  * Opens the store in a data directory for a CLI command. If a process is already running that
  * cluster, the command connects to it as a client. Otherwise the directory is "closed", and the
- * command's `Use` decides what happens:
+ * command's `DirectoryUse` decides what happens:
  *
  *     use    commands                                if the directory is closed
  *     ask    status, member list                     nothing starts; the command reads the files
@@ -41,12 +41,12 @@ import {
 import { type CopyAtRest, copyAtRest, isNodeFile } from '../storage/directory/directory-copy.js';
 import { hasOtherOwner, otherOwner } from '../storage/directory/directory-owner.js';
 import { dataFormat } from '../storage/format.js';
-import { openAsReader } from './host-process.js';
+import { openWithChildHost } from './host-process.js';
 
 /** How a command intends to use a data directory. See the table at the top of this file. */
-export type Use = 'ask' | 'read' | 'hold' | 'write' | 'try';
+export type DirectoryUse = 'ask' | 'read' | 'hold' | 'write' | 'try';
 
-export interface Opening extends Omit<OperatorOptions, 'mayHost' | 'delegate'> {
+export interface OpenDirectoryOptions extends Omit<OperatorOptions, 'mayHost' | 'delegate'> {
   /**
    * Cluster options that must not be recorded in the real directory. If they are set, a `read` of a
    * closed directory always runs on a copy.
@@ -83,36 +83,37 @@ const pollIntervalMs = 200;
  */
 export function openDirectory(
   dataDir: string,
-  use: Exclude<Use, 'ask'>,
-  opening: Opening,
+  use: Exclude<DirectoryUse, 'ask'>,
+  opening: OpenDirectoryOptions,
 ): Promise<OpenedDirectory>;
 export function openDirectory(
   dataDir: string,
-  use: Use,
-  opening: Opening,
+  use: DirectoryUse,
+  opening: OpenDirectoryOptions,
 ): Promise<OpenedDirectory | undefined>;
 export async function openDirectory(
   dataDir: string,
-  use: Use,
-  opening: Opening,
+  use: DirectoryUse,
+  opening: OpenDirectoryOptions,
 ): Promise<OpenedDirectory | undefined> {
   if (use === 'write') return await openAsOperator(dataDir, opening);
-  if (use === 'hold') return await openAsReader(dataDir, opening);
+  if (use === 'hold') return await openWithChildHost(dataDir, opening);
   if (use === 'try') return await openCopy(dataDir, opening);
   if (use === 'read' && !opening.onCopy && isHarmlessToRun(storedClusterIn(dataDir))) {
     // Fall back to a copy if the disk is full, or if root cannot switch to the directory's owner
     // because that user may not read balsa's own code.
-    const failures = unless('RAFT_STORAGE_FAILED', 'RAFT_ACCESS_DENIED');
-    const operator = await openAsReader(dataDir, opening).catch(failures);
+    const failures = ignoreCodes('RAFT_STORAGE_FAILED', 'RAFT_ACCESS_DENIED');
+    const operator = await openWithChildHost(dataDir, opening).catch(failures);
     if (operator !== undefined) return operator;
   }
   for (let tries = 1; ; tries += 1) {
     const joining = openAsOperator(dataDir, { ...opening, mayHost: false });
-    const operator = await joining.catch(unless('RAFT_NODE_DOWN'));
-    if (operator?.hasSign === false) return { ...operator, outdated: () => closingOf(operator) };
+    const operator = await joining.catch(ignoreCodes('RAFT_NODE_DOWN'));
+    if (operator?.hasSign === false)
+      return { ...operator, outdated: () => hostExitSignalOf(operator) };
     if (operator !== undefined || use === 'ask') return operator;
-    const overtaken = tries < triesMax ? unless('RAFT_STORAGE_LOCKED') : undefined;
-    const copy = await openCopy(dataDir, opening).catch(overtaken);
+    const ignoreLocked = tries < triesMax ? ignoreCodes('RAFT_STORAGE_LOCKED') : undefined;
+    const copy = await openCopy(dataDir, opening).catch(ignoreLocked);
     if (copy !== undefined) return copy;
   }
 }
@@ -121,7 +122,7 @@ export async function openDirectory(
  * Opens a closed directory exclusively for this process, or bootstraps a new cluster in it. The
  * directory is not released even if an application wants it.
  */
-export async function openAlone(dataDir: string, given: ClusterOptions): Promise<Cluster> {
+export async function openExclusively(dataDir: string, given: ClusterOptions): Promise<Cluster> {
   if (clusterIn(dataDir) === undefined) return await openRaw({ ...given, dataDir });
   const stored = closedClusterIn(dataDir);
   checkUpgrade(dataDir, stored, { mayUpgrade: true });
@@ -180,7 +181,7 @@ function isHarmlessToRun({ format, isPartial, nodes, options }: StoredCluster): 
 }
 
 /** Returns a signal that aborts when no process is running the cluster any more. */
-function closingOf({ store }: Operator): AbortSignal {
+function hostExitSignalOf({ store }: Operator): AbortSignal {
   const closed = new AbortController();
   store.on('takeover-failed', ({ code }) => {
     if (code === 'RAFT_NODE_DOWN') closed.abort();
@@ -189,7 +190,7 @@ function closingOf({ store }: Operator): AbortSignal {
 }
 
 /** Copies a closed directory and runs its cluster on the copy, which `close` deletes. */
-async function openCopy(dataDir: string, opening: Opening): Promise<OpenedDirectory> {
+async function openCopy(dataDir: string, opening: OpenDirectoryOptions): Promise<OpenedDirectory> {
   const { timeoutMs: requestTimeoutMs } = opening;
   const given = { ...(requestTimeoutMs && { requestTimeoutMs }), ...opening.onCopy };
   const options = rawOptionsOf(optionsOf(closedClusterIn(dataDir), given));
@@ -260,7 +261,7 @@ function closedClusterIn(dataDir: string): StoredCluster {
 /**
  * Returns a `catch` handler that turns these error codes into `undefined` and rethrows the rest.
  */
-function unless(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
+function ignoreCodes(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
   return (error) => {
     if (!codes.some((code) => isRaftError(error, code))) throw error;
   };

@@ -1,7 +1,7 @@
 /**
  * Checks and writes the output files and directories that a user passes to a CLI command.
  *
- * A command checks its outputs (`tryFile`, `tryFolder`) before it does any work, because a bad path
+ * A command checks its outputs (`checkOutputFile`, `prepareOutputDirectory`) before it does any work, because a bad path
  * discovered at the end would waste the whole run. An existing file is overwritten only if it is
  * empty or looks like the same kind of output. Every failure is reported as `RAFT_INVALID_OPTION`.
  */
@@ -26,7 +26,7 @@ import { codeOf } from '../base/system/system.js';
  * existing file that starts differently is never overwritten, since it may be an input, such as a
  * history accidentally placed after `--html`.
  */
-const beginnings = {
+const signatures = {
   '--csv': 'nodes,',
   '--history': '{"',
   '--html': '<!doctype html>',
@@ -37,7 +37,7 @@ const beginnings = {
   'the backup': 'balsaBAK',
 } as const;
 
-type Output = keyof typeof beginnings;
+type Output = keyof typeof signatures;
 
 /**
  * Runs `write`, and converts any failure into a `RAFT_INVALID_OPTION` error that names `option`.
@@ -54,9 +54,9 @@ export async function writeFor(option: string, write: () => Promise<unknown>): P
   }
 }
 
-/** Writes a whole file. Rejects as `tryFile` does. */
+/** Writes a whole file. Rejects as `checkOutputFile` does. */
 export async function writeOutput(option: Output, file: string, text: string): Promise<void> {
-  await tryFile(option, file);
+  await checkOutputFile(option, file);
   await writeFor(option, () => writeFile(file, text));
 }
 
@@ -66,25 +66,25 @@ export async function writeOutput(option: Output, file: string, text: string): P
  * directory is written in place instead.
  */
 export async function replaceOutput(option: Output, file: string, text: string): Promise<void> {
-  await tryFile(option, file);
+  await checkOutputFile(option, file);
   const found = lstatSync(file, { throwIfNoEntry: false });
   const mayRename = await access(dirname(file), constants.W_OK).then(
     () => found?.isFile() ?? true,
     () => false,
   );
   if (!mayRename) return await writeFor(option, () => writeFile(file, text));
-  const draft = resolve(dirname(file), `.balsa-${process.pid}.tmp`);
+  const temporary = resolve(dirname(file), `.balsa-${process.pid}.tmp`);
   await writeFor(option, async () => {
-    await writeFile(draft, text, { flag: 'wx', mode: found?.mode ?? 0o666 });
-    await whenFree(() => rename(draft, file));
-  }).finally(() => rm(draft, { force: true }));
+    await writeFile(temporary, text, { flag: 'wx', mode: found?.mode ?? 0o666 });
+    await whenFree(() => rename(temporary, file));
+  }).finally(() => rm(temporary, { force: true }));
 }
 
 /**
  * Checks that `file` can be written, without modifying it. Rejects with `RAFT_INVALID_OPTION` if it
  * cannot, or if it holds a different kind of content than this option produces.
  */
-export async function tryFile(option: Output, file: string): Promise<void> {
+export async function checkOutputFile(option: Output, file: string): Promise<void> {
   await rejectUnrelatedFile(option, file);
   await writeFor(option, async () => {
     if (!existsSync(file) && (await isNew(file))) return;
@@ -120,7 +120,7 @@ export async function rejectUnrelatedFile(option: Output, file: string): Promise
   const found = await stat(file).catch(() => undefined);
   if (!found?.isFile() || found.size === 0) return;
   await writeFor(option, async () => {
-    const wanted = beginnings[option];
+    const wanted = signatures[option];
     const handle = await open(file);
     const { buffer } = await handle.read(Buffer.alloc(wanted.length), 0, wanted.length, 0);
     await handle.close();
@@ -130,7 +130,7 @@ export async function rejectUnrelatedFile(option: Output, file: string): Promise
 }
 
 /** Creates the directory if necessary. Rejects with `RAFT_INVALID_OPTION` if it is not writable. */
-export function tryFolder(option: string, folder: string): Promise<void> {
+export function prepareOutputDirectory(option: string, folder: string): Promise<void> {
   return writeFor(option, async () => {
     await mkdir(folder, { recursive: true });
     await access(folder, constants.W_OK);

@@ -1,7 +1,7 @@
 /**
  * Attaches the live views (`balsa dashboard` and `balsa top`) to the cluster in a data directory,
  * which another process is usually running. Also holds two small definitions for other commands
- * that query such a cluster: `Limit` and `hasMajority`.
+ * that query such a cluster: `CallLimit` and `hasMajority`.
  */
 
 import { flag, invalidOption } from '../base/options/options.js';
@@ -13,7 +13,7 @@ import type { MembersView } from '../sharing/socket/operator-messages.js';
 import { openDirectory } from './open-directory.js';
 
 /** The timeout and abort signal of each call to the cluster. */
-export interface Limit {
+export interface CallLimit {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }

@@ -15,7 +15,7 @@ import type { ExportPart } from '../replica/snapshots/export-stream.js';
 import { callGateway } from '../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../status/status.js';
 import type { BackupDescription } from '../storage/descriptions.js';
-import { hasMajority, type Limit } from './running-cluster.js';
+import { type CallLimit, hasMajority } from './running-cluster.js';
 import { rejectIfNewerBackup } from './stale-export.js';
 
 export interface ExportTarget extends Pick<BackupDescription, 'codec'> {
@@ -35,7 +35,7 @@ export interface RunningExport {
 }
 
 /** How many times the export is retried after its source node crashes or is removed. */
-const deathsMax = 2;
+const sourceFailuresMax = 2;
 const retryMs = 100;
 
 /**
@@ -46,14 +46,14 @@ const retryMs = 100;
 export async function exportRunning(
   operator: Operator,
   target: ExportTarget,
-  limit: Limit,
+  limit: CallLimit,
 ): Promise<RunningExport> {
   const minIndex = await confirmedIndex(operator, limit);
   if (minIndex === undefined && !target.allowStale) {
     throw new RaftError('RAFT_NO_QUORUM', 'no majority of its nodes answers');
   }
   const endMs = systemClock.nowMs() + limit.timeoutMs;
-  for (let deaths = 0; ; ) {
+  for (let sourceFailures = 0; ; ) {
     const source = sourceAmong(await callGateway(operator, ['nodes'], limit), minIndex ?? Infinity);
     if (minIndex === undefined) rejectIfNewerBackup(target.file, source.lastApplied);
     try {
@@ -63,10 +63,10 @@ export async function exportRunning(
     } catch (error) {
       // The node may be busy with other exports, so retry until the timeout.
       const mayWait = isRaftError(error, 'RAFT_OVERLOADED') && systemClock.nowMs() < endMs;
-      if (!mayWait) deaths += 1;
+      if (!mayWait) sourceFailures += 1;
       const isGone =
         isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_UNKNOWN_NODE');
-      if (!mayWait && (deaths > deathsMax || !isGone)) throw error;
+      if (!mayWait && (sourceFailures > sourceFailuresMax || !isGone)) throw error;
     }
     await sleep(systemClock, retryMs, limit);
   }
@@ -76,7 +76,7 @@ export async function exportRunning(
  * Returns the commit index as confirmed by ReadIndex, or `undefined` if too many nodes are down or
  * unreachable to form a majority.
  */
-async function confirmedIndex(operator: Operator, limit: Limit): Promise<number | undefined> {
+async function confirmedIndex(operator: Operator, limit: CallLimit): Promise<number | undefined> {
   const members = await callGateway(operator, ['members'], limit);
   if (!hasMajority(members)) return undefined;
   try {
@@ -104,7 +104,7 @@ function sourceAmong(nodes: readonly NodeStatus[], minIndex: number): NodeStatus
 
 interface Source {
   readonly operator: Operator;
-  readonly limit: Limit;
+  readonly limit: CallLimit;
   readonly node: string;
   readonly minIndex: number;
 }

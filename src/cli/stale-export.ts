@@ -15,9 +15,13 @@ export interface Shortfall {
 }
 
 /** Builds the `RAFT_SNAPSHOT_STALE` error for a stale export without `--allow-stale`. */
-export function incomplete(dataDir: string, file: string, { why, advice }: Shortfall): RaftError {
+export function incompleteExportError(
+  dataDir: string,
+  file: string,
+  { why, advice }: Shortfall,
+): RaftError {
   const found = `${dataDir} ${why}, so an export may lack acknowledged writes`;
-  return stale(file, `${found}. ${advice}, or accept an older state with --allow-stale`);
+  return staleError(file, `${found}. ${advice}, or accept an older state with --allow-stale`);
 }
 
 /**
@@ -30,9 +34,9 @@ export function rejectIfNewerBackup(file: string, index: number): void {
   });
   if (present === undefined || present <= index) return;
   const found = `${file} has the state after entry ${present}, and only ${index} can be exported`;
-  throw stale(file, `${found}. Keep it, or name another file`);
+  throw staleError(file, `${found}. Keep it, or name another file`);
 }
 
-function stale(file: string, message: string): RaftError {
+function staleError(file: string, message: string): RaftError {
   return new RaftError('RAFT_SNAPSHOT_STALE', message, { details: { outcome: 'rejected', file } });
 }

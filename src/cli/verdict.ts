@@ -1,7 +1,7 @@
 /**
  * Reports the result of a linearizability check on a history of client operations: as a one-line
- * summary (`sentence`), an HTML page and an exit code. Used by `balsa check`, `balsa chaos` and
- * others. `attempt` and `worstOf` let a command run several steps and combine their exit codes.
+ * summary (`verdictLine`), an HTML page and an exit code. Used by `balsa check`, `balsa chaos` and
+ * others. `runStep` and `worstOf` let a command run several steps and combine their exit codes.
  */
 
 import { counted } from '../base/format/figures.js';
@@ -43,7 +43,7 @@ export function worstOf(codes: readonly number[]): number {
  * because of bad input, the error is printed with `about` appended, and the command can carry on.
  * Any other error is rethrown.
  */
-export async function attempt(
+export async function runStep(
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
   about: string,
   work: () => Promise<number>,
@@ -68,7 +68,7 @@ export async function writePage(file: string, histories: readonly PageHistory[])
 }
 
 /** Summarizes a checked history in one line, whose first word is the verdict. */
-export function sentence({ file, operations, result, seconds }: CheckedHistory): string {
+export function verdictLine({ file, operations, result, seconds }: CheckedHistory): string {
   const { verdict, keys } = result;
   const isUnpartitioned = keys.some(({ key }) => key === undefined);
   const where = isUnpartitioned ? '' : ` on ${counted(keys.length, 'key')}`;

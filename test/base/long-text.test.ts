@@ -2,7 +2,7 @@
 import test from 'ava';
 import { isAddress } from '../../src/base/options/address.js';
 import { oneLine } from '../../src/cli/command.js';
-import { unmarked } from '../../src/cli/commands/store/marked-values.js';
+import { parseTagged } from '../../src/cli/commands/store/marked-values.js';
 import { parseEdn } from '../../src/lab/check/formats/edn.js';
 import { parseLogLine } from '../../src/lab/check/formats/jepsen-log.js';
 import { parseJson } from '../../src/lab/check/json.js';
@@ -63,6 +63,6 @@ test.serial('set does not print the parts of a marked value again at each level'
     return toJSON.call(this);
   };
 
-  t.true(unmarked(json) instanceof Set);
+  t.true(parseTagged(json) instanceof Set);
   t.is(prints, 1);
 });

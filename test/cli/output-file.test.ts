@@ -2,7 +2,7 @@
 import { readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { tryFile } from '../../src/cli/output-file.js';
+import { checkOutputFile } from '../../src/cli/output-file.js';
 import { directoryOf } from '../support/directory.js';
 
 test('a trial leaves no new file, and keeps a link to a file that is not there yet', async (t) => {
@@ -10,9 +10,9 @@ test('a trial leaves no new file, and keeps a link to a file that is not there y
   symlinkSync('today.html', join(directory, 'latest.html'));
   symlinkSync('missing/today.html', join(directory, 'broken.html'));
 
-  await tryFile('--html', join(directory, 'new.html'));
-  await tryFile('--html', join(directory, 'latest.html'));
-  const broken = tryFile('--html', join(directory, 'broken.html'));
+  await checkOutputFile('--html', join(directory, 'new.html'));
+  await checkOutputFile('--html', join(directory, 'latest.html'));
+  const broken = checkOutputFile('--html', join(directory, 'broken.html'));
 
   await t.throwsAsync(broken, { code: 'RAFT_INVALID_OPTION' });
   t.deepEqual(readdirSync(directory).sort(), ['broken.html', 'latest.html']);

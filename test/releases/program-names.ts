@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { sections } from '../../benchmarks/report/sections.js';
-import { runTool } from '../../src/cli/chi/chistributed-program.js';
+import { runChistributed } from '../../src/cli/chi/chistributed-program.js';
 import { nodeHelp } from '../../src/cli/chi/node-arguments.js';
 import { createCluster } from '../../src/index.js';
 import { commands } from '../../src/lab/chistributed/commands/commands.js';
@@ -17,7 +17,7 @@ export async function programNames(root: string): Promise<string[]> {
   return [
     ...Object.keys(bin).map((name) => `command ${name}`),
     ...(await commandNames([])),
-    ...flagsIn((await inProcess(runTool, ['--help'])).stdout, 'balsa-chistributed'),
+    ...flagsIn((await inProcess(runChistributed, ['--help'])).stdout, 'balsa-chistributed'),
     ...flagsIn(nodeHelp, 'balsa-node'),
     ...[...sections.keys()].map((name) => `section balsa bench report ${name}`),
     ...[...commands].flatMap(([name, { options = [] }]) => [

@@ -1,6 +1,6 @@
 /** The page of the commands, from the definitions that parse their words. */
 import type { Command } from 'commander';
-import { createTool } from '../../../src/cli/chi/chistributed-program.js';
+import { createChistributedProgram } from '../../../src/cli/chi/chistributed-program.js';
 import { nodeHelp } from '../../../src/cli/chi/node-arguments.js';
 import { createProgram } from '../../../src/cli/command-line.js';
 import { createOutput, type Terminal } from '../../../src/cli/terminal/terminal.js';
@@ -19,7 +19,7 @@ type CommandWriter = Omit<Writer, 'path'>;
 
 export function commandPage(writer: CommandWriter): string {
   const program = createProgram(terminal, () => undefined);
-  const tool = createTool(terminal, () => undefined);
+  const tool = createChistributedProgram(terminal, () => undefined);
   const chiRows = program.commands.filter((one) => one.name() === 'chi').flatMap(flagRows);
   return blocks(
     heading(1, commandsOutline.title),

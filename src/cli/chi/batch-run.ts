@@ -138,7 +138,7 @@ export async function runBatch(
     for (let next = waiting.shift(); next && !signal.aborted; next = waiting.shift()) {
       const run = await runOnce(next, flags, thread, signal);
       if (signal.aborted) return;
-      if (transcripts !== undefined) await store(transcripts, run, repeat);
+      if (transcripts !== undefined) await saveTranscript(transcripts, run, repeat);
       checkedRuns.push(run);
       onRun(run);
     }
@@ -175,13 +175,13 @@ class RunThread implements AsyncDisposable {
       atomics: 'disabled',
     });
     this.#runs += 1;
-    let isSound = false;
+    let isReusable = false;
     try {
       const run = await this.#pool.run(task, { signal });
-      isSound = run.ended !== 'interrupted';
+      isReusable = run.ended !== 'interrupted';
       return run;
     } finally {
-      if (!isSound || this.#runs >= this.#runsMax) await this[Symbol.asyncDispose]();
+      if (!isReusable || this.#runs >= this.#runsMax) await this[Symbol.asyncDispose]();
     }
   }
 
@@ -218,23 +218,23 @@ async function runOnce(
   } catch (error) {
     const durationMs = systemClock.nowMs() - beganMs;
     const reason = error instanceof Error ? error.message : String(error);
-    const failure = outer.aborted ? overTime(limitMs) : `the thread of the run ended: ${reason}`;
+    const failure = outer.aborted ? timeoutText(limitMs) : `the thread of the run ended: ${reason}`;
     return { script, number, durationMs, run: undefined, failure };
   }
 }
 
 /** Returns why a run failed, or `undefined` if it passed. */
 function failureOf(run: BatchRun, script: BatchScript, limitMs: number): string | undefined {
-  if (run.ended === 'interrupted') return overTime(limitMs);
+  if (run.ended === 'interrupted') return timeoutText(limitMs);
   if (run.ended === 'node-crashed') return 'a node crashed while it started';
   if (run.exitCode !== 0) return `exit code ${run.exitCode}: ${(run.stdout + run.stderr).trim()}`;
   const departure = script.expectation?.firstMismatch(run.stdout);
-  if (departure !== undefined) return departureText(departure);
+  if (departure !== undefined) return mismatchText(departure);
   const mistake = run.mistakes.find(({ isInOutput }) => !(isInOutput && script.expectation));
   return mistake && mistakeText(mistake);
 }
 
-function departureText({ line, expected, found }: Mismatch): string {
+function mismatchText({ line, expected, found }: Mismatch): string {
   const quoted = (text: string): string => `'${text}'`;
   const wanted = expected.length === 0 ? 'the end' : expected.map(quoted).join(' or ');
   const seen = found === undefined ? 'the end' : quoted(found);
@@ -256,14 +256,14 @@ function causeOf(expected: readonly string[], found: string): string | undefined
   return alike && `they ${firstDifference(found, alike)}`;
 }
 
-function overTime(limitMs: number): string {
+function timeoutText(limitMs: number): string {
   return `did not finish within ${limitMs / 1_000} s`;
 }
 
 /**
  * Saves a run's standard output as `NAME.7.out`, and its standard error, if any, as `NAME.7.err`.
  */
-async function store(
+async function saveTranscript(
   folder: string,
   { script, number, run }: CheckedRun,
   of: number,

@@ -18,7 +18,7 @@ import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { clusterSeed } from '../../cluster/options.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
-import { tryFile, tryFolder, writeOutput } from '../output-file.js';
+import { checkOutputFile, prepareOutputDirectory, writeOutput } from '../output-file.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { batchJson, batchJunit, batchTap, batchText } from './batch-report.js';
@@ -81,8 +81,9 @@ async function run(
   // Imported lazily to keep the startup of other commands fast.
   const { findScripts, runBatch } = await import('./batch-run.js');
   const scripts = await findScripts(folder);
-  if (flags.transcripts !== undefined) await tryFolder('--transcripts', flags.transcripts);
-  if (flags.junit !== undefined) await tryFile('--junit', flags.junit);
+  if (flags.transcripts !== undefined)
+    await prepareOutputDirectory('--transcripts', flags.transcripts);
+  if (flags.junit !== undefined) await checkOutputFile('--junit', flags.junit);
   const total = scripts.length * flags.repeat;
   let done = 0;
   let failed = 0;

@@ -10,12 +10,15 @@ import { addChiOptions, type ChiOptions } from './options.js';
 import { runChi, strictConfiguration } from './session.js';
 
 /** Runs `balsa-chistributed` with these arguments and resolves to its exit code. Never rejects. */
-export function runTool(args: readonly string[], context: CommandContext): Promise<number> {
-  return runProgram(args, context, createTool);
+export function runChistributed(args: readonly string[], context: CommandContext): Promise<number> {
+  return runProgram(args, context, createChistributedProgram);
 }
 
 /** Builds the Commander program. `end` receives its exit code. */
-export function createTool(terminal: Terminal, end: (exitCode: number) => void): Command {
+export function createChistributedProgram(
+  terminal: Terminal,
+  end: (exitCode: number) => void,
+): Command {
   return addChiOptions(new Command('balsa-chistributed'))
     .description('Runs scripts of chistributed 0.2.0 on a cluster in this process.')
     .helpOption('--help', 'print this help')

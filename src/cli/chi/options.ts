@@ -39,10 +39,10 @@ export function addChiOptions(command: Command): Command {
     });
 }
 
-/** Adds `--config-file` and `--config`. `standard` describes the default in the help text. */
-export function addConfigOptions(command: Command, standard: string): Command {
+/** Adds `--config-file` and `--config`. `defaultText` describes the default in the help text. */
+export function addConfigOptions(command: Command, defaultText: string): Command {
   return command
-    .option('--config-file <file>', `YAML file that lists the nodes (default: ${standard})`)
+    .option('--config-file <file>', `YAML file that lists the nodes (default: ${defaultText})`)
     .option(
       '-c, --config <name=value>',
       'set one entry, such as nodes="a b c"; repeatable',

@@ -63,8 +63,10 @@ export async function runChi(
     },
   );
   // The original tool's error text names neither the file nor the line, so report those separately.
-  const unplaced = mistakes.filter(({ isInOutput, where }) => isInOutput && !/^input:/.test(where));
-  if (!options.isStrict) await reportMistakes(terminal, unplaced, run);
+  const withoutLocation = mistakes.filter(
+    ({ isInOutput, where }) => isInOutput && !/^input:/.test(where),
+  );
+  if (!options.isStrict) await reportMistakes(terminal, withoutLocation, run);
   return exitCode;
 }
 
@@ -80,9 +82,11 @@ export async function reportMistakes(
   const file = script.replace(/(?:\.chi)?$/, '.expected');
   const expected = mistakes.length === 0 ? '' : await readInput(file).catch(() => '');
   const lines = expected.split('\n');
-  const unmeant = mistakes.filter(({ isInOutput, text }) => !(isInOutput && lines.includes(text)));
-  for (const mistake of unmeant) stderr.write(`balsa: ${mistakeText(mistake)}\n`);
-  return unmeant.length;
+  const unexpected = mistakes.filter(
+    ({ isInOutput, text }) => !(isInOutput && lines.includes(text)),
+  );
+  for (const mistake of unexpected) stderr.write(`balsa: ${mistakeText(mistake)}\n`);
+  return unexpected.length;
 }
 
 /** Runs a script with the terminal's output streams and abort signal. */

@@ -21,14 +21,14 @@ import type { PageHistory } from '../../lab/check/page/history-page.js';
 import { stopwatch } from '../../lab/measure/stopwatch.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
-import { storyOf } from '../fault-list.js';
+import { readFaultsAndLeaders } from '../fault-list.js';
 import { rejectSpecialFile } from '../input-file.js';
 import type { Terminal } from '../terminal/terminal.js';
 import {
-  attempt,
   type CheckedHistory,
   exitCodeOf,
-  sentence,
+  runStep,
+  verdictLine,
   worstOf,
   writePage,
 } from '../verdict.js';
@@ -87,18 +87,22 @@ async function run(
   const nameOf = (file: string): string => (isOnly(basename(file)) ? basename(file) : file);
   for (const file of files) {
     signal.throwIfAborted();
-    const code = await attempt(terminal, ` (${file})`, async () => {
+    const code = await runStep(terminal, ` (${file})`, async () => {
       const operations = withInitialValue(await read(file), initial);
       const checked = await check(file, operations, seconds, signal);
-      stdout.write(`${sentence(checked)}\n`);
+      stdout.write(`${verdictLine(checked)}\n`);
       const { result } = checked;
       if (html !== undefined)
-        histories.push({ name: nameOf(file), result, ...(await storyOf(file, terminal.stderr)) });
+        histories.push({
+          name: nameOf(file),
+          result,
+          ...(await readFaultsAndLeaders(file, terminal.stderr)),
+        });
       return exitCodeOf[result.verdict];
     });
     codes.push(code);
   }
-  if (html !== undefined) codes.push(await attempt(terminal, '', () => writePage(html, histories)));
+  if (html !== undefined) codes.push(await runStep(terminal, '', () => writePage(html, histories)));
   return worstOf(codes);
 }
 

@@ -127,7 +127,7 @@ async function showDirectory(
 ): Promise<undefined> {
   const { port, open } = flags;
   const { stdout, signal } = terminal;
-  const isStoreFirst = !(await foundIfNew(dataDir, flags));
+  const isStoreFirst = !(await bootstrapIfNew(dataDir, flags));
   const { cluster, source, left, attached } = await attach(dataDir, flags, signal);
   await using _cluster = cluster;
   const handover = { signal: attached, access: accessOf(flags, 'read') };
@@ -135,12 +135,12 @@ async function showDirectory(
   const page = { port, open, isStoreFirst, access, handover };
   await using _page = await showLivePage(cluster, page, terminal);
   const may = abilities[handover.access];
-  const beginnings = {
+  const introductions = {
     other: `Another process runs this cluster. The page ${may}.`,
     own: 'This command runs the cluster, until a program wants the directory.',
     copy: `This command cannot run ${dataDir} as it is. The page only looks, at a copy.`,
   };
-  stdout.write(`${printable(beginnings[source])}\n`);
+  stdout.write(`${printable(introductions[source])}\n`);
   const reportHandover = (): void => {
     if (source === 'other' || signal.aborted) return;
     stdout.write(`From now on the page follows the process that runs this cluster. It ${may}.\n`);
@@ -151,9 +151,9 @@ async function showDirectory(
 }
 
 /** Bootstraps a cluster if the directory has none yet, and resolves to whether it did. */
-async function foundIfNew(dataDir: string, flags: Flags): Promise<boolean> {
+async function bootstrapIfNew(dataDir: string, flags: Flags): Promise<boolean> {
   rejectAddress(dataDir);
   if (clusterIn(dataDir) !== undefined) return false;
-  await using _founded = await createCluster(optionsOf(flags));
+  await using _bootstrapped = await createCluster(optionsOf(flags));
   return true;
 }

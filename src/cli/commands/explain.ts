@@ -61,8 +61,8 @@ Examples:
 
 /** Prints the steps. In an interactive terminal it waits for input after each one. */
 async function showSteps(steps: readonly string[], { stdout, signal }: Terminal): Promise<void> {
-  const isPerson = stdout.isTerminal && process.stdin.isTTY;
-  const input = isPerson ? createInterface({ input: process.stdin, signal }) : undefined;
+  const isInteractive = stdout.isTerminal && process.stdin.isTTY;
+  const input = isInteractive ? createInterface({ input: process.stdin, signal }) : undefined;
   const typed = input?.[Symbol.asyncIterator]();
   try {
     let at = 0;

@@ -38,9 +38,9 @@ import { define } from '../define-command.js';
 import { flagsFor, machineFlags, modulesFor } from '../machine-flags.js';
 import { openDirectory, rejectAddress } from '../open-directory.js';
 import { rejectUnrelatedFile } from '../output-file.js';
-import type { Limit } from '../running-cluster.js';
+import type { CallLimit } from '../running-cluster.js';
 import { exportRunning } from '../running-export.js';
-import { incomplete, rejectIfNewerBackup, type Shortfall } from '../stale-export.js';
+import { incompleteExportError, rejectIfNewerBackup, type Shortfall } from '../stale-export.js';
 
 const exportCommand = define({
   name: 'export',
@@ -117,7 +117,7 @@ type StaleExport = Shortfall & { readonly index?: number };
  * stale state is allowed, it falls back to the newest snapshot on disk. A stale export never
  * replaces a backup of a later log entry.
  */
-async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
+async function exportFrom(plan: ExportPlan, limit: CallLimit): Promise<string> {
   const { dataDir, file, allowStale } = plan;
   await rejectUnrelatedFile('the backup', file);
   checkBackupPath('the backup', file);
@@ -127,7 +127,7 @@ async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   }
   const shortfall = await exportComplete(plan, limit);
   if (shortfall === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
-  if (!allowStale) throw incomplete(dataDir, file, shortfall);
+  if (!allowStale) throw incompleteExportError(dataDir, file, shortfall);
   const reason = `${dataDir} ${shortfall.why}`;
   try {
     const check = (index: number): void => rejectIfNewerBackup(file, index);
@@ -145,15 +145,18 @@ async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
  * The maximum number of export attempts. An attempt can fail because the cluster's process exits or
  * starts in the middle of it.
  */
-const triesMax = 3;
+const attemptsMax = 3;
 
 /**
  * Tries to export every acknowledged write. Resolves to `undefined` on success, and otherwise to
  * the reason why that was not possible.
  */
-async function exportComplete(plan: ExportPlan, limit: Limit): Promise<StaleExport | undefined> {
+async function exportComplete(
+  plan: ExportPlan,
+  limit: CallLimit,
+): Promise<StaleExport | undefined> {
   for (let tries = 1; ; tries += 1) {
-    let shortfalls = unreachable;
+    let shortfalls = openShortfalls;
     try {
       const stored = storedClusterIn(plan.dataDir);
       const modules = tryOrUndefined(() => modulesFor(stored.options, plan));
@@ -162,7 +165,7 @@ async function exportComplete(plan: ExportPlan, limit: Limit): Promise<StaleExpo
       const opening = { ...limit, onCopy: stored.hasMachines ? modules : undefined };
       await using operator = await openDirectory(plan.dataDir, modules ? 'read' : 'ask', opening);
       if (operator === undefined) return withoutModules(stored, plan);
-      shortfalls = unable;
+      shortfalls = exportShortfalls;
       const { codec } = stored;
       const { index, isComplete } = await exportRunning(operator, { ...plan, codec }, limit);
       return isComplete ? undefined : { ...noMajority, index };
@@ -170,10 +173,10 @@ async function exportComplete(plan: ExportPlan, limit: Limit): Promise<StaleExpo
       if (!isRaftError(error)) throw error;
       const shortfall = shortfalls[error.code];
       if (shortfall !== undefined) return shortfall;
-      if (tries === triesMax && error.code === 'RAFT_STORAGE_LOCKED') {
+      if (tries === attemptsMax && error.code === 'RAFT_STORAGE_LOCKED') {
         return usedBy('another process');
       }
-      if (tries === triesMax || !passing.includes(error.code)) throw error;
+      if (tries === attemptsMax || !transientCodes.includes(error.code)) throw error;
     }
   }
 }
@@ -188,18 +191,22 @@ const noMajority = { why: 'runs without a majority of its nodes', advice: 'Bring
  * Errors from opening the directory, with their explanations. After one of these, the best
  * available state is the newest snapshot that a node has saved.
  */
-const unreachable: Partial<Record<ErrorCode, Shortfall>> = {
+const openShortfalls: Partial<Record<ErrorCode, Shortfall>> = {
   RAFT_STORAGE_LOCKED: usedBy('another process, which offers no socket'),
   RAFT_TIMEOUT: usedBy('another process, which does not answer', 'Resume or end that process'),
   RAFT_WRONG_SERVER: usedBy('another release of balsa', 'Export with that release'),
   RAFT_ACCESS_DENIED: usedBy('another user', 'Export as that user'),
 };
 /** Errors from an export after the directory was opened, with their explanations. */
-const unable: typeof unreachable = {
+const exportShortfalls: typeof openShortfalls = {
   RAFT_NO_QUORUM: noMajority,
   RAFT_WRONG_MACHINE: usedBy('a command that lacks its custom state machine', 'Start its program'),
 };
-const passing: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_STOPPED', 'RAFT_STORAGE_LOCKED'];
+const transientCodes: readonly ErrorCode[] = [
+  'RAFT_NODE_DOWN',
+  'RAFT_STOPPED',
+  'RAFT_STORAGE_LOCKED',
+];
 
 /**
  * Explains why a closed cluster with custom state machines cannot be exported without their

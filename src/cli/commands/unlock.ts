@@ -39,7 +39,7 @@ Examples:
   balsa unlock data
   balsa unlock /disk1/balsa /disk2/balsa /disk3/balsa`,
   run: async (_flags, { stdout }, paths: readonly string[]) => {
-    const directories = [...new Set(paths.flatMap(claimedAround))];
+    const directories = [...new Set(paths.flatMap(directoriesToUnlock))];
     for (const directory of directories) {
       const lockError = await whyLocked(directory);
       if (lockError !== undefined && lockError.details['isUnproven'] !== true) throw lockError;
@@ -58,7 +58,7 @@ Examples:
 /** Revokes the claims on one directory, and resolves to the processes that held them. */
 async function free(directory: string): Promise<ProcessIdentity[]> {
   const isNode = nodeFileSystem.exists(identityPath(directory));
-  using _owner = isNode && !isOpenToUser(directory) ? actAsOwner(directory, []) : undefined;
+  using _owner = isNode && !isWritableByUser(directory) ? actAsOwner(directory, []) : undefined;
   try {
     return await revokeClaims(system, directory, nodeFileSystem);
   } catch (error) {
@@ -70,7 +70,7 @@ async function free(directory: string): Promise<ProcessIdentity[]> {
  * Whether the current user is not root and has write access to the node's files. Any member of the
  * owner's group who may start the store must also be able to unlock it.
  */
-function isOpenToUser(directory: string): boolean {
+function isWritableByUser(directory: string): boolean {
   const mayWrite = (): boolean => {
     accessSync(identityPath(directory), constants.W_OK);
     return true;
@@ -83,16 +83,16 @@ function isOpenToUser(directory: string): boolean {
  * parent and siblings if the same process has claimed them. A lock error names only one directory
  * of a cluster, yet a single command must unlock them all.
  */
-function claimedAround(given: string): string[] {
+function directoriesToUnlock(given: string): string[] {
   const path = resolve(given);
   if (tryOrUndefined(() => statSync(path).isDirectory()) !== true) {
     throw invalidValue('paths', given, 'a directory');
   }
-  const own = marksIn(path);
-  const inside = foldersIn(path).filter((folder) => marksIn(folder).length > 0);
+  const own = ownersIn(path);
+  const inside = pathsIn(path).filter((folder) => ownersIn(folder).length > 0);
   if (own.length === 0) return inside;
-  const neighbors = [dirname(path), ...foldersIn(dirname(path))].filter((folder) =>
-    marksIn(folder).some((mark) => own.includes(mark)),
+  const neighbors = [dirname(path), ...pathsIn(dirname(path))].filter((folder) =>
+    ownersIn(folder).some((mark) => own.includes(mark)),
   );
   return [path, ...inside, ...neighbors];
 }
@@ -100,13 +100,13 @@ function claimedAround(given: string): string[] {
 /**
  * Lists all entries, not only real directories, because a node's directory may be a symbolic link.
  */
-function foldersIn(directory: string): string[] {
+function pathsIn(directory: string): string[] {
   const entries = tryOrUndefined(() => system.files.list(directory)) ?? [];
   return entries.map(({ name }) => join(directory, name)).sort();
 }
 
 /** Returns a string for each claim on the directory, which identifies the owning process. */
-function marksIn(directory: string): string[] {
+function ownersIn(directory: string): string[] {
   const claims = tryOrUndefined(() => claimsIn({ system, directory })) ?? [];
   return claims.map(({ mark }) => [mark.pid, mark.started, mark.pidSpace, mark.boot].join());
 }

@@ -14,14 +14,14 @@ import { systemClock } from '../../base/time/clock.js';
 import { callEvents, loadEvents } from '../../lab/recording/events.js';
 import type { RecordedEvent } from '../../lab/recording/recording.js';
 import { exitCode } from '../command.js';
-import { readWritten } from '../input-file.js';
+import { readGeneratedFile } from '../input-file.js';
 import { writeFor } from '../output-file.js';
-import { type CheckedHistory, sentence } from '../verdict.js';
+import { type CheckedHistory, verdictLine } from '../verdict.js';
 
 /** This name is part of the saved format, and recordings from earlier releases use it too. */
 const fileName = 'shots.jsonl';
 
-interface Seen {
+interface RunObservations {
   readonly faults: readonly RecordedEvent[];
   readonly checked: CheckedHistory;
   /** The time on the input logs' clock that corresponds to time 0 in the history. */
@@ -34,13 +34,13 @@ interface Seen {
  */
 export async function writeEvents(
   directory: string,
-  { faults, checked, zeroMs }: Seen,
+  { faults, checked, zeroMs }: RunObservations,
 ): Promise<number> {
   const { operations, result } = checked;
   const at = systemClock.nowMs();
   const calls = callEvents(operations, { zeroMs, endMs: at });
   const { verdict } = result;
-  const reason = verdict === 'linearizable' ? '' : sentence(checked);
+  const reason = verdict === 'linearizable' ? '' : verdictLine(checked);
   const count = operations.length;
   const events: RecordedEvent[] = [
     ...faults,
@@ -58,7 +58,7 @@ export async function writeEvents(
  * since an application that records its own cluster writes only input logs.
  */
 export async function readEvents(directory: string): Promise<RecordedEvent[]> {
-  const text = await readWritten(join(directory, fileName)).catch(() => '');
+  const text = await readGeneratedFile(join(directory, fileName)).catch(() => '');
   const lines = text.split('\n').slice(0, -1);
   return lines.flatMap((line, at) => {
     if (line.trim() === '') return [];

@@ -2,7 +2,7 @@
  * The types and HTML building blocks shared by all chapters of `balsa report`, the command that
  * tests and benchmarks balsa and writes up the results.
  *
- * Each chapter is produced by an `Experiment`: a function that takes its settings (`Laboratory`),
+ * Each chapter is produced by an `Experiment`: a function that takes its settings (`ExperimentContext`),
  * runs its measurements and returns a `Chapter`. The functions below render figures, plots, tables,
  * paragraphs and verdicts.
  */
@@ -30,7 +30,7 @@ export interface Effort {
 }
 
 /** The settings and services that the report passes to each experiment. */
-export interface Laboratory {
+export interface ExperimentContext {
   readonly effort: Effort;
   /** The value of `--length` that selected this effort. */
   readonly length: string;
@@ -51,16 +51,16 @@ export interface Chapter {
   readonly figure: string;
   readonly sentence: string;
   /** False if the experiment found a violation of one of balsa's guarantees. */
-  readonly isWell: boolean;
+  readonly hasPassed: boolean;
   /** Whether a check was left undecided. Default: false. */
-  readonly isOpen?: boolean;
+  readonly isUndecided?: boolean;
   readonly body: Markup;
   /** Optional detail, placed after all the chapters. */
   readonly appendix?: { readonly title: string; readonly body: Markup };
 }
 
 /** Runs one experiment and returns the chapter that describes its results. */
-export type Experiment = (laboratory: Laboratory) => Promise<Chapter>;
+export type Experiment = (context: ExperimentContext) => Promise<Chapter>;
 
 /**
  * Wraps a result in a `<figure>` whose caption gives its origin and the commands that reproduce it.

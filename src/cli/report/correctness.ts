@@ -13,11 +13,11 @@ import type { NemesisName } from '../../lab/faults/fault-plan.js';
 import { runBalsa } from '../../lab/measure/balsa-process.js';
 import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
 import { exitCode } from '../command.js';
-import { storyOf } from '../fault-list.js';
+import { readFaultsAndLeaders } from '../fault-list.js';
 import {
   type Chapter,
+  type ExperimentContext,
   figureOf,
-  type Laboratory,
   prose,
   tableMarkup,
   verdictMarkup,
@@ -61,8 +61,8 @@ interface Run {
   readonly problem: string | undefined;
 }
 
-export async function correctness(laboratory: Laboratory): Promise<Chapter> {
-  const { effort, seed, signal, reportProgress, origin } = laboratory;
+export async function correctness(context: ExperimentContext): Promise<Chapter> {
+  const { effort, seed, signal, reportProgress, origin } = context;
   using directory = new ScratchDirectory();
   const names = Object.keys(faults);
   const waiting = [...names];
@@ -70,7 +70,7 @@ export async function correctness(laboratory: Laboratory): Promise<Chapter> {
   const lane = async (): Promise<void> => {
     for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {
       reportProgress(runs.length / names.length, `faults: ${name}`);
-      runs.push(await hurt(name, { directory: directory.path, words: wordsOf(name), signal }));
+      runs.push(await runChaos(name, { directory: directory.path, words: wordsOf(name), signal }));
     }
   };
   const wordsOf = (name: string): string[] =>
@@ -99,8 +99,8 @@ export async function correctness(laboratory: Laboratory): Promise<Chapter> {
     title: 'Correct under faults',
     figure: `${good} of ${runs.length}`,
     sentence: `runs with faults gave no wrong answer, in ${amount}.`,
-    isWell: runs.every(({ verdict }) => verdict !== 'bad'),
-    isOpen: runs.some(({ verdict }) => verdict === 'open'),
+    hasPassed: runs.every(({ verdict }) => verdict !== 'bad'),
+    isUndecided: runs.some(({ verdict }) => verdict === 'open'),
     body: markup`${prose(
       'Clients read and write on a live cluster while faults come and go. Every call and its ' +
         'answer are recorded. Then a checker looks for an order of all operations that explains ' +
@@ -121,7 +121,7 @@ const verdicts: Readonly<Record<string, Run['verdict']>> = {
 const verdictTexts = { good: 'linearizable', bad: 'wrong', open: 'undecided' } as const;
 
 /** Runs `balsa chaos` with one kind of fault, and summarizes the history that it wrote. */
-async function hurt(
+async function runChaos(
   name: string,
   {
     directory,
@@ -144,7 +144,7 @@ async function hurt(
   return {
     ...{ name, verdict, operations: operations.length },
     answered: operations.filter(({ outcome }) => outcome !== 'info').length,
-    faults: (await storyOf(history)).bands.length,
+    faults: (await readFaultsAndLeaders(history)).bands.length,
     problem: verdict === 'good' ? undefined : output,
   };
 }

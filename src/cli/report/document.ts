@@ -9,7 +9,7 @@ import { webFile } from '../../lab/check/page/web-page.js';
 import { type Chapter, prose, verdictMarkup } from './chapter.js';
 
 /** The report's front matter: when, where and how it was produced. */
-export interface Front {
+export interface FrontMatter {
   /** The version of balsa. */
   readonly version: string;
   /** When the report was produced, in milliseconds since the Unix epoch. */
@@ -20,7 +20,7 @@ export interface Front {
   readonly origin: string;
 }
 
-export function documentOf(chapters: readonly Chapter[], front: Front): string {
+export function documentOf(chapters: readonly Chapter[], front: FrontMatter): string {
   const { version, atMs, command, origin } = front;
   const date = new Intl.DateTimeFormat('en', { dateStyle: 'long' }).format(atMs);
   const style = webFile('report/page.css');
@@ -70,7 +70,7 @@ ${prose(
   'Below each figure is the command that measures it. Threads and disks decide when things ' +
     'happen, so no two runs are the same, except in virtual time. ' +
     'Compare medians, and look at the range beside them.',
-)}${words}</section>
+)}${glossary}</section>
 ${appendices.map(
   ({ id, title, body }) => markup`<section class="appendix" id="${id}">
 <h2>${title}</h2>
@@ -88,8 +88,8 @@ function entry({ id, title }: { readonly id: string; readonly title: string }): 
 }
 
 function overall(chapters: readonly Chapter[]): Markup {
-  const broken = chapters.filter(({ isWell }) => !isWell).map(({ title }) => title);
-  const open = chapters.filter(({ isOpen }) => isOpen).map(({ title }) => title);
+  const broken = chapters.filter(({ hasPassed }) => !hasPassed).map(({ title }) => title);
+  const open = chapters.filter(({ isUndecided }) => isUndecided).map(({ title }) => title);
   if (broken.length === 0 && open.length > 0) {
     return verdictMarkup('open', `A check is undecided. See: ${open.join(', ')}.`);
   }
@@ -97,15 +97,21 @@ function overall(chapters: readonly Chapter[]): Markup {
   return verdictMarkup('bad', `A promise was broken. See: ${broken.join(', ')}.`);
 }
 
-function tile({ id, title, figure, sentence, isWell }: Chapter & { readonly id: string }): Markup {
-  const kind = isWell ? 'tile' : 'tile broken';
+function tile({
+  id,
+  title,
+  figure,
+  sentence,
+  hasPassed,
+}: Chapter & { readonly id: string }): Markup {
+  const kind = hasPassed ? 'tile' : 'tile broken';
   return markup`<div class="${kind}"><dt><a href="#${id}">${title}</a></dt>
 <dd><b>${figure}</b> ${sentence}</dd></div>
 `;
 }
 
 /** The report's glossary. */
-const words = markup`<dl class="words">
+const glossary = markup`<dl class="words">
 <dt>Acknowledged</dt><dd>The client was told that its write is done. It must never get lost.</dd>
 <dt>Linearizable</dt><dd>All clients see the store as if there were one copy of it, and as if
 each call had its effect at one moment between question and answer.</dd>

@@ -16,8 +16,8 @@ import { swarmText } from '../sim/summary.js';
 import { createOutput } from '../terminal/terminal.js';
 import {
   type Chapter,
+  type ExperimentContext,
   figureOf,
-  type Laboratory,
   plotMarkup,
   prose,
   tableMarkup,
@@ -25,8 +25,8 @@ import {
 } from './chapter.js';
 import { isCaught, methodOf, readScore, type ScoredBug } from './mutation-score.js';
 
-export async function mutationTests(laboratory: Laboratory): Promise<Chapter> {
-  const { effort, seed, signal, reportProgress, origin } = laboratory;
+export async function mutationTests(context: ExperimentContext): Promise<Chapter> {
+  const { effort, seed, signal, reportProgress, origin } = context;
   reportProgress(0, `${effort.seeds} simulated clusters`);
   const range = { first: seed, last: seed + effort.seeds - 1 };
   const parallel = Math.min(64, availableParallelism());
@@ -36,15 +36,15 @@ export async function mutationTests(laboratory: Laboratory): Promise<Chapter> {
   signal.throwIfAborted();
   const score = readScore();
   const { bugs } = score;
-  const isWell = swarm.failure === undefined;
+  const hasPassed = swarm.failure === undefined;
   const recorded = methodOf(score).replaceAll('`', '');
   const caught = 'bugs that were put into a copy of balsa on purpose are caught by its tests.';
   return {
     title: 'Testing the tests',
     figure: `${bugs.filter(isCaught).length} of ${bugs.length}`,
-    sentence: isWell ? caught : `${caught} But seed ${swarm.failure?.seed} breaks balsa itself.`,
-    isWell,
-    isOpen: swarm.undecided > 0,
+    sentence: hasPassed ? caught : `${caught} But seed ${swarm.failure?.seed} breaks balsa itself.`,
+    hasPassed,
+    isUndecided: swarm.undecided > 0,
     body: markup`${prose(
       'A test that never fails proves little. So balsa has mutation tests: bugs that Raft projects ' +
         'have had are put into a copy of balsa, one at a time. Then the simulator runs cluster ' +

@@ -14,12 +14,12 @@ import { clusterSeed, resolveOptions } from '../../cluster/options.js';
 import { describeCommit, describeMachine } from '../../lab/measure/machine.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
-import { tryFile, writeOutput } from '../output-file.js';
+import { checkOutputFile, writeOutput } from '../output-file.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { attempt, worstOf } from '../verdict.js';
+import { runStep, worstOf } from '../verdict.js';
 import { version } from '../version.js';
-import type { Chapter, Effort, Experiment, Laboratory } from './chapter.js';
+import type { Chapter, Effort, Experiment, ExperimentContext } from './chapter.js';
 import { correctness } from './correctness.js';
 import { documentOf } from './document.js';
 import { mutationTests } from './mutation-tests.js';
@@ -118,28 +118,32 @@ async function run(
   names: readonly string[],
 ): Promise<number> {
   const known = Object.keys(experiments);
-  const stranger = names.find((name) => !known.includes(name));
-  if (stranger !== undefined) {
-    throw invalidValue('chapters', stranger, `some of ${known.join(', ')}`);
+  const unknownName = names.find((name) => !known.includes(name));
+  if (unknownName !== undefined) {
+    throw invalidValue('chapters', unknownName, `some of ${known.join(', ')}`);
   }
   if (resolve(pdf) === resolve(html)) throw invalidValue('--pdf', pdf, 'another file than --html');
   // Check the output paths first, because a failure at the end would waste all the runs.
-  await tryFile('--html', html);
-  await tryFile('--pdf', pdf);
+  await checkOutputFile('--html', html);
+  await checkOutputFile('--pdf', pdf);
   const { seed } = resolveOptions(given === undefined ? {} : { seed: given });
   const chosen = known.filter((name) => names.length === 0 || names.includes(name));
   const origin = await originOfFigures();
-  const chapters = await write(chosen, { effort: efforts[length], length, seed, origin }, terminal);
+  const chapters = await runExperiments(
+    chosen,
+    { effort: efforts[length], length, seed, origin },
+    terminal,
+  );
   const command = ['balsa report', ...names, `--length ${length} --seed ${seed}`].join(' ');
   const front = { version: version(), atMs: wallClockMs(), command, origin };
   const page = documentOf(chapters, front);
   await writeOutput('--html', html, page);
   terminal.stdout.write(`${html} is written\n`);
   const path = process.env['PATH'] ?? '';
-  const printed = await attempt(terminal, '', () => writePdf(page, { pdf, path }, terminal));
-  const isWell = chapters.every((chapter) => chapter.isWell);
-  const open = chapters.some(({ isOpen }) => isOpen) ? [exitCode.unknown] : [];
-  return worstOf([isWell ? exitCode.ok : exitCode.failed, printed, ...open]);
+  const printed = await runStep(terminal, '', () => writePdf(page, { pdf, path }, terminal));
+  const hasPassed = chapters.every((chapter) => chapter.hasPassed);
+  const open = chapters.some(({ isUndecided }) => isUndecided) ? [exitCode.unknown] : [];
+  return worstOf([hasPassed ? exitCode.ok : exitCode.failed, printed, ...open]);
 }
 
 /** Returns the default PDF path for a page: `paper.html` gives `paper.pdf`. */
@@ -162,9 +166,9 @@ async function originOfFigures(): Promise<string> {
  * Runs the named experiments and returns their chapters. They run one at a time, because each needs
  * the whole machine.
  */
-async function write(
+async function runExperiments(
   names: readonly string[],
-  given: Omit<Laboratory, 'signal' | 'reportProgress'>,
+  given: Omit<ExperimentContext, 'signal' | 'reportProgress'>,
   { stderr, signal }: Terminal,
 ): Promise<Chapter[]> {
   using progress = createProgress(stderr);

@@ -13,8 +13,8 @@ import { builtFile } from '../../built-file.js';
 import type { CheckedRun } from '../chi/batch-run.js';
 import {
   type Chapter,
+  type ExperimentContext,
   figureOf,
-  type Laboratory,
   prose,
   tableMarkup,
   verdictMarkup,
@@ -24,8 +24,8 @@ import {
 const parallel = 4;
 const limitSeconds = 300;
 
-export async function scripts(laboratory: Laboratory): Promise<Chapter> {
-  const { effort, seed, signal, reportProgress, origin } = laboratory;
+export async function scripts(context: ExperimentContext): Promise<Chapter> {
+  const { effort, seed, signal, reportProgress, origin } = context;
   const { findScripts, runBatch } = await import('../chi/batch-run.js');
   const folder = fileURLToPath(builtFile('../examples/chistributed'));
   const found = await findScripts(folder);
@@ -59,7 +59,7 @@ export async function scripts(laboratory: Laboratory): Promise<Chapter> {
     title: 'Scripted scenarios',
     figure: `${passed} of ${runs.length}`,
     sentence: 'scripts that write, read and split the network print exactly what they should.',
-    isWell: passed === runs.length,
+    hasPassed: passed === runs.length,
     body: markup`${prose(
       '`chistributed` is a simulator with which a course on distributed systems at the ' +
         'University of Chicago tests the projects of its students. Its scripts start nodes, ' +

@@ -15,15 +15,15 @@ import type { Plot, PlotMark } from '../../base/format/plot/plot.js';
 import { withoutEmpty } from '../../base/format/table.js';
 import {
   type Chapter,
+  type ExperimentContext,
   figureOf,
-  type Laboratory,
   plotMarkup,
   prose,
   tableMarkup,
 } from './chapter.js';
 
-export async function reelection(laboratory: Laboratory): Promise<Chapter> {
-  const { trials } = laboratory.effort;
+export async function reelection(context: ExperimentContext): Promise<Chapter> {
+  const { trials } = context.effort;
   const examples = { 'cut off': `--trials ${trials}` };
   const about =
     'Eight nodes have a leader. Then some of them are cut off from the others, always with the ' +
@@ -32,7 +32,7 @@ export async function reelection(laboratory: Laboratory): Promise<Chapter> {
     'comparison, students of a university course on distributed systems have made this ' +
     'experiment with their own Raft. Their nodes, marked `course` here, needed 3 to 13 terms.';
   const plan = { about, examples, runs: 1 };
-  const { plots, body } = await measure(reelectionBenchmark, plan, laboratory);
+  const { plots, body } = await measure(reelectionBenchmark, plan, context);
   const terms = marksOf(plots[0], 'this cluster');
   const most = Math.max(...terms.map(({ median }) => median));
   return {
@@ -40,13 +40,13 @@ export async function reelection(laboratory: Laboratory): Promise<Chapter> {
     figure: most === 1 ? '1 term' : `${count(most)} terms`,
     sentence:
       'until a node leads again after the leader is cut off. A term is one round of voting.',
-    isWell: true,
+    hasPassed: true,
     body,
   };
 }
 
-export async function downtime(laboratory: Laboratory): Promise<Chapter> {
-  const examples = { '3 nodes': `--trials ${laboratory.effort.trials}` };
+export async function downtime(context: ExperimentContext): Promise<Chapter> {
+  const examples = { '3 nodes': `--trials ${context.effort.trials}` };
   const about =
     'Clients write at a steady rate to three nodes on disk. Then a fault begins. The downtime ' +
     'is the longest time in which no write is acknowledged. The cluster heals before the ' +
@@ -54,7 +54,7 @@ export async function downtime(laboratory: Laboratory): Promise<Chapter> {
     'at once. On a network nobody does, and they wait for their election timeout: that is the ' +
     'unannounced crash.';
   const plan = { about, examples, runs: 1 };
-  const { plots, body } = await measure(downtimeBenchmark, plan, laboratory);
+  const { plots, body } = await measure(downtimeBenchmark, plan, context);
   const medianOf = (fault: string): string => {
     const row = plots[0]?.rows.find(({ label }) => label === fault);
     return medianText(plots[0], Object.values(row?.marks ?? {})[0]);
@@ -65,7 +65,7 @@ export async function downtime(laboratory: Laboratory): Promise<Chapter> {
     sentence:
       'without a write when the leader crashes and the others are told. ' +
       `Unannounced, as on a network: ${medianOf('the leader crashes unannounced')}.`,
-    isWell: true,
+    hasPassed: true,
     body,
   };
 }
@@ -83,8 +83,8 @@ const loads = {
   'one set on disk': '--no-baseline --data-dir --outstanding 1',
 };
 
-export async function speed(laboratory: Laboratory): Promise<Chapter> {
-  const { runs, seconds } = laboratory.effort;
+export async function speed(context: ExperimentContext): Promise<Chapter> {
+  const { runs, seconds } = context.effort;
   const examples = Object.fromEntries(
     Object.entries(loads).map(([label, words]) => [label, `${words} --seconds ${seconds}`]),
   );
@@ -94,12 +94,12 @@ export async function speed(laboratory: Laboratory): Promise<Chapter> {
     'there are more operations a second, and each of them takes longer. At the end every ' +
     'acknowledged write is read back.';
   const hidden = ['trips', 'cores', 'memory', 'elections'];
-  const { plots, body } = await measure(throughput, { about, examples, runs, hidden }, laboratory);
+  const { plots, body } = await measure(throughput, { about, examples, runs, hidden }, context);
   return {
     title: 'Throughput and latency',
     figure: medianText(plots[0], marksOf(plots[0], 'a second')[0]),
     sentence: 'writes a second, each on a majority of three nodes before it is acknowledged.',
-    isWell: true,
+    hasPassed: true,
     body,
   };
 }
@@ -128,7 +128,7 @@ interface MeasurementPlan {
 async function measure(
   benchmark: Benchmark,
   { about, examples, runs, hidden = [] }: MeasurementPlan,
-  { signal, reportProgress, origin }: Laboratory,
+  { signal, reportProgress, origin }: ExperimentContext,
 ): Promise<{ readonly plots: readonly Plot[]; readonly body: Markup }> {
   const total = runs * Object.keys(examples).length;
   let begun = 0;

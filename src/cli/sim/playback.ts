@@ -19,8 +19,8 @@ import type { InputRecord } from '../../replica/input-log/input-log.js';
 import { inputLogsIn, readInputLog } from '../../replica/input-log/input-log-file.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
-import { readWritten } from '../input-file.js';
-import { tryFile } from '../output-file.js';
+import { readGeneratedFile } from '../input-file.js';
+import { checkOutputFile } from '../output-file.js';
 import { pageSetting, writeRecording } from '../pages/recording-page.js';
 import { readEvents } from '../pages/run-events.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -44,10 +44,10 @@ async function run(
   { stdout, signal }: Terminal,
   directory: string,
 ): Promise<number> {
-  if (html !== undefined) await tryFile('--html', html);
+  if (html !== undefined) await checkOutputFile('--html', html);
   const inputLogs = await readInputLogs(directory);
   const probe = html === undefined ? undefined : new PlaybackProbe();
-  const result = await playBack(paced(inOrder(inputLogs), signal), probe);
+  const result = await playBack(withYields(mergeByTime(inputLogs), signal), probe);
   const { departure, turns, frames, elections, commitIndex, digests } = result;
   const cut = inputLogs.filter(({ records }) => records.at(-1)?.kind !== 'end').length;
   const where = departure && `${departure.inputLog}, line ${departure.line}: ${departure.text}\n`;
@@ -91,17 +91,17 @@ interface ReadLog {
 
 async function readInputLogs(directory: string): Promise<ReadLog[]> {
   const names = await inputLogsIn(directory).catch((cause: NodeJS.ErrnoException) => {
-    throw unusable(directory, `cannot be read (${cause.code})`);
+    throw invalidInputLog(directory, `cannot be read (${cause.code})`);
   });
-  if (names.length === 0) throw unusable(directory, 'has no input logs');
+  if (names.length === 0) throw invalidInputLog(directory, 'has no input logs');
   const inputLogs: ReadLog[] = [];
   for (const inputLog of names) {
-    const text = await readWritten(join(directory, inputLog)).catch((cause: Error) => {
-      throw unusable(inputLog, `cannot be read: ${cause.message}`);
+    const text = await readGeneratedFile(join(directory, inputLog)).catch((cause: Error) => {
+      throw invalidInputLog(inputLog, `cannot be read: ${cause.message}`);
     });
     inputLogs.push({ inputLog, records: readInputLog(text, inputLog) });
   }
-  checkRuns(inputLogs);
+  checkSameRun(inputLogs);
   checkNoneMissing(inputLogs);
   return inputLogs;
 }
@@ -109,16 +109,16 @@ async function readInputLogs(directory: string): Promise<ReadLog[]> {
 /**
  * Throws unless all input logs come from the same run. A mixture would look like one faulty run.
  */
-function checkRuns(inputLogs: readonly ReadLog[]): void {
+function checkSameRun(inputLogs: readonly ReadLog[]): void {
   // A thread that was killed during startup may not have written a complete line.
   const begun = inputLogs.filter(({ records }) => records.length > 0);
   const [first, ...others] = begun;
   if (first === undefined)
-    throw unusable('every input log', 'is empty; expected one with a whole line');
-  const stranger = others.find((other) => runOf(other) !== runOf(first));
-  if (stranger === undefined) return;
-  throw unusable(
-    stranger.inputLog,
+    throw invalidInputLog('every input log', 'is empty; expected one with a whole line');
+  const foreign = others.find((other) => runOf(other) !== runOf(first));
+  if (foreign === undefined) return;
+  throw invalidInputLog(
+    foreign.inputLog,
     `comes from another run than ${first.inputLog}; expected input logs of one run`,
   );
 }
@@ -130,7 +130,7 @@ function checkRuns(inputLogs: readonly ReadLog[]): void {
 function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
   const records = inputLogs.flatMap(({ records }) => records);
   if (!records.some(({ kind }) => kind === 'turn')) {
-    throw unusable('no input log', 'has a turn, so there is nothing to check');
+    throw invalidInputLog('no input log', 'has a turn, so there is nothing to check');
   }
   const begins = records.filter((record) => record.kind === 'begin');
   const logged = new Set(begins.map(({ record }) => record.self.actor));
@@ -139,7 +139,7 @@ function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
   const lost = begins[0]?.record.members.find(
     ({ actor }) => senders.has(actor) && !logged.has(actor),
   );
-  if (lost !== undefined) throw unusable(lost.id, 'has sent messages, but has no input log');
+  if (lost !== undefined) throw invalidInputLog(lost.id, 'has sent messages, but has no input log');
 }
 
 function runOf({ records: [first] }: ReadLog): string | undefined {
@@ -149,7 +149,7 @@ function runOf({ records: [first] }: ReadLog): string | undefined {
 /** How many lines are played before yielding to the event loop, so that Ctrl-C is handled. */
 const linesPerPause = 1_024;
 
-async function* paced(
+async function* withYields(
   lines: readonly LoggedLine[],
   signal: AbortSignal,
 ): AsyncGenerator<LoggedLine> {
@@ -163,7 +163,7 @@ async function* paced(
 }
 
 /** Merges the lines of all input logs in time order. A call has the time of the line before it. */
-function inOrder(inputLogs: readonly ReadLog[]): LoggedLine[] {
+function mergeByTime(inputLogs: readonly ReadLog[]): LoggedLine[] {
   const timed = inputLogs.flatMap(({ inputLog, records }) => {
     let atMs = 0;
     return records.map((record, at) => {
@@ -174,6 +174,6 @@ function inOrder(inputLogs: readonly ReadLog[]): LoggedLine[] {
   return timed.sort((one, other) => one.atMs - other.atMs);
 }
 
-function unusable(what: string, why: string): RaftError {
+function invalidInputLog(what: string, why: string): RaftError {
   return new RaftError('RAFT_INVALID_TAPE', `${what} ${why}`);
 }

@@ -11,8 +11,8 @@ import { type RecordedRun, recordScenario } from '../../lab/sim/recording/record
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario, type SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define, readWord } from '../define-command.js';
-import { tryFile } from '../output-file.js';
+import { define, parseArgument } from '../define-command.js';
+import { checkOutputFile } from '../output-file.js';
 import { pageSetting, writeRecording } from '../pages/recording-page.js';
 import type { Terminal } from '../terminal/terminal.js';
 
@@ -64,9 +64,9 @@ async function run(
   { stdout, stderr }: Terminal,
   word: string,
 ): Promise<number> {
-  const seed = readWord(seedOption, 'seed', word);
+  const seed = parseArgument(seedOption, 'seed', word);
   const { html } = flags;
-  if (html !== undefined) await tryFile('--html', html);
+  if (html !== undefined) await checkOutputFile('--html', html);
   const scenario = drawScenario(seed, flags);
   if (flags.scenario) stdout.write(`${JSON.stringify(scenario, undefined, 2)}\n`);
   const write = (line: string): void => stdout.write(`${line}\n`);
@@ -77,8 +77,8 @@ async function run(
       : await recordTo(html, await recordScenario(seed, scenario, watch));
   if (flags.history) for (const event of history) write(JSON.stringify(event));
   // Keep standard output clean when it carries data for another program.
-  const isForPrograms = flags.history || flags.scenario;
-  const print = (line: string): void => (isForPrograms ? stderr : stdout).write(`${line}\n`);
+  const isMachineReadable = flags.history || flags.scenario;
+  const print = (line: string): void => (isMachineReadable ? stderr : stdout).write(`${line}\n`);
   if (flags.json) {
     write(JSON.stringify({ seed, digest, verdict, counts, violation: violation ?? null }));
   } else if (violation === undefined) {

@@ -16,8 +16,8 @@ import { shrinkScenario } from '../../lab/sim/shrink.js';
 import { runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario } from '../../lab/sim/swarm/swarm.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define, readWord } from '../define-command.js';
-import { tryFolder } from '../output-file.js';
+import { define, parseArgument } from '../define-command.js';
+import { prepareOutputDirectory } from '../output-file.js';
 import { writeRecording } from '../pages/recording-page.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -47,8 +47,8 @@ async function run(
   terminal: Terminal,
   word: string,
 ): Promise<number> {
-  const seed = readWord(seedOption, 'seed', word);
-  await tryFolder('--out', out);
+  const seed = parseArgument(seedOption, 'seed', word);
+  await prepareOutputDirectory('--out', out);
   using progress = createProgress(terminal.stderr);
   const shrunk = await shrinkScenario(drawScenario(seed, kind), {
     runsMax: runs,

@@ -21,7 +21,7 @@ import type { Terminal } from '../terminal/terminal.js';
 import { playbackCommand } from './playback.js';
 import { replayCommand, seedMax, swarmSettings } from './replay.js';
 import { shrinkCommand } from './shrink.js';
-import { type Swarm, swarmJson, swarmText } from './summary.js';
+import { type SwarmResult, swarmJson, swarmText } from './summary.js';
 
 const freshSeeds = 300;
 
@@ -112,7 +112,7 @@ export async function runSwarm(
   range: SeedRange,
   flags: SwarmLimits,
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
-): Promise<Swarm> {
+): Promise<SwarmResult> {
   const { changes, coordinator } = flags;
   const startedMs = systemClock.nowMs();
   const deadlineMs = startedMs + (flags.minutes ?? Number.POSITIVE_INFINITY) * 60_000;

@@ -8,7 +8,7 @@ import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import type { Output } from '../terminal/terminal.js';
 
 /** The combined results of a range of seeds. */
-export interface Swarm extends SwarmKind {
+export interface SwarmResult extends SwarmKind {
   /** The number of seeds that were run. */
   readonly seeds: number;
   /** Each counter, summed over all seeds. */
@@ -23,7 +23,7 @@ export interface Swarm extends SwarmKind {
   readonly failure: SeedReport | undefined;
 }
 
-export function swarmText(swarm: Swarm, colours: Output['colours']): string {
+export function swarmText(swarm: SwarmResult, colours: Output['colours']): string {
   const { seeds, sums, seconds, failure, undecided } = swarm;
   const { simulatedMs = 0, ok = 0, fail = 0, info = 0 } = sums;
   const { events = 0, deliveries = 0, elections = 0, committed = 0 } = sums;
@@ -55,7 +55,7 @@ export function swarmText(swarm: Swarm, colours: Output['colours']): string {
 }
 
 /** Formats the result as one line of JSON. `speed` is simulated time divided by real time. */
-export function swarmJson(swarm: Swarm, range: object): string {
+export function swarmJson(swarm: SwarmResult, range: object): string {
   const { seeds, sums, reached, undecided, seconds, failure } = swarm;
   const { simulatedMs = 0, ok = 0, fail = 0, info = 0 } = sums;
   const { events = 0, deliveries = 0, elections = 0, committed = 0 } = sums;
@@ -77,7 +77,7 @@ function replayOf({ seed }: SeedReport, { changes, coordinator }: SwarmKind): st
 }
 
 /** Returns up to two lines: the number of faults by kind, and the rare events that were reached. */
-function reachedLines({ reached }: Swarm): string[] {
+function reachedLines({ reached }: SwarmResult): string[] {
   const entries = Object.entries(reached).sort(([one], [other]) => (one < other ? -1 : 1));
   const isFault = ([what]: [string, number]): boolean => what.startsWith('fault: ');
   const list = (some: readonly [string, number][]): string =>

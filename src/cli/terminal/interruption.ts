@@ -100,9 +100,9 @@ export class Interruption implements Disposable {
   #onOutputError(error: NodeJS.ErrnoException): void {
     if (this.#exitCode !== undefined) return;
     const why = `cannot write to standard output: ${error.message}`;
-    const isUnread = error.code === 'EPIPE';
-    this.#interrupt(isUnread ? exitCode.brokenPipe : exitCode.failed, why);
-    if (isUnread) return;
+    const isBrokenPipe = error.code === 'EPIPE';
+    this.#interrupt(isBrokenPipe ? exitCode.brokenPipe : exitCode.failed, why);
+    if (isBrokenPipe) return;
     process.stderr.write(`balsa: ${why}\n`);
     // The command may already have returned a successful exit code, so override it at exit.
     process.once('exit', () => {

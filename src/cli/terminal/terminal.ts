@@ -14,7 +14,7 @@ export interface Output {
   /**
    * Writes `text`, and waits if the stream applies backpressure. Rejects with the signal's reason.
    */
-  writeInTurn(text: string, signal: AbortSignal): Promise<void>;
+  writeWithBackpressure(text: string, signal: AbortSignal): Promise<void>;
   /** Whether the stream is a TTY. Progress bars are shown only on a TTY. */
   readonly isTerminal: boolean;
   /**
@@ -76,16 +76,16 @@ export function createOutput(
     write: (text) => {
       stream.write(text);
     },
-    writeInTurn: async (text, signal) => {
+    writeWithBackpressure: async (text, signal) => {
       signal.throwIfAborted();
-      let goOn = (): void => {};
+      let resume = (): void => {};
       const written = new Promise<void>((resolve) => {
-        goOn = resolve;
+        resume = resolve;
       });
-      if (stream.write(text, goOn) !== false) return;
-      signal.addEventListener('abort', goOn);
+      if (stream.write(text, resume) !== false) return;
+      signal.addEventListener('abort', resume);
       await written;
-      signal.removeEventListener('abort', goOn);
+      signal.removeEventListener('abort', resume);
       signal.throwIfAborted();
     },
     isTerminal,

@@ -1,14 +1,14 @@
 /** The chapter of the report on the Raft paper. */
 import test from 'ava';
-import type { Laboratory } from '../../../src/cli/report/chapter.js';
+import type { ExperimentContext } from '../../../src/cli/report/chapter.js';
 import { cumulative, distributionPlot } from '../../../src/cli/report/paper/distributions.js';
 import { findingsOf } from '../../../src/cli/report/paper/findings.js';
 import { paper } from '../../../src/cli/report/paper/paper.js';
 import { fitSummary, quantileTable } from '../../../src/cli/report/paper/quantiles.js';
 import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
 
-function laboratory(signal = new AbortController().signal): Laboratory {
-  const effort = { virtualTrials: 8 } as Laboratory['effort'];
+function laboratory(signal = new AbortController().signal): ExperimentContext {
+  const effort = { virtualTrials: 8 } as ExperimentContext['effort'];
   return {
     effort,
     length: 'quick',

@@ -5,7 +5,7 @@ import { type PointOptions, pointOf } from '../../../benchmarks/cluster/point.js
 import type { RunResult } from '../../../benchmarks/cluster/run.js';
 import { flagAxis } from '../../../src/cli/commands/bench/sweep/axes.js';
 import { downtimeCharts } from '../../../src/cli/commands/bench/sweep/downtime-plot.js';
-import type { Outcome } from '../../../src/cli/commands/bench/sweep/outcome.js';
+import type { SweepResult } from '../../../src/cli/commands/bench/sweep/outcome.js';
 import { sweepCharts } from '../../../src/cli/commands/bench/sweep/plots.js';
 import { csvText, pointsTables } from '../../../src/cli/commands/bench/sweep/tables.js';
 import { balsaHere } from '../in-process.js';
@@ -29,7 +29,7 @@ const outcome = {
     }));
     return { point: pointOf({ delayMs }), figures: aggregateRuns(runs) };
   }),
-} as unknown as Outcome;
+} as unknown as SweepResult;
 
 test('the tables and the CSV show downtime, lower bounds, and reads and writes separately', (t) => {
   const [downtime, , split] = pointsTables(outcome);

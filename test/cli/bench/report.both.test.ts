@@ -106,12 +106,12 @@ test('what cannot be written is found out before anything is measured', async (t
 
 test('the summary says which promise was broken, and text stays text', (t) => {
   const chapter: Chapter = {
-    ...{ title: 'Correct <b>', figure: '1 of 2', sentence: 'hold.', isWell: false },
+    ...{ title: 'Correct <b>', figure: '1 of 2', sentence: 'hold.', hasPassed: false },
     body: markup`<p>${'<script>'}</p>`,
   };
   const front = { version: '1.2.3', atMs: 0, command: 'balsa report', origin: 'a machine' };
 
-  const page = documentOf([chapter, { ...chapter, title: 'Fast', isWell: true }], front);
+  const page = documentOf([chapter, { ...chapter, title: 'Fast', hasPassed: true }], front);
 
   t.regex(page, /A promise was broken\. See: Correct &lt;b&gt;\.</);
   t.regex(page, /January 1, 1970/);
@@ -133,8 +133,11 @@ soak('a quick report has every chapter, and no promise is broken', async (t) => 
 });
 
 test('a report with an undecided check does not say that all is well', (t) => {
-  const chapter = { title: 'Faults', figure: '', sentence: '', body: markup``, isWell: true };
+  const chapter = { title: 'Faults', figure: '', sentence: '', body: markup``, hasPassed: true };
   const front = { version: '1', atMs: 0, command: '', origin: '' };
 
-  t.regex(documentOf([{ ...chapter, isOpen: true }], front), /A check is undecided. See: Faults/);
+  t.regex(
+    documentOf([{ ...chapter, isUndecided: true }], front),
+    /A check is undecided. See: Faults/,
+  );
 });

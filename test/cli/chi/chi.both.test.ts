@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { runTool } from '../../../src/cli/chi/chistributed-program.js';
+import { runChistributed } from '../../../src/cli/chi/chistributed-program.js';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
 import { soak, test } from '../../support/soak.js';
@@ -32,7 +32,7 @@ const refused: readonly (readonly [args: string, says: string])[] = [
 
 for (const [args, says] of refused) {
   test(`balsa-chistributed ${args} gives usage and one error, status 2 (§1)`, async (t) => {
-    const ended = await inProcess(runTool, args.split(' '));
+    const ended = await inProcess(runChistributed, args.split(' '));
 
     t.deepEqual(ended, {
       exitCode: 2,
@@ -45,12 +45,12 @@ for (const [args, says] of refused) {
 test('--version names the tool that this stands for (§1)', async (t) => {
   const expected = { exitCode: 0, stdout: 'chistributed, version 0.2.0\n', stderr: '' };
 
-  t.deepEqual(await inProcess(runTool, ['--version']), expected);
+  t.deepEqual(await inProcess(runChistributed, ['--version']), expected);
   t.deepEqual(await inProcess(runCommandLine, ['chi', '--version']), expected);
 });
 
 test('the options of balsa-chistributed are those of the tool, all of them and no others', async (t) => {
-  const { exitCode, stdout } = await inProcess(runTool, ['--help']);
+  const { exitCode, stdout } = await inProcess(runChistributed, ['--help']);
 
   const options = stdout.match(/^ {2}-.*?(?= {2,}|$)/gm) ?? [];
   t.is(exitCode, 0);
@@ -85,7 +85,7 @@ for (const [name, content, says] of configurations) {
     await folder.write('chistributed.conf', content);
 
     const file = `${folder.path}/chistributed.conf`;
-    const ended = await inProcess(runTool, ['--config-file', file]);
+    const ended = await inProcess(runChistributed, ['--config-file', file]);
     const { exitCode, stdout, stderr } = ended;
 
     t.is(exitCode, 255);

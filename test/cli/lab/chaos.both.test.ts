@@ -1,8 +1,8 @@
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LiveChanges } from '../../../src/cli/commands/chaos/chaos-changes.js';
-import { storyOf } from '../../../src/cli/fault-list.js';
+import { MembershipChanges } from '../../../src/cli/commands/chaos/chaos-changes.js';
+import { readFaultsAndLeaders } from '../../../src/cli/fault-list.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import type { ChangeFault } from '../../../src/lab/faults/change.js';
@@ -42,7 +42,7 @@ soak('a live run: a history that is linearizable, its faults, and a page', async
     // The process that watches all keys also writes the last key.
     const verbs = new Set(operations.map(({ op }) => op));
     t.deepEqual([...verbs].sort(), ['cas', 'get', 'set', 'watch']);
-    const { bands, leaders } = await storyOf(history);
+    const { bands, leaders } = await readFaultsAndLeaders(history);
     t.true(bands.length > 0 && leaders.length > 0);
     for (const { at, until = at } of [...bands, ...leaders]) t.true(at <= until);
     t.true((await readFile(page, 'utf8')).includes(bands[0]?.name ?? 'no fault'));
@@ -71,7 +71,7 @@ soak('members that change under load: the history is linearizable', async (t) =>
 
 soak('each change of a nemesis is done through the methods of the cluster', async (t) => {
   await using cluster = await createCluster({ size: 1, startTimeoutMs: 60_000 });
-  const changes = new LiveChanges(cluster);
+  const changes = new MembershipChanges(cluster);
   const after = async (fault: Omit<ChangeFault, 'kind'>, ids: string[], calls = 1) => {
     t.timeout(hangMs);
     const { done } = changes;

@@ -185,10 +185,10 @@ test('a node is removed, replaced or promoted only after its name and Enter', (t
   const question = new NodePrompt();
   const type = (keys: string): unknown[] => [...keys].flatMap((key) => question.press(key) ?? []);
 
-  t.false(question.takes('q'));
+  t.false(question.handlesKey('q'));
   t.deepEqual(type('-n1q\u007f2'), []);
   t.is(question.line, 'Remove which node? n12_');
-  t.true(question.takes('q'));
+  t.true(question.handlesKey('q'));
   t.deepEqual(type('\r'), [{ order: 'remove', node: 'n12' }]);
   t.deepEqual(type('-\r-n1\u001b'), []);
   t.is(question.line, undefined);

@@ -2,8 +2,8 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { type CodecName, codecs } from '../../../src/api/codec.js';
-import { keyOfWord, wordOfKey } from '../../../src/cli/commands/store/key-word.js';
-import { storedOfInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
+import { formatKey, parseKey } from '../../../src/cli/commands/store/key-word.js';
+import { encodeInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
 import { jsonOfStored } from '../../../src/cli/commands/store/value-json.js';
 import { soak } from '../../support/soak.js';
 
@@ -15,7 +15,7 @@ function stored(
   codec: CodecName = 'balsa',
 ): unknown {
   const input = { bytes: Buffer.from(word), isPiped: false, form: undefined, ...given };
-  return codecs[codec].decode(storedOfInput(input, codec));
+  return codecs[codec].decode(encodeInput(input, codec));
 }
 
 const dangerous = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/u;
@@ -124,10 +124,10 @@ test('set rejects an argument that would be stored as a different value', (t) =>
 
 test('a key is printed safely on one line, and --quoted reads it back', (t) => {
   const check = fc.property(anyText, (key) => {
-    t.notRegex(wordOfKey(key), dangerous);
-    t.is(keyOfWord('key', wordOfKey(key), { quoted: true }), key);
+    t.notRegex(formatKey(key), dangerous);
+    t.is(parseKey('key', formatKey(key), { quoted: true }), key);
   });
 
   fc.assert(check, { seed: 1, numRuns: 300 });
-  t.is(wordOfKey('user/ü 7'), 'user/ü 7');
+  t.is(formatKey('user/ü 7'), 'user/ü 7');
 });

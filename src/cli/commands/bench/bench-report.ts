@@ -29,7 +29,7 @@ import {
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { tryFile, tryFolder, writeOutput } from '../../output-file.js';
+import { checkOutputFile, prepareOutputDirectory, writeOutput } from '../../output-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
 
@@ -86,10 +86,11 @@ async function run(
 ): Promise<number> {
   const known = [...sections.keys()];
   const wanted = names.length === 0 ? [...defaultSections.keys()] : names;
-  const stranger = names.find((name) => !known.includes(name));
-  if (stranger !== undefined) throw invalidValue('names', stranger, `some of ${known.join(', ')}`);
+  const unknownName = names.find((name) => !known.includes(name));
+  if (unknownName !== undefined)
+    throw invalidValue('names', unknownName, `some of ${known.join(', ')}`);
   // Validate the paths up front, because a failure at the end would waste the whole measurement.
-  await tryFile('--out', out);
+  await checkOutputFile('--out', out);
   if (options.against !== undefined) await findBuild(options.against);
   // If the output is a pipe, it has no existing page to read, and is written only once at the end.
   const found = statSync(out, { throwIfNoEntry: false });
@@ -119,7 +120,7 @@ async function run(
     await writePlots(join(dirname(out), plotDirectory), plots);
     page = withSection(page, written);
     if (!isPipe) await writeOutput('--out', out, page);
-    if (out === settings.out.default) renewReadme(page);
+    if (out === settings.out.default) updateReadme(page);
   }
   if (isPipe) await writeOutput('--out', out, page);
   if (failures < plans.length) stdout.write(`${out} is written\n`);
@@ -128,12 +129,12 @@ async function run(
 
 async function writePlots(folder: string, plots: Readonly<Record<string, string>>): Promise<void> {
   for (const [name, svg] of Object.entries(plots)) {
-    await tryFolder('the folder for the plots', folder);
+    await prepareOutputDirectory('the folder for the plots', folder);
     await writeOutput('a plot', join(folder, name), svg);
   }
 }
 
-function renewReadme(page: string): void {
+function updateReadme(page: string): void {
   if (!existsSync(readme)) return;
   const before = readFileSync(readme, 'utf8');
   const after = withSpeeds(before, page);

@@ -45,7 +45,7 @@ type Options = ValuesOf<typeof common>;
 /**
  * Hints about other benchmarks, which plain `balsa bench` shows in its help and below its results.
  */
-const pointers = [
+const hints = [
   'balsa bench ratios  # memory, each kind of call, the tail, and another build, as ratios',
   'balsa bench growth  # calls, memory and the time to open, from 10,000 to 4 million keys',
   'balsa bench --help  # all other benchmarks',
@@ -67,14 +67,14 @@ const [bench, ...others] = benchmarks.map((benchmark) => ({
 export const benchCommand: CommandMaker = define({
   ...(bench as NonNullable<typeof bench>),
   name: 'bench',
-  // `withCommand` in `command-line.ts` rewrites `--peers etcd` to `balsa bench etcd`, so only
+  // `expandShorthands` in `command-line.ts` rewrites `--peers etcd` to `balsa bench etcd`, so only
   // invalid values of the deprecated flag arrive here.
   options: { ...sweepSettings, ...common, peers },
   description: `${bench?.description}\n\n${sweepHelp.description}`,
   run: ({ peers: _, seed, ...flags }, terminal) =>
-    runSweep({ ...flags, seed: seedOf(seed) }, terminal, pointers),
+    runSweep({ ...flags, seed: seedOf(seed) }, terminal, hints),
   summary: 'measure throughput and latency; its subcommands measure the rest',
-  examples: `${bench?.examples}${sweepHelp.examples}\n\nMore figures:\n  ${pointers.slice(0, -1).join('\n  ')}`,
+  examples: `${bench?.examples}${sweepHelp.examples}\n\nMore figures:\n  ${hints.slice(0, -1).join('\n  ')}`,
   commands: [...others.map((benchmark) => define(benchmark)), reportCommand],
 });
 

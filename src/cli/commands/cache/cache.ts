@@ -21,7 +21,7 @@ import { nameOption } from '../../../features/shared/arguments.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { keyOfWord, quotedFlag, wordOfKey } from '../store/key-word.js';
+import { formatKey, parseKey, quotedFlag } from '../store/key-word.js';
 import { openDecoded, targetFlags } from '../store/target.js';
 
 const listFlags = { ...targetFlags, json: setting('print one JSON object', flag(false)) };
@@ -46,10 +46,10 @@ const clearCommand: CommandMaker = define({
     quoted: { ...quotedFlag, help: 'read a name that begins with " as a JSON string' },
   },
   run: async (flags, { stderr, signal }, word: string) => {
-    const name = checkOption(nameOption, 'the cache', keyOfWord('the cache', word, flags));
+    const name = checkOption(nameOption, 'the cache', parseKey('the cache', word, flags));
     await using target = await openDecoded(flags, { use: 'write', prefix: rootPrefix }, signal);
     if (await clearCache(target.store, name)) return exitCode.ok;
-    stderr.write(`balsa: there is no cache ${wordOfKey(name)}\n`);
+    stderr.write(`balsa: there is no cache ${formatKey(name)}\n`);
     return exitCode.unmet;
   },
 });
@@ -83,7 +83,7 @@ async function list(
   }
   const head = ['cache', 'entries', 'bytes', 'bound', 'hits', 'misses', 'hit ratio', 'evictions'];
   const rows = caches.map(({ name, entries, bytes, bytesMax, hits, misses, ...cache }) => [
-    wordOfKey(name),
+    formatKey(name),
     ...[entries, bytes, bytesMax, hits, misses].map(count),
     hits + misses > 0 ? percent(cache.hitRatio) : '',
     count(cache.evictions),

@@ -11,7 +11,7 @@ import type { Cluster } from '../../../cluster/cluster.js';
 import type { ChangeFault } from '../../../lab/faults/change.js';
 import type { Undo } from '../../../lab/faults/nemesis.js';
 
-export class LiveChanges {
+export class MembershipChanges {
   /** The number of membership calls that have succeeded. */
   done = 0;
   readonly #cluster: Cluster;
@@ -28,7 +28,7 @@ export class LiveChanges {
    */
   begin(fault: ChangeFault, ids: readonly string[]): Undo {
     const ended = new AbortController();
-    const failure = this.#carryOut(fault, ids, ended.signal).then(
+    const failure = this.#perform(fault, ids, ended.signal).then(
       () => undefined,
       (error: unknown) => ({ error }),
     );
@@ -44,7 +44,7 @@ export class LiveChanges {
    * Performs the steps of a change in order. `ids` are the nodes to remove. As many of them as
    * possible are paired with a new voter and replaced.
    */
-  async #carryOut(fault: ChangeFault, ids: readonly string[], signal: AbortSignal): Promise<void> {
+  async #perform(fault: ChangeFault, ids: readonly string[], signal: AbortSignal): Promise<void> {
     const cluster = this.#cluster;
     const { add = 0, addLearners = 0, promotes, size } = fault;
     const call = async (change: Promise<unknown>): Promise<void> => {

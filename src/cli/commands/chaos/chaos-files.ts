@@ -9,8 +9,8 @@ import { appendFileSync, closeSync, openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { formatEvent, type HistoryEvent } from '../../../lab/check/event.js';
 import { exitCode } from '../../command.js';
-import { type ClusterStory, faultsFile } from '../../fault-list.js';
-import { tryFile, writeFor } from '../../output-file.js';
+import { type FaultsAndLeaders, faultsFile } from '../../fault-list.js';
+import { checkOutputFile, writeFor } from '../../output-file.js';
 
 const option = '--history';
 
@@ -33,8 +33,8 @@ export class HistoryFile implements Disposable {
    * companion file cannot be written.
    */
   static async open(path: string): Promise<HistoryFile> {
-    await tryFile(option, path);
-    await tryFile(option, faultsFile(path));
+    await checkOutputFile(option, path);
+    await checkOutputFile(option, faultsFile(path));
     return new HistoryFile(path);
   }
 
@@ -55,7 +55,7 @@ export class HistoryFile implements Disposable {
    * Writes the faults and leaders to the companion file. Rejects with `RAFT_INVALID_OPTION` if this
    * or any earlier write failed.
    */
-  async finish({ bands, leaders }: ClusterStory): Promise<number> {
+  async finish({ bands, leaders }: FaultsAndLeaders): Promise<number> {
     const lines = [...bands, ...leaders].map((line) => `${JSON.stringify(line)}\n`);
     await writeFor(option, async () => {
       if (this.#failure !== undefined) throw this.#failure;

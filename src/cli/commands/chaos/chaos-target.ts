@@ -14,13 +14,13 @@ import type { Cluster } from '../../../cluster/cluster.js';
 import type { FaultTarget } from '../../../lab/faults/nemesis.js';
 import { isStorageFailure } from '../../../replica/node/node-storage.js';
 import type { DiskFaults } from '../../../storage/file-system/faulty.js';
-import type { LiveChanges } from './chaos-changes.js';
+import type { MembershipChanges } from './chaos-changes.js';
 
 /** How long to wait for a node to confirm that its disk is repaired. The node may be paused. */
 const repairTimeoutMs = 1_000;
 
 /** How long a node writes to a healthy disk after silent corruption, before it is restarted. */
-const soundMs = 300;
+const healthyDiskMs = 300;
 
 /**
  * Restarts those of the given nodes that are down. A node whose directory has lost data stays down.
@@ -35,7 +35,7 @@ export async function restartStopped(cluster: Cluster, ids: readonly string[]): 
   });
 }
 
-export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget {
+export function faultTarget(cluster: Cluster, changes: MembershipChanges): FaultTarget {
   /** Filters out nodes that were removed from the cluster while a fault was active. */
   const existing = (ids: readonly string[]): string[] =>
     ids.filter((id) => cluster.nodes.includes(id));
@@ -43,7 +43,7 @@ export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget
    * The nodes whose disks are silently corrupting writes. They are exempt from crashes meanwhile,
    * because their last writes could vanish without a trace, which no log can detect.
    */
-  const lying = new Set<string>();
+  const corrupting = new Set<string>();
   const failDisk = (id: string, faults: DiskFaults): Promise<unknown> =>
     cluster.disk(id, faults).catch((error: unknown) => {
       if (!isRaftError(error)) throw error;
@@ -54,16 +54,16 @@ export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget
     if (running.length === 0)
       throw new RaftError('RAFT_NODE_DOWN', 'no running node has a disk that could fail');
     for (const [place, { id }] of running.entries()) {
-      if (faults.silentMax !== undefined) lying.add(id);
+      if (faults.silentMax !== undefined) corrupting.add(id);
       // Not awaited: a paused node receives the request only later, and a stopping node never does.
       void failDisk(id, { ...faults, seed: (faults.seed ?? 0) + place });
     }
   };
-  const mendDisks = async (ids: readonly string[]): Promise<void> => {
+  const repairDisks = async (ids: readonly string[]): Promise<void> => {
     await Promise.all(ids.map((id) => Promise.race([failDisk(id, {}), pass(repairTimeoutMs)])));
-    const liars = ids.filter((id) => lying.delete(id));
-    if (liars.length > 0) await pass(soundMs);
-    await Promise.all(existing(liars).map((id) => cluster.crash(id, { restart: false })));
+    const corrupted = ids.filter((id) => corrupting.delete(id));
+    if (corrupted.length > 0) await pass(healthyDiskMs);
+    await Promise.all(existing(corrupted).map((id) => cluster.crash(id, { restart: false })));
     await restartStopped(cluster, ids);
   };
   return {
@@ -74,13 +74,13 @@ export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget
     resume: (ids) => cluster.resume(existing(ids)),
     crash: (ids, options) =>
       cluster.crash(
-        ids.filter((id) => !lying.has(id)),
+        ids.filter((id) => !corrupting.has(id)),
         options,
       ),
     restart: (ids) => restartStopped(cluster, ids),
     change: (fault, ids) => changes.begin(fault, ids),
     transferLeadership: (to) => cluster.transferLeadership(to, { timeoutMs: 1_000 }),
     disk: async (ids, faults) =>
-      Object.keys(faults).length === 0 ? mendDisks(ids) : failDisks(ids, faults),
+      Object.keys(faults).length === 0 ? repairDisks(ids) : failDisks(ids, faults),
   };
 }

@@ -49,13 +49,13 @@ import { prepareInputLogs } from '../../../replica/input-log/input-log-file.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { LeaderWatch } from '../../leader-watch.js';
-import { tryFile } from '../../output-file.js';
+import { checkOutputFile } from '../../output-file.js';
 import { writeEvents } from '../../pages/run-events.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { attempt, exitCodeOf, sentence, worstOf, writePage } from '../../verdict.js';
+import { exitCodeOf, runStep, verdictLine, worstOf, writePage } from '../../verdict.js';
 import { check, checkSeconds } from '../check.js';
-import { LiveChanges } from './chaos-changes.js';
+import { MembershipChanges } from './chaos-changes.js';
 import { HistoryFile } from './chaos-files.js';
 import { faultTarget, restartStopped } from './chaos-target.js';
 
@@ -128,7 +128,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   // Validate `--record` first, because opening the history file truncates it.
   if (recordTo !== undefined) await prepareInputLogs(recordTo, '--record');
   using output = history === undefined ? undefined : await HistoryFile.open(history);
-  if (html !== undefined) await tryFile('--html', html);
+  if (html !== undefined) await checkOutputFile('--html', html);
   // Disk faults require the nodes to keep their data on disk.
   using data = needsDisks(flags.nemesis) ? new ScratchDirectory() : undefined;
   await using cluster = await createCluster({
@@ -152,7 +152,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   const name = history ?? `${flags.workload}, seed ${seed}`;
   const checked = await check(name, operationsOf(events), flags.timeout, signal);
   const { result } = checked;
-  stdout.write(`${sentence(checked)}\n`);
+  stdout.write(`${verdictLine(checked)}\n`);
   stdout.write(`  ${summary(events, bands, recorded)}\n`);
   const codes = [exitCodeOf[result.verdict]];
   if (bands.length === 0 && flags.nemesis.length > 0) {
@@ -161,13 +161,13 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
     if (given.nemesis !== undefined) codes.push(exitCode.unknown);
   }
   if (output !== undefined)
-    codes.push(await attempt(terminal, '', () => output.finish({ bands, leaders })));
+    codes.push(await runStep(terminal, '', () => output.finish({ bands, leaders })));
   if (recordTo !== undefined) {
     const seen = { faults: faultEvents, checked, zeroMs: recorder.startMs };
-    codes.push(await attempt(terminal, '', () => writeEvents(recordTo, seen)));
+    codes.push(await runStep(terminal, '', () => writeEvents(recordTo, seen)));
   }
   const pages = [{ name: basename(name), result, bands, leaders }];
-  if (html !== undefined) codes.push(await attempt(terminal, '', () => writePage(html, pages)));
+  if (html !== undefined) codes.push(await runStep(terminal, '', () => writePage(html, pages)));
   // Replicas that have applied the same log must have the same state. This throws if they don't.
   await cluster.waitForConverged({ timeoutMs: clusterTimeoutMs, signal });
   return worstOf(codes);
@@ -194,7 +194,7 @@ function needsDisks(nemesis: readonly NemesisName[]): boolean {
 }
 
 /** How long the clients keep running after the last fault, so that delayed errors are observed. */
-const calmMs = 500;
+const quietPeriodMs = 500;
 
 /** The number of history events between updates of the progress bar. */
 const eventsPerUpdate = 64;
@@ -220,7 +220,7 @@ async function record(
   const startMs = systemClock.nowMs();
   const durationMs = flags.seconds * 1_000;
   using progress = createProgress(stderr);
-  const changes = new LiveChanges(cluster);
+  const changes = new MembershipChanges(cluster);
   const nemesis = new Nemesis({
     target: faultTarget(cluster, changes),
     clock: systemClock,
@@ -236,23 +236,23 @@ async function record(
     workload: flags.workload,
     seed,
     clock: systemClock,
-    endMs: startMs + durationMs + calmMs,
+    endMs: startMs + durationMs + quietPeriodMs,
     signal: either,
     onEvent: (event) => {
       events.push(event);
       output?.write(event);
       if (events.length % eventsPerUpdate !== 0) return;
-      const done = (systemClock.nowMs() - startMs) / (durationMs + calmMs);
+      const done = (systemClock.nowMs() - startMs) / (durationMs + quietPeriodMs);
       progress.update(done, `${events.length} events  ${nemesis.inForce.join('; ')}`);
     },
   });
   try {
-    const hurting = nemesis.run(either).catch((error: unknown) => {
+    const injecting = nemesis.run(either).catch((error: unknown) => {
       failed.abort(error);
       throw error;
     });
     const working = async (): Promise<void> => {
-      await Promise.all([hurting, recorder.run()]);
+      await Promise.all([injecting, recorder.run()]);
       await restartStopped(cluster, cluster.nodes);
       await cluster.waitForLeader({ signal, timeoutMs: clusterTimeoutMs });
       await recorder.finish();
@@ -285,8 +285,8 @@ function summary(
     events.filter((event) => event.type === type).length;
   const outcomes = (['ok', 'fail', 'info'] as const).map((type) => `${count(type)} ${type}`);
   const skipped = missed === 0 ? '' : `, ${missed} more skipped (no node matched)`;
-  const claims = events.filter(({ isSettled }) => isSettled).length;
-  const settled = claims === 0 ? '' : `; ${counted(claims, 'unknown outcome')} settled`;
+  const settledCount = events.filter(({ isSettled }) => isSettled).length;
+  const settled = settledCount === 0 ? '' : `; ${counted(settledCount, 'unknown outcome')} settled`;
   const changed = changes === 0 ? '' : `; ${counted(changes, 'change')} of members done`;
   return `${outcomes.join(', ')}; ${counted(bands.length, 'fault')}${skipped}${settled}${changed}`;
 }

@@ -66,8 +66,8 @@ const rebuildCommand = define({
     '<others...>': 'the directories of all other nodes',
   },
   run: async (_options, { stdout }, directory: string, others: readonly string[]) => {
-    const sound = others.find(isNode);
-    using _owner = sound === undefined ? undefined : actAsOwner(sound, []);
+    const healthy = others.find(isNode);
+    using _owner = healthy === undefined ? undefined : actAsOwner(healthy, []);
     const rebuilt = await rebuildDirectory(directory, others);
     const { nodeId, source, currentTerm, lastIndex, setAside } = rebuilt;
     stdout.write(
@@ -90,10 +90,11 @@ export const logCommand: CommandMaker = define({
  * cluster is found, returns the directory itself as one node with an empty `id`.
  */
 function nodesIn(directory: string): StoredNodes {
-  if (tryOrUndefined(() => statSync(directory).isDirectory()) === false) throw unusable(directory);
+  if (tryOrUndefined(() => statSync(directory).isDirectory()) === false)
+    throw noLogError(directory);
   const found = isNode(directory) ? undefined : storedNodesIn(directory);
   if (found !== undefined && found.nodes.length + found.problems.length > 0) return found;
-  if (!existsSync(directory)) throw unusable(directory);
+  if (!existsSync(directory)) throw noLogError(directory);
   return { nodes: [{ id: '', directory, problem: undefined }], problems: [] };
 }
 
@@ -109,7 +110,7 @@ function verify(directory: string, { stdout, stderr }: Terminal): number {
     try {
       if (problem !== undefined) throw problem;
       const summary = verifyLog(node);
-      if (summary === undefined) throw id === '' ? unusable(node) : lost(node);
+      if (summary === undefined) throw id === '' ? noLogError(node) : lost(node);
       if (!isNode(node)) throw withoutIdentity(node);
       stdout.write(`${sentence(summary)}\n`);
     } catch (error) {
@@ -132,7 +133,7 @@ function withoutIdentity(directory: string): RaftError {
 function inspect(directory: string, json: boolean, { stdout }: Terminal): void {
   const print = (line: LogLine): void =>
     stdout.write(`${json ? JSON.stringify(line) : text(line)}\n`);
-  const summary = known(inspectLog(directory, print), directory);
+  const summary = requireSummary(inspectLog(directory, print), directory);
   stdout.write(`${json ? JSON.stringify(summary) : sentence(summary)}\n`);
 }
 
@@ -157,12 +158,12 @@ function sentence({ directory, nodeId, hardState, bounds, segments, ...rest }: L
   );
 }
 
-function known(summary: LogSummary | undefined, directory: string): LogSummary {
+function requireSummary(summary: LogSummary | undefined, directory: string): LogSummary {
   if (summary !== undefined) return summary;
-  throw unusable(directory);
+  throw noLogError(directory);
 }
 
-function unusable(directory: string): RaftError {
+function noLogError(directory: string): RaftError {
   const message = `${directory} contains no log; expected the directory of a node or a cluster`;
   return new RaftError('RAFT_INVALID_OPTION', message, { details: { option: 'directory' } });
 }

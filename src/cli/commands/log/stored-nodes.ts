@@ -46,7 +46,7 @@ export function storedNodesIn(path: string): StoredNodes {
   const first = lookUpForCommand(path);
   const withLogs = first.clusters.some(({ stored }) => hasChanged(stored));
   const { survey, clusters } = withLogs ? lookUp(fs, first.dataDir, { withLogs }) : first;
-  const all: readonly Places[] = clusters.length > 0 ? clusters : elsewhere(survey);
+  const all: readonly Places[] = clusters.length > 0 ? clusters : fallbackPlaces(survey);
   const named = foldersOf(survey).map(({ directory }) => directory);
   rejectNewerFiles(
     fs,
@@ -78,15 +78,16 @@ function reportOn(survey: Survey, places: Places): StoredNodes {
   // them.
   const members = decision.nodes.filter(({ nodeId }) => !places.stored?.tentative.includes(nodeId));
   const nodes = members.map((node) => {
-    const isLeft = node.refusal === undefined || node.logError || isMendedAtStart(node, decision);
+    const isIgnored =
+      node.refusal === undefined || node.logError || isRepairedAtStart(node, decision);
     return {
       id: node.nodeId,
       directory: node.directory,
-      problem: isLeft ? undefined : node.refusal,
+      problem: isIgnored ? undefined : node.refusal,
     };
   });
   const isClosed =
-    decision.kind === 'recover' && !members.some((one) => isMendedAtStart(one, decision));
+    decision.kind === 'recover' && !members.some((one) => isRepairedAtStart(one, decision));
   return { nodes, problems: isClosed ? [decision.error] : [] };
 }
 
@@ -94,7 +95,7 @@ function reportOn(survey: Survey, places: Places): StoredNodes {
  * Whether a start would repair this node automatically, by upgrading it from an old format or by
  * finishing an interrupted replacement of its files.
  */
-function isMendedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Verdicts): boolean {
+function isRepairedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Verdicts): boolean {
   const { identity, nodeId } = node;
   if (isInterrupted(node, nodes)) return true;
   if (identity?.nodeId !== nodeId) return false;
@@ -107,7 +108,7 @@ function isMendedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Verdi
  * its node. Nodes that run under a chistributed broker have directories named `NUMBER-NAME` (see
  * `node-directory.ts`).
  */
-function elsewhere(survey: Survey): Places[] {
+function fallbackPlaces(survey: Survey): Places[] {
   const folders = foldersOf(survey);
   const nodes = leadingNodes(folders.filter(isKnown));
   const numbered = nodes.filter(({ directory }) => /^\d+-/.test(basename(directory)));

@@ -121,14 +121,14 @@ async function change(
 
 function lineOf(order: ChangeOrder, { added, removed, configuration }: ChangeOutcome): string {
   const { voters, learners } = configuration;
-  const deeds = {
+  const descriptions = {
     add: `added ${added.join(', ')}`,
     promote: `promoted ${'node' in order ? order.node : ''}`,
     remove: `removed ${removed.join(', ') || 'no node'}`,
     replace: `replaced ${removed.join(', ')} by ${added.join(', ')}`,
   };
   const others = learners.length === 0 ? '' : `; learners: ${learners.join(', ')}`;
-  return `${deeds[order.kind]}; voters: ${voters.join(', ')}${others}`;
+  return `${descriptions[order.kind]}; voters: ${voters.join(', ')}${others}`;
 }
 
 interface Failed {

@@ -18,12 +18,12 @@ import { define } from '../../define-command.js';
 import { openDirectory } from '../../open-directory.js';
 import { targetFlags } from '../store/target.js';
 import { directoryOf, memberFlags } from './member-target.js';
-import { type Standing, standingOf } from './standing.js';
+import { type MembershipStatus, membershipStatusOf } from './standing.js';
 
 /** One row of the list. A field is `null` if its value is unknown. */
 interface ListedNode {
   readonly id: NodeId;
-  readonly membership: Standing;
+  readonly membership: MembershipStatus;
   readonly state: string;
   readonly role: string | null;
   readonly lastApplied: number | null;
@@ -65,7 +65,7 @@ function runningList({ nodes, configuration }: MembersView): MemberList {
   const listed = nodes.map(({ id, state, role, lastApplied }) => {
     // A dead node's gauges still hold their last values, so leave them out.
     const figures = state === 'down' ? { role: null, lastApplied: null } : { role, lastApplied };
-    return { id, membership: standingOf(configuration, id), state, ...figures };
+    return { id, membership: membershipStatusOf(configuration, id), state, ...figures };
   });
   return { state: 'running', isCutOff: false, configuration, nodes: listed };
 }
@@ -76,7 +76,7 @@ function closedList(dataDir: string): MemberList {
   const { configuration = { voters: nodes, learners: [] }, isSettled = true } =
     storedMembershipRecord(options) ?? {};
   const listed = nodes.map((id) => {
-    const membership = standingOf(configuration, id);
+    const membership = membershipStatusOf(configuration, id);
     return { id, membership, state: 'closed', role: null, lastApplied: null };
   });
   return { state: 'closed', isCutOff: !isSettled, configuration, nodes: listed };

@@ -53,7 +53,9 @@ Examples:
   run: async (flags, { stdout }, paths: readonly string[]) => {
     const isOne = paths.length === 0 || flags.store !== undefined;
     const dataDir = isOne ? directoryOf(flags) : directoriesOf(paths, flags.dataDir);
-    const lines = await (flags.acceptDataLoss ? carryOut(dataDir) : explain(dataDir));
+    const lines = await (flags.acceptDataLoss
+      ? performRecovery(dataDir)
+      : describeRecovery(dataDir));
     stdout.write(`${lines.map(printable).join('\n')}\n`);
     return flags.acceptDataLoss ? exitCode.ok : exitCode.failed;
   },
@@ -77,7 +79,7 @@ const unchanged = 'Nothing was changed. To do this, add --accept-data-loss.';
 /**
  * Describes what a recovery would do, without changing anything. Resolves to the lines to print.
  */
-async function explain(dataDir: string | Directories): Promise<string[]> {
+async function describeRecovery(dataDir: string | Directories): Promise<string[]> {
   const remains = remainsIn(files, dataDir);
   await assertClosed(remains);
   if (remains.isUnfinished)
@@ -91,7 +93,7 @@ async function explain(dataDir: string | Directories): Promise<string[]> {
  * Locks the directories and performs the recovery, after finishing any interrupted recovery or
  * import. Resolves to the lines to print.
  */
-async function carryOut(dataDir: string | Directories): Promise<string[]> {
+async function performRecovery(dataDir: string | Directories): Promise<string[]> {
   const found = remainsIn(files, dataDir, { withLogs: false });
   await assertClosed(found);
   const [first] = found.folders;
@@ -135,8 +137,12 @@ function linesOf(
 }
 
 function notNeeded({ survivors, lost }: RecoveryPlan): Error {
-  const sound = survivors.map(({ identity }) => identity.nodeId).join(', ');
+  const survivorIds = survivors.map(({ identity }) => identity.nodeId).join(', ');
   const advice = Array.from(lost.keys(), (id) => `. Open it, and run: balsa member replace ${id}`);
   const expected = `one that has lost it${advice[0] ?? ''}`;
-  return invalidOption('dataDir', `has a cluster that still has its majority (${sound})`, expected);
+  return invalidOption(
+    'dataDir',
+    `has a cluster that still has its majority (${survivorIds})`,
+    expected,
+  );
 }

@@ -9,9 +9,12 @@ import type { Configuration, NodeId } from '../../../raft/index.js';
  * configuration and a `leaving` voter only in the old one. A node is `outside` just before it
  * becomes a learner, and just after its removal.
  */
-export type Standing = 'voter' | 'learner' | 'joining' | 'leaving' | 'outside';
+export type MembershipStatus = 'voter' | 'learner' | 'joining' | 'leaving' | 'outside';
 
-export function standingOf({ voters, outgoing, learners }: Configuration, id: NodeId): Standing {
+export function membershipStatusOf(
+  { voters, outgoing, learners }: Configuration,
+  id: NodeId,
+): MembershipStatus {
   if (voters.includes(id)) return (outgoing ?? voters).includes(id) ? 'voter' : 'joining';
   if (outgoing?.includes(id)) return 'leaving';
   return learners.includes(id) ? 'learner' : 'outside';

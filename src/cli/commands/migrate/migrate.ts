@@ -21,7 +21,7 @@ import { openEtcdStore } from '../../../etcd/store.js';
 import { dataFormat } from '../../../storage/format.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { openAlone, openDirectory, openRaw, snapshotBytesMax } from '../../open-directory.js';
+import { openDirectory, openExclusively, openRaw, snapshotBytesMax } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
@@ -29,7 +29,7 @@ import {
   type CopyOptions,
   type CopyResult,
   type CopySource,
-  copyCall,
+  copyCallOptions,
   copyStore,
   type Totals,
   totalsOf,
@@ -150,7 +150,7 @@ function isEtcd(from: string): boolean {
 }
 
 /** Opens a store without decoding its values, whichever codec the applications use. */
-const asTheyAre = { codec: 'bytes' } as const;
+const rawBytes = { codec: 'bytes' } as const;
 
 /** An open source store. Disposing of this object closes the store. */
 interface OpenedSource extends CopySource, AsyncDisposable {
@@ -165,7 +165,7 @@ async function openSource(
   signal: AbortSignal,
 ): Promise<OpenedSource> {
   if (isEtcd(from)) {
-    const store = await openEtcdStore(from, { ...given, ...asTheyAre });
+    const store = await openEtcdStore(from, { ...given, ...rawBytes });
     return { ...closing(store), timeLeftOf: (leaseId) => store.timeLeftOf(leaseId) };
   }
   const found = statSync(from, { throwIfNoEntry: false });
@@ -176,7 +176,12 @@ async function openSource(
     throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
   }
   const onCopy = dryRun || Object.keys(given).length > 0 ? given : undefined;
-  const operator = await openDirectory(from, 'read', { ...copyCall, isRaw: true, onCopy, signal });
+  const operator = await openDirectory(from, 'read', {
+    ...copyCallOptions,
+    isRaw: true,
+    onCopy,
+    signal,
+  });
   const { store } = operator;
   const timeLeftOf = (leaseId: LeaseId): Promise<number> => store.timeLeftOf(leaseId);
   const { codec = given.codec, hasMachines } = stored;
@@ -213,7 +218,7 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
   const { to, dryRun, replace } = flags;
   if (isAddress(to)) {
     // Enable `exactlyOnce`, so that the loss of an etcd member does not abort a long copy.
-    return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre }));
+    return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...rawBytes }));
   }
   const stored = clusterIn(to);
   const trial = { isRaw: true, onCopy: given };
@@ -224,7 +229,7 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
     await using copy = await openDirectory(to, 'try', trial);
     await assertEmpty(copy.store);
   }
-  return closing(await openAlone(to, given));
+  return closing(await openExclusively(to, given));
 }
 
 /** Rejects with `RAFT_INVALID_OPTION` unless the target is empty. */

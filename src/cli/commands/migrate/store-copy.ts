@@ -62,7 +62,7 @@ export interface CopyResult {
 type RawEntry = StoreEntry<Uint8Array>;
 
 /** The options for each store call. The timeout is long because a store may be remote and busy. */
-export const copyCall: { readonly timeoutMs: number } = { timeoutMs: 60_000 };
+export const copyCallOptions: { readonly timeoutMs: number } = { timeoutMs: 60_000 };
 
 /**
  * The limits for one batch of writes. They stay below etcd's limit of 127 keys and the embedded
@@ -72,7 +72,7 @@ const batchKeysMax = 100;
 const batchBytesMax = 2 ** 18;
 const batchesMax = 8;
 /** How long a lease's remaining time is cached before the source is queried again. */
-const timeLeftMsMax = 1_000;
+const timeLeftCacheMs = 1_000;
 
 /** Accumulates the counts, sizes and digest of a store's entries, to report and verify a copy. */
 export class Totals {
@@ -115,13 +115,13 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
   const { source, target, isDryRun, mayReplace, signal, reportProgress } = options;
   // A scan pins its own revision, but only after it has started. The hold covers the time before.
   using _history = source.holdHistory?.();
-  const { revision } = await source.store.atomic().commit(copyCall);
-  const count = await source.store.count({}, { ...copyCall, revision });
+  const { revision } = await source.store.atomic().commit(copyCallOptions);
+  const count = await source.store.count({}, { ...copyCallOptions, revision });
   const totals = new Totals();
   const numbers = { set: 0, deleted: 0, same: 0 };
-  const writes = isDryRun || target === undefined ? undefined : new Writes(target, options);
-  const wanted = source.store.entries<Uint8Array>({}, { ...copyCall, revision });
-  const found = target?.entries<Uint8Array>({}, copyCall);
+  const writes = isDryRun || target === undefined ? undefined : new BatchWriter(target, options);
+  const wanted = source.store.entries<Uint8Array>({}, { ...copyCallOptions, revision });
+  const found = target?.entries<Uint8Array>({}, copyCallOptions);
   try {
     for await (const pair of pairsOf(wanted, found)) {
       signal.throwIfAborted();
@@ -135,7 +135,7 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
     // Copy the idempotency records of the `once` option, which ordinary range scans skip. Without
     // them, the target would apply a retried write a second time.
     const records = (store?: Store, at = {}): AsyncIterator<RawEntry> | undefined =>
-      store?.entries<Uint8Array>({ prefix: onceStart }, { ...copyCall, ...at });
+      store?.entries<Uint8Array>({ prefix: onceStart }, { ...copyCallOptions, ...at });
     const kept = records(source.store, { revision }) as AsyncIterator<RawEntry>;
     for await (const pair of writes ? pairsOf(kept, records(target)) : []) {
       signal.throwIfAborted();
@@ -157,8 +157,8 @@ export async function totalsOf(
   { signal, reportProgress }: Pick<CopyOptions, 'signal' | 'reportProgress'>,
 ): Promise<Totals> {
   const totals = new Totals();
-  const count = await store.count({}, copyCall);
-  for await (const entry of store.entries<Uint8Array>({}, copyCall)) {
+  const count = await store.count({}, copyCallOptions);
+  for await (const entry of store.entries<Uint8Array>({}, copyCallOptions)) {
     signal.throwIfAborted();
     totals.add(entry);
     reportProgress(totals.keys / count, `verified ${totals.keys} of ${count} keys`);
@@ -202,8 +202,8 @@ function changeOf({ wanted, found }: Pair): 'set' | 'deleted' | 'same' {
   if (found === undefined) return 'set';
   // A leased key is always rewritten, because the leases in the two stores expire at different
   // times.
-  const isLasting = wanted.leaseId === undefined && found.leaseId === undefined;
-  return isLasting && Buffer.compare(wanted.value, found.value) === 0 ? 'same' : 'set';
+  const isPermanent = wanted.leaseId === undefined && found.leaseId === undefined;
+  return isPermanent && Buffer.compare(wanted.value, found.value) === 0 ? 'same' : 'set';
 }
 
 /** Encodes a key without a length limit, since a store has already accepted it. */
@@ -221,7 +221,7 @@ function notEmpty(): Error {
  * Groups the writes to the target into atomic batches, and sends several batches concurrently.
  * Their order does not matter.
  */
-class Writes {
+class BatchWriter {
   readonly #target: Store;
   readonly #source: CopySource;
   readonly #mayReplace: boolean;
@@ -286,7 +286,7 @@ class Writes {
         atomic.delete(found.key);
       }
     }
-    if (!(await atomic.commit(copyCall)).succeeded) throw notEmpty();
+    if (!(await atomic.commit(copyCallOptions)).succeeded) throw notEmpty();
   }
 
   /**
@@ -295,7 +295,7 @@ class Writes {
    */
   async #timeLeftOf(leaseId: LeaseId | undefined): Promise<number | undefined> {
     if (leaseId === undefined) return undefined;
-    if (systemClock.nowMs() > this.#timesFromMs + timeLeftMsMax) {
+    if (systemClock.nowMs() > this.#timesFromMs + timeLeftCacheMs) {
       this.#timesLeft.clear();
       this.#timesFromMs = systemClock.nowMs();
     }

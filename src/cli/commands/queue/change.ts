@@ -20,8 +20,8 @@ import type { Queue } from '../../../features/queue/index.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { wordOfKey } from '../store/key-word.js';
-import { idOfWord, type NamingFlags, namingFlags, queueWord, withQueue } from './queue-target.js';
+import { formatKey } from '../store/key-word.js';
+import { type NamingFlags, namingFlags, parseJobId, queueWord, withQueue } from './queue-target.js';
 
 const participles = { retry: 'retried', remove: 'removed', cancel: 'cancelled' } as const;
 type Verb = keyof typeof participles;
@@ -83,7 +83,7 @@ function descriptionOf(verb: Verb, beginning: string): string {
   );
 }
 
-interface Choice extends Work {
+interface Choice extends JobOperation {
   readonly verb: 'retry' | 'remove';
   readonly flags: NamingFlags & { readonly allFailed: boolean; readonly allCompleted?: boolean };
 }
@@ -114,22 +114,27 @@ async function changeChosen(work: Choice, idWords: string[], terminal: Terminal)
 }
 
 function idsOf(words: readonly string[], flags: NamingFlags): string[] {
-  return [...new Set(words.map((word) => idOfWord(word, flags)))];
+  return [...new Set(words.map((word) => parseJobId(word, flags)))];
 }
 
 /** An operation to perform. `word` is the command-line argument that names the queue. */
-interface Work {
+interface JobOperation {
   readonly word: string;
   readonly verb: Verb;
   readonly flags: NamingFlags;
 }
 
-function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Promise<number> {
+function changeNamed(
+  work: JobOperation,
+  ids: readonly string[],
+  terminal: Terminal,
+): Promise<number> {
   const { word, verb, flags } = work;
   return withQueue({ word, use: 'write', flags }, terminal, async (queue) => {
     const result = await changeJobs(ids, (id) => queue[verb](id), terminal.signal);
     const refused = result.failure ? [] : result.skipped.toSorted();
-    for (const id of refused) terminal.stderr.write(`balsa: ${await whyNot(queue, verb, id)}\n`);
+    for (const id of refused)
+      terminal.stderr.write(`balsa: ${await skipReason(queue, verb, id)}\n`);
     return reportResult(work, { ...result, skipped: refused }, terminal);
   });
 }
@@ -139,7 +144,7 @@ function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Pr
  * prints how many jobs were changed so far and rethrows the error.
  */
 export function reportResult(
-  { verb, flags }: Omit<Work, 'word'>,
+  { verb, flags }: Omit<JobOperation, 'word'>,
   { changed, skipped, failure }: BulkResult<string>,
   { stdout, stderr }: Terminal,
 ): number {
@@ -153,8 +158,8 @@ export function reportResult(
   return skipped.length > 0 ? exitCode.unmet : exitCode.ok;
 }
 
-async function whyNot(queue: Queue<unknown>, verb: Verb, id: string): Promise<string> {
+async function skipReason(queue: Queue<unknown>, verb: Verb, id: string): Promise<string> {
   const job = await queue.job(id);
-  if (job === undefined) return `there is no job ${wordOfKey(id)}`;
-  return `the job ${wordOfKey(id)} is ${job.state}, so it was not ${participles[verb]}`;
+  if (job === undefined) return `there is no job ${formatKey(id)}`;
+  return `the job ${formatKey(id)} is ${job.state}, so it was not ${participles[verb]}`;
 }

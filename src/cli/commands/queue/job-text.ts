@@ -6,7 +6,7 @@
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
 import { printable } from '../../../base/runtime/printable.js';
 import type { JobError, JobInfo, JobState } from '../../../features/queue/index.js';
-import { wordOfKey } from '../store/key-word.js';
+import { formatKey } from '../store/key-word.js';
 import { jsonOfValue } from '../store/value-json.js';
 
 /** A job in any state, including completed. */
@@ -52,7 +52,7 @@ export function tableOfJobs(jobs: readonly Job[]): string[] {
     ...['error', 'progress', 'result', 'data'],
   ];
   const rows = jobs.map((job) => [
-    wordOfKey(job.id),
+    formatKey(job.id),
     nameText(job.group),
     job.priority === 0 ? '' : `${job.priority}`,
     `${job.attempts}/${job.attemptsMax}`,
@@ -71,7 +71,7 @@ export function tableOfJobs(jobs: readonly Job[]): string[] {
 /** Returns the detailed view of a job: a line for each field that is set, then the stack trace. */
 export function linesOfJob(job: Job): string[] {
   const fields = {
-    id: wordOfKey(job.id),
+    id: formatKey(job.id),
     state: job.state,
     group: nameText(job.group),
     priority: `${job.priority}`,
@@ -92,7 +92,7 @@ export function linesOfJob(job: Job): string[] {
 }
 
 function nameText(name: string | undefined): string {
-  return name === undefined ? '' : wordOfKey(name);
+  return name === undefined ? '' : formatKey(name);
 }
 
 function valueText(value: unknown, lengthMax?: number): string {

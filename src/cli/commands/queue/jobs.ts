@@ -10,9 +10,9 @@ import { untilAborted } from '../../../base/time/call-deadline.js';
 import { anyStateOption, pageOptions } from '../../../features/queue/options.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { wordOfKey } from '../store/key-word.js';
+import { formatKey } from '../store/key-word.js';
 import { jsonOfJob, linesOfJob, tableOfJobs } from './job-text.js';
-import { idOfWord, namingFlags, queueWord, withQueue } from './queue-target.js';
+import { namingFlags, parseJobId, queueWord, withQueue } from './queue-target.js';
 
 export const jobsCommand: CommandMaker = define({
   name: 'jobs',
@@ -49,7 +49,7 @@ export const jobsCommand: CommandMaker = define({
         // long text if it references the same object many times.
         stdout.write('{"jobs":[');
         for (const [at, job] of jobs.entries()) {
-          await stdout.writeInTurn(`${at === 0 ? '' : ','}${jsonOfJob(job)}`, signal);
+          await stdout.writeWithBackpressure(`${at === 0 ? '' : ','}${jsonOfJob(job)}`, signal);
         }
         stdout.write(`],"next":${cursor}}\n`);
         return exitCode.ok;
@@ -70,11 +70,11 @@ export const jobCommand: CommandMaker = define({
   words: { ...queueWord, '<id>': 'the id of the job; put -- before one that begins with a dash' },
   options: namingFlags,
   run: async (flags, terminal, word: string, idWord: string) => {
-    const id = idOfWord(idWord, flags);
+    const id = parseJobId(idWord, flags);
     return await withQueue({ word, use: 'read', flags }, terminal, async (queue) => {
       const job = await untilAborted(queue.job(id), terminal.signal);
       if (job === undefined) {
-        terminal.stderr.write(`balsa: there is no job ${wordOfKey(id)}\n`);
+        terminal.stderr.write(`balsa: there is no job ${formatKey(id)}\n`);
         return exitCode.unmet;
       }
       terminal.stdout.write(`${flags.json ? jsonOfJob(job) : linesOfJob(job).join('\n')}\n`);

@@ -25,7 +25,7 @@ import {
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { wordOfKey } from '../store/key-word.js';
+import { formatKey } from '../store/key-word.js';
 import { targetFlags } from '../store/target.js';
 import { ageText, timeText } from './job-text.js';
 import { namingFlags, queueFlags, queueWord, readQueues, withQueue } from './queue-target.js';
@@ -48,12 +48,12 @@ export const listCommand: CommandMaker = define({
     'has waited, how many completed jobs are kept, how many were completed in all, how many ' +
     'workers are alive, and the pause and the limits.',
   options: listFlags,
-  run: listQueuesOf,
+  run: runList,
 });
 
 type Listed = QueueOverview & { readonly completedPerMinute?: number };
 
-export async function listQueuesOf(
+export async function runList(
   flags: ValuesOf<typeof listFlags>,
   { stdout, signal }: Terminal,
 ): Promise<undefined> {
@@ -62,7 +62,7 @@ export async function listQueuesOf(
   );
   const kept = queues.some((queue) => queue.kept > 0) ? ['kept'] : [];
   const rows = queues.map((queue) => [
-    wordOfKey(queue.name),
+    formatKey(queue.name),
     ...states.map((state) => count(queue[state])),
     queue.oldestDueMs > 0 ? ageText(queue.oldestDueMs) : '',
     ...kept.map(() => count(queue.kept)),
@@ -166,7 +166,7 @@ export const schedulesCommand: CommandMaker = define({
       const schedules = await untilAborted(schedulesOf(store, queue.name), terminal.signal);
       const rows = schedules.map(({ name, cron, timeZone, lastAt, nextAt }) => {
         const times = [timeText(lastAt), timeText(nextAt)];
-        return [wordOfKey(name), printable(timeZone), ...times, printable(cron)];
+        return [formatKey(name), printable(timeZone), ...times, printable(cron)];
       });
       const lines = flags.json
         ? [printable(JSON.stringify({ schedules }, (_, value) => value ?? null))]

@@ -12,7 +12,7 @@ import { idOption } from '../../../features/queue/options.js';
 import { nameOption } from '../../../features/shared/arguments.js';
 import { exitCode } from '../../command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { keyOfWord, quotedFlag, wordOfKey } from '../store/key-word.js';
+import { formatKey, parseKey, quotedFlag } from '../store/key-word.js';
 import { openDecoded, type TargetFlags, targetFlags } from '../store/target.js';
 
 export const queueFlags: typeof targetFlags & { readonly json: Setting<boolean> } = {
@@ -31,8 +31,8 @@ export type NamingFlags = ValuesOf<typeof namingFlags>;
 export const queueWord = { '<queue>': 'the name of the queue' } as const;
 
 /** Parses a command-line argument as a job id. Throws `RAFT_INVALID_OPTION` if it is invalid. */
-export function idOfWord(word: string, flags: NamingFlags): string {
-  return checkOption(idOption, 'the id', keyOfWord('the id', word, flags));
+export function parseJobId(word: string, flags: NamingFlags): string {
+  return checkOption(idOption, 'the id', parseKey('the id', word, flags));
 }
 
 /** Opens the store for reading and calls `read` with it, for commands that cover all queues. */
@@ -55,7 +55,7 @@ export async function withQueue(
   { stderr, signal }: Terminal,
   code: (queue: BalsaQueue<unknown>, store: BalsaStore) => Promise<number>,
 ): Promise<number> {
-  const name = checkOption(nameOption, 'the queue', keyOfWord('the queue', word, flags));
+  const name = checkOption(nameOption, 'the queue', parseKey('the queue', word, flags));
   const prefix = prefixOf(name);
   await using target = await openDecoded(flags, { use, prefix }, signal);
   const { store } = target;
@@ -64,6 +64,6 @@ export async function withQueue(
   // setting.
   const exists = !done || (await store.has(rulesKeyOf(name), { signal }));
   if (exists) return await code(openQueue<unknown>(store, name), store);
-  stderr.write(`balsa: there is no queue ${wordOfKey(name)}\n`);
+  stderr.write(`balsa: there is no queue ${formatKey(name)}\n`);
   return exitCode.unmet;
 }

@@ -14,8 +14,8 @@ import { jobCommand, jobsCommand } from './jobs.js';
 import {
   listCommand,
   listFlags,
-  listQueuesOf,
   metricsCommand,
+  runList,
   schedulesCommand,
   workersCommand,
 } from './list.js';
@@ -28,7 +28,7 @@ export const queueCommand: CommandMaker = define({
     'Works on the queues of balsa/queue, whether their program runs or not. Without a command, ' +
     'it is balsa queue list.',
   options: listFlags,
-  run: listQueuesOf,
+  run: runList,
   commands: [
     listCommand,
     jobsCommand,

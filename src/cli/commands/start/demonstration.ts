@@ -97,8 +97,8 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const measured = open ? nothing : await story.measure(options.benchSeconds);
   const lost = checked.lost + measured.lost;
   const { undead } = checked;
-  const isWell = lost === 0 && undead === 0;
-  const checkResult = isWell ? green('Nothing was lost') : red(`LOST ${lost}, UNDEAD ${undead}`);
+  const hasPassed = lost === 0 && undead === 0;
+  const checkResult = hasPassed ? green('Nothing was lost') : red(`LOST ${lost}, UNDEAD ${undead}`);
   const acknowledged = checked.acknowledged + measured.acknowledged;
   const { elections } = await cluster.metrics();
   const tookMs = elapsed().ms;
@@ -106,7 +106,7 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const sums = `${count(acknowledged)} acknowledged writes, ${counted(elections, 'election')}`;
   narrator.line(`\n${checkResult}: ${sums}, ${seconds(tookMs / 1_000)}.`);
   if (open) await untilInterrupted(forPeople);
-  return isWell;
+  return hasPassed;
 }
 
 const nothing = { acknowledged: 0, lost: 0 };
@@ -121,7 +121,7 @@ class Story {
   /** The example keys and values that `serve` wrote. `check` expects to find them at the end. */
   readonly #written: Map<string, string> = new Map();
   /** The reported outcome of the write to the isolated leader. */
-  #ghost: FailedOutcome | undefined;
+  #ghostOutcome: FailedOutcome | undefined;
   #chapter = 0;
 
   constructor(cluster: Cluster, narrator: Narrator, signal: AbortSignal) {
@@ -131,13 +131,13 @@ class Story {
   }
 
   async elect(startedMs: number): Promise<void> {
-    this.#open('An election');
+    this.#beginChapter('An election');
     const leaderId = await this.#cluster.waitForLeader({ signal: this.#signal });
     this.#reportLeader(leaderId, startedMs);
   }
 
   async serve(): Promise<void> {
-    this.#open('Any node accepts writes and reads');
+    this.#beginChapter('Any node accepts writes and reads');
     const { nodes } = this.#cluster;
     for (const [at, word] of ['pear', 'plum'].entries()) {
       await this.#set(nodeAt(nodes, at), `fruit-${at + 1}`, word);
@@ -147,7 +147,7 @@ class Story {
   }
 
   async loseLeader(load: SteadyLoad): Promise<void> {
-    this.#open('The leader dies under load');
+    this.#beginChapter('The leader dies under load');
     this.#narrator.event('load-started', { writesPerSecond });
     this.#narrator.row('load', `${count(writesPerSecond)} writes a second from here on`);
     await pause(loadMs, undefined, { signal: this.#signal });
@@ -169,7 +169,7 @@ class Story {
   }
 
   async isolateLeader(load: SteadyLoad): Promise<void> {
-    this.#open('The leader is cut off');
+    this.#beginChapter('The leader is cut off');
     const signal = this.#signal;
     const { nodeId, term: afterTerm } = await leaderOf(this.#cluster, signal);
     const cutMs = systemClock.nowMs();
@@ -191,7 +191,7 @@ class Story {
   }
 
   async converge(): Promise<void> {
-    this.#open('All nodes agree again');
+    this.#beginChapter('All nodes agree again');
     const elapsed = stopwatch();
     const { lastApplied, digest } = await this.#cluster.waitForConverged({ signal: this.#signal });
     const { nodes } = this.#cluster;
@@ -202,15 +202,15 @@ class Story {
   }
 
   /** Reads back every write, and counts the acknowledged, lost and undead ones. */
-  async check(ledger: WriteRecord) {
-    this.#open('Every acknowledged write is read back');
-    const byHand = await this.#cluster.getMany(this.#written.keys());
+  async check(writeRecord: WriteRecord) {
+    this.#beginChapter('Every acknowledged write is read back');
+    const exampleValues = await this.#cluster.getMany(this.#written.keys());
     const expected = [...this.#written.values()];
     const isGhostThere = (await this.#cluster.get(ghostKey)) !== undefined;
-    const load = await verifyLoad(this.#cluster, [ledger], this.#signal);
+    const load = await verifyLoad(this.#cluster, [writeRecord], this.#signal);
     const acknowledged = load.acknowledged + expected.length;
-    const lost = load.lost + expected.filter((value, at) => byHand[at] !== value).length;
-    const isRejected = this.#ghost === 'rejected';
+    const lost = load.lost + expected.filter((value, at) => exampleValues[at] !== value).length;
+    const isRejected = this.#ghostOutcome === 'rejected';
     const rejected = load.rejected + Number(isRejected);
     const undead = load.ghosts + Number(isGhostThere && isRejected);
     const unknown = load.unknown + Number(!isRejected);
@@ -227,7 +227,7 @@ class Story {
   }
 
   async measure(seconds: number): Promise<{ acknowledged: number; lost: number }> {
-    this.#open('A benchmark');
+    this.#beginChapter('A benchmark');
     const outstanding = 1_024;
     const valueBytes = 100;
     const environment = { seed: this.#cluster.options.seed, signal: this.#signal };
@@ -249,7 +249,7 @@ class Story {
     return verified;
   }
 
-  #open(title: string): void {
+  #beginChapter(title: string): void {
     this.#signal.throwIfAborted();
     this.#chapter += 1;
     this.#narrator.event('chapter', { number: this.#chapter, title });
@@ -302,7 +302,7 @@ class Story {
     if (!isRaftError(error)) throw error;
     const { code, details } = error;
     const outcome = details.outcome ?? 'unknown';
-    this.#ghost = outcome;
+    this.#ghostOutcome = outcome;
     this.#narrator.event('write-refused', { nodeId, code, outcome, tookMs: elapsed().ms });
     this.#narrator.row(
       'set',

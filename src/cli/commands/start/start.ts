@@ -41,7 +41,7 @@ Examples:
   balsa start --nodes 5 --seconds 1
   balsa start --json | jq -r .event`,
   run: async ({ nodes: size, seconds: benchSeconds, seed, open, json }, terminal) => {
-    const isWell = await demonstrate({ size, seed, benchSeconds, open, json, terminal });
-    return isWell ? exitCode.ok : exitCode.failed;
+    const hasPassed = await demonstrate({ size, seed, benchSeconds, open, json, terminal });
+    return hasPassed ? exitCode.ok : exitCode.failed;
   },
 });

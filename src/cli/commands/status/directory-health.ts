@@ -14,8 +14,8 @@ import { isOnceShare } from '../../../protocol/once-keys.js';
 import { callGateway } from '../../../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../../../status/status.js';
 import { openDirectory } from '../../open-directory.js';
-import { hasMajority, type Limit } from '../../running-cluster.js';
-import { standingOf } from '../member/standing.js';
+import { type CallLimit, hasMajority } from '../../running-cluster.js';
+import { membershipStatusOf } from '../member/standing.js';
 import {
   type Health,
   healthOf,
@@ -24,7 +24,7 @@ import {
   type Problem,
   problemOf,
 } from './health.js';
-import { closedHealth, lossesIn } from './stored-health.js';
+import { closedHealth, missingFilesIn } from './stored-health.js';
 import { takeoverRowsOf } from './takeovers.js';
 
 /**
@@ -33,7 +33,7 @@ import { takeoverRowsOf } from './takeovers.js';
  */
 const fullRatio = 0.98;
 
-export async function directoryHealth(dataDir: string, limit: Limit): Promise<Health> {
+export async function directoryHealth(dataDir: string, limit: CallLimit): Promise<Health> {
   try {
     await using operator = await openDirectory(dataDir, 'ask', limit);
     if (operator === undefined) return closedHealth(dataDir);
@@ -58,13 +58,13 @@ export async function directoryHealth(dataDir: string, limit: Limit): Promise<He
 async function runningNodes(
   operator: Operator,
   dataDir: string,
-  limit: Limit,
+  limit: CallLimit,
 ): Promise<NodeHealth[]> {
   const before = await callGateway(operator, ['members'], limit);
-  const lossOf = lossesIn(dataDir);
+  const lossOf = missingFilesIn(dataDir);
   const problems = await Promise.all(
     before.nodes.map(async (node) => {
-      if (standingOf(before.configuration, node.id) === 'outside') return undefined;
+      if (membershipStatusOf(before.configuration, node.id) === 'outside') return undefined;
       const problem = node.failure ?? lossOf(node.id) ?? absenceOf(node);
       if (problem !== undefined) return problem;
       // Without a majority no read can succeed, so report that immediately instead of waiting for a
@@ -76,12 +76,15 @@ async function runningNodes(
   // Fetch the status again, because the probes may have waited for an election.
   const { nodes, configuration } = await callGateway(operator, ['members'], limit);
   return nodes.flatMap((node) => {
-    const standing = standingOf(configuration, node.id);
+    const standing = membershipStatusOf(configuration, node.id);
     const at = before.nodes.findIndex(({ id }) => id === node.id);
     // Skip a node that is being added or removed right now. It does not affect the cluster's
     // health.
     if (standing === 'outside' || at === -1) return [];
-    const row = rowOf(node, problems[at] ?? absenceOf(node) ?? disputeOf(node) ?? fullnessOf(node));
+    const row = rowOf(
+      node,
+      problems[at] ?? absenceOf(node) ?? divergenceOf(node) ?? fullnessOf(node),
+    );
     return standing === 'learner' ? { ...row, role: 'learner' } : row;
   });
 }
@@ -90,7 +93,11 @@ async function runningNodes(
  * Probes a node with a linearizable read. Success shows that the node reaches a majority and has
  * applied all committed entries.
  */
-async function probe(operator: Operator, node: string, limit: Limit): Promise<Problem | undefined> {
+async function probe(
+  operator: Operator,
+  node: string,
+  limit: CallLimit,
+): Promise<Problem | undefined> {
   try {
     await callGateway(operator, ['ping', node, limit.timeoutMs], limit);
     await operator.store.readIndex({ node, ...limit });
@@ -105,7 +112,7 @@ function absenceOf({ id, state }: NodeStatus): Problem | undefined {
   return state === 'running' ? undefined : { code: 'RAFT_NODE_DOWN', message: `${id} is ${state}` };
 }
 
-function disputeOf({ id, isDiverged }: NodeStatus): Problem | undefined {
+function divergenceOf({ id, isDiverged }: NodeStatus): Problem | undefined {
   if (!isDiverged) return undefined;
   const message =
     `${id} has diverged from other nodes, and no state has a majority. Check that the state ` +

@@ -114,8 +114,8 @@ export function healthLines(place: string, health: Health): string[] {
 
 function summaryOf({ state, isHealthy, leaderId, nodes }: Health): string {
   if (state === 'unreachable') return 'does not answer.';
-  const sound = nodes.filter(({ problem }) => problem === null).length;
-  const verdict = `${isHealthy ? 'healthy' : 'not healthy'}: ${sound} of ${nodes.length} nodes`;
+  const healthy = nodes.filter(({ problem }) => problem === null).length;
+  const verdict = `${isHealthy ? 'healthy' : 'not healthy'}: ${healthy} of ${nodes.length} nodes`;
   if (state === 'closed') return `is closed, and ${verdict} can start.`;
   return `runs, and is ${verdict} serve.${leaderId === null ? '' : ` ${leaderId} leads.`}`;
 }

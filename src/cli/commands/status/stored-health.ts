@@ -33,7 +33,7 @@ export function closedHealth(dataDir: string): Health {
  * Returns a function that reports whether a node's identity file or log is missing from disk. A
  * running node would not notice the loss until its next write.
  */
-export function lossesIn(dataDir: string): (nodeId: string) => Problem | undefined {
+export function missingFilesIn(dataDir: string): (nodeId: string) => Problem | undefined {
   const { survey, clusters } = lookUpForCommand(dataDir);
   return (nodeId) => {
     const [directory] = clusters.flatMap(({ directories }) => pathIn(directories, nodeId) ?? []);

@@ -8,7 +8,7 @@ import { flag, integer, invalidOption, optional, text } from '../../../base/opti
 import { setting } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { boundFlags, keysOfWords, quotedFlag } from './key-word.js';
+import { boundFlags, parseKeyOrRange, quotedFlag } from './key-word.js';
 import { openTarget, targetFlags, upgradeFlag } from './target.js';
 import { warnIfOutcomeUnknown } from './write-outcome.js';
 
@@ -36,7 +36,7 @@ Examples:
   balsa delete user/7 --data-dir data
   balsa delete --prefix session/ --data-dir data`,
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
-    const named = keysOfWords(word, flags);
+    const named = parseKeyOrRange(word, flags);
     if (flags.onceRecords && named !== undefined) {
       throw invalidOption('--once-records', 'is given beside a key or a range', 'one of them');
     }

@@ -13,7 +13,7 @@ import { isWellFormed } from '../../../protocol/text.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Output } from '../../terminal/terminal.js';
-import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import { formatKey, parseKey, quotedFlag } from './key-word.js';
 import { codecFlag, openTarget, targetFlags } from './target.js';
 import { codecOfBytes, jsonOfStored } from './value-json.js';
 
@@ -38,13 +38,13 @@ Examples:
   balsa get logo --raw --data-dir data > logo.png
   balsa get user/7 --store etcd://10.0.0.1:2379`,
   run: async (flags, { stdout, stderr, signal }, word: string) => {
-    const key = keyOfWord('the key', word, flags);
+    const key = parseKey('the key', word, flags);
     if (flags.raw && flags.entry) throw invalidOption('--raw', 'is given beside --entry', 'one');
     await using target = await openTarget(flags, 'read', signal);
     const past = flags.revision === undefined ? {} : { revision: flags.revision };
     const entry = await target.store.entry<Uint8Array>(key, { signal, ...past });
     if (entry === undefined) {
-      stderr.write(`balsa: there is no key ${wordOfKey(key)}\n`);
+      stderr.write(`balsa: there is no key ${formatKey(key)}\n`);
       return exitCode.unmet;
     }
     const codec = target.codec ?? codecOfBytes(entry.value);

@@ -14,14 +14,14 @@ const droppedBytesMax = 5;
  * The most occurrences of `[`, `{` and `,` per stored byte. A tagged `undefined` accounts for three
  * of them, and may be stored as one byte.
  */
-const signsPerByteMax = 3;
+const delimitersPerByteMax = 3;
 /** The most string characters per stored byte. An escape such as `\u0041` is stored as one byte. */
 const charsPerByteMax = 6;
 /**
  * The number of characters of each string that are not counted. A string this short may be a type
  * tag or a date, which is not stored as a string.
  */
-const markCharsMax = 32;
+const tagCharsMax = 32;
 
 const [quote, backslash, comma, bracket, brace] = Buffer.from('"\\,[{');
 const blanks = Buffer.from('\ufeff \t\r\n');
@@ -38,15 +38,15 @@ export function leastBytesOfInput(bytes: Buffer, form: string | undefined): numb
 }
 
 function leastBytesOfJson(json: Buffer): number {
-  let signs = 0;
+  let delimiters = 0;
   let chars = 0;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at];
-    if (byte === comma || byte === bracket || byte === brace) signs++;
+    if (byte === comma || byte === bracket || byte === brace) delimiters++;
     if (byte !== quote) continue;
     const start = at++;
     while (at < json.length && json[at] !== quote) at += json[at] === backslash ? 2 : 1;
-    chars += Math.max(0, at - start - markCharsMax);
+    chars += Math.max(0, at - start - tagCharsMax);
   }
-  return Math.floor(signs / signsPerByteMax + chars / charsPerByteMax);
+  return Math.floor(delimiters / delimitersPerByteMax + chars / charsPerByteMax);
 }

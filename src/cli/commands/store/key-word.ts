@@ -49,7 +49,7 @@ type RangeFlags = { readonly quoted: boolean } & Readonly<
  * Formats a key for output. Returns the key itself, or a JSON string if the key is empty, is
  * unprintable or could be mistaken for a JSON string.
  */
-export function wordOfKey(key: string): string {
+export function formatKey(key: string): string {
   const isPlain = key !== '' && !/^"|\ufffd/.test(key) && printable(key) === key;
   return isPlain ? key : printable(JSON.stringify(key));
 }
@@ -58,7 +58,7 @@ export function wordOfKey(key: string): string {
  * Parses a command-line argument as a key. Throws `RAFT_INVALID_OPTION` if it is invalid, with
  * `name` identifying the argument in the message.
  */
-export function keyOfWord(name: string, word: string, flags: { readonly quoted: boolean }): string {
+export function parseKey(name: string, word: string, flags: { readonly quoted: boolean }): string {
   if (flags.quoted && word.startsWith('"')) {
     try {
       return JSON.parse(word) as string;
@@ -75,7 +75,7 @@ export function keyOfWord(name: string, word: string, flags: { readonly quoted: 
 export function rangeOfFlags(flags: RangeFlags): KeyRange | undefined {
   const ends = (['prefix', ...bounds] as const).flatMap((name) => {
     const word = flags[name];
-    return word === undefined ? [] : [[name, keyOfWord(`--${name}`, word, flags)] as const];
+    return word === undefined ? [] : [[name, parseKey(`--${name}`, word, flags)] as const];
   });
   return ends.length === 0 ? undefined : Object.fromEntries(ends);
 }
@@ -84,12 +84,12 @@ export function rangeOfFlags(flags: RangeFlags): KeyRange | undefined {
  * Returns the key given as an argument or the range given by flags, or `undefined` if there is
  * neither. Throws `RAFT_INVALID_OPTION` if both are given.
  */
-export function keysOfWords(
+export function parseKeyOrRange(
   word: string | undefined,
   flags: RangeFlags,
 ): string | KeyRange | undefined {
   const range = rangeOfFlags(flags);
-  if (range === undefined) return word && keyOfWord('the key', word, flags);
+  if (range === undefined) return word && parseKey('the key', word, flags);
   if (word === undefined) return range;
   throw invalidOption(`--${Object.keys(range)[0]}`, 'is given beside a key', 'one of them');
 }

@@ -9,10 +9,10 @@ import { define } from '../../define-command.js';
 import {
   anyPrefix,
   boundFlags,
-  keyOfWord,
+  formatKey,
+  parseKey,
   quotedFlag,
   rangeOfFlags,
-  wordOfKey,
 } from './key-word.js';
 import { openTarget, targetFlags } from './target.js';
 
@@ -47,16 +47,16 @@ Examples:
     if (word !== undefined && flags.prefix !== undefined) {
       throw invalidOption('--prefix', 'is given beside another prefix', 'one');
     }
-    const range = { prefix: keyOfWord('the prefix', word ?? '', flags), ...rangeOfFlags(flags) };
+    const range = { prefix: parseKey('the prefix', word ?? '', flags), ...rangeOfFlags(flags) };
     const { limit, reverse } = flags;
     const call = { signal, reverse, ...(limit !== undefined && { limit }) };
     await using target = await openTarget(flags, 'read', signal);
     if (flags.count) return void stdout.write(`${await target.store.count(range, call)}\n`);
     let chunk = '';
     for await (const key of target.store.keys(range, call)) {
-      chunk += `${wordOfKey(key)}\n`;
+      chunk += `${formatKey(key)}\n`;
       if (chunk.length < chunkCharsMin) continue;
-      await stdout.writeInTurn(chunk, signal);
+      await stdout.writeWithBackpressure(chunk, signal);
       chunk = '';
     }
     return void stdout.write(chunk);

@@ -15,7 +15,7 @@ import { printable } from '../../../base/runtime/printable.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import { formatKey, parseKey, quotedFlag } from './key-word.js';
 import { runInGroup } from './process-group.js';
 import { type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
 import { runOnWindows } from './windows-job.js';
@@ -73,16 +73,16 @@ async function run(
   word: string,
   [program = '', ...args]: string[],
 ): Promise<number> {
-  const name = keyOfWord('the name', word, flags);
+  const name = parseKey('the name', word, flags);
   if (program === '') throw invalidValue('the command', program, 'the name of a program');
   const say = (text: string): void => stderr.write(`balsa: ${text}\n`);
   await using target = await openTarget(flags, 'hold', signal);
-  const lock = await take(target, name, { ...flags, signal });
+  const lock = await acquire(target, name, { ...flags, signal });
   if (lock === undefined) {
-    say(`did not get the lock ${wordOfKey(name)} within ${flags.waitMs} ms`);
+    say(`did not get the lock ${formatKey(name)} within ${flags.waitMs} ms`);
     return exitCode.unmet;
   }
-  const onLost = (): void => say(`the lock ${wordOfKey(name)} is lost; ending the command`);
+  const onLost = (): void => say(`the lock ${formatKey(name)} is lost; ending the command`);
   lock.signal.addEventListener('abort', onLost);
   try {
     signal.throwIfAborted();
@@ -95,7 +95,7 @@ async function run(
       onWaiting: () => {
         if (stderr.isTerminal) say('waiting for children of the command; see --no-wait-children');
       },
-      mayResume: () => confirm(target, lock),
+      mayResume: () => confirmHeld(target, lock),
     });
     if (ended.error) say(printable(`cannot run ${program}: ${ended.error.code}`));
     return lock.signal.aborted ? exitCode.lockLost : ended.exitCode;
@@ -111,7 +111,7 @@ async function run(
  * Checks that the lock is still held after Ctrl-Z, since a suspended process cannot renew it. If
  * that cannot be confirmed, releases the lock and resolves to false.
  */
-async function confirm({ store }: OpenedTarget, lock: Lock): Promise<boolean> {
+async function confirmHeld({ store }: OpenedTarget, lock: Lock): Promise<boolean> {
   const held = await store.locks().catch(() => []);
   if (held.some(({ name, token }) => name === lock.name && token === lock.token)) return true;
   await lock.release().catch(() => undefined);
@@ -119,7 +119,7 @@ async function confirm({ store }: OpenedTarget, lock: Lock): Promise<boolean> {
 }
 
 /** Acquires the lock. Resolves to `undefined` if it was not free within `waitMs`. */
-async function take(
+async function acquire(
   { store }: OpenedTarget,
   name: string,
   { waitMs, ttlMs, signal }: Flags & { readonly signal: AbortSignal },

@@ -8,7 +8,7 @@
  */
 import { tryOrUndefined } from '../../../base/errors.js';
 import { invalidOption } from '../../../base/options/options.js';
-import { jsonOfValue, mark } from './value-json.js';
+import { jsonOfValue, tagProperty } from './value-json.js';
 
 type Pairs = [string, unknown][];
 
@@ -26,7 +26,7 @@ const bufferOfBase64 = (text: string): ArrayBuffer => {
  * The constructor for each type tag. Errors and cycles are not supported, because their JSON form
  * is lossy. Neither are the tags `Array` (a sparse array), `Repeated` and `Unreadable`.
  */
-const makers: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
+const constructors: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
   Object.entries({
     undefined: () => undefined,
     BigInt: (digits: string) => BigInt(digits),
@@ -53,19 +53,19 @@ const makers: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
  * Recursively replaces the tagged objects in parsed JSON with the values they represent. Throws
  * `RAFT_INVALID_OPTION` for an invalid tagged object or excessive nesting.
  */
-export function unmarked(json: unknown, level = 0): unknown {
+export function parseTagged(json: unknown, level = 0): unknown {
   if (typeof json !== 'object' || json === null) return json;
   if (level > levelsMax) throw invalidOption('the value', 'is too deep', 'at most 1,000 levels');
-  if (Array.isArray(json)) return json.map((part) => unmarked(part, level + 1));
-  const parts = Object.entries(json).map(([name, part]) => [name, unmarked(part, level + 1)]);
+  if (Array.isArray(json)) return json.map((part) => parseTagged(part, level + 1));
+  const parts = Object.entries(json).map(([name, part]) => [name, parseTagged(part, level + 1)]);
   const object = Object.fromEntries(parts) as Record<string, unknown>;
-  if (!Object.hasOwn(object, mark)) return object;
-  const { [mark]: kind, value } = object;
-  const make = makers.get(kind);
+  if (!Object.hasOwn(object, tagProperty)) return object;
+  const { [tagProperty]: kind, value } = object;
+  const make = constructors.get(kind);
   const made =
     make && parts.length === 2 ? tryOrUndefined(() => [make(value as never)]) : undefined;
   if (made && isPrintedAs(made[0], kind, value)) return made[0];
-  const found = `has ${mark} ${jsonOfValue(kind, 40).slice(0, 40)}, which cannot be stored like this`;
+  const found = `has ${tagProperty} ${jsonOfValue(kind, 40).slice(0, 40)}, which cannot be stored like this`;
   const kinds = 'undefined, BigInt, Number, Date, RegExp, Map, Set, Object, Boxed, or bytes';
   throw invalidOption('the value', found, `${kinds}, exactly as balsa get prints them`);
 }
@@ -82,9 +82,11 @@ function isPrintedAs(made: unknown, kind: unknown, value: unknown): boolean {
   if (kind === 'Map') return hasItems(value, [...(made as Map<unknown, unknown>)], isPair);
   if (kind === 'Object') {
     const object = made as object;
-    return Object.hasOwn(object, mark) && hasItems(value, Object.entries(object), isPair);
+    return Object.hasOwn(object, tagProperty) && hasItems(value, Object.entries(object), isPair);
   }
-  return jsonOfValue(made) === `{"${mark}":${jsonOfValue(kind)},"value":${jsonOfValue(value)}}`;
+  return (
+    jsonOfValue(made) === `{"${tagProperty}":${jsonOfValue(kind)},"value":${jsonOfValue(value)}}`
+  );
 }
 
 function hasItems<T>(

@@ -3,7 +3,7 @@
  * descendants (the "job") to the lock.
  *
  * The command runs in its own process group. This process forwards signals to the job, by default
- * waits for all of it to exit, and kills it if the lock is lost. A watchdog shell (`Guard`) kills
+ * waits for all of it to exit, and kills it if the lock is lost. A watchdog shell (`Watchdog`) kills
  * the job if this process dies first.
  *
  * Node.js can create a process group only together with a session. The command therefore inherits
@@ -73,7 +73,7 @@ export async function runInGroup(
   // This environment variable identifies the job's processes. Its name is unique, rather than its
   // value, so a nested job carries the markers of both jobs.
   const mark = `BALSA_JOB_${process.pid}_${Math.floor(wallClockMs())}`;
-  using guard = new Guard(mark);
+  using watchdog = new Watchdog(mark);
   let onSignal: ((name: NodeJS.Signals) => void) | undefined;
   // Intercept signals before spawning. Otherwise an early Ctrl-Z would suspend only this process.
   using _signals = divertSignals((name) => onSignal?.(name));
@@ -86,7 +86,7 @@ export async function runInGroup(
   }
   const ended = waitForExit(child);
   if (child.pid === undefined) return await ended;
-  guard.watch(child.pid);
+  watchdog.watch(child.pid);
   const inherited = child.stdio.at(inheritedFd) as Readable | undefined;
   inherited?.on('error', () => {}).resume();
   const job = new JobProcesses(child.pid, mark);
@@ -106,7 +106,7 @@ export async function runInGroup(
   const result = await ended;
   const isRunning = (): boolean => {
     const isSeen = job.isRunning();
-    guard.watch(job.leader);
+    watchdog.watch(job.leader);
     return isSeen || inherited?.readable === true;
   };
   if (waitChildren) await waitWhile(isRunning, options);
@@ -191,7 +191,7 @@ async function terminateJob(job: JobProcesses, { killAfterMs }: GroupOptions): P
   job.signal('SIGKILL');
 }
 
-const guardScript = `
+const watchdogScript = `
   while read line; do [ "$line" = done ] && exit; group=$line; done
   [ -n "$group" ] && kill -s KILL -- "-$group"
   for file in $(grep -l "$0" /proc/[0-9]*/environ); do
@@ -204,11 +204,11 @@ const guardScript = `
  * shell that reads the process group id from standard input and then waits for `done`. If its input
  * closes before that, this process has died.
  */
-class Guard implements Disposable {
+class Watchdog implements Disposable {
   readonly #shell: ChildProcess;
 
   constructor(mark: string) {
-    this.#shell = spawn('/bin/sh', ['-c', guardScript, mark], {
+    this.#shell = spawn('/bin/sh', ['-c', watchdogScript, mark], {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
       env: {},

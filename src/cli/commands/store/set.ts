@@ -19,9 +19,9 @@ import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import { formatKey, parseKey, quotedFlag } from './key-word.js';
 import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
-import { storedOfInput, type ValueInput } from './value-input.js';
+import { encodeInput, type ValueInput } from './value-input.js';
 import { codecOfBytes } from './value-json.js';
 import { warnIfOutcomeUnknown } from './write-outcome.js';
 
@@ -74,13 +74,13 @@ async function run(
   keyWord: string,
   valueWord: string | undefined,
 ): Promise<number> {
-  const key = keyOfWord('the key', keyWord, flags);
+  const key = parseKey('the key', keyWord, flags);
   // Read the input before opening the store, because the command that feeds the pipe may need the
   // same directory.
   const input = await inputOf(valueWord, flags, signal);
   const valueFor = async (opened: OpenedTarget): Promise<Uint8Array> => {
     const { valueBytesMax } = sizeLimitsOf(opened.store);
-    return storedOfInput(input, await codecOf(opened, key, signal), valueBytesMax);
+    return encodeInput(input, await codecOf(opened, key, signal), valueBytesMax);
   };
   // An upgrade is irreversible, so validate the value and the codec with read-only access first.
   if (flags.upgrade) {
@@ -98,7 +98,7 @@ async function run(
     return exitCode.ok;
   }
   const found = entry === undefined ? 'does not exist' : `has revision ${entry.revision}`;
-  stderr.write(`balsa: ${wordOfKey(key)} ${found}, so it was not set\n`);
+  stderr.write(`balsa: ${formatKey(key)} ${found}, so it was not set\n`);
   return exitCode.unmet;
 }
 
@@ -153,7 +153,7 @@ async function codecOf(
     for await (const sample of store.entries<Uint8Array>(range, { limit: 1, signal })) {
       const found = codecOfBytes(sample.value);
       if (found === 'balsa') return found;
-      const why = `the value of ${wordOfKey(sample.key)} looks like the codec ${found}`;
+      const why = `the value of ${formatKey(sample.key)} looks like the codec ${found}`;
       throw invalidOption('--codec', `is missing, and ${why}`, 'the codec of the programs');
     }
   }

@@ -14,7 +14,7 @@ import { invalidOption, invalidValue } from '../../../base/options/options.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';
 import { leastBytesOfInput } from './input-size.js';
-import { unmarked } from './marked-values.js';
+import { parseTagged } from './marked-values.js';
 
 export interface ValueInput {
   readonly bytes: Buffer;
@@ -28,7 +28,7 @@ export interface ValueInput {
  * Encodes the input with the codec. Throws `RAFT_INVALID_OPTION` for invalid or ambiguous input,
  * and passes on the codec's errors.
  */
-export function storedOfInput(
+export function encodeInput(
   { bytes, isPiped, form }: ValueInput,
   codec: CodecName,
   valueBytesMax: number = Infinity,
@@ -73,7 +73,7 @@ function parse(json: string, codec: CodecName): unknown {
   assertNotRounded(json);
   // The `json` codec has no type tags, so there an object with a `$balsa` property is a plain
   // object.
-  const meant = codec === 'json' ? value : unmarked(value);
+  const meant = codec === 'json' ? value : parseTagged(value);
   checkValue(meant);
   return meant;
 }

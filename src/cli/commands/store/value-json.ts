@@ -17,7 +17,7 @@ import { bufferOf } from '../../../protocol/bytes.js';
 import { isDense } from '../../../protocol/encoding/kind.js';
 import { isValueTag } from '../../../protocol/value.js';
 
-export const mark = '$balsa';
+export const tagProperty = '$balsa';
 
 /**
  * Limits the output for repeated objects. An object that a value references twice is written twice,
@@ -52,7 +52,7 @@ export function jsonOfValue(value: unknown, lengthMax: number = Infinity): strin
 
 /** Returns a tagged base64 form for bytes that their codec cannot decode. */
 export function jsonOfUnreadable(bytes: Uint8Array): string {
-  return marked('Unreadable', base64(bytes));
+  return tagged('Unreadable', base64(bytes));
 }
 
 function withoutSpace(json: string): string {
@@ -64,7 +64,7 @@ class JsonWriter {
   readonly #lengthMax: number;
   readonly #seen = new Set<object>();
   /** The ancestors of the value being written, each with its depth. Used to detect cycles. */
-  readonly #around = new Map<object, number>();
+  readonly #ancestors = new Map<object, number>();
   /**
    * How many of those ancestors have been written before. While positive, output counts as
    * repeated.
@@ -82,21 +82,21 @@ class JsonWriter {
       this.#counted(jsonOfPrimitive(value, this.#lengthMax));
       return;
     }
-    const level = this.#around.size;
-    const outer = this.#around.get(value);
+    const level = this.#ancestors.size;
+    const outer = this.#ancestors.get(value);
     const repeats = this.#seen.has(value) ? 1 : 0;
     const isTooMuch = this.#repeatedChars > repeatedCharsMax || level > repeatedLevelsMax;
-    if (outer !== undefined) this.#counted(marked('Cycle', `${level - outer}`));
-    else if (repeats > 0 && isTooMuch) this.#write(marked('Repeated', 'null'));
+    if (outer !== undefined) this.#counted(tagged('Cycle', `${level - outer}`));
+    else if (repeats > 0 && isTooMuch) this.#write(tagged('Repeated', 'null'));
     else {
       this.#seen.add(value);
-      this.#around.set(value, level);
+      this.#ancestors.set(value, level);
       this.#repeats += repeats;
       const leaf = jsonOfLeaf(value);
       if (leaf === undefined) this.#container(value);
       else this.#counted(leaf);
       this.#repeats -= repeats;
-      this.#around.delete(value);
+      this.#ancestors.delete(value);
     }
   };
 
@@ -111,7 +111,7 @@ class JsonWriter {
    */
   #container(value: object): void {
     const kind = kindOfContainer(value);
-    if (kind) this.#counted(`{"${mark}":"${kind}","value":`);
+    if (kind) this.#counted(`{"${tagProperty}":"${kind}","value":`);
     if (types.isMap(value)) this.#pairs(value);
     else if (types.isSet(value)) this.#list(value);
     else if (kind === 'Boxed') this.part(value.valueOf());
@@ -166,14 +166,14 @@ function kindOfContainer(value: object): string | undefined {
   if (types.isBoxedPrimitive(value)) return 'Boxed';
   if (value instanceof Error) return 'Error';
   if (Array.isArray(value)) return isDense(Object.keys(value), value.length) ? undefined : 'Array';
-  return Object.hasOwn(value, mark) ? 'Object' : undefined;
+  return Object.hasOwn(value, tagProperty) ? 'Object' : undefined;
 }
 
 function jsonOfPrimitive(value: unknown, lengthMax: number): string {
-  if (value === undefined) return marked('undefined', 'null');
-  if (typeof value === 'bigint') return marked('BigInt', `"${digitsOf(value, lengthMax)}"`);
+  if (value === undefined) return tagged('undefined', 'null');
+  if (typeof value === 'bigint') return tagged('BigInt', `"${digitsOf(value, lengthMax)}"`);
   if (Object.is(value, -0)) return '-0';
-  if (typeof value === 'number' && !Number.isFinite(value)) return marked('Number', `"${value}"`);
+  if (typeof value === 'number' && !Number.isFinite(value)) return tagged('Number', `"${value}"`);
   return JSON.stringify(value);
 }
 
@@ -181,18 +181,18 @@ function jsonOfPrimitive(value: unknown, lengthMax: number): string {
  * Serializes a date, a regular expression or binary data. Returns `undefined` for other objects.
  */
 function jsonOfLeaf(value: object): string | undefined {
-  if (types.isDate(value)) return marked('Date', JSON.stringify(value));
-  if (types.isRegExp(value)) return marked('RegExp', JSON.stringify([value.source, value.flags]));
-  if (types.isArrayBuffer(value)) return marked('ArrayBuffer', base64(new Uint8Array(value)));
+  if (types.isDate(value)) return tagged('Date', JSON.stringify(value));
+  if (types.isRegExp(value)) return tagged('RegExp', JSON.stringify([value.source, value.flags]));
+  if (types.isArrayBuffer(value)) return tagged('ArrayBuffer', base64(new Uint8Array(value)));
   if (!ArrayBuffer.isView(value)) return undefined;
   const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  return marked(kind, base64(new Uint8Array(value.buffer, value.byteOffset, value.byteLength)));
+  return tagged(kind, base64(new Uint8Array(value.buffer, value.byteOffset, value.byteLength)));
 }
 
 function base64(bytes: Uint8Array): string {
   return `"${bufferOf(bytes).toString('base64')}"`;
 }
 
-function marked(kind: string, json: string): string {
-  return `{"${mark}":"${kind}","value":${json}}`;
+function tagged(kind: string, json: string): string {
+  return `{"${tagProperty}":"${kind}","value":${json}}`;
 }

@@ -16,7 +16,7 @@ import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { jsonOfEntry } from './get.js';
-import { anyPrefix, boundFlags, keysOfWords, quotedFlag } from './key-word.js';
+import { anyPrefix, boundFlags, parseKeyOrRange, quotedFlag } from './key-word.js';
 import { codecFlag, openTarget, type TargetFlags, targetFlags } from './target.js';
 import { jsonOfStored, jsonOfUnreadable } from './value-json.js';
 
@@ -44,12 +44,13 @@ Examples:
   balsa watch --prefix flag/ --data-dir data
   balsa watch ready --limit 1 --data-dir data`,
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
-    const keys = keysOfWords(word, flags) ?? {};
+    const keys = parseKeyOrRange(word, flags) ?? {};
     let left = flags.limit ?? Number.POSITIVE_INFINITY;
     for await (const { changes, codec } of changesOf(keys, flags, { stderr, signal })) {
       // Write one line at a time, with backpressure. A small stored value can expand to a very long
       // text if it references the same object many times.
-      for (const change of changes) await stdout.writeInTurn(`${lineOf(change, codec)}\n`, signal);
+      for (const change of changes)
+        await stdout.writeWithBackpressure(`${lineOf(change, codec)}\n`, signal);
       left -= changes.length;
       if (left <= 0) break;
     }

@@ -4,7 +4,7 @@
  *
  * Windows has neither signals nor process groups. The console delivers Ctrl-C directly to the
  * command, so nothing is forwarded. When Node.js dies it terminates its direct children, but not
- * their descendants. A separate watchdog process (`TreeGuard`) therefore finds them in the process
+ * their descendants. A separate watchdog process (`TreeWatchdog`) therefore finds them in the process
  * table.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -24,7 +24,7 @@ export async function runOnWindows(
 ): Promise<ExitResult> {
   if (signal.aborted) return { exitCode: exitCode.failed };
   const { file, args, ...options } = windowsCommand(program, words);
-  using guard = new TreeGuard();
+  using watchdog = new TreeWatchdog();
   using _signals = divertSignals(() => {});
   let child: ChildProcess;
   try {
@@ -34,10 +34,10 @@ export async function runOnWindows(
   }
   const ended = waitForExit(child);
   if (child.pid === undefined) return await ended;
-  guard.watch(child.pid);
+  watchdog.watch(child.pid);
   let ending: Promise<void> | undefined;
   const end = (): void => {
-    ending = guard.killAll().then((isEnded) => (isEnded ? undefined : killTree(child)));
+    ending = watchdog.killAll().then((isEnded) => (isEnded ? undefined : killTree(child)));
   };
   signal.addEventListener('abort', end);
   const result = await ended;
@@ -81,7 +81,7 @@ function listers(): string[][] {
  * has its pid. A process may start a child just before it is killed, so the watchdog repeats the
  * scan.
  */
-const guardScript = String.raw`
+const watchdogScript = String.raw`
   const [owner, listers] = JSON.parse(process.argv[1]);
   const timeOf = (start = '') => {
     const [, day, hour, minute, second, zone] = /(\d{8})(..)(..)(.{9})(.+)/.exec(start) ?? [];
@@ -126,12 +126,12 @@ const guardScript = String.raw`
  * its input closes before that, as it does when this process is killed, it kills the command and
  * its descendants.
  */
-class TreeGuard implements Disposable {
+class TreeWatchdog implements Disposable {
   readonly #process: ChildProcess;
   readonly #ended: Promise<ExitResult>;
 
   constructor() {
-    const args = ['-e', guardScript, JSON.stringify([process.pid, listers()])];
+    const args = ['-e', watchdogScript, JSON.stringify([process.pid, listers()])];
     this.#process = spawn(process.execPath, args, {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,

@@ -26,7 +26,7 @@ export class NodePrompt {
   }
 
   /** Whether to pass this key to `press`: either the key opens a prompt, or one is already open. */
-  takes(key: string): boolean {
+  handlesKey(key: string): boolean {
     return this.#question !== undefined || Object.hasOwn(questions, key);
   }
 

@@ -42,7 +42,7 @@ type Part = readonly [text: string, paint?: ((text: string) => string) | undefin
  * the present, so older events are not needed.
  */
 const eventsMax = 5_000;
-const happeningsMax = 50;
+const recentEventsMax = 50;
 const loadsMax = 40;
 
 /** Symbols for a node's role or state, so that the table is readable without colors. */
@@ -63,7 +63,7 @@ const sides: Readonly<Record<string, string>> = { 'old voter': ', old', 'new vot
 export class TopView {
   readonly #narrator = new MemberNarrator();
   #recording: Projector;
-  readonly #happenings: { readonly at: number; readonly text: string }[] = [];
+  readonly #recentEvents: { readonly at: number; readonly text: string }[] = [];
   readonly #loads: number[] = [];
   /**
    * The names of the active faults, so that each is listed only once. A fault is reported again
@@ -89,10 +89,10 @@ export class TopView {
         else this.#faults.add(event.fault);
       }
       const texts = event.kind === 'members' ? this.#narrator.describe(event) : [eventText(event)];
-      for (const text of texts) if (text) this.#happenings.push({ at: event.at, text });
+      for (const text of texts) if (text) this.#recentEvents.push({ at: event.at, text });
       if (event.kind === 'load') this.#loads.push(event.callsPerSecond);
     }
-    this.#happenings.splice(0, this.#happenings.length - happeningsMax);
+    this.#recentEvents.splice(0, this.#recentEvents.length - recentEventsMax);
     this.#loads.splice(0, this.#loads.length - loadsMax);
     if (this.#recording.events.length < eventsMax) return;
     this.#recording = new Projector(this.#recording.eventsFrom(this.#recording.endsAt));
@@ -118,11 +118,11 @@ export class TopView {
       ...loadLines(scene, this.#loads),
       [],
     ];
-    const happenings = this.#happenings
+    const recentEvents = this.#recentEvents
       .slice(-Math.max(0, space - upper.length))
       .reverse()
       .map(({ at, text }): Part[] => [[`${(at / 1_000).toFixed(1).padStart(7)} s  `], [text]]);
-    const shown = [...upper, ...(space > upper.length ? happenings : [])].slice(0, space);
+    const shown = [...upper, ...(space > upper.length ? recentEvents : [])].slice(0, space);
     return [...shown.map((line) => painted(line, columns)), ...footer];
   }
 
@@ -143,9 +143,11 @@ export class TopView {
         colours.dim,
       ],
     ];
-    const hurt = [...faults.values()];
+    const activeFaults = [...faults.values()];
     const cell = (from: string, to: string): Part => {
-      const fault = hurt.filter((one) => one.links.some(([a, b]) => a === from && b === to));
+      const fault = activeFaults.filter((one) =>
+        one.links.some(([a, b]) => a === from && b === to),
+      );
       if (from === to) return ['-'.padStart(linkWidth), colours.dim];
       if (fault.some(({ isCut }) => isCut)) return ['cut'.padStart(linkWidth), colours.red];
       const link = traffic.find((one) => one.from === from && one.to === to);

@@ -81,11 +81,11 @@ Examples:
       return undefined;
     }
     const deadlineMs = systemClock.nowMs() + readyTimeoutMs;
-    const isReady = isOwn ? isAtWork : isMeasured;
+    const isReady = isOwn ? isServing : isMeasured;
     while (!isReady(view.scene) && !signal.aborted && systemClock.nowMs() < deadlineMs) {
       await sleep(systemClock, drawEveryMs, { signal });
     }
-    stdout.write(`${view.lines(paper, stdout.colours).join('\n').trimEnd()}\n`);
+    stdout.write(`${view.lines(nonTerminalSize, stdout.colours).join('\n').trimEnd()}\n`);
     return undefined;
   },
 });
@@ -96,14 +96,14 @@ Examples:
  */
 const readyTimeoutMs = 60_000;
 /** The screen size that is used when the output is not a terminal. */
-const paper = { columns: 120, rows: 60 };
+const nonTerminalSize = { columns: 120, rows: 60 };
 const drawEveryMs = 200;
 /** The maximum number of lines for a prompt or an error message in the footer. */
 const messageLinesMax = 4;
 
 type Orders = (order: Order) => Promise<OrderResult>;
 
-function isAtWork({ nodes, load }: Scene): boolean {
+function isServing({ nodes, load }: Scene): boolean {
   return leadersOf(nodes).length > 0 && (load?.callsPerSecond ?? 0) > 0;
 }
 
@@ -155,7 +155,7 @@ async function show(
   };
   const orderFor = (key: string): Order | undefined => {
     if (confirmation.line) return confirmation.press(key);
-    if (carryOut !== undefined && question.takes(key)) return question.press(key);
+    if (carryOut !== undefined && question.handlesKey(key)) return question.press(key);
     if (key === 'q') quitting.abort();
     const order = carryOut && orderOf(key, view.scene);
     return order && attached?.aborted ? confirmation.ask(order, view.scene) : order;

@@ -17,8 +17,8 @@ import {
 } from '../../../lab/sim/elections/figure-16.js';
 import {
   type Chapter,
+  type ExperimentContext,
   figureOf,
-  type Laboratory,
   plotMarkup,
   prose,
   tableMarkup,
@@ -48,9 +48,9 @@ const legend =
   'Each curve shows balsa’s trials for one range of timeouts, in ms. In the plots without PreVote, ' +
   'the marks of the same colour are Ongaro’s quantiles. A curve that matches passes through them.';
 
-export async function paper(laboratory: Laboratory): Promise<Chapter> {
-  const { effort, length, seed, origin } = laboratory;
-  const all = await runSeries(laboratory);
+export async function paper(context: ExperimentContext): Promise<Chapter> {
+  const { effort, length, seed, origin } = context;
+  const all = await runSeries(context);
   const command = `balsa report paper --length ${length} --seed ${seed}`;
   const figure = (content: Markup): Markup =>
     figureOf(content, `Virtual time. ${origin}`, [command]);
@@ -65,7 +65,7 @@ export async function paper(laboratory: Laboratory): Promise<Chapter> {
   return {
     title: 'Beside the Raft paper',
     ...fitSummary(all),
-    isWell: true,
+    hasPassed: true,
     body: markup`${[setup, ours, assumptions, quantileLegend].map(prose)}\
 ${figure(tableMarkup(quantileTable(all)))}\
 ${prose(legend)}${plots}<h3>Sensitivity to the assumptions</h3>

@@ -9,7 +9,7 @@ import { spreadOf } from '../../../base/format/spread.js';
 import { nextTurn } from '../../../base/time/clock.js';
 import { planSeries, type Range, type Variant } from '../../../lab/sim/elections/figure-16.js';
 import { downtimeMsMax, type ElectionTrial } from '../../../lab/sim/elections/trial.js';
-import type { Laboratory } from '../chapter.js';
+import type { ExperimentContext } from '../chapter.js';
 
 /**
  * The statistics of one series. Times are in milliseconds, and are `Infinity` if they depend on a
@@ -41,7 +41,7 @@ export async function runSeries({
   seed,
   signal,
   reportProgress,
-}: Laboratory): Promise<Series[]> {
+}: ExperimentContext): Promise<Series[]> {
   const plan = planSeries({ seed, count: effort.virtualTrials });
   const all: Series[] = [];
   for (const { variant, range, count, trials } of plan) {

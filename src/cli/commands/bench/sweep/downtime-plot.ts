@@ -11,7 +11,7 @@ import type { Axis, LinePoint, LineSeries } from '../../../../base/format/plot/l
 import { stylesCount } from '../../../../base/format/plot/plot-style.js';
 import type { Downtime } from '../../../../lab/load/downtime.js';
 import { numericAxis } from './axes.js';
-import { labelOf, type Outcome } from './outcome.js';
+import { labelOf, type SweepResult } from './outcome.js';
 import { type Chart, evenChunks } from './plots.js';
 import { significant } from './tables.js';
 
@@ -28,7 +28,7 @@ const y: Axis = {
   ticks: [0, 0.25, 0.5, 0.75, 1],
 };
 
-export function downtimeCharts({ measured, varied }: Outcome): Chart[] {
+export function downtimeCharts({ measured, varied }: SweepResult): Chart[] {
   const lines = measured.flatMap(({ point, figures }): LineSeries[] => {
     const { downtimeSamples, unrecoveredRuns } = figures;
     if (downtimeSamples === undefined) return [];

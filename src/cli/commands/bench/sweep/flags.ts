@@ -20,7 +20,7 @@ import {
   text,
 } from '../../../../base/options/options.js';
 import { type Setting, setting } from '../../../../base/options/setting.js';
-import { readWord } from '../../../define-command.js';
+import { parseArgument } from '../../../define-command.js';
 
 export type PointName = keyof PointOptions;
 
@@ -38,13 +38,13 @@ const pointsMax = 200;
  * The flags that do not accept a list, and so have the same value at all points. The exception is
  * `pairDelayMs`, which has its own list syntax (see `pairLists`).
  */
-const unlisted: readonly string[] = [
+const flagsWithoutLists: readonly string[] = [
   ...['pairDelayMs', 'machine', 'workload', 'fault', 'announceCrashes', 'baseline', 'dataDir'],
   'virtualTime',
 ];
 
 const listed = Object.entries(pointSettings).map(([name, one]) => {
-  return [name, unlisted.includes(name) ? one : withLists(one)];
+  return [name, flagsWithoutLists.includes(name) ? one : withLists(one)];
 });
 
 export const sweepSettings: { readonly [Name in keyof SweepFlags]: Setting<SweepFlags[Name]> } = {
@@ -84,7 +84,7 @@ function withLists(one: Setting<unknown>): Setting<unknown> {
     if (words.some((word) => /^(0\d|$)/.test(word))) {
       throw invalidValue(name, given, 'commas only between values, as in 1024 or 0.05,0.1');
     }
-    const values = words.map((word) => readWord(one, name, word));
+    const values = words.map((word) => parseArgument(one, name, word));
     if (new Set(values).size === values.length) return values;
     throw invalidValue(name, given, 'each value once; --runs repeats a point');
   };

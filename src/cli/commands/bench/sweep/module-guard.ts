@@ -20,15 +20,17 @@ export async function guardModules(
   { signal, stderr }: Terminal,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  const mistake = new AbortController();
+  const moduleFailure = new AbortController();
   const onRejection = (cause: unknown): void => {
-    if (mistake.signal.aborted) return;
+    if (moduleFailure.signal.aborted) return;
     const found = `has left a rejection unhandled: ${thrownText(cause)}`;
-    mistake.abort(invalidOption('--workload', found, 'an await for each of its calls', cause));
+    moduleFailure.abort(
+      invalidOption('--workload', found, 'an await for each of its calls', cause),
+    );
   };
   const onIdle = (): void => {
     const found = 'awaits a promise that never settles';
-    mistake.abort(invalidOption('--workload or --machine', found, 'one that does'));
+    moduleFailure.abort(invalidOption('--workload or --machine', found, 'one that does'));
   };
   const { write } = process.stdout;
   process.stdout.write = (text: string | Uint8Array, ...more: unknown[]): boolean => {
@@ -39,7 +41,7 @@ export async function guardModules(
   };
   process.on('unhandledRejection', onRejection).on('beforeExit', onIdle);
   try {
-    await work(AbortSignal.any([signal, mistake.signal]));
+    await work(AbortSignal.any([signal, moduleFailure.signal]));
   } finally {
     // Closing a cluster rejects its pending calls. Wait one event-loop iteration, so that calls
     // which nobody awaited are still reported to the listener above.
@@ -47,5 +49,5 @@ export async function guardModules(
     process.off('unhandledRejection', onRejection).off('beforeExit', onIdle);
     process.stdout.write = write;
   }
-  mistake.signal.throwIfAborted();
+  moduleFailure.signal.throwIfAborted();
 }

@@ -14,7 +14,7 @@ import { flagOf } from '../../../define-command.js';
 import { syncPolicyOf } from '../bench-output.js';
 import type { PointName } from './flags.js';
 
-export interface Outcome {
+export interface SweepResult {
   readonly measured: readonly [MeasuredPoint, ...MeasuredPoint[]];
   /** The options whose values differ between points. Empty if there is only one point. */
   readonly varied: readonly PointName[];
@@ -29,7 +29,7 @@ export interface Outcome {
 /**
  * Returns an option's flag without the leading dashes, such as `delay-ms`, for use as a heading.
  */
-export function headOf(name: PointName): string {
+export function headingOf(name: PointName): string {
   return flagOf(name).slice(2);
 }
 
@@ -45,23 +45,23 @@ export const timelinesMax = 2;
 
 /** Labels a point with its values for the given options, as in `nodes 3, delay-ms 5`. */
 export function labelOf(point: Point, names: readonly PointName[]): string {
-  return names.map((name) => `${headOf(name)} ${point[name]}`).join(', ');
+  return names.map((name) => `${headingOf(name)} ${point[name]}`).join(', ');
 }
 
 export function timelineTitle(
   point: Point,
-  { varied, runs }: Pick<Outcome, 'varied' | 'runs'>,
+  { varied, runs }: Pick<SweepResult, 'varied' | 'runs'>,
 ): string {
   const which = varied.length === 0 ? '' : `: ${labelOf(point, varied)}`;
   return `Timeline${runs > 1 ? ' of the first run' : ''}${which}`;
 }
 
-export function configOf(point: Point, { seed }: Outcome): Record<string, unknown> {
+export function configOf(point: Point, { seed }: SweepResult): Record<string, unknown> {
   return { ...point, ...syncPolicyOf(point), seed };
 }
 
 /** The options that all points have in common. */
-export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
+export function sharedConfigOf(outcome: SweepResult): Record<string, unknown> {
   const config = configOf(outcome.measured[0].point, outcome);
   for (const name of outcome.varied) config[name] = undefined;
   if (config['fault'] === undefined) config['announceCrashes'] = undefined;
@@ -74,12 +74,14 @@ export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
   return config;
 }
 
-export function totalsOf({ measured }: Outcome): Pick<RunResult, 'verified' | 'errors' | 'disk'> {
+export function totalsOf({
+  measured,
+}: SweepResult): Pick<RunResult, 'verified' | 'errors' | 'disk'> {
   const { verified, errors, disk } = aggregateRuns(measured.map(({ figures }) => figures));
   return { verified, errors, disk };
 }
 
-export function problemsOf({ measured, varied }: Outcome): string[] {
+export function problemsOf({ measured, varied }: SweepResult): string[] {
   return measured.flatMap(({ point, figures }) => {
     const problem = figures.verified.problem ?? figures.problem;
     if (problem === undefined) return [];
@@ -91,14 +93,14 @@ export function problemsOf({ measured, varied }: Outcome): string[] {
  * Returns the explanatory remarks that follow the tables. Each distinct note appears once, prefixed
  * with the points it applies to unless it applies to all.
  */
-export function remarksOf({ measured, varied, runs, isComplete }: Outcome): string[] {
+export function remarksOf({ measured, varied, runs, isComplete }: SweepResult): string[] {
   const notes = [...new Set(measured.flatMap(({ figures }) => figures.notes))].map((note) => {
     const meant = measured.filter(({ figures }) => figures.notes.includes(note));
     if (meant.length === measured.length) return note;
     const others = measured.filter((one) => !meant.includes(one));
     const [lead, listed] = 2 * others.length < meant.length ? ['Except at', others] : ['At', meant];
     const values = listed.map(({ point }) => varied.map((name) => point[name]).join('/'));
-    return `${lead} ${varied.map(headOf).join('/')} ${values.join(', ')}: ${note}`;
+    return `${lead} ${varied.map(headingOf).join('/')} ${values.join(', ')}: ${note}`;
   });
   const bound = 'The bound is the lowest latency that is theoretically possible in this setup.';
   const medians = `Throughput and latencies are medians of ${isComplete ? '' : 'up to '}${runs} runs; ± is half their range.`;

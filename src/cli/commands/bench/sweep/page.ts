@@ -16,9 +16,9 @@ import { tableMarkup, verdictMarkup } from '../../../report/chapter.js';
 import { commandText, configText, machineText, verdictText } from '../bench-output.js';
 import { downtimeCharts } from './downtime-plot.js';
 import {
-  type Outcome,
   problemsOf,
   remarksOf,
+  type SweepResult,
   sharedConfigOf,
   timelinesMax,
   timelineTitle,
@@ -40,7 +40,7 @@ summary{padding:8px 0;cursor:pointer;overflow-wrap:anywhere}
 .rows :is(td,th){padding:5px 8px 5px 0;white-space:nowrap}.rows th{white-space:normal}
 .rows .text{text-align:left;padding-left:8px}td[data-head="±"]{color:var(--faint);font-size:11px;vertical-align:middle}`;
 
-export function pageOf(outcome: Outcome, commit: string | undefined): string {
+export function pageOf(outcome: SweepResult, commit: string | undefined): string {
   const { measured, varied, runs } = outcome;
   const { verified, errors } = totalsOf(outcome);
   const [config, problems] = [sharedConfigOf(outcome), problemsOf(outcome)];
@@ -93,12 +93,12 @@ ${varied.length === 0 ? [timelines, plots] : [plots, timelines]}
 }
 
 /** Columns that get no summary tile, because they make sense only with the command's help text. */
-const untiled = ['ratio', 'trips', 'elections'];
+const columnsWithoutTile = ['ratio', 'trips', 'elections'];
 
 /** Renders the only row of a single run's table as summary tiles, one per column. */
 function tilesOf({ head, rows }: Table): Markup {
   const tiles = head.map((name, at) => {
-    if (untiled.includes(name)) return '';
+    if (columnsWithoutTile.includes(name)) return '';
     return markup`<div class="tile"><dt>${name}</dt><dd><b>${rows[0]?.[at]}</b></dd></div>\n`;
   });
   return markup`<section id="summary"><dl>${tiles}</dl></section>`;

@@ -21,7 +21,7 @@ import type {
 } from '../../../../base/format/plot/line-plot.js';
 import { stylesCount } from '../../../../base/format/plot/plot-style.js';
 import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.js';
-import { hasReadsAndWrites, headOf, labelOf, type Outcome } from './outcome.js';
+import { hasReadsAndWrites, headingOf, labelOf, type SweepResult } from './outcome.js';
 import { significant } from './tables.js';
 
 /** A line plot without its name, which the page assigns. */
@@ -46,10 +46,10 @@ const percentiles = ['p50', 'p99'] as const;
  * Returns the charts of a sweep. The x-axis is `--rate` if that was varied, and otherwise the flag
  * with the most values. Each combination of the other varied flags gets its own line.
  */
-export function sweepCharts({ measured, varied }: Outcome): Chart[] {
+export function sweepCharts({ measured, varied }: SweepResult): Chart[] {
   const flags = varied.map((name) => {
     const values = [...new Set(measured.map(({ point }) => String(point[name])))];
-    return { name, values, ...flagAxis(`--${headOf(name)}`, values) };
+    return { name, values, ...flagAxis(`--${headingOf(name)}`, values) };
   });
   flags.sort(
     (a, b) => a.values.length - b.values.length || Number(a.isNumeric) - Number(b.isNumeric),
@@ -66,7 +66,7 @@ export function sweepCharts({ measured, varied }: Outcome): Chart[] {
     groups.set(label, [...(groups.get(label) ?? []), one]);
   }
   const steps = { x: axis, xOf, isLinearTime: name.endsWith('Ms') && axis.scale === 'linear' };
-  const curve: Across = {
+  const curve: XAxis = {
     x: { ...speed, scale: 'linear' },
     xOf: (one) => one.figures.opsPerSecond,
   };
@@ -84,7 +84,7 @@ export function evenChunks<T>(items: readonly T[], lengthMax: number): T[][] {
 }
 
 /** The x-axis of a chart. `isLinearTime` is set if it is a duration on a linear scale. */
-interface Across {
+interface XAxis {
   readonly x: Axis;
   readonly xOf: (one: MeasuredPoint) => number;
   readonly isLinearTime?: boolean;
@@ -94,14 +94,14 @@ type Reading = (figures: Figures) => Omit<LinePoint, 'x'>;
 
 const ranged = ({ median: y, min, max }: Figures['spread']['opsPerSecond']) => ({ y, min, max });
 
-function linesOf(groups: readonly Group[], { xOf }: Across, of: Reading): LineSeries[] {
+function linesOf(groups: readonly Group[], { xOf }: XAxis, of: Reading): LineSeries[] {
   const lines = groups.map(([name, all], style) => {
     return { name, style, points: all.map((one) => ({ x: xOf(one), ...of(one.figures) })) };
   });
   return lines.filter(hasValues);
 }
 
-function latencyCharts(groups: readonly Group[], across: Across): Chart[] {
+function latencyCharts(groups: readonly Group[], across: XAxis): Chart[] {
   const isCurve = across.x.label === speed.label;
   // Start every bound at x = 0, so that the dashes of overlapping lines coincide.
   const whole = (points: readonly LinePoint[]): readonly LinePoint[] =>
@@ -132,7 +132,7 @@ function latencyCharts(groups: readonly Group[], across: Across): Chart[] {
   ]);
 }
 
-function throughputCharts(groups: readonly Group[], steps: Across): Chart[] {
+function throughputCharts(groups: readonly Group[], steps: XAxis): Chart[] {
   const unit = groups[0]?.[1][0]?.point.workload === undefined ? 'write' : 'call';
   const cost = (what: string, name: 'messagesPerWrite' | 'bytesPerWrite'): Chart => {
     const series = linesOf(groups, steps, ({ traffic }) => ({ y: traffic[name] }));

@@ -4,7 +4,7 @@
  *
  * Flags that are given a list of values form a parameter sweep, in which each combination of values
  * is a "point". `flags.ts` expands the flags into points, and `Sweep`
- * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in an `Outcome`, which is
+ * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in an `SweepResult`, which is
  * printed as text or JSON, and optionally written as CSV (`tables.ts`) and HTML (`page.ts`).
  *
  * If the sweep fails or is interrupted, the runs that finished are still reported.
@@ -18,7 +18,7 @@ import { invalidValue } from '../../../../base/options/options.js';
 import { printable } from '../../../../base/runtime/printable.js';
 import { describeCommit } from '../../../../lab/measure/machine.js';
 import { exitCode } from '../../../command.js';
-import { replaceOutput, tryFile } from '../../../output-file.js';
+import { checkOutputFile, replaceOutput } from '../../../output-file.js';
 import { createProgress, type ProgressBar } from '../../../terminal/progress.js';
 import type { Output, Terminal } from '../../../terminal/terminal.js';
 import { withAliases } from '../bench-aliases.js';
@@ -27,11 +27,11 @@ import { pointsOf, type SweepFlags } from './flags.js';
 import { guardModules } from './module-guard.js';
 import {
   configOf,
-  headOf,
+  headingOf,
   labelOf,
-  type Outcome,
   problemsOf,
   remarksOf,
+  type SweepResult,
   sharedConfigOf,
   timelinesMax,
   timelineTitle,
@@ -46,21 +46,21 @@ interface Flags extends SweepFlags {
 }
 
 /**
- * Runs the sweep, writes its outputs and resolves to the exit code. `pointers` are hints about
+ * Runs the sweep, writes its outputs and resolves to the exit code. `hints` are hints about
  * other benchmarks. They end the text output of a single point that has no emulated network, faults
  * or `--leader`.
  */
 export async function runSweep(
   flags: Flags,
   terminal: Terminal,
-  pointers: readonly string[],
+  hints: readonly string[],
 ): Promise<number> {
   const { stdout, stderr } = terminal;
   const { points, varied } = pointsOf(flags);
   const { seed, json, csv, html, runs = varied.length === 0 ? 1 : 3 } = flags;
   const sweep = new Sweep(points, runs);
-  if (csv !== undefined) await tryFile('--csv', csv);
-  if (html !== undefined) await tryFile('--html', html);
+  if (csv !== undefined) await checkOutputFile('--csv', csv);
+  if (html !== undefined) await checkOutputFile('--html', html);
   if (csv !== undefined && html !== undefined && resolve(csv) === resolve(html)) {
     throw invalidValue('--csv', csv, 'another file than that of --html');
   }
@@ -69,7 +69,7 @@ export async function runSweep(
   );
   const [first, ...others] = sweep.measured;
   if (first === undefined) throw failure?.error;
-  const outcome: Outcome = {
+  const outcome: SweepResult = {
     measured: [first, ...others],
     varied,
     seed,
@@ -77,7 +77,7 @@ export async function runSweep(
     isComplete: !failure,
   };
   const commit = await describeCommit();
-  stdout.write(json ? jsonLine(jsonOf(outcome, commit)) : sweepText(outcome, stdout, pointers));
+  stdout.write(json ? jsonLine(jsonOf(outcome, commit)) : sweepText(outcome, stdout, hints));
   const problems = problemsOf(outcome);
   for (const problem of problems) stderr.write(`balsa: ${printable(problem)}\n`);
   if (csv !== undefined) await replaceOutput('--csv', csv, csvText(outcome));
@@ -94,7 +94,7 @@ const progressLinesMax = 20;
  */
 async function measure(
   sweep: Sweep,
-  { points, varied, runs, seed }: ReturnType<typeof pointsOf> & Pick<Outcome, 'runs' | 'seed'>,
+  { points, varied, runs, seed }: ReturnType<typeof pointsOf> & Pick<SweepResult, 'runs' | 'seed'>,
   terminal: Terminal,
 ): Promise<undefined> {
   const { stderr } = terminal;
@@ -108,7 +108,7 @@ async function measure(
       // Echo the parsed lists, so that a user who meant `0,25` as a decimal sees that it was read
       // as two values.
       const lists = varied.map((name) => {
-        return ` (${headOf(name)} ${[...new Set(points.map((one) => one[name]))].join(' | ')})`;
+        return ` (${headingOf(name)} ${[...new Set(points.map((one) => one[name]))].join(' | ')})`;
       });
       const what = `${counted(points.length, 'point')}${lists.join('')}, ${counted(runs, 'run')} each`;
       stderr.write(`${what}: about ${left}. Ctrl-C keeps the finished runs.\n`);
@@ -125,7 +125,7 @@ async function measure(
   await (points[0]?.workload === undefined ? run(terminal.signal) : guardModules(terminal, run));
 }
 
-function jsonOf(outcome: Outcome, commit: string | undefined): object {
+function jsonOf(outcome: SweepResult, commit: string | undefined): object {
   const { measured, varied, runs, isComplete } = outcome;
   const points = measured.map(({ point, figures }) => {
     return reportOf(withAliases(throughput.name, configOf(point, outcome), { ...figures }), commit);
@@ -135,7 +135,7 @@ function jsonOf(outcome: Outcome, commit: string | undefined): object {
   return reportOf({ config, varied, runs, isComplete, ...totalsOf(outcome), points }, commit);
 }
 
-function timelineBlocks({ measured, varied, runs }: Outcome): string[][] {
+function timelineBlocks({ measured, varied, runs }: SweepResult): string[][] {
   const blocks = measured.flatMap(({ point, figures: { timeline } }) => {
     if (timeline === undefined) return [];
     const tables = [timelineTable(timeline), eventsTable(timeline)].map(alignedLines);
@@ -145,7 +145,7 @@ function timelineBlocks({ measured, varied, runs }: Outcome): string[][] {
   return [['The timeline of each point is in the output of --html, --csv and --json.']];
 }
 
-function sweepText(outcome: Outcome, stdout: Output, pointers: readonly string[]): string {
+function sweepText(outcome: SweepResult, stdout: Output, hints: readonly string[]): string {
   const { measured, varied } = outcome;
   const [table, ...tables] = pointsTables(outcome);
   // Start a new line for the advice, so that its flag and value stay together and can be copied.
@@ -159,7 +159,7 @@ function sweepText(outcome: Outcome, stdout: Output, pointers: readonly string[]
     remarks: [...tables.map(alignedLines), ...timelineBlocks(outcome), notes].flatMap((lines) =>
       lines.length === 0 ? [] : [...lines, ''],
     ),
-    footer: isPlain ? ['', ...pointers] : [],
+    footer: isPlain ? ['', ...hints] : [],
   };
   return textOf(presentation, { config: sharedConfigOf(outcome), ...totalsOf(outcome) }, stdout);
 }

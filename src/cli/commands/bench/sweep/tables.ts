@@ -13,7 +13,7 @@ import { type CsvRecord, csvOf } from '../../../../base/format/csv.js';
 import { count, fixed, micros, ms, rounded } from '../../../../base/format/figures.js';
 import { type Table, withoutEmpty } from '../../../../base/format/table.js';
 import { sum } from '../../../../lab/load/windows.js';
-import { configOf, hasReadsAndWrites, headOf, type Outcome } from './outcome.js';
+import { configOf, hasReadsAndWrites, headingOf, type SweepResult } from './outcome.js';
 
 type Cell = readonly [head: string, text: string];
 
@@ -28,7 +28,7 @@ export function significant(value: number): string {
 const rateText = (rate: number): string => (rate < 1 ? significant(rate) : count(rate));
 
 /** Returns tables with a row for each point. A sweep gets several, so that each stays narrow. */
-export function pointsTables({ measured, varied, runs }: Outcome): [Table, ...Table[]] {
+export function pointsTables({ measured, varied, runs }: SweepResult): [Table, ...Table[]] {
   const parts = [
     ...(measured.some(({ figures }) => figures.downtimeMs)
       ? [(one: MeasuredPoint) => downtimeCells(one, runs)]
@@ -38,7 +38,7 @@ export function pointsTables({ measured, varied, runs }: Outcome): [Table, ...Ta
   ];
   const tableOf = (cellsOf: (one: MeasuredPoint) => Cell[]): Table => {
     const rows = measured.map((one) => [
-      ...varied.map((name): Cell => [headOf(name), String(one.point[name])]),
+      ...varied.map((name): Cell => [headingOf(name), String(one.point[name])]),
       ...cellsOf(one),
     ]);
     const head = rows[0]?.map(([name]) => name) ?? [];
@@ -182,7 +182,7 @@ const trailingOptions = [
 /**
  * Returns the CSV output: a row for each point, or for each time step if the point has a timeline.
  */
-export function csvText(outcome: Outcome): string {
+export function csvText(outcome: SweepResult): string {
   const records = outcome.measured.flatMap(({ point, figures }) => {
     const rows = figures.timeline
       ? stepRecords(figures.timeline)
