@@ -65,7 +65,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const callTimeoutMs = retry ? Number.POSITIVE_INFINITY : timeoutMs;
   const hasOldHost = (): boolean => requests.hostFormat() < 5;
   const routes = new Routes(requests);
-  const route = routes.usual;
+  const route = routes.defaultRoute;
   const options = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
   const readOptions = { ...options, isRead: true };
   const { steady = requests.clock } = requests.clock;

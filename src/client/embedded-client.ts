@@ -61,14 +61,14 @@ import { checkLockName } from './leases/lock-name.js';
 import { readTimeLeft } from './leases/time-left.js';
 import { machineClient, noMachine } from './machine-client.js';
 import { unreadable } from './reads/memory-reads.js';
-import { type Begun, MessageReads } from './reads/message-reads.js';
+import { type CallStart, MessageReads } from './reads/message-reads.js';
 import { throwIfRevisionUnavailable } from './results.js';
 import type { ClientSetup } from './setup.js';
 import { WallClockWatch } from './wall-clock.js';
 import { WatchIterator } from './watches/watch.js';
 import { CommitSender } from './writes/commit-sender.js';
 
-type BatchCall = CommitCall & Partial<ReadCall> & Begun;
+type BatchCall = CommitCall & Partial<ReadCall> & CallStart;
 
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 const compactable = integer({ min: 1 });
@@ -178,7 +178,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     if (this.isClosed) throw stopped('rejected');
     const value = this.#core.memory.peek(key);
     if (value !== unreadable) return value as T | undefined;
-    throw tryGet(this.#core.memory.obstacle);
+    throw tryGet(this.#core.memory.unreadableReason);
   }
 
   override entry<T = Value>(
@@ -283,7 +283,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     try {
       checkValue(value);
       const own = this.#encoder.value(value);
-      return writes.add(this.#usual(writes), op.set, this.#encoder.key(key), own);
+      return writes.add(this.#defaultOptions(writes), op.set, this.#encoder.key(key), own);
     } catch (error) {
       return rejectSoon(error);
     }
@@ -344,7 +344,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** @internal Resolves to the ms until a lease, or the TTL of a key, expires. */
   timeLeftOf(leaseId: api.LeaseId): Promise<number> {
-    return readTimeLeft(this.#core, this.#usual(this.#core.reads), leaseId);
+    return readTimeLeft(this.#core, this.#defaultOptions(this.#core.reads), leaseId);
   }
 
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
@@ -395,11 +395,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
       writeOptions: (call) => {
         // The command may read `context.nowMs`, so report any wall-clock jump first.
         if (!this.isClosed) this.#wallClock?.checkBeforeCommand();
-        return call ? this.#optionsOf(call, false) : this.#usual(writes);
+        return call ? this.#optionsOf(call, false) : this.#defaultOptions(writes);
       },
       readOptions: (options) =>
         options === undefined
-          ? this.#usual(reads)
+          ? this.#defaultOptions(reads)
           : this.#optionsOf(checkOption(read, '', options), true),
     });
     this.#machines.set(name, client);
@@ -486,7 +486,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   }
 
   /** Returns the batch options for a call made without options. Throws if the client is closed. */
-  #usual({ options }: Batcher): BatchOptions {
+  #defaultOptions({ options }: Batcher): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
     return options;
   }

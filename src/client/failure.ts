@@ -10,7 +10,7 @@
 import { type ErrorCode, isRaftError, RaftError, unpackError } from '../base/errors.js';
 import { mustBeSynchronous, storedPromiseResult } from '../protocol/synchronous.js';
 import { onceSizingAdvice } from '../state-machine/once-sizing.js';
-import type { Batch, LastWord } from './batches/batch.js';
+import type { AttemptFailure, Batch } from './batches/batch.js';
 import type { NodeFailure } from './routing/failure-board.js';
 import type { Routing } from './routing/routing.js';
 
@@ -19,54 +19,55 @@ type NoSpace = 'disk-full' | 'memory-full';
 /**
  * The error code and message text for each reason why a batch can fail. The text follows a node id.
  */
-const reasons: Readonly<Record<LastWord['reason'] | NoSpace, readonly [ErrorCode, string]>> = {
-  'not-leader': ['RAFT_NOT_LEADER', 'is not the leader'],
-  'no-leader': ['RAFT_NO_LEADER', 'knows no leader: there is no quorum, or an election goes on'],
-  overloaded: ['RAFT_OVERLOADED', 'has too much to do'],
-  'log-full': ['RAFT_LOG_FULL', 'has no room in its log'],
-  'disk-full': [
-    'RAFT_OVERLOADED',
-    'has no room on the disk; delete a range of keys or the records of once, or free the disk',
-  ],
-  'memory-full': [
-    'RAFT_OVERLOADED',
-    'has no room in its memory; delete keys, or the records of once',
-  ],
-  'out-of-order': ['RAFT_NO_QUORUM', 'has not got an earlier write of this client yet'],
-  'in-doubt': ['RAFT_NO_QUORUM', 'took it and could not tell whether a quorum has it'],
-  'read-aborted': ['RAFT_NO_LEADER', 'lost its leader, or its leadership, during the read'],
-  malformed: ['RAFT_BROKEN_INVARIANT', 'and this client do not understand each other'],
-  transferring: ['RAFT_NOT_LEADER', 'is handing its leadership over'],
-  stopping: ['RAFT_NODE_DOWN', 'is stopping'],
-  'wrong-machine': [
-    'RAFT_WRONG_MACHINE',
-    'does not know this command, or has no custom state machine of that name',
-  ],
-  'answer-too-large': [
-    'RAFT_VALUE_TOO_LARGE',
-    'says that the values of these keys are more than one answer can hold; ask for fewer',
-  ],
-  silent: ['RAFT_NO_QUORUM', 'did not answer: it has no quorum, or it cannot be heard'],
-  deferred: [
-    'RAFT_OVERLOADED',
-    'keeps too many long answers that their clients have not read yet; make fewer calls at once',
-  ],
-  died: ['RAFT_NODE_DOWN', 'died'],
-  full: ['RAFT_OVERLOADED', 'does not read its mailbox, which is full'],
-};
+const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [ErrorCode, string]>> =
+  {
+    'not-leader': ['RAFT_NOT_LEADER', 'is not the leader'],
+    'no-leader': ['RAFT_NO_LEADER', 'knows no leader: there is no quorum, or an election goes on'],
+    overloaded: ['RAFT_OVERLOADED', 'has too much to do'],
+    'log-full': ['RAFT_LOG_FULL', 'has no room in its log'],
+    'disk-full': [
+      'RAFT_OVERLOADED',
+      'has no room on the disk; delete a range of keys or the records of once, or free the disk',
+    ],
+    'memory-full': [
+      'RAFT_OVERLOADED',
+      'has no room in its memory; delete keys, or the records of once',
+    ],
+    'out-of-order': ['RAFT_NO_QUORUM', 'has not got an earlier write of this client yet'],
+    'in-doubt': ['RAFT_NO_QUORUM', 'took it and could not tell whether a quorum has it'],
+    'read-aborted': ['RAFT_NO_LEADER', 'lost its leader, or its leadership, during the read'],
+    malformed: ['RAFT_BROKEN_INVARIANT', 'and this client do not understand each other'],
+    transferring: ['RAFT_NOT_LEADER', 'is handing its leadership over'],
+    stopping: ['RAFT_NODE_DOWN', 'is stopping'],
+    'wrong-machine': [
+      'RAFT_WRONG_MACHINE',
+      'does not know this command, or has no custom state machine of that name',
+    ],
+    'answer-too-large': [
+      'RAFT_VALUE_TOO_LARGE',
+      'says that the values of these keys are more than one answer can hold; ask for fewer',
+    ],
+    silent: ['RAFT_NO_QUORUM', 'did not answer: it has no quorum, or it cannot be heard'],
+    deferred: [
+      'RAFT_OVERLOADED',
+      'keeps too many long answers that their clients have not read yet; make fewer calls at once',
+    ],
+    died: ['RAFT_NODE_DOWN', 'died'],
+    full: ['RAFT_OVERLOADED', 'does not read its mailbox, which is full'],
+  };
 
 /**
  * Returns the error for a batch whose deadline has passed. `known` is the most recent failure of
  * any batch in the same outbox.
  */
-export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
+export function timedOut(batch: Batch, known: AttemptFailure | undefined): RaftError {
   const { timeoutMs } = batch.options;
   // If this batch was never sent, the last failure of another batch explains why.
-  const last = lastWordOf(batch) ?? known;
+  const last = lastFailureOf(batch) ?? known;
   const cause = last && causeOf(last);
   const code = last?.reason === 'log-full' ? 'RAFT_LOG_FULL' : 'RAFT_TIMEOUT';
-  const why = cause ? cause.message : noWord(batch);
-  const message = `no answer within ${timeoutMs} ms; ${attemptsOf(batch)}; ${why}`;
+  const why = cause ? cause.message : describeNoResponse(batch);
+  const message = `no answer within ${timeoutMs} ms; ${describeAttempts(batch)}; ${why}`;
   return new RaftError(code, message, {
     ...(cause ? { cause } : {}),
     details: { outcome: batch.failedOutcome, timeoutMs, attempts: batch.delivery.attempts },
@@ -77,13 +78,13 @@ export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
  * The message prefix of the failure that is recorded for every node when a process can neither
  * connect to the host of its shared store nor become the host.
  */
-export const lostHost = 'this process cannot reach its shared store: ';
+export const lostHostPrefix = 'this process cannot reach its shared store: ';
 
 /**
  * Errors that stop a process from hosting only temporarily: it may soon succeed, or another process
  * may become the host.
  */
-const passingCodes: readonly string[] = [
+const transientCodes: readonly string[] = [
   'RAFT_STORAGE_FAILED',
   'RAFT_STORAGE_LOCKED',
   'RAFT_WORKER_FAILED',
@@ -94,8 +95,8 @@ const passingCodes: readonly string[] = [
  * Whether the failed nodes of a shared store may recover without intervention. Normally they do,
  * because the host either restarts them or steps down.
  */
-export function mayHeal([first]: readonly NodeFailure[]): boolean {
-  return !first?.message.startsWith(lostHost) || passingCodes.includes(first.code);
+export function mayRecover([first]: readonly NodeFailure[]): boolean {
+  return !first?.message.startsWith(lostHostPrefix) || transientCodes.includes(first.code);
 }
 
 /**
@@ -122,14 +123,14 @@ export function majorityLost(
   const ids = failures.map(({ nodeId }) => nodeId).join(', ');
   const [first] = failures;
   const cause = first && unpackError({ name: 'RaftError', ...first });
-  if (isRaftError(cause) && cause.message.startsWith(lostHost)) {
+  if (isRaftError(cause) && cause.message.startsWith(lostHostPrefix)) {
     return new RaftError(cause.code, cause.message, {
       details: { outcome: batch.failedOutcome },
     });
   }
   const message =
     `${ids} failed, which leaves no majority; repair them and call restart, or in a shared store ` +
-    `wait for the host to do so; ${attemptsOf(batch)}; ${first?.nodeId}: ${first?.message}`;
+    `wait for the host to do so; ${describeAttempts(batch)}; ${first?.nodeId}: ${first?.message}`;
   return new RaftError('RAFT_NO_QUORUM', message, {
     cause,
     details: {
@@ -156,7 +157,7 @@ export function nodeDown(batch: Batch, nodeId: string, nodes: Pick<Routing, 'has
 export function sessionExpired(batch: Batch): RaftError {
   return new RaftError(
     'RAFT_SESSION_EXPIRED',
-    `the cluster no longer knows what became of the write; ${attemptsOf(batch)}`,
+    `the cluster no longer knows what became of the write; ${describeAttempts(batch)}`,
     { details: { outcome: batch.failedOutcome } },
   );
 }
@@ -257,7 +258,7 @@ export function namesFull(): RaftError {
   );
 }
 
-function attemptsOf(batch: Batch): string {
+function describeAttempts(batch: Batch): string {
   const { failedOutcome } = batch;
   const { attempts } = batch.delivery;
   if (attempts === 0) return 'it was never sent';
@@ -268,16 +269,16 @@ function attemptsOf(batch: Batch): string {
 }
 
 /** Returns the batch's most recent failure. An attempt still in flight counts as unanswered. */
-function lastWordOf(batch: Batch): LastWord | undefined {
-  if (!batch.delivery.isSent) return batch.delivery.lastWord;
+function lastFailureOf(batch: Batch): AttemptFailure | undefined {
+  if (!batch.delivery.isSent) return batch.delivery.lastFailure;
   return { nodeId: batch.delivery.nodeId, reason: 'silent' };
 }
 
-function noWord(batch: Batch): string {
+function describeNoResponse(batch: Batch): string {
   return batch.delivery.attempts === 0 ? 'no node is alive' : 'nobody answered';
 }
 
-function causeOf({ nodeId, reason }: LastWord): RaftError {
+function causeOf({ nodeId, reason }: AttemptFailure): RaftError {
   const [code, sentence] = reasons[reason];
   return new RaftError(code, `${nodeId} ${sentence}`, { details: { nodeId } });
 }

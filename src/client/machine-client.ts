@@ -20,7 +20,7 @@ import type { BatchOptions, CommandResponse } from './batches/batch.js';
 import { submitResultOf } from './batches/machine-answers.js';
 import type { MachineClient } from './client.js';
 import type { ClientCore } from './core.js';
-import { keyedCommand } from './writes/keyed-command.js';
+import { idempotentCommand } from './writes/keyed-command.js';
 
 /**
  * The functions that a `MachineClient` needs from the store client that owns it. `writeOptions` and
@@ -41,7 +41,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
   const { writes, reads, requests, engine } = core;
   const limits = [engine.valueBytesMax];
   const send = (command: Value, call?: CommitCall): Promise<SubmitResult> =>
-    writes.add(caller.writeOptions(call), op.command, name, sent(command), limits);
+    writes.add(caller.writeOptions(call), op.command, name, encodable(command), limits);
 
   function sendWithOptions(command: Value, options: WriteOptions): Promise<SubmitResult> {
     const { once, lock, timeoutMs, signal, node } = caller.check(options);
@@ -56,7 +56,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     // 0 tells the nodes to use their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
     const use = new IdempotentCall({ ...once, ttlMs }, 'submit');
-    const commit = keyedCommand(core, name, sent(command), use);
+    const commit = idempotentCommand(core, name, encodable(command), use);
     return use.after(
       writes.addCommit<CommandResponse>(caller.writeOptions(call), commit),
       submitResultOf,
@@ -73,7 +73,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     },
     query: (question, options) => {
       try {
-        return reads.add(caller.readOptions(options), op.query, name, sent(question));
+        return reads.add(caller.readOptions(options), op.query, name, encodable(question));
       } catch (error) {
         return rejectSoon(error);
       }
@@ -96,7 +96,7 @@ function sessionForOldHost({ name, fingerprint, onRepeat }: OnceKey): CommitCall
  * Prepares a command or query for sending. `undefined` is encoded explicitly, because it would
  * otherwise be sent as no value at all and the state machine would receive `null`.
  */
-function sent(value: Value): Value {
+function encodable(value: Value): Value {
   return value === undefined ? new EncodedValue(codecs.balsa.encode(value)) : value;
 }
 

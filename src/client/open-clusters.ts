@@ -97,23 +97,24 @@ export async function connect(
   });
 }
 
-type Wanted = WaitLimit & {
+type ConnectRequest = WaitLimit & {
   readonly name: string | undefined;
   readonly id: string | undefined;
   readonly retry: boolean | undefined;
 };
 
 const own = { id: clientIdOption, retry: optional(flag(false)) };
-const ownOption = group<Pick<Wanted, 'id' | 'retry'>>(own, {});
+const ownOption = group<Pick<ConnectRequest, 'id' | 'retry'>>(own, {});
 
-export const wantedOption: Option<Wanted> = group<Wanted>(
+export const connectRequestOption: Option<ConnectRequest> = group<ConnectRequest>(
   { ...waitOptions, name: optional(text('a name')), ...own },
   {},
 );
 
-const targetOption: Option<ClientPort | Wanted> = {
+const targetOption: Option<ClientPort | ConnectRequest> = {
   expected: 'what cluster.port() resolves to, or an object with options',
-  accept: (target, name) => portOption.accept(target, name) ?? wantedOption.accept(target, name),
+  accept: (target, name) =>
+    portOption.accept(target, name) ?? connectRequestOption.accept(target, name),
 };
 
 /** The description of an open cluster that threads broadcast to each other. */
@@ -191,7 +192,7 @@ class OpenClusters {
     this.#channel = undefined;
   }
 
-  async connect({ name, id, retry, ...limit }: Wanted): Promise<EmbeddedClient> {
+  async connect({ name, id, retry, ...limit }: ConnectRequest): Promise<EmbeddedClient> {
     const example = name === undefined ? '' : `{ name: '${name}' }`;
     const what = `a createCluster(${example}) in any thread of this process`;
     const wait = { wake: (): void => {} };
@@ -209,12 +210,12 @@ class OpenClusters {
     }
   }
 
-  #handleAnnouncement(news: readonly OpenCluster[]): void {
-    for (const cluster of news) {
+  #handleAnnouncement(clusters: readonly OpenCluster[]): void {
+    for (const cluster of clusters) {
       if (!this.#known.has(keyOf(cluster))) this.#known.set(keyOf(cluster), { ...cluster });
     }
     const isOurs = ({ port }: OpenCluster): boolean => port.guest.threadId === threadId;
-    if (news.length === 0 && [...this.#known.values()].some(isOurs)) this.#broadcast();
+    if (clusters.length === 0 && [...this.#known.values()].some(isOurs)) this.#broadcast();
     this.forget();
     this.#changed();
   }
@@ -224,10 +225,10 @@ class OpenClusters {
   }
 
   #broadcast(): void {
-    const news = [...this.#known.values()].map(
+    const clusters = [...this.#known.values()].map(
       ({ name, port, isListed }): OpenCluster => ({ name, port, isListed }),
     );
-    this.join().postMessage(news);
+    this.join().postMessage(clusters);
   }
 
   /**
@@ -239,21 +240,21 @@ class OpenClusters {
     // A cluster may have closed while this thread was blocked.
     this.forget();
     this.join();
-    const fitting = [...this.#known.values()].filter((one) =>
+    const matching = [...this.#known.values()].filter((one) =>
       name === undefined ? one.isListed : one.name === name,
     );
-    for (const cluster of fitting) {
+    for (const cluster of matching) {
       const { client, error } = cluster;
       cluster.error = undefined;
       if (error !== undefined) throw error;
       if (client?.isClosed) cluster.client = undefined;
       if (cluster.client === undefined) cluster.opening ??= this.#open(cluster);
     }
-    if (fitting.some(({ client }) => client === undefined)) return undefined;
-    if (fitting.length < 2) return fitting[0] && { ...fitting[0] };
-    const names = fitting.map((one) => one.name ?? 'one without a name').join(', ');
+    if (matching.some(({ client }) => client === undefined)) return undefined;
+    if (matching.length < 2) return matching[0] && { ...matching[0] };
+    const names = matching.map((one) => one.name ?? 'one without a name').join(', ');
     const expected = 'one of them; give each a name of its own: createCluster({ name })';
-    throw invalidOption('name', `fits ${fitting.length} clusters (${names})`, expected);
+    throw invalidOption('name', `fits ${matching.length} clusters (${names})`, expected);
   }
 
   async #open(cluster: KnownCluster): Promise<void> {

@@ -92,7 +92,7 @@ export class WallClockWatch {
     const { writes } = this.#core;
     this.#reportedOffsetMs = offsetMs;
     try {
-      await writes.add(writes.ownOptions, op.calendar, '', undefined, [offsetMs]);
+      await writes.add(writes.internalOptions, op.calendar, '', undefined, [offsetMs]);
     } catch {
       this.#reportedOffsetMs = Number.POSITIVE_INFINITY;
     }

@@ -7,7 +7,7 @@ import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-
 import type { Option } from '../../../src/base/options/options.js';
 import { onceOptions } from '../../../src/base/runtime/events.js';
 import { waitOptions } from '../../../src/base/time/waiting.js';
-import { wantedOption } from '../../../src/client/open-clusters.js';
+import { connectRequestOption } from '../../../src/client/open-clusters.js';
 import { portOptions } from '../../../src/client/port.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
 import { diskFaultOptions } from '../../../src/cluster/faults/disk-faults.js';
@@ -55,7 +55,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   ClusterOptions: cluster,
   TimeoutRange: cluster.get('electionTimeout')?.parts,
   RestartOptions: cluster.get('restart')?.parts,
-  ConnectOptions: limitsOf(wantedOption.table),
+  ConnectOptions: limitsOf(connectRequestOption.table),
   EtcdOptions: etcd,
   EtcdCredentials: etcd.get('credentials')?.parts,
 

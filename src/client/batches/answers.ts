@@ -75,14 +75,14 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
   }
   if (reader.count !== batch.commands && batch.options.serial !== undefined) {
     reader.next();
-    batch.rejects[0]?.(reader.outcome === outcome.claimed ? givenUp() : nameOfAnother());
+    batch.rejects[0]?.(reader.outcome === outcome.claimed ? abandonedBySettle() : serialReused());
     return true;
   }
   const calls = callsIn(batch, reader.count);
   const { index, isPlain } = reader;
   const { codes, resolves } = batch;
   let { revision } = reader;
-  if (isPlain && batch.isOfSets && calls === codes.length) {
+  if (isPlain && batch.hasOnlyPlainSets && calls === codes.length) {
     for (const resolve of resolves) {
       revision += 1;
       resolve({ succeeded: true, revision, index } satisfies SetResult);
@@ -157,8 +157,8 @@ export function registeredClientId(batch: Batch, reader: ResponseReader): number
  */
 export function settleReads(batch: Batch, reader: ResponseReader, codec: Codec): void {
   const { count } = reader;
-  const isSound = count <= batch.commands && (count > 0 || batch.commands === 0);
-  if (!isSound) throw permanentRejection(batch, 'malformed');
+  const isValid = count <= batch.commands && (count > 0 || batch.commands === 0);
+  if (!isValid) throw permanentRejection(batch, 'malformed');
   if (batch.isWhole) {
     const answers = reader.next() ? responsesOf(reader) : [];
     const { index, revision } = reader;
@@ -224,7 +224,7 @@ function settle(
  * Returns the current entry of a key whose revision or value did not match a condition, or
  * `undefined` if the key does not exist.
  */
-export function entryThere({ bytes }: DecodedResponse, codec: Codec): StoreEntry | undefined {
+export function mismatchedEntry({ bytes }: DecodedResponse, codec: Codec): StoreEntry | undefined {
   const [entry] = entriesOf(bytes, codec);
   if (entry === undefined || entry.value !== undefined) return entry;
   // The node left the value out, which happens when many conditions on large values fail in one
@@ -250,7 +250,7 @@ function errorOf(batch: Batch, response: DecodedResponse): RaftError | undefined
     case outcome.refused:
       return permanentRejection(batch, 'wrong-machine');
     case outcome.claimed:
-      return givenUp();
+      return abandonedBySettle();
     case outcome.failed:
       return machineThrew(`${machineValue(bytes)}`, response.cause);
     default:
@@ -262,12 +262,12 @@ function errorOf(batch: Batch, response: DecodedResponse): RaftError | undefined
   }
 }
 
-function givenUp(): RaftError {
+function abandonedBySettle(): RaftError {
   const message = 'settle() has given this write up; repeat it with a new number';
   return new RaftError('RAFT_SESSION_EXPIRED', message, { details: { outcome: 'rejected' } });
 }
 
-function nameOfAnother(): RaftError {
+function serialReused(): RaftError {
   return invalidOption('once', 'names another write', 'a number of its own for each write');
 }
 

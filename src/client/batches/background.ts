@@ -22,6 +22,6 @@ export interface Background {
    * Called periodically while no call is pending. Requests any changes that have already happened
    * but that a waiting watch has not received, and returns true while there may be such changes.
    */
-  pursue(nowMs: number): boolean;
+  pollPendingChanges(nowMs: number): boolean;
   close(): void;
 }

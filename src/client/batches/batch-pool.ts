@@ -18,7 +18,7 @@ const leastBytes = 2 ** 12;
  */
 const movedShare = 3 / 4;
 
-/** Lends out buffers with `take`, and gets them back for reuse with `give`. */
+/** Lends out buffers with `take`, and gets them back for reuse with `release`. */
 export class BatchPool {
   readonly #free: Buffer[] = [];
   /** All other free buffers, by their length. */
@@ -35,7 +35,7 @@ export class BatchPool {
     return this.#take(byteLength > pooledBytes ? lengthFor(byteLength) : pooledBytes);
   }
 
-  give(memory: Buffer): void {
+  release(memory: Buffer): void {
     const { length } = memory;
     if (length < leastBytes) return;
     this.#lent = Math.max(0, this.#lent - 1);
@@ -57,14 +57,14 @@ export class BatchPool {
    * Copies a batch into a smaller buffer if its current one is too large for its content. This
    * saves memory when thousands of batches are waiting.
    */
-  fit(batch: Batch): void {
+  shrinkToFit(batch: Batch): void {
     const { memory, byteLength } = batch;
     const { unmovedBuffersMax } = this.#bounds;
     if (this.#lent <= unmovedBuffersMax || byteLength > movedShare * memory.length) return;
     batch.memory =
       byteLength < leastBytes ? Buffer.allocUnsafe(byteLength) : this.#take(lengthFor(byteLength));
     memory.copy(batch.memory, 0, 0, byteLength);
-    this.give(memory);
+    this.release(memory);
   }
 
   #take(length: number): Buffer {

@@ -22,13 +22,13 @@ const emptyMax = 1_024;
  * An ordered queue that skips finished batches. By default, a batch is finished once it is settled.
  */
 export class BatchQueue<Batch extends QueuedBatch> {
-  readonly #isOver: (batch: Batch) => boolean;
+  readonly #isFinished: (batch: Batch) => boolean;
   /** A slot is cleared when its batch is removed, so that the batch can be garbage-collected. */
   #batches: (Batch | undefined)[] = [];
   #first = 0;
 
-  constructor(isOver: (batch: Batch) => boolean = isSettled) {
-    this.#isOver = isOver;
+  constructor(isFinished: (batch: Batch) => boolean = isSettled) {
+    this.#isFinished = isFinished;
   }
 
   /** Inserts a batch in call order, which usually means at the end. */
@@ -43,7 +43,7 @@ export class BatchQueue<Batch extends QueuedBatch> {
 
   peek(): Batch | undefined {
     let batch = this.#batches[this.#first];
-    while (batch !== undefined && this.#isOver(batch)) {
+    while (batch !== undefined && this.#isFinished(batch)) {
       this.shift();
       batch = this.#batches[this.#first];
     }

@@ -2,7 +2,7 @@
  * The data structures behind the store client's requests. A `Batch` holds the calls that were made
  * in one tick with the same options. They are encoded as they are made, and sent to a node as one
  * request. A `ClientRoute` is a destination for batches (the leader, or one specific node), with a
- * session and two _outboxes_ (`WaitingBatches`), one for reads and one for writes.
+ * session and two _outboxes_ (`BatchOutbox`), one for reads and one for writes.
  *
  *     open ──seal──> queued ──send──> sent ──response──> settled
  *                      ^               │ rejection, timeout, death of the node
@@ -28,7 +28,7 @@ import type { Outcome } from '../../protocol/outcome.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { NodeId } from '../../raft/index.js';
 import { BatchQueue } from './batch-queue.js';
-import { ClientSession, type OwnCommand } from './client-session.js';
+import { ClientSession, type InternalCommand } from './client-session.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
@@ -85,7 +85,7 @@ export interface CommitCallState {
  * Why the most recent attempt failed, and at which node. Used for the error message if the batch
  * ultimately fails.
  */
-export interface LastWord {
+export interface AttemptFailure {
   readonly nodeId: NodeId;
   /**
    * The node's reason for rejecting the attempt, or one of: `silent` (no response arrived), `died`
@@ -140,7 +140,7 @@ export class Batch {
   /** Whether all commands in the batch belong to a single read call, such as `getMany`. */
   isWhole = false;
   /** Whether every call is a `set` without options. */
-  isOfSets = true;
+  hasOnlyPlainSets = true;
   /**
    * The session that this batch opens, if it is a registration. A registration belongs to no call.
    */
@@ -156,7 +156,7 @@ export class Batch {
   }
 
   /** The outbox in which this batch waits to be sent. */
-  get outbox(): WaitingBatches {
+  get outbox(): BatchOutbox {
     const { isRead, route } = this.options;
     return isRead ? route.reads : route.writes;
   }
@@ -202,7 +202,7 @@ export class Batch {
 export function batchOfOne(
   options: BatchOptions,
   deadlineMs: number,
-  { code, key = '', value, numbers }: OwnCommand,
+  { code, key = '', value, numbers }: InternalCommand,
 ): Batch {
   const memory = Buffer.allocUnsafeSlow(
     batchHeaderBytes + 32 + 3 * key.length + (value?.length ?? 0),
@@ -279,7 +279,7 @@ export class BatchDelivery {
    * even after a node has rejected it.
    */
   isDetoured = false;
-  lastWord: LastWord | undefined;
+  lastFailure: AttemptFailure | undefined;
 }
 
 /** Reassembles a response that was split into several frames, which may arrive in any order. */
@@ -317,8 +317,8 @@ export class Fragments {
 export class ClientRoute {
   /** The node that the route is pinned to, or `undefined` for the leader. */
   readonly pin: NodeId | undefined;
-  readonly writes: WaitingBatches = new WaitingBatches();
-  readonly reads: WaitingBatches = new WaitingBatches();
+  readonly writes: BatchOutbox = new BatchOutbox();
+  readonly reads: BatchOutbox = new BatchOutbox();
   session: ClientSession<Batch>;
   /**
    * The previous session, after it has expired. Its batches are returned one by one, and batches of
@@ -348,7 +348,7 @@ const backOffMs = { min: 5, max: 100 } as const;
  * An outbox: the read or write batches of one route that are waiting to be sent, with their shared
  * back-off state. Its size is limited by the number of calls that a client may have in flight.
  */
-export class WaitingBatches {
+export class BatchOutbox {
   /**
    * Batches that are being retried, or that have priority for another reason. They are sent before
    * `fresh` ones.
@@ -370,7 +370,7 @@ export class WaitingBatches {
   /** Nothing is sent before this time. */
   notBeforeMs = 0;
   /** The most recent failure of any batch in this outbox. Cleared when a node accepts a batch. */
-  lastWord: LastWord | undefined;
+  lastFailure: AttemptFailure | undefined;
   readonly #backoff = new ExponentialBackoff(backOffMs);
 
   /** Delays the next attempt. Rejections that arrive during the delay do not extend it. */
@@ -389,6 +389,6 @@ export class WaitingBatches {
 
   accepted(): void {
     this.endBackOff();
-    this.lastWord = undefined;
+    this.lastFailure = undefined;
   }
 }

@@ -75,10 +75,10 @@ export interface BatcherParts {
   readonly sameKeys: { readonly uncounted: number };
 }
 
-// The batch to which `keepSettlers` adds a new promise's resolve and reject functions. A promise
+// The batch to which `captureResolvers` adds a new promise's resolve and reject functions. A promise
 // executor runs synchronously, so all calls can share one, which saves a closure per call.
 let filling: Batch | undefined;
-const keepSettlers = (resolve: Resolve, reject: Reject): void => {
+const captureResolvers = (resolve: Resolve, reject: Reject): void => {
   filling?.resolves.push(resolve);
   filling?.rejects.push(reject);
 };
@@ -142,7 +142,7 @@ export class Batcher {
    * The batch options for requests that the client makes on its own behalf. The application cannot
    * cancel these, so they always have a timeout, even with `retry`.
    */
-  get ownOptions(): BatchOptions {
+  get internalOptions(): BatchOptions {
     return { ...this.options, timeoutMs: this.#requests.limits.requestTimeoutMs };
   }
 
@@ -218,7 +218,7 @@ export class Batcher {
     batch.commits[batch.codes.length] = sent;
     batch.values += values;
     if (sent.hasMove) batch.movedBytesMax += this.#moveBytesMax;
-    batch.isOfSets = false;
+    batch.hasOnlyPlainSets = false;
     const promise = this.#added<T>(code, key);
     if (isAlone) this.seal();
     return promise;
@@ -254,7 +254,7 @@ export class Batcher {
     filling = undefined;
     if (batch === undefined) return;
     if (batch.codes.length === 0) {
-      pool.give(batch.memory);
+      pool.release(batch.memory);
       return;
     }
     batch.commands = this.#writer.count;
@@ -262,7 +262,7 @@ export class Batcher {
     if (batch.options.isRead) writeReadHeader(batch);
     // The writer would otherwise keep the buffer of a large batch alive.
     if (batch.memory.length > this.#requests.bounds.pooledBytes) this.#writer.reset(idle);
-    pool.fit(batch);
+    pool.shrinkToFit(batch);
     this.#requests.submit(batch);
   };
 
@@ -347,9 +347,9 @@ export class Batcher {
     // Encoding the value may have run code that stopped the client.
     if (batch === undefined) throw stopped('rejected');
     if (filling !== batch) filling = batch;
-    const promise = new Promise<T>(keepSettlers as (resolve: (value: T) => void) => void);
+    const promise = new Promise<T>(captureResolvers as (resolve: (value: T) => void) => void);
     batch.codes.push(code);
-    if (code !== op.set) batch.isOfSets = false;
+    if (code !== op.set) batch.hasOnlyPlainSets = false;
     this.#requests.countCalls(1);
     return promise;
   }

@@ -39,7 +39,7 @@ interface NumberedBatch<Batch> {
 }
 
 /** A command that the client sends on its own behalf, not for an application call. */
-export interface OwnCommand {
+export interface InternalCommand {
   readonly code: number;
   readonly key?: string;
   readonly value?: Uint8Array;
@@ -95,7 +95,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     return this.clientId === 0 || (this.#owner !== 'known' && this.#takesOwner(hostFormat));
   }
 
-  beginRegistration(owner: string, hostFormat: number): OwnCommand {
+  beginRegistration(owner: string, hostFormat: number): InternalCommand {
     const code = op.register;
     if (this.name !== '') return { code, key: this.name, numbers: [] };
     if (!this.#takesOwner(hostFormat)) return { code };
@@ -193,7 +193,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   }
 
   /** Assigns serial numbers to the commands of a batch, and returns the first one. */
-  number(batch: Batch): number {
+  assignSerials(batch: Batch): number {
     const first = batch.options.serial ?? this.#next;
     if (this.name !== '') return first;
     if (this.lowestSerial === first) this.#unconfirmedBytes = 0;
@@ -220,7 +220,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    * Returns the pending batch that `batch` must not overtake. Also unlinks predecessors that have
    * finished.
    */
-  before(batch: Batch): Batch | undefined {
+  predecessorOf(batch: Batch): Batch | undefined {
     const { delivery } = batch;
     delivery.previous &&= this.lastOpen(delivery.previous);
     return delivery.previous;
@@ -232,6 +232,6 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    */
   follows(batch: Batch): number {
     if (this.name !== '' || batch.codes[0] === op.claim) return 0;
-    return this.before(batch)?.delivery.firstSerial ?? followsNone;
+    return this.predecessorOf(batch)?.delivery.firstSerial ?? followsNone;
   }
 }

@@ -21,7 +21,7 @@ const attemptsMax = 8;
  * large response, which queues up behind those of earlier attempts, so each attempt waits longer
  * than the one before.
  */
-export function isSilent(
+export function isResendDue(
   batch: Batch,
   { resendMs, sentBytes, nowMs }: Record<'resendMs' | 'sentBytes' | 'nowMs', number>,
 ): boolean {

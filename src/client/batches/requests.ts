@@ -41,7 +41,7 @@ import type { ClientCounters } from '../client.js';
 import type { ClientActor } from '../client-actor.js';
 import {
   majorityLost,
-  mayHeal,
+  mayRecover,
   namesFull,
   needsMajority,
   nodeDown,
@@ -56,10 +56,10 @@ import { Routing } from '../routing/routing.js';
 import type { ClientSetup } from '../setup.js';
 import { registeredClientId, settleReads, settleWrites } from './answers.js';
 import type { Background } from './background.js';
-import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
+import { type AttemptFailure, type Batch, ClientRoute, Fragments } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import { unsupportedByHost } from './old-host.js';
-import { isSilent } from './patience.js';
+import { isResendDue } from './patience.js';
 import { dropCompleted, hasRemainder } from './remainder.js';
 import { Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
@@ -70,7 +70,7 @@ const passMs = 5;
  * The longest interval between passes while a shared store has no host. Normally the interval is
  * `passMs`.
  */
-const dozeMsMax = 1_000;
+const slowPassMsMax = 1_000;
 
 export class Requests {
   readonly limits: ResolvedClientOptions;
@@ -82,7 +82,7 @@ export class Requests {
    * The default route, which leads to the leader. Calls without the `node` and `once` options use
    * it.
    */
-  readonly usualRoute: ClientRoute;
+  readonly defaultRoute: ClientRoute;
   /** Returns the data format version of the nodes; see `PeerSetup.hostFormat`. */
   readonly hostFormat: () => number;
   /**
@@ -118,7 +118,7 @@ export class Requests {
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
   #pendingCalls = 0;
   #timer: Timer | undefined;
-  #isDozing = false;
+  #isPassDelayed = false;
   readonly #hasHost: () => boolean;
   readonly #isShared: boolean;
   #isClosed = false;
@@ -148,14 +148,14 @@ export class Requests {
     this.owner = peer?.owner ?? ownerName(run, actor.id, actor.space.incarnation(actor.id));
     const { routing, hostFormat, owner } = this;
     this.#sender = new Sender({ actor, routing, clock, prng, hostFormat, owner, bounds });
-    this.usualRoute = this.addRoute(undefined);
+    this.defaultRoute = this.addRoute(undefined);
     this.#claims = {
       routeOf: ({ options: { route } }) => {
         if (route.pin === undefined || this.routing.has(route.pin)) return route;
         // The batch's node was removed. The serial number of a named session would identify a
         // different write in the default session, so a named session needs its own route.
         const { name } = route.session;
-        return name === '' ? this.usualRoute : this.addRoute(undefined, name);
+        return name === '' ? this.defaultRoute : this.addRoute(undefined, name);
       },
       timeoutMs: this.limits.requestTimeoutMs,
       nowMs: () => clock.nowMs(),
@@ -219,13 +219,13 @@ export class Requests {
       return;
     }
     if (signal) batch.abortListener = onAbort(signal, () => this.#fail(batch, signal.reason));
-    this.passSoon();
+    this.schedulePass();
     const lost = this.#lostMajority();
     if (lost && needsMajority(batch, lost, this.routing)) {
       this.#doomed.push({ batch, reason: majorityLost(batch, lost, this.#isShared) });
       return;
     }
-    this.#actOn(this.#sender.send(batch));
+    this.#handleReports(this.#sender.send(batch));
   }
 
   /**
@@ -237,7 +237,7 @@ export class Requests {
     if (this.routing.checkMembership()) this.#nodesChanged();
     const frames = mailbox.drain(this.#receive);
     mailbox.release();
-    this.#actOn(this.#sender.pumpAll());
+    this.#handleReports(this.#sender.pumpAll());
     return frames > 0;
   }
 
@@ -246,9 +246,9 @@ export class Requests {
    * changes.
    */
   checkForDeadNodes(): void {
-    if (this.#isDozing) this.passSoon();
-    this.#findDeaths();
-    this.#actOn(this.#sender.pumpAll());
+    if (this.#isPassDelayed) this.schedulePass();
+    this.#handleDeadNodes();
+    this.#handleReports(this.#sender.pumpAll());
   }
 
   /** Rejects all pending calls with `RAFT_STOPPED`. */
@@ -266,7 +266,7 @@ export class Requests {
   }
 
   /** Handles the events that `Sender` reported while sending. */
-  #actOn(reports: readonly SenderReport[]): void {
+  #handleReports(reports: readonly SenderReport[]): void {
     if (reports.length === 0) return;
     for (const report of reports) {
       if (report.kind === 'registering') this.#unsettled.add(report.batch);
@@ -279,7 +279,7 @@ export class Requests {
     const nodeId = this.routing.idOf(frame.source);
     if (nodeId === undefined) return;
     if (frame.kind === clientFrame.leaderHint) {
-      this.#hinted(nodeId, frame);
+      this.#handleLeaderHint(nodeId, frame);
       return;
     }
     if (frame.kind === clientFrame.lockNews) {
@@ -319,7 +319,7 @@ export class Requests {
     }
     this.#sender.accepted(batch, reader.byteLength);
     if (batch.registers) {
-      this.#registered(batch, registeredClientId(batch, reader));
+      this.#handleRegistration(batch, registeredClientId(batch, reader));
     } else if (batch.options.isRead) {
       settleReads(batch, reader, this.#codec);
     } else if (!settleWrites(batch, reader)) {
@@ -336,7 +336,7 @@ export class Requests {
     batch.dropCalls();
   }
 
-  #registered(registration: Batch, clientId: number): void {
+  #handleRegistration(registration: Batch, clientId: number): void {
     this.#sender.registered(registration, clientId);
     if (clientId !== 0) return;
     const reason = namesFull();
@@ -396,16 +396,16 @@ export class Requests {
   }
 
   /** Handles a `leader-hint` frame, in which a node reports the current leader and term. */
-  #hinted(nodeId: NodeId, { bytes, start, end }: Frame): void {
+  #handleLeaderHint(nodeId: NodeId, { bytes, start, end }: Frame): void {
     if (end - start < leaderHintBytes) return;
     const leader = bytes.readUInt32LE(start);
     const { hasHadLeader } = this.routing;
-    if (this.routing.hint(nodeId, leader, bytes.readDoubleLE(start + 8))) {
+    if (this.routing.handleLeaderHint(nodeId, leader, bytes.readDoubleLE(start + 8))) {
       this.#sender.endBackOffs();
       if (hasHadLeader) this.#followLeader();
       this.onLeaderChange?.();
     }
-    this.#findDeaths();
+    this.#handleDeadNodes();
   }
 
   /**
@@ -421,10 +421,10 @@ export class Requests {
   }
 
   /** Schedules a pass in `passMs`, unless one is already due by then. */
-  passSoon(): void {
-    if ((this.#timer !== undefined && !this.#isDozing) || this.#isClosed) return;
+  schedulePass(): void {
+    if ((this.#timer !== undefined && !this.#isPassDelayed) || this.#isClosed) return;
     this.#timer?.[Symbol.dispose]();
-    this.#isDozing = false;
+    this.#isPassDelayed = false;
     this.#wait.begin(this.clock.nowMs());
     this.#timer = this.clock.setTimer(passMs, this.#pass);
   }
@@ -433,17 +433,17 @@ export class Requests {
    * Schedules the next pass for the earliest deadline, because nothing else can happen while a
    * shared store has no host. A new call or a new host restores the normal interval.
    */
-  #doze(nowMs: number): void {
+  #scheduleSlowPass(nowMs: number): void {
     if (this.#timer !== undefined || this.#isClosed) return;
-    let untilMs = nowMs + dozeMsMax;
+    let untilMs = nowMs + slowPassMsMax;
     for (const { deadlineMs } of this.#unsettled) untilMs = Math.min(untilMs, deadlineMs);
-    this.#isDozing = true;
+    this.#isPassDelayed = true;
     this.#timer = this.clock.setTimer(Math.max(passMs, untilMs - nowMs), this.#pass);
   }
 
   readonly #pass = (): void => {
     this.#timer = undefined;
-    this.#isDozing = false;
+    this.#isPassDelayed = false;
     // Process waiting responses first, so that calls do not time out just because this thread was
     // too busy to read them.
     this.turn();
@@ -460,11 +460,11 @@ export class Requests {
       }
     }
     this.background?.review();
-    if (this.#pendingCalls > 0 || this.background?.pursue(nowMs)) {
+    if (this.#pendingCalls > 0 || this.background?.pollPendingChanges(nowMs)) {
       this.#wait.pass(this.#unsettled, nowMs);
-      this.#actOn(this.#sender.pumpAll());
-      if (this.#hasHost()) this.passSoon();
-      else this.#doze(nowMs);
+      this.#handleReports(this.#sender.pumpAll());
+      if (this.#hasHost()) this.schedulePass();
+      else this.#scheduleSlowPass(nowMs);
       return;
     }
     this.#wait.end();
@@ -475,10 +475,10 @@ export class Requests {
   #inspect(batch: Batch, nowMs: number): void {
     const [{ resendMs }, { sentBytes }] = [this.limits, this.#sender];
     if (nowMs >= batch.deadlineMs) {
-      this.#fail(batch, timedOut(batch, batch.outbox.lastWord));
+      this.#fail(batch, timedOut(batch, batch.outbox.lastFailure));
     } else if (this.#hasDied(batch)) {
-      this.#lost(batch);
-    } else if (isSilent(batch, { resendMs, sentBytes, nowMs })) {
+      this.#handleNodeDeath(batch);
+    } else if (isResendDue(batch, { resendMs, sentBytes, nowMs })) {
       this.#counts.silences += 1;
       this.routing.suspect(batch.delivery.nodeId, nowMs);
       this.#retry(batch, 'silent');
@@ -491,16 +491,16 @@ export class Requests {
    */
   #lostMajority(): readonly NodeFailure[] | undefined {
     const lost = this.#failures?.lostMajority();
-    return lost && this.limits.retry && this.#isShared && mayHeal(lost) ? undefined : lost;
+    return lost && this.limits.retry && this.#isShared && mayRecover(lost) ? undefined : lost;
   }
 
   #nodesChanged(): void {
-    this.#findDeaths();
+    this.#handleDeadNodes();
     this.background?.nodesChanged();
   }
 
-  #findDeaths(): void {
-    for (const batch of this.#unsettled) if (this.#hasDied(batch)) this.#lost(batch);
+  #handleDeadNodes(): void {
+    for (const batch of this.#unsettled) if (this.#hasDied(batch)) this.#handleNodeDeath(batch);
     this.background?.review();
   }
 
@@ -513,15 +513,15 @@ export class Requests {
     return routing.incarnation(nodeId) !== incarnation || routing.actorOf(nodeId) !== actor;
   }
 
-  #lost(batch: Batch): void {
+  #handleNodeDeath(batch: Batch): void {
     this.routing.died(batch.delivery.nodeId);
     if (batch.options.route.pin === undefined) this.#retry(batch, 'died');
     else this.#fail(batch, nodeDown(batch, batch.delivery.nodeId, this.routing));
   }
 
-  #retry(batch: Batch, reason: LastWord['reason']): void {
+  #retry(batch: Batch, reason: AttemptFailure['reason']): void {
     this.#sender.retry(batch, reason);
-    this.passSoon();
+    this.schedulePass();
   }
 
   /**
@@ -551,7 +551,7 @@ export class Requests {
     this.#pendingCalls -= batch.codes.length;
     this.outstandingOf(batch.options).count(-batch.countedBytes, -batch.countedHeapBytes);
     batch.abortListener?.[Symbol.dispose]();
-    this.pool.give(batch.memory);
+    this.pool.release(batch.memory);
     batch.dropBytes();
   }
 }

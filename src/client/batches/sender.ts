@@ -26,14 +26,14 @@ import type { ClientActor, ClientLink } from '../client-actor.js';
 import { nodeDown } from '../failure.js';
 import type { Routing } from '../routing/routing.js';
 import {
+  type AttemptFailure,
   type Batch,
   type BatchDelivery,
+  type BatchOutbox,
   batchOfOne,
   type ClientRoute,
   emptyBatch,
-  type LastWord,
   unstamped,
-  type WaitingBatches,
 } from './batch.js';
 import type { ClientSession } from './client-session.js';
 
@@ -149,10 +149,10 @@ export class Sender {
   }
 
   /** Queues a batch for a retry after its current attempt failed. */
-  retry(batch: Batch, reason: LastWord['reason']): void {
+  retry(batch: Batch, reason: AttemptFailure['reason']): void {
     const delivery = deliveryOf(batch);
-    delivery.lastWord = { nodeId: delivery.nodeId, reason };
-    batch.outbox.lastWord = delivery.lastWord;
+    delivery.lastFailure = { nodeId: delivery.nodeId, reason };
+    batch.outbox.lastFailure = delivery.lastFailure;
     this.#queue(batch, 'repeats');
   }
 
@@ -162,7 +162,7 @@ export class Sender {
    */
   retryPredecessor(batch: Batch): void {
     const { session, requestId } = batch.delivery;
-    const before = session?.before(batch);
+    const before = session?.predecessorOf(batch);
     if (before && before.delivery.requestId < requestId) this.#queue(before, 'repeats');
   }
 
@@ -215,8 +215,8 @@ export class Sender {
     const delivery = deliveryOf(batch);
     delivery.session?.defer();
     delivery.doubts.rejectedAll();
-    delivery.lastWord = { nodeId: delivery.nodeId, reason: 'deferred' };
-    batch.outbox.lastWord = delivery.lastWord;
+    delivery.lastFailure = { nodeId: delivery.nodeId, reason: 'deferred' };
+    batch.outbox.lastFailure = delivery.lastFailure;
     batch.outbox.backOff(this.#parts.clock.nowMs(), this.#parts.prng);
     this.#renumber(batch);
   }
@@ -290,7 +290,7 @@ export class Sender {
     this.#movedBytes -= batch.delivery.movedBytesMax;
     if (batch.delivery.attempts > 0) batch.outbox.inFlight -= 1;
     if (batch.outbox.inFlight === 0) batch.outbox.largestResponseBytes = 0;
-    batch.delivery.session?.before(batch);
+    batch.delivery.session?.predecessorOf(batch);
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;
     this.#registrations -= 1;
@@ -342,13 +342,13 @@ export class Sender {
   }
 
   /** Sends as many batches from an outbox as possible, retries first. */
-  #pump(route: ClientRoute, outbox: WaitingBatches): void {
+  #pump(route: ClientRoute, outbox: BatchOutbox): void {
     if (outbox.repeats.peek() === undefined && outbox.fresh.peek() === undefined) return;
     const { routing, clock } = this.#parts;
     // Test whether the node is running rather than whether it is linked, because the link to a new
     // node may not have arrived yet.
     if (route.pin !== undefined && routing.incarnation(route.pin) === 0) {
-      this.#giveUp(outbox, route.pin);
+      this.#failOutbox(outbox, route.pin);
       return;
     }
     const nowMs = clock.nowMs();
@@ -361,7 +361,7 @@ export class Sender {
    * Sends the batches that are queued for a retry. Returns false if one is blocked, in which case
    * all later batches are blocked too.
    */
-  #pumpRepeats({ repeats, fresh }: WaitingBatches, nowMs: number): boolean {
+  #pumpRepeats({ repeats, fresh }: BatchOutbox, nowMs: number): boolean {
     for (let batch = repeats.peek(); batch; batch = repeats.peek()) {
       if (wantsSerials(batch)) fresh.push(batch);
       else if (!isTooLate(batch, nowMs) && !this.#attempt(batch, nowMs)) return false;
@@ -370,7 +370,7 @@ export class Sender {
     return true;
   }
 
-  #pumpFresh(route: ClientRoute, outbox: WaitingBatches, nowMs: number): void {
+  #pumpFresh(route: ClientRoute, outbox: BatchOutbox, nowMs: number): void {
     const { fresh, repeats } = outbox;
     const { underWayMax } = this.#parts.bounds;
     for (let batch = fresh.peek(); batch; batch = fresh.peek()) {
@@ -404,7 +404,7 @@ export class Sender {
     }
     route.expired = undefined;
     delivery.session = session;
-    delivery.firstSerial = session.number(batch);
+    delivery.firstSerial = session.assignSerials(batch);
     return true;
   }
 
@@ -519,7 +519,7 @@ export class Sender {
     }
     if (link.refusal === 'full') {
       this.#counts.blocked += 1;
-      batch.outbox.lastWord = { nodeId, reason: 'full' };
+      batch.outbox.lastFailure = { nodeId, reason: 'full' };
     }
     return false;
   }
@@ -528,7 +528,7 @@ export class Sender {
    * Reports all batches in an outbox as undeliverable, because the node that they are pinned to is
    * down.
    */
-  #giveUp({ repeats, fresh }: WaitingBatches, nodeId: string): void {
+  #failOutbox({ repeats, fresh }: BatchOutbox, nodeId: string): void {
     for (const batch of [...repeats.takeAll(), ...fresh.takeAll()]) {
       const reason = nodeDown(batch, nodeId, this.#parts.routing);
       this.#reports.push({ kind: 'undeliverable', batch, reason });

@@ -74,7 +74,7 @@ export class Holdings {
   lease(request: HoldingRequest): Promise<Lease> {
     const { options, ttlMs } = request;
     const { core, localLeases, clock } = this.#parts;
-    const localLeaseId = localLeases.take();
+    const localLeaseId = localLeases.nextId();
     const holding = this.#holdingOf(localLeaseId);
     const own = withoutSignal(options);
     const sinceMs = options.sinceMs ?? clock.nowMs();
@@ -96,7 +96,7 @@ export class Holdings {
           undefined,
           this.#argumentsOf(request, localLeaseId),
         );
-      this.#opened(holding, send).then(({ bytes }) => {
+      this.#acquire(holding, send).then(({ bytes }) => {
         core.lapses.check();
         hasResponse = true;
         if (holding.hasEnded) return;
@@ -114,7 +114,7 @@ export class Holdings {
   lock(name: string, request: HoldingRequest): Promise<Lock> {
     const { options, ttlMs, timeoutMs } = request;
     const { core, localLeases, clock } = this.#parts;
-    const localLeaseId = localLeases.take();
+    const localLeaseId = localLeases.nextId();
     const holding = this.#holdingOf(localLeaseId);
     const own = withoutSignal(options);
     const waitsIndefinitely = timeoutMs === undefined;
@@ -132,7 +132,7 @@ export class Holdings {
         giveUp(holding);
         fail(lockLost(name));
       };
-      const mayGoOn = (): boolean => {
+      const mayContinue = (): boolean => {
         core.lapses.check();
         hasResponse = true;
         if (hasLapsed && !holding.hasEnded) succeed(this.#restart(holding, again));
@@ -140,7 +140,7 @@ export class Holdings {
       };
       core.lapses.watch(localLeaseId, { ttlMs, onLapse });
       localLeases.follow(localLeaseId, ({ token, state }) => {
-        if (!core.isStopped && !mayGoOn()) return;
+        if (!core.isStopped && !mayContinue()) return;
         if (state === localLeaseState.held) {
           // The notification that the lock was granted may overtake the response to the write.
           this.#open.add(holding);
@@ -152,9 +152,9 @@ export class Holdings {
       });
       const send = (): Promise<DecodedResponse> =>
         core.writes.add(own, op.lock, name, this.#owner, this.#argumentsOf(request, localLeaseId));
-      this.#opened(holding, send, waitsIndefinitely).then(
+      this.#acquire(holding, send, waitsIndefinitely).then(
         ({ bytes }) => {
-          if (!mayGoOn()) return;
+          if (!mayContinue()) return;
           localLeases.handleUpdates({ bytes, start: 0, end: bytes.length });
           if (!waitsIndefinitely) failAfter(Math.max(0, endMs - clock.nowMs()), late);
         },
@@ -251,7 +251,7 @@ export class Holdings {
    * holding is still confirmed, so that it gets released. If `isWithinWaitLimit` is true, the write is
    * retried after a timeout.
    */
-  async #opened(
+  async #acquire(
     holding: Holding,
     send: () => Promise<DecodedResponse>,
     waitsIndefinitely = false,

@@ -46,7 +46,7 @@ export class Lapses {
     this.#silence.recordLocalLeaseId(localLeaseId);
     this.#watched.set(localLeaseId, watched);
     this.#shortestMs = Math.min(this.#shortestMs, watched.ttlMs);
-    this.#plan(this.#silence);
+    this.#scheduleCheck(this.#silence);
   }
 
   forget(localLeaseId: number): void {
@@ -66,7 +66,7 @@ export class Lapses {
     this.#revokedLocalLeaseId = revokedLocalLeaseId;
     if (isRevoked) silence.acknowledgeRevocation(revokedLocalLeaseId);
     if (isRevoked || silentMs >= this.#shortestMs) this.#lapse(silentMs);
-    this.#plan(silence);
+    this.#scheduleCheck(silence);
   };
 
   /** Stops watching all leases. Called when the client stops. */
@@ -94,7 +94,7 @@ export class Lapses {
    * During a silence, sets a timer for when the next lease would lapse. The timer keeps the thread
    * alive, because a holder may be waiting for nothing but its lease's abort signal.
    */
-  #plan(silence: Silence): void {
+  #scheduleCheck(silence: Silence): void {
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
     if (!silence.isSilent || this.#watched.size === 0) return;

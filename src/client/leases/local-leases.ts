@@ -73,7 +73,7 @@ export class LocalLeases {
   }
 
   /** Returns a new local lease id. */
-  take(): number {
+  nextId(): number {
     this.#last += 1;
     return this.#last;
   }
@@ -91,13 +91,14 @@ export class LocalLeases {
     this.#positions.delete(localLeaseId);
     // Only a timer that keeps the thread alive must be cancelled. Any other is left to expire, so
     // that a series of short locks does not set a timer for each.
-    if (this.#positions.size === 0 && this.#isTimerForWaiting) this.#plan();
+    if (this.#positions.size === 0 && this.#isTimerForWaiting) this.#schedulePoll();
   }
 
   /** Applies lock state updates from a node. They may be duplicated, late or out of order. */
   handleUpdates(body: ByteRange): void {
     for (const update of readLeaseUpdates(body)) this.#applyUpdate(update);
-    if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting) this.#plan();
+    if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting)
+      this.#schedulePoll();
   }
 
   /** Ends all lock requests locally. Called when the client stops. */
@@ -105,7 +106,7 @@ export class LocalLeases {
     this.#core.lapses.stop();
     for (const localLeaseId of [...this.#positions.keys()])
       this.#applyUpdate({ localLeaseId, token: 0, state: localLeaseState.ended });
-    this.#plan();
+    this.#schedulePoll();
   }
 
   /**
@@ -125,7 +126,7 @@ export class LocalLeases {
       this.#runRetries(2);
       return { done: true, revision: response.revision };
     } catch (error) {
-      this.#later(() => void this.release(localLeaseId).catch(() => undefined));
+      this.#scheduleRetry(() => void this.release(localLeaseId).catch(() => undefined));
       // The outcome is `unknown` whatever happened to this attempt, because a later retry may
       // succeed.
       throw failureOf(error, 'unknown', () => this.release(localLeaseId));
@@ -145,7 +146,7 @@ export class LocalLeases {
         return done;
       } catch (failure) {
         if (isRaftError(failure, 'RAFT_SESSION_EXPIRED')) return true;
-        await new Promise<void>((resolve) => this.#later(resolve));
+        await new Promise<void>((resolve) => this.#scheduleRetry(resolve));
       }
     }
     return false;
@@ -156,13 +157,13 @@ export class LocalLeases {
    * starts two more. Retrying all of them concurrently could keep a slow cluster so busy that none
    * gets its response in time.
    */
-  #later(retry?: () => void): void {
+  #scheduleRetry(retry?: () => void): void {
     if (retry) this.#retries.push(retry);
     if (this.#retries.length === 0 || this.#core.isStopped) return;
     const tryOne = (): void => {
       this.#retryTimer = undefined;
       this.#runRetries(1);
-      this.#later();
+      this.#scheduleRetry();
     };
     this.#retryTimer ??= this.#clock.setTimer(retryMs, tryOne, { keepsAlive: false });
   }
@@ -190,7 +191,7 @@ export class LocalLeases {
    * Schedules the next poll. The timer keeps the thread alive only while the client is waiting for
    * a lock.
    */
-  #plan(): void {
+  #schedulePoll(): void {
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
     this.#isTimerForWaiting = this.#isWaiting;
@@ -209,29 +210,29 @@ export class LocalLeases {
     if (this.#positions.size === 0 || this.#core.isStopped || this.#isPolling) return;
     this.#isPolling = true;
     try {
-      const localLeases: number[] = [];
+      const localLeaseIds: number[] = [];
       let differs = true;
       for (const localLeaseId of this.#positions.keys()) {
-        if (localLeases.push(localLeaseId) < this.#core.requests.bounds.askedTicketsMax) continue;
-        differs = await this.#queryStates(localLeases.splice(0));
+        if (localLeaseIds.push(localLeaseId) < this.#core.requests.bounds.askedTicketsMax) continue;
+        differs = await this.#queryStates(localLeaseIds.splice(0));
         if (!differs) break;
       }
-      if (differs && localLeases.length > 0) await this.#queryStates(localLeases);
+      if (differs && localLeaseIds.length > 0) await this.#queryStates(localLeaseIds);
     } catch {
       // The next poll tries again.
     }
     this.#isPolling = false;
-    this.#plan();
+    this.#schedulePoll();
   }
 
   /**
    * Queries a node for the state of these lock requests. Returns false if the node counts as many
    * requests and held locks as this client does, in which case no other request has changed either.
    */
-  async #queryStates(localLeases: readonly number[]): Promise<boolean> {
+  async #queryStates(localLeaseIds: readonly number[]): Promise<boolean> {
     const { reads, owner } = this.#core;
-    const options = { ...reads.ownOptions, consistency: 'stale' } as const;
-    const numbers = [this.#positions.size, this.#held, ...localLeases];
+    const options = { ...reads.internalOptions, consistency: 'stale' } as const;
+    const numbers = [this.#positions.size, this.#held, ...localLeaseIds];
     const response = await reads.add<DecodedResponse>(
       options,
       op.tickets,
@@ -239,7 +240,7 @@ export class LocalLeases {
       undefined,
       numbers,
     );
-    if (response.outcome === outcome.ok) this.#compare(localLeases, response);
+    if (response.outcome === outcome.ok) this.#compare(localLeaseIds, response);
     return response.outcome === outcome.ok;
   }
 
@@ -247,13 +248,13 @@ export class LocalLeases {
    * Applies the response to a poll. A request that the node does not list has ended, provided that
    * the node has applied the revision that created it (its token).
    */
-  #compare(localLeases: readonly number[], { bytes, revision }: DecodedResponse): void {
+  #compare(localLeaseIds: readonly number[], { bytes, revision }: DecodedResponse): void {
     const known = new Set<number>();
     for (const update of readLeaseUpdates({ bytes, start: 0, end: bytes.length })) {
       known.add(update.localLeaseId);
       this.#applyUpdate(update);
     }
-    for (const localLeaseId of localLeases) {
+    for (const localLeaseId of localLeaseIds) {
       const token = this.#positions.get(localLeaseId)?.token ?? 0;
       const hasEnded = token !== 0 && token <= revision && !known.has(localLeaseId);
       if (hasEnded) this.#applyUpdate({ localLeaseId, token, state: localLeaseState.ended });

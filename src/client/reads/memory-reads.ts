@@ -60,7 +60,7 @@ export class MemoryReads {
   readonly #reader: StoreReader | undefined;
   readonly #options: MemoryOptions;
   /** A reusable buffer for the bytes of the key that is being looked up. */
-  readonly #probe: { readonly bytes: Buffer; readonly view: DataView };
+  readonly #keyBuffer: { readonly bytes: Buffer; readonly view: DataView };
   readonly #budget: ReadBudget;
   #isClosed = false;
 
@@ -69,7 +69,7 @@ export class MemoryReads {
     this.#options = options;
     this.#budget = options.readBudget;
     const bytes = Buffer.allocUnsafeSlow(options.keyBytesMax);
-    this.#probe = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) };
+    this.#keyBuffer = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) };
   }
 
   /** Whether the read budget is spent, so that the event loop must run before the next read. */
@@ -93,7 +93,7 @@ export class MemoryReads {
       return unlessAborted(isEarly ? this.#budget.wait(found) : found, signal);
     }
     const past = revision || (this.#reader?.begin() ? this.#reader.present : 0);
-    return this.#later(signal, () => {
+    return this.#postpone(signal, () => {
       let found = revision === 0 ? this.#forPresent(readMemory, past) : readMemory(past);
       if (found === unreadable && past !== revision) found = readMemory(revision);
       return found === unreadable ? ask() : found;
@@ -116,7 +116,7 @@ export class MemoryReads {
   }
 
   /** Explains, for an error message, why a read returned `unreadable`. */
-  get obstacle(): string {
+  get unreadableReason(): string {
     if (this.#reader === undefined) return 'this client does not read shared memory';
     if (!this.#reader.isOpen) return 'the keys are in the memory of another process';
     if (this.#reader.isCutOff) return 'a fault has cut this client off from the nodes';
@@ -127,7 +127,7 @@ export class MemoryReads {
   value(key: Key, past = 0): unknown {
     const reader = this.#reader;
     if (reader === undefined) return unreadable;
-    const length = reader.read(this.#probe, 0, this.#write(key), past);
+    const length = reader.read(this.#keyBuffer, 0, this.#writeKey(key), past);
     return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
   }
 
@@ -138,16 +138,17 @@ export class MemoryReads {
   peek(key: Key): unknown {
     const reader = this.#reader;
     if (reader === undefined) return unreadable;
-    const keyEnd = this.#write(key);
+    const keyEnd = this.#writeKey(key);
     reader.graceMs = overdueMs;
-    const length = reader.read(this.#probe, 0, keyEnd);
+    const length = reader.read(this.#keyBuffer, 0, keyEnd);
     reader.graceMs = 0;
     return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
   }
 
   /** Returns whether a key exists at revision `past`, or `unreadable`. */
   has(key: Key, past: number): boolean | typeof unreadable {
-    const length = this.#reader?.read(this.#probe, 0, this.#write(key), past) ?? isUnreadable;
+    const length =
+      this.#reader?.read(this.#keyBuffer, 0, this.#writeKey(key), past) ?? isUnreadable;
     return length === isUnreadable ? unreadable : length !== isAbsent;
   }
 
@@ -168,9 +169,9 @@ export class MemoryReads {
   observe(key: Key, past: number): Observation | undefined {
     const reader = this.#reader;
     if (reader === undefined) return undefined;
-    const keyEnd = this.#write(key);
+    const keyEnd = this.#writeKey(key);
     reader.isForPresent = true;
-    const length = reader.read(this.#probe, 0, keyEnd, past);
+    const length = reader.read(this.#keyBuffer, 0, keyEnd, past);
     reader.isForPresent = false;
     if (length === isUnreadable) return undefined;
     if (length === isAbsent) return observationOf(undefined, 0, reader.revision);
@@ -220,14 +221,14 @@ export class MemoryReads {
     const { revision } = reader;
     do {
       const key = keys[values.length] as Key;
-      const length = reader.copy(this.#probe, 0, this.#write(key));
+      const length = reader.copy(this.#keyBuffer, 0, this.#writeKey(key));
       if (length === isOutdated) return undefined;
       if (length === isUnreadable) return unreadable;
       values.push(this.#decode(reader, key, length));
       if (values.length === keys.length) return values;
       // A read of revision 0 cannot be resumed later, because 0 means "current".
     } while (revision === 0 || !this.mustWait());
-    return this.#later(call.signal, () => {
+    return this.#postpone(call.signal, () => {
       const rest = (past: number): ReturnType<MemoryRead<unknown[]>> | undefined =>
         reader.begin(past) ? this.#fill(reader, list, values) : undefined;
       const all = call.revision === 0 ? this.#forPresent(rest, revision) : rest(revision);
@@ -235,7 +236,7 @@ export class MemoryReads {
     });
   }
 
-  #later<T>(signal: AbortSignal | undefined, read: () => T | Promise<T>): Promise<T> {
+  #postpone<T>(signal: AbortSignal | undefined, read: () => T | Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#budget.defer(() => {
         try {
@@ -270,9 +271,9 @@ export class MemoryReads {
     this.#reader?.close();
   }
 
-  /** Writes a key into `#probe`, and returns its length in bytes. */
-  #write(key: Key): number {
-    const { bytes } = this.#probe;
+  /** Writes a key into `#keyBuffer`, and returns its length in bytes. */
+  #writeKey(key: Key): number {
+    const { bytes } = this.#keyBuffer;
     const own = encodableKey(key, this.#options);
     if (typeof own !== 'string') {
       bytes.set(own);

@@ -22,13 +22,13 @@ import type { ClientCore } from '../core.js';
 import { throwIfRevisionUnavailable, valueAt } from '../results.js';
 
 /** The start time of a call that needs several requests. The call's timeout covers all of them. */
-export type Begun = Pick<BatchOptions, 'sinceMs'>;
+export type CallStart = Pick<BatchOptions, 'sinceMs'>;
 
 /**
  * Returns the batch options for a call, optionally with another consistency level. Throws if the
  * client is closed.
  */
-type OptionsOf = (call: ReadCall & Begun, instead?: Consistency) => BatchOptions;
+type OptionsOf = (call: ReadCall & CallStart, instead?: Consistency) => BatchOptions;
 
 export class MessageReads {
   readonly #core: ClientCore;
@@ -137,7 +137,7 @@ export class MessageReads {
    */
   async #getInParts(
     list: readonly Key[],
-    call: CheckedRead & Begun,
+    call: CheckedRead & CallStart,
   ): Promise<unknown[] | undefined> {
     using _hold = this.#core.watches.holds.take(call.revision);
     const { partKeysMax } = this.#core.requests.bounds;
@@ -158,7 +158,7 @@ export class MessageReads {
     return values;
   }
 
-  async #getInOneResponse(list: readonly Key[], call: ReadCall & Begun): Promise<unknown[]> {
+  async #getInOneResponse(list: readonly Key[], call: ReadCall & CallStart): Promise<unknown[]> {
     const { answers } = await this.#core.reads.addWhole<WholeRead>(
       this.#optionsOf(call),
       (writer) => writer.add(op.atomic, '') && list.every((key) => writer.add(op.get, key)),
@@ -182,7 +182,7 @@ export class MessageReads {
    * again as linearizable.
    */
   async #request<Read extends WholeRead | DecodedResponse>(
-    call: ReadCall & Begun,
+    call: ReadCall & CallStart,
     revision: number,
     send: (batchOptions: BatchOptions) => Promise<Read>,
   ): Promise<Read> {
@@ -201,7 +201,7 @@ export class MessageReads {
    * skipped the revision by installing a snapshot, the read is sent to the leader instead.
    */
   async #requestPart<Read extends WholeRead | DecodedResponse>(
-    call: ReadCall & Begun,
+    call: ReadCall & CallStart,
     revision: number,
     send: (batchOptions: BatchOptions) => Promise<Read>,
   ): Promise<Read> {

@@ -13,7 +13,7 @@ export class Routes {
    * The default route, which leads to the leader. Calls without the `node` and `once` options use
    * it.
    */
-  readonly usual: ClientRoute;
+  readonly defaultRoute: ClientRoute;
   readonly #requests: Requests;
   readonly #pinned = new Map<string, ClientRoute>();
   /** The routes of named sessions, from least to most recently used. */
@@ -21,7 +21,7 @@ export class Routes {
 
   constructor(requests: Requests) {
     this.#requests = requests;
-    this.usual = requests.usualRoute;
+    this.defaultRoute = requests.defaultRoute;
   }
 
   /**
@@ -29,7 +29,7 @@ export class Routes {
    * Throws `RAFT_UNKNOWN_NODE`.
    */
   to(node: string | undefined, session = ''): ClientRoute {
-    if (node === undefined && session === '') return this.usual;
+    if (node === undefined && session === '') return this.defaultRoute;
     const { routing } = this.#requests;
     if (node !== undefined && !routing.has(node)) throw unknownNode(node, routing.ids);
     const routes = session === '' ? this.#pinned : this.#named;

@@ -31,7 +31,7 @@ export class Routing {
   /**
    * The slot of the node to use while no leader is known. It stays the same until that node fails.
    */
-  #other = 0;
+  #fallbackSlot = 0;
   /**
    * The version of the member table that `checkMembership` last saw. `#known` lists the nodes in that
    * version.
@@ -151,10 +151,10 @@ export class Routing {
     // others.
     const isResponsive = (id: NodeId): boolean => this.#mayTry(id, nowMs);
     return (
-      this.#otherWhere((id) => votes(id) && isResponsive(id)) ??
-      this.#otherWhere((id) => learners.includes(id) && isResponsive(id)) ??
-      this.#otherWhere(votes) ??
-      this.#otherWhere(() => true)
+      this.#fallbackWhere((id) => votes(id) && isResponsive(id)) ??
+      this.#fallbackWhere((id) => learners.includes(id) && isResponsive(id)) ??
+      this.#fallbackWhere(votes) ??
+      this.#fallbackWhere(() => true)
     );
   }
 
@@ -169,13 +169,13 @@ export class Routing {
   suspect(id: NodeId, nowMs: number): void {
     if (!this.has(id)) return;
     this.#probeAtMs.set(id, nowMs + suspectMs);
-    this.#leave(id);
+    this.#skipFallback(id);
   }
 
   /** Records that a node died, and therefore is not the leader. */
   died(id: NodeId): void {
     if (this.#leader === id) this.#leader = undefined;
-    this.#leave(id);
+    this.#skipFallback(id);
   }
 
   /**
@@ -183,7 +183,7 @@ export class Routing {
    * report that there is no leader is accepted only from the presumed leader itself, because a
    * partitioned node raises its term without knowing who leads.
    */
-  hint(from: NodeId, leader: ActorId, term: number): boolean {
+  handleLeaderHint(from: NodeId, leader: ActorId, term: number): boolean {
     if (term < this.#leaderTerm) return false;
     const [id, known] = [this.idOf(leader), this.leaderId];
     if (id === undefined && known !== undefined && known !== from) return false;
@@ -199,7 +199,7 @@ export class Routing {
    * to try.
    */
   handleRejection(from: NodeId, leader: ActorId): boolean {
-    this.#leave(from);
+    this.#skipFallback(from);
     const known = this.leaderId;
     if (known !== undefined && known !== from) return this.isAlive(known);
     this.#leader = this.idOf(leader);
@@ -228,24 +228,25 @@ export class Routing {
   }
 
   /**
-   * Returns the first live node that matches, starting at slot `#other`, and remembers its slot.
+   * Returns the first live node that matches, starting at slot `#fallbackSlot`, and remembers its slot.
    */
-  #otherWhere(isWanted: (id: NodeId) => boolean): NodeId | undefined {
+  #fallbackWhere(isWanted: (id: NodeId) => boolean): NodeId | undefined {
     const count = this.#members.slotCount;
     for (let step = 0; step < count; step += 1) {
-      const slot = (this.#other + step) % count;
+      const slot = (this.#fallbackSlot + step) % count;
       const id = this.#members.atSlot(slot)?.id;
       if (id === undefined || !isWanted(id) || !this.isAlive(id)) continue;
-      this.#other = slot;
+      this.#fallbackSlot = slot;
       return id;
     }
     return undefined;
   }
 
-  /** Advances `#other` to the next slot if it points at this node. */
-  #leave(id: NodeId): void {
+  /** Advances `#fallbackSlot` to the next slot if it points at this node. */
+  #skipFallback(id: NodeId): void {
     const members = this.#members;
-    if (this.#other === members.slotOf(id)) this.#other = (this.#other + 1) % members.slotCount;
+    if (this.#fallbackSlot === members.slotOf(id))
+      this.#fallbackSlot = (this.#fallbackSlot + 1) % members.slotCount;
   }
 }
 

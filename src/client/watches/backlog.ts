@@ -72,7 +72,7 @@ export class Backlog {
   }
 
   /** Whether the backlog contains changes of a revision that is not complete yet. */
-  get hasPart(): boolean {
+  get hasIncompleteRevision(): boolean {
     return this.#completeEnd < this.#changes.length;
   }
 
@@ -87,21 +87,21 @@ export class Backlog {
    */
   complete(revision: number): number {
     const changes = this.#changes;
-    while (this.hasPart && (changes[this.#completeEnd]?.revision ?? 0) <= revision)
+    while (this.hasIncompleteRevision && (changes[this.#completeEnd]?.revision ?? 0) <= revision)
       this.#completeEnd += 1;
     return changes[this.#completeEnd - 1]?.revision ?? 0;
   }
 
   /** Discards the changes of incomplete revisions. */
-  dropPart(): void {
-    while (this.hasPart) {
+  dropIncomplete(): void {
+    while (this.hasIncompleteRevision) {
       this.#count(this.#changes.pop() as ReportedChange, this.#changes.at(-1), -1);
     }
   }
 
   clear(): void {
     this.#completeEnd = this.#first;
-    this.dropPart();
+    this.dropIncomplete();
     this.#closeGap();
   }
 

@@ -105,7 +105,7 @@ export class Holds {
 
   /** Ensures that the nodes keep the history from this revision on, for a new reader or watch. */
   need(revision: number): void {
-    if (revision < this.#keptFrom) this.#send(this.#wanted(revision));
+    if (revision < this.#keptFrom) this.#send(this.#buildBody(revision));
     this.release();
   }
 
@@ -158,7 +158,7 @@ export class Holds {
    * Builds the frame body for the current readers and watches, and updates `#keptFrom`. `fresh` is
    * an additional revision that a new reader may need.
    */
-  #wanted(fresh: number = none): Buffer {
+  #buildBody(fresh: number = none): Buffer {
     let lowerBound = Math.min(fresh, this.#parts.watched());
     const exact = new Set<number>();
     for (const { revision, isExact } of this.#readers) {
@@ -206,7 +206,7 @@ export class Holds {
 
   readonly #update = (): void => {
     this.#timer = undefined;
-    this.#send(this.#wanted());
+    this.#send(this.#buildBody());
   };
 }
 

@@ -42,7 +42,7 @@ export function requestRevision(parts: CheckParts, request: RevisionRequest): vo
   };
   const read = (): void => {
     if (request.isWanted())
-      void attempt(() => reads.addWhole<WholeRead>(reads.ownOptions, () => true));
+      void attempt(() => reads.addWhole<WholeRead>(reads.internalOptions, () => true));
   };
-  void attempt(() => writes.add<DecodedResponse>(writes.ownOptions, op.check, ''));
+  void attempt(() => writes.add<DecodedResponse>(writes.internalOptions, op.check, ''));
 }

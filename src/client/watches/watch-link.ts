@@ -51,7 +51,7 @@ export const probeMs = 250;
 /**
  * The serving node is probed after being quiet for this long, because a report may have been lost.
  */
-export const calmMs = 5_000;
+export const idleProbeMs = 5_000;
 
 export class WatchLink {
   readonly id: number;
@@ -104,7 +104,7 @@ export class WatchLink {
     return routing.isAlive(this.nodeId) && routing.incarnation(this.nodeId) === this.#incarnation;
   }
 
-  get isSilent(): boolean {
+  get isUnresponsive(): boolean {
     if (this.requestedAtMs === undefined) return false;
     return this.#parts.clock.nowMs() - this.requestedAtMs >= 2 * probeMs;
   }
@@ -154,7 +154,7 @@ export class WatchLink {
     const seeksLeader = this.#parts.routing.leaderId === undefined && this.#owner.floor < Infinity;
     if (!this.isInDoubt && !this.#expectsReports && !seeksLeader) return;
     const quietMs = this.#parts.clock.nowMs() - this.#activeAtMs;
-    if (quietMs < (this.isInDoubt ? probeMs : calmMs)) return;
+    if (quietMs < (this.isInDoubt ? probeMs : idleProbeMs)) return;
     this.#channel.probe();
     this.#recordRequest();
   }

@@ -21,7 +21,7 @@ import type { NodeId } from '../../raft/index.js';
 import type { ReportedChange, SharedReport } from './backlog.js';
 import type { Holds } from './history-holds.js';
 import type { ClientWatch, WatchOwner } from './watch.js';
-import { calmMs, type LinkOwner, type LinkParts, probeMs, WatchLink } from './watch-link.js';
+import { idleProbeMs, type LinkOwner, type LinkParts, probeMs, WatchLink } from './watch-link.js';
 
 export interface TableParts extends LinkParts {
   readonly holds: Holds;
@@ -154,7 +154,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     if (bytes === undefined) return;
     const head = readReportHead(bytes);
     if (head.isReset) this.#replace(link);
-    else if (link === this.#serving) this.#handOut({ bytes, users: 0 }, head, link);
+    else if (link === this.#serving) this.#distribute({ bytes, users: 0 }, head, link);
   }
 
   /**
@@ -197,7 +197,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
    * Distributes the changes in a report to the watches' backlogs, and wakes their pending `next`
    * calls.
    */
-  #handOut(report: SharedReport, head: ReportHead, link: WatchLink): void {
+  #distribute(report: SharedReport, head: ReportHead, link: WatchLink): void {
     let change: ReportedChange | undefined;
     readRecords(report.bytes, {
       changed: (id, { revision }, at) => {
@@ -216,11 +216,11 @@ export class WatchTable implements WatchOwner, LinkOwner {
     });
     for (const watch of this.#unfinished) {
       watch.seen = Math.max(watch.seen, watch.backlog.complete(head.covered));
-      if (!watch.backlog.hasPart) this.#unfinished.delete(watch);
+      if (!watch.backlog.hasIncompleteRevision) this.#unfinished.delete(watch);
       watch.serve();
     }
     if (head.lastId >= link.lastStandbyId) this.#cover(head);
-    if (head.isMilestone) this.#letGo();
+    if (head.isMilestone) this.#releaseHistory();
     this.#parts.onReport(head, change !== undefined);
   }
 
@@ -246,7 +246,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   /** Lets the nodes discard the history that all watches have received. */
-  #letGo(): void {
+  #releaseHistory(): void {
     this.#parts.holds.release();
     for (const link of this.#links.values()) if (!link.isServing) link.scheduleFloorUpdate();
     this.#setTimer();
@@ -264,13 +264,13 @@ export class WatchTable implements WatchOwner, LinkOwner {
     const { leaderId } = this.#parts.routing;
     const leader = leaderId === undefined ? undefined : this.#links.get(leaderId);
     const all = [leader, old, ...this.#links.values()].filter((one) => one !== undefined);
-    const responsive = all.filter(({ isSilent }) => !isSilent);
+    const responsive = all.filter(({ isUnresponsive }) => !isUnresponsive);
     const hasOld = this.#watches.size > this.#new.size;
     const trusted = hasOld ? responsive.find(({ id }) => id <= this.#lastTrustedId) : undefined;
     const link = trusted ?? responsive[0] ?? old ?? all[0];
     // Only a report can make the leader's link trusted, and a partitioned serving node has no
     // reason to send one, so request it.
-    if (link === old && link !== leader && leader?.isSilent === false) link?.requestReport();
+    if (link === old && link !== leader && leader?.isUnresponsive === false) link?.requestReport();
     if (link === old || link === undefined) return;
     if (old !== undefined) {
       this.#drop(old);
@@ -303,7 +303,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#links.delete(link.nodeId);
     if (link !== this.#serving) return;
     this.#serving = undefined;
-    for (const watch of this.#unfinished) watch.backlog.dropPart();
+    for (const watch of this.#unfinished) watch.backlog.dropIncomplete();
     this.#unfinished.clear();
   }
 
@@ -323,14 +323,14 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   #setTimer(): void {
-    let delayMs = this.#watches.size > 0 ? calmMs : none;
+    let delayMs = this.#watches.size > 0 ? idleProbeMs : none;
     for (const link of this.#links.values()) {
       if (link.hasWork) delayMs = standbyMs;
       else if (link.isInDoubt) delayMs = Math.min(delayMs, probeMs);
     }
     if (delayMs >= (this.#timer?.delayMs ?? none)) return;
     this.#timer?.timer[Symbol.dispose]();
-    const options = { keepsAlive: false, isPoll: delayMs === calmMs };
+    const options = { keepsAlive: false, isPoll: delayMs === idleProbeMs };
     const timer = this.#parts.clock.setTimer(delayMs, this.#pass, options);
     this.#timer = { timer, delayMs };
   }

@@ -147,7 +147,7 @@ export class ClientWatch implements Disposable {
   #stop(): void {
     if (!this.#isOver) this.#owner.remove(this);
     this.#isOver = true;
-    this.backlog.dropPart();
+    this.backlog.dropIncomplete();
     if (this.backlog.hasRevision) return;
     for (const listener of this.#listeners) listener[Symbol.dispose]();
     this.#listeners = [];

@@ -110,7 +110,7 @@ export class ClientWatches implements Background {
       holds: this.holds,
       nextLinkId: () => ++this.#lastLinkId,
       onWaiting: (table) => this.#wait(table),
-      onReport: (head, hasChanges) => this.#reported(head, hasChanges),
+      onReport: (head, hasChanges) => this.#handleReport(head, hasChanges),
       onBehind: () => this.#checkStore(),
       onForget: (watch) => {
         this.#watches.delete(watch);
@@ -228,7 +228,7 @@ export class ClientWatches implements Background {
     }
   }
 
-  pursue(nowMs: number): boolean {
+  pollPendingChanges(nowMs: number): boolean {
     const revision = Math.max(this.#awaitedRevision, this.#parts.requests.newestRevision);
     const behind = [...this.#tables.values()].filter((table) => table.isBehind(revision));
     if (behind.length > 0 && nowMs - this.#requestedAtMs >= reportRequestMs) {
@@ -263,10 +263,10 @@ export class ClientWatches implements Background {
   #wait(table: WatchTable): void {
     const { requests } = this.#parts;
     this.#awaitedRevision = this.#newestRevision;
-    if (table.isBehind(this.#awaitedRevision)) requests.passSoon();
+    if (table.isBehind(this.#awaitedRevision)) requests.schedulePass();
   }
 
-  #reported(head: ReportHead, hasChanges: boolean): void {
+  #handleReport(head: ReportHead, hasChanges: boolean): void {
     const { requests } = this.#parts;
     requests.newestRevision = Math.max(requests.newestRevision, head.covered);
     if (hasChanges) traceReport();
@@ -275,14 +275,14 @@ export class ClientWatches implements Background {
     // revision that a backlog still contains.
     const isLong = this.#memory.byteLength > arrivalBytesMax;
     this.#lagBytesMax = Math.max(head.lagBytesMax, isLong ? this.#lagBytesMax : 0);
-    if (this.#memory.byteLength > this.#lagBytesMax + arrivalBytesMax) this.#shed(head);
+    if (this.#memory.byteLength > this.#lagBytesMax + arrivalBytesMax) this.#abortLagging(head);
   }
 
   /**
    * Aborts the watches with the largest backlogs. It frees somewhat more than necessary, so that it
    * does not have to run again immediately.
    */
-  #shed({ oldest }: ReportHead): void {
+  #abortLagging({ oldest }: ReportHead): void {
     const { arrivalBytesMax } = this.#parts.requests.bounds;
     const lagging = [...this.#watches].filter(({ backlog }) => backlog.hasRevision);
     lagging.sort((a, b) => b.backlog.byteLength - a.backlog.byteLength);

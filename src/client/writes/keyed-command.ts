@@ -30,7 +30,7 @@ import type { ClientCore } from '../core.js';
  * Builds the commit to pass to `Batcher.addCommit`. The call resolves to the `CommandResponse` of the first
  * command that was submitted with this key.
  */
-export function keyedCommand(
+export function idempotentCommand(
   core: ClientCore,
   machine: string,
   command: Value,

@@ -18,7 +18,7 @@ import { type RaftError, tryOrUndefined } from '../../base/errors.js';
 import type { ResponseReader } from '../../protocol/answer.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';
-import { type DecodedResponse, entriesOf, entryThere } from '../batches/answers.js';
+import { type DecodedResponse, entriesOf, mismatchedEntry } from '../batches/answers.js';
 import type { CommitCallState } from '../batches/batch.js';
 
 type ErrorFactory = () => RaftError;
@@ -94,7 +94,7 @@ export class SentCommit implements CommitCallState {
     }
     if (code === outcome.repeated && this.#use) {
       return this.#use.recordedOutcomeOf(
-        entryThere(parts.at(-1) as DecodedResponse, this.#codec) as StoreEntry,
+        mismatchedEntry(parts.at(-1) as DecodedResponse, this.#codec) as StoreEntry,
       );
     }
     if (code === outcome.notNumber || code === outcome.leaseEnded) {
@@ -109,7 +109,9 @@ export class SentCommit implements CommitCallState {
     // An `atomic` write can have many failed conditions, so its entries are allowed to lack their
     // values.
     const entries = checks.map((check) =>
-      method === 'atomic' ? entriesOf(check.bytes, this.#codec)[0] : entryThere(check, this.#codec),
+      method === 'atomic'
+        ? entriesOf(check.bytes, this.#codec)[0]
+        : mismatchedEntry(check, this.#codec),
     );
     const failure = { succeeded: false, revision, index, entries };
     return this.hasMove ? { ...failure, moved: [], hasMore: false } : failure;

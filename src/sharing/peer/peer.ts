@@ -23,7 +23,7 @@ import { inMicrotask } from '../../base/runtime/promises.js';
 import { ExponentialBackoff } from '../../base/time/backoff.js';
 import { type Clock, sleep, wallClockMs } from '../../base/time/clock.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { lostHost } from '../../client/failure.js';
+import { lostHostPrefix } from '../../client/failure.js';
 import type { ClientOptions } from '../../client/options.js';
 import {
   allocateFailures,
@@ -424,7 +424,7 @@ export class Peer<Store extends EmbeddedClient> {
   #report(error: unknown): void {
     if (this.#actor.isLocal || !isRaftError(error)) return;
     const { code } = error;
-    const message = lostHost + error.message;
+    const message = lostHostPrefix + error.message;
     if (code === 'RAFT_TIMEOUT' || code === 'RAFT_NODE_DOWN') return;
     this.#setFailures(this.#actor.members.ids.map((nodeId) => ({ nodeId, code, message })));
     this.store.peerDown();

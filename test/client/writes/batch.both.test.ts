@@ -9,7 +9,7 @@ const lengths: number[] = [...Array(100).fill(0), 100_000, 100_001, 2 ** 20];
 /** Takes a buffer of each length, and gives all of them back. */
 function burst(pool: BatchPool): Buffer[] {
   const buffers = lengths.map((length) => pool.take(length));
-  for (const memory of [Buffer.alloc(8), ...buffers]) pool.give(memory);
+  for (const memory of [Buffer.alloc(8), ...buffers]) pool.release(memory);
   return buffers;
 }
 
