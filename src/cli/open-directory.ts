@@ -109,7 +109,7 @@ export async function openDirectory(
   for (let tries = 1; ; tries += 1) {
     const joining = openAsOperator(dataDir, { ...opening, mayHost: false });
     const operator = await joining.catch(ignoreCodes('RAFT_NODE_DOWN'));
-    if (operator?.hasSign === false)
+    if (operator?.hasLivenessSocket === false)
       return { ...operator, outdated: () => hostExitSignalOf(operator) };
     if (operator !== undefined || use === 'ask') return operator;
     const ignoreLocked = tries < triesMax ? ignoreCodes('RAFT_STORAGE_LOCKED') : undefined;

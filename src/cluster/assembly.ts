@@ -51,12 +51,12 @@ import { stopThreadsForExit } from './exit-stop.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
 import { bulkBytesOf } from './inflight-window.js';
-import { deposeNode } from './lost-claim.js';
+import { handleLostClaim } from './lost-claim.js';
 import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
 import { inheritanceOf } from './node-preloads.js';
-import { isNew, type SharedParts, serialWindowOf, specOf } from './node-spec.js';
-import { hostsOf, startNodes, threadOf } from './node-threads.js';
+import { type SharedParts, serialWindowOf, specOf, startsEmpty } from './node-spec.js';
+import { createHostThreads, nodeScriptUrlOf, startNodes } from './node-threads.js';
 import { OnceWarning } from './once-warning.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
@@ -96,7 +96,7 @@ export class Assembly implements AsyncDisposable {
   /** Awaited on close. Resolves once no membership change is using threads or directories. */
   onClosing: (() => Promise<void>) | undefined;
   /** Publishes node failures in shared memory, so that clients see them immediately. */
-  readonly #board: FailureBoard;
+  readonly #failureBoard: FailureBoard;
   #data: NodeDirectories | undefined;
   readonly #access: Access | undefined;
   #gateway: GatewayThread | undefined;
@@ -132,7 +132,7 @@ export class Assembly implements AsyncDisposable {
     const router = this.supervisor.allocateRouter();
     const allocateActor = (): number => this.supervisor.allocateActor();
     this.members = new ClusterMembers(options, allocateActor, storedMembershipRecord(options));
-    this.#board = new FailureBoard(this.members.failures, this.members.table);
+    this.#failureBoard = new FailureBoard(this.members.failures, this.members.table);
     this.corruption = new CorruptionMonitor(this, options.corruptionCheckMs);
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
@@ -228,7 +228,7 @@ export class Assembly implements AsyncDisposable {
 
   /** Discards the recorded failure and the disk faults of a node that is about to be removed. */
   forgetFailures(nodeId: NodeId): void {
-    this.#board.clear(nodeId);
+    this.#failureBoard.clear(nodeId);
     this.failures.delete(nodeId);
     this.diskFaults.delete(nodeId);
   }
@@ -245,10 +245,10 @@ export class Assembly implements AsyncDisposable {
     const lastIndex = restoreFrom === undefined ? 0 : await restoreCluster(this.options, memories);
     if (recordTo !== undefined) await prepareInputLogs(recordTo, 'recordTo');
     await this.#data?.open(lastIndex);
-    await this.#gateway?.sweep();
+    await this.#gateway?.removeLeftovers();
     const inheritance = await inheritanceOf(this.options);
-    const worker = threadOf(this.options);
-    this.#hosts = hostsOf(this.options, worker, this.supervisor);
+    const worker = nodeScriptUrlOf(this.options);
+    this.#hosts = createHostThreads(this.options, worker, this.supervisor);
     const wallClockOffsetMs = wallClockOffset(wallClockMs, this.supervisor.space.clock);
     this.#shared = {
       members: this.members,
@@ -260,7 +260,8 @@ export class Assembly implements AsyncDisposable {
       inheritance,
       capacity: this.#capacity,
       corruption: this.corruption,
-      isOpening: () => dataDir !== undefined && this.options.autostart && !this.elections.wasCalled,
+      isOpening: () =>
+        dataDir !== undefined && this.options.autostart && !this.elections.wasTriggered,
     };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
@@ -276,9 +277,9 @@ export class Assembly implements AsyncDisposable {
       isNeeded && listen(),
     ]);
     await Promise.all([...connecting, ...starting]);
-    if (autostart) await this.#catchUp();
+    if (autostart) await this.#waitUntilServing();
     this.#gateway?.markStepDone('replay');
-    await this.#data?.showPaths();
+    await this.#data?.recordPaths();
     if (!isNeeded) listen()?.catch(() => undefined);
   }
 
@@ -286,13 +287,14 @@ export class Assembly implements AsyncDisposable {
    * Checks that a majority can serve. Unless the cluster is new and in memory, also triggers the
    * first election and waits while the nodes replay a long log from the previous run.
    */
-  async #catchUp(): Promise<void> {
+  async #waitUntilServing(): Promise<void> {
     const { nodes } = this.members;
     const { dataDir, machines } = this.options;
-    if (dataDir !== undefined || Object.keys(machines).length > 0) await this.#assertServed();
-    if (isNew(this.options)) return;
+    if (dataDir !== undefined || Object.keys(machines).length > 0)
+      await this.#assertMajorityCanServe();
+    if (startsEmpty(this.options)) return;
     const terms = nodes.map((node) => node.gauges().currentTerm);
-    this.elections.call(Math.max(...terms));
+    this.elections.triggerElection(Math.max(...terms));
     await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
   }
 
@@ -306,7 +308,7 @@ export class Assembly implements AsyncDisposable {
     assertSyncAllowed(Object.values(dataDir).join(', '));
     this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
     this.#data.recordFootprint();
-    this.#data.onLost = (nodeId, error) => deposeNode(this, nodeId, error);
+    this.#data.onLost = (nodeId, error) => handleLostClaim(this, nodeId, error);
     const { supervisor, members, options } = this;
     const access = this.#access;
     this.#gateway = access && new GatewayThread({ supervisor, members, options, access });
@@ -337,7 +339,7 @@ export class Assembly implements AsyncDisposable {
   }
 
   /** Throws unless a majority of the nodes can serve. */
-  async #assertServed(): Promise<void> {
+  async #assertMajorityCanServe(): Promise<void> {
     const { ids, configuration } = this.members.table;
     const startErrors = await this.#startErrorsOf(ids);
     const [first] = startErrors.values();
@@ -413,7 +415,7 @@ export class Assembly implements AsyncDisposable {
     const { code = 'RAFT_STORAGE_FAILED', message } = notice.error;
     this.failures.set(nodeId, { incarnation, code, message, error });
     this.#data?.checkClaims();
-    this.#board.set({ nodeId, code, message });
+    this.#failureBoard.set({ nodeId, code, message });
     if (notice.error.details?.['divergedAt']) this.members.node(nodeId).board.isDiverged = true;
     this.emit({ kind: 'storage-failed', nodeId, code, message, at: systemClock.nowMs() });
     this.#stopIfFailed(nodeId);
@@ -493,7 +495,7 @@ export class Assembly implements AsyncDisposable {
     const row = this.members.table.withId(nodeId);
     if (row === undefined) return;
     if (event.kind === 'started') {
-      this.#board.clear(nodeId);
+      this.#failureBoard.clear(nodeId);
       this.diskFaults.delete(nodeId);
     } else if (event.kind === 'ready') {
       if (this.failures.get(nodeId)?.incarnation !== event.incarnation)
@@ -509,7 +511,7 @@ export class Assembly implements AsyncDisposable {
       if (!isLeaving) this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });
     } else if (event.kind === 'gave-up') {
       const message = `${nodeId} died too often and is not started again`;
-      this.#board.set({ nodeId, code: 'RAFT_NODE_DOWN', message });
+      this.#failureBoard.set({ nodeId, code: 'RAFT_NODE_DOWN', message });
       this.emit({ kind: 'node-given-up', nodeId, at });
     }
   }

@@ -32,8 +32,8 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
   if (options.dataDir === undefined) return;
   const commitIndexes = (): number[] => members.nodes.map(({ gauges }) => gauges().commitIndex);
   const hasMachines = Object.keys(options.machines).length > 0;
-  const ends = hasMachines ? await callAllNodes(cluster, ['seal']) : [];
-  const sealed = ends.filter((end) => end !== undefined);
+  const logEnds = hasMachines ? await callAllNodes(cluster, ['seal']) : [];
+  const sealed = logEnds.filter((end) => end !== undefined);
   // The next version of a custom state machine can restore a snapshot, but may be unable to replay
   // this log. A sealed node must therefore save everything, and gets a longer timeout.
   const [order, timeoutMs] =

@@ -27,8 +27,8 @@ interface ElectionParts {
 }
 
 export class Elections {
-  /** Whether `call` has triggered an election since the cluster started. */
-  wasCalled = false;
+  /** Whether `triggerElection` has triggered an election since the cluster started. */
+  wasTriggered = false;
   readonly #assembly: ElectionParts;
   /**
    * The nodes that last reported themselves as leader. There can be several, in different terms.
@@ -65,7 +65,7 @@ export class Elections {
   }
 
   /** Suppresses the fast failover for the exit of this node's current thread. */
-  withholdDeath(nodeId: NodeId): void {
+  suppressFailover(nodeId: NodeId): void {
     if (this.#assembly.supervisor.child(nodeId).incarnation > 0) this.#unannounced.add(nodeId);
   }
 
@@ -77,7 +77,7 @@ export class Elections {
     const isUnannounced = this.#unannounced.delete(nodeId);
     if (role !== 'leader' || closing.aborted || currentTerm <= this.#unannouncedTerm) return;
     if (isUnannounced) this.#unannouncedTerm = currentTerm;
-    else this.call(currentTerm);
+    else this.triggerElection(currentTerm);
   }
 
   /**
@@ -87,25 +87,25 @@ export class Elections {
    * election timeout. All the usual voting rules apply, and the election timers keep running, so
    * another campaign follows if this one fails.
    */
-  call(endedTerm: number): void {
+  triggerElection(endedTerm: number): void {
     const { supervisor, members, failures } = this.#assembly;
-    const isFirst = !this.wasCalled;
-    this.wasCalled = true;
-    const living = members.nodes.filter(({ id, actor }) => {
+    const isFirst = !this.wasTriggered;
+    this.wasTriggered = true;
+    const running = members.nodes.filter(({ id, actor }) => {
       const isReady = supervisor.child(id).state === 'ready' && !failures.has(id);
       return isReady && !supervisor.space.isPaused(actor);
     });
-    const voters = living.filter(({ id }) => isVoter(members.table.configuration, id));
+    const voters = running.filter(({ id }) => isVoter(members.table.configuration, id));
     const successor = failoverCandidate(voters.map(({ id, gauges }) => ({ id, ...gauges() })));
     // Only at startup can a majority of the nodes be running on stale copies of their directories.
     // The highest known commit index keeps those nodes from electing one of themselves later.
     const committed = isFirst ? Math.max(0, ...voters.map((one) => one.gauges().commitIndex)) : 0;
-    for (const { id } of living) {
-      const news = [endedTerm, id === successor, committed];
+    for (const { id } of running) {
+      const args = [endedTerm, id === successor, committed];
       // Errors are ignored: a node that dies or does not respond does not need the notification.
       void supervisor
         .child(id)
-        .call('leaderEnded', news)
+        .call('leaderEnded', args)
         .catch(() => undefined);
     }
   }

@@ -7,8 +7,8 @@
  * are never changed.
  */
 import { memoryLimitBytes } from '../base/memory/process-limit.js';
-import { callBytesOf, type Limits, partBytesOf, type Sizes, storeBytesOf } from './memory-limit.js';
-import { withinAddressSpace } from './reservation.js';
+import { callBytesOf, type Limits, logBudgetOf, type Sizes, storeBytesOf } from './memory-limit.js';
+import { fitToAddressSpace } from './reservation.js';
 
 /** Upper limits for the defaults, in bytes. An absent field means no limit. */
 interface Ceilings {
@@ -22,31 +22,33 @@ interface Ceilings {
  * Returns `defaults` lowered to fit this process, keeping the options set in `given`. Throws
  * `RAFT_OVERLOADED` if the address space is too small for them.
  */
-export function withinProcess<Options extends Sizes>(
+export function fitToProcess<Options extends Sizes>(
   defaults: Options,
   given: Partial<Limits>,
 ): Options {
-  const reserved = withinAddressSpace(defaults, (bytes) =>
-    lowered(defaults, given, { storeBytes: bytes, logBytes: bytes, historyBytes: bytes }),
+  const reserved = fitToAddressSpace(defaults, (bytes) =>
+    applyCeilings(defaults, given, { storeBytes: bytes, logBytes: bytes, historyBytes: bytes }),
   );
   const bytes = memoryLimitBytes();
   if (bytes === undefined) return reserved;
-  const partBytes = partBytesOf(reserved, bytes);
+  const partBytes = logBudgetOf(reserved, bytes);
   const logBytes = reserved.dataDir ? Number.POSITIVE_INFINITY : partBytes;
-  const nodes = lowered(reserved, given, { logBytes, historyBytes: partBytes });
+  const nodes = applyCeilings(reserved, given, { logBytes, historyBytes: partBytes });
   if ((given.storeBytesMax ?? given.snapshotBytesMax ?? undefined) !== undefined) {
-    return lowered(nodes, given, { callBytes: callBytesOf(nodes, bytes, nodes.storeBytesMax) });
+    return applyCeilings(nodes, given, {
+      callBytes: callBytesOf(nodes, bytes, nodes.storeBytesMax),
+    });
   }
   const ceilings = { storeBytes: storeBytesOf(nodes, bytes), callBytes: callBytesOf(nodes, bytes) };
   const memoryLimit = { bytes, storeBytesMax: nodes.storeBytesMax };
-  return { ...lowered(nodes, given, ceilings), memoryLimit };
+  return { ...applyCeilings(nodes, given, ceilings), memoryLimit };
 }
 
 /**
  * Caps each limit that is not set in `given` at its ceiling, and updates the limits derived from
  * it.
  */
-function lowered<Options extends Sizes>(
+function applyCeilings<Options extends Sizes>(
   options: Options,
   given: Partial<Limits>,
   ceilings: Ceilings,

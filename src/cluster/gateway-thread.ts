@@ -57,7 +57,7 @@ export class GatewayThread {
   readonly #folder: SocketFolder;
   #host: HostRun = thisProcess();
   /** The startup steps that must still finish before the nodes can serve requests. */
-  readonly #awaited = new Set(['replay', 'election']);
+  readonly #pendingSteps = new Set(['replay', 'election']);
   #isStarted = false;
   #lastRun: EndedRun | undefined;
 
@@ -74,7 +74,7 @@ export class GatewayThread {
   /**
    * Removes what dead processes left in the socket directory. The data directories must be locked.
    */
-  sweep(): Promise<void> {
+  removeLeftovers(): Promise<void> {
     return sweepFolder(this.#folder);
   }
 
@@ -88,7 +88,7 @@ export class GatewayThread {
   }
 
   /** Returns the gateway-related fields of a node's startup data. */
-  describeTo({ id }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
+  startupDataFor({ id }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
     // With `hasPeers`, a starting node asks which history the watches of other processes still
     // need.
     const hasPeers = this.#isStarted || this.#folder.signs.length > 0;
@@ -104,7 +104,7 @@ export class GatewayThread {
   async addNode(node: MemberNode): Promise<void> {
     this.#register(node);
     await this.#parts.supervisor.connect(this.actor, node.actor);
-    await this.#send('setNodes', () => this.#present);
+    await this.#send('setNodes', () => this.#currentNodes);
   }
 
   /**
@@ -117,14 +117,14 @@ export class GatewayThread {
     this.#lastRun ??= new RevisionTimeline(node.timeline).lastRun;
     this.#nodes.delete(id);
     await this.#parts.supervisor.disconnect(this.actor, actor);
-    await this.#send('setNodes', () => this.#present);
+    await this.#send('setNodes', () => this.#currentNodes);
   }
 
   #register({ id, actor, slot, gaugeMemory: gauges }: MemberNode): void {
     this.#nodes.set(id, { id, actor, slot, gauges, timeline: allocateTimeline() });
   }
 
-  get #present(): GatewayNodes {
+  get #currentNodes(): GatewayNodes {
     const stores = this.#parts.members.stores.memories;
     return { all: [...this.#nodes.values()], stores, lastRun: this.#lastRun };
   }
@@ -149,7 +149,7 @@ export class GatewayThread {
    * which operators see as the end of the downtime.
    */
   markStepDone(step: 'replay' | 'election'): void {
-    if (!this.#awaited.delete(step) || this.#awaited.size > 0) return;
+    if (!this.#pendingSteps.delete(step) || this.#pendingSteps.size > 0) return;
     const readyAt = wallClockMs();
     this.#host = { ...this.#host, readyAt };
     this.#send('noteReady', () => readyAt).catch(() => undefined);
@@ -159,12 +159,12 @@ export class GatewayThread {
    * Sends an update to the gateway. If the thread is down or dies during the call, it gets the same
    * information in the startup data of its next start.
    */
-  async #send(method: 'setNodes' | 'noteReady', news: () => unknown): Promise<void> {
+  async #send(method: 'setNodes' | 'noteReady', getUpdate: () => unknown): Promise<void> {
     const child = this.#child;
     if (child?.state === 'starting') await this.#untilStarted();
     if (child?.state !== 'ready') return;
     try {
-      await child.call(method, [news()]);
+      await child.call(method, [getUpdate()]);
     } catch (error) {
       if (!isRaftError(error, 'RAFT_NODE_DOWN') && !isRaftError(error, 'RAFT_STOPPED')) throw error;
     }
@@ -194,7 +194,7 @@ export class GatewayThread {
       machineVersions: options.machineVersions,
       members: members.table.memory,
       failures: members.failures,
-      nodes: this.#present,
+      nodes: this.#currentNodes,
     });
     // The id must differ from the name of every node, including nodes that are added later.
     const id = `the gateway of run ${options.newClusterId}`;

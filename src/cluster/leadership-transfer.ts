@@ -35,7 +35,7 @@ export async function transferLeadership(
     const left = { timeoutMs, ...(signal && { signal }) };
     const leader = await waits.waitForLeader(left);
     if (leader === to) return;
-    const isRequested = await orderTransfer(assembly, leader, to, left);
+    const isRequested = await requestTransfer(assembly, leader, to, left);
     if (!isRequested) continue;
     const { electionTimeout } = assembly.options;
     // The leader abandons a failed transfer after an election timeout, and can then be asked again.
@@ -64,7 +64,7 @@ function checkSuccessor({ members }: Assembly, to: NodeId): void {
  * Asks the leader to hand over. Resolves to true if the caller should wait for a new leader, and to
  * false if the leader rejected the request.
  */
-async function orderTransfer(
+async function requestTransfer(
   assembly: Assembly,
   leader: NodeId,
   to: NodeId,

@@ -22,7 +22,7 @@ interface Owner {
  * Withdraws the node from the majority that validates shared-memory reads. If the node is running,
  * also stops it with `error` as a storage failure.
  */
-export function deposeNode(cluster: Owner, nodeId: NodeId, error: unknown): void {
+export function handleLostClaim(cluster: Owner, nodeId: NodeId, error: unknown): void {
   const node = cluster.members.nodes.find(({ id }) => id === nodeId);
   if (node === undefined) return;
   forfeitPromise(new MemoryView(node.storeMemory));

@@ -120,9 +120,9 @@ export class ClusterMembers {
     let slot = 0;
     while (this.table.atSlot(slot) !== undefined) slot += 1;
     // Allocate the memory first, because that can fail if the process lacks address space.
-    const unborn = createNode({ id, slot, actor: -1 }, this.table, this.#options);
+    const draft = createNode({ id, slot, actor: -1 }, this.table, this.#options);
     const actor = actors.allocateActor();
-    const node = { ...unborn, actor, incarnationsBefore: actors.incarnationsOf(actor) };
+    const node = { ...draft, actor, incarnationsBefore: actors.incarnationsOf(actor) };
     this.#nodes.set(id, node);
     this.list.add(id);
     this.stores.occupy(slot, node.storeMemory);

@@ -41,7 +41,7 @@ const fileBytes = 8 * mebi;
  */
 const copies = { onDisk: 1.3, inMemory: 2.3 } as const;
 /** The same multiples for the least favourable keys, and a node's worst-case fixed overhead. */
-const worst = { onDisk: 4, inMemory: 6, nodeBytes: 36 * mebi, cacheBytes: 4 * mebi } as const;
+const worstCase = { onDisk: 4, inMemory: 6, nodeBytes: 36 * mebi, cacheBytes: 4 * mebi } as const;
 /** The minimum store size. A cluster starts with at least this much, however small the limit is. */
 export const storeBytesMin: number = 4 * mebi;
 
@@ -76,7 +76,7 @@ export interface Sizes extends Limits {
 }
 
 /** Returns the memory budget for one node's log, which is also the budget for its history. */
-export function partBytesOf({ nodes }: Sizes, limitBytes: number): number {
+export function logBudgetOf({ nodes }: Sizes, limitBytes: number): number {
   return floorToMebibytes((shareOfLog * limitBytes) / nodes.length);
 }
 
@@ -89,7 +89,7 @@ export function storeBytesOf(
   limitBytes: number,
   size: number = options.nodes.length,
 ): number {
-  const leastBytes = leastBytesOf(options, limitBytes, size);
+  const leastBytes = guaranteedStoreBytesOf(options, limitBytes, size);
   // Bursts of calls are brief, so reserve only half of their budget. If a burst coincides with a
   // full store at its peak, the other half comes out of the application's share.
   const callBytes = Math.min(callBytesFor(limitBytes), leastBytes) / 2;
@@ -108,7 +108,10 @@ export function callBytesOf(
 ): number {
   const size = options.nodes.length;
   const freeBytes = capacityOf(options, limitBytes, size) - size * copiesOf(options) * storeBytes;
-  const bytes = Math.max(leastBytesOf(options, limitBytes, size), floorToMebibytes(freeBytes));
+  const bytes = Math.max(
+    guaranteedStoreBytesOf(options, limitBytes, size),
+    floorToMebibytes(freeBytes),
+  );
   return Math.min(callBytesFor(limitBytes), bytes);
 }
 
@@ -129,11 +132,14 @@ export function limitsBySize(
 ): Pick<ReplicaLimits, 'storeBytesBySize' | 'leastBytesBySize'> {
   const { memoryLimit } = options;
   if (memoryLimit === undefined) return {};
-  const bySize = (bytesOf: typeof leastBytesOf): number[] =>
+  const bySize = (bytesOf: typeof guaranteedStoreBytesOf): number[] =>
     Array.from({ length: slotsMax }, (_, at) =>
       Math.min(memoryLimit.storeBytesMax, bytesOf(options, memoryLimit.bytes, at + 1)),
     );
-  return { storeBytesBySize: bySize(storeBytesOf), leastBytesBySize: bySize(leastBytesOf) };
+  return {
+    storeBytesBySize: bySize(storeBytesOf),
+    leastBytesBySize: bySize(guaranteedStoreBytesOf),
+  };
 }
 
 /**
@@ -146,7 +152,9 @@ export function assertMemoryForNodes(
 ): void {
   if (options.memoryLimit === undefined) return;
   // Allow one extra copy, because tiny keys use twice their counted size.
-  const byteLength = Math.ceil(count * (worst.nodeBytes + (1 + copiesOf(options)) * storeBytes));
+  const byteLength = Math.ceil(
+    count * (worstCase.nodeBytes + (1 + copiesOf(options)) * storeBytes),
+  );
   // The memory of removed nodes may not have been garbage-collected yet.
   if (byteLength > memoryLeft()) collector.collectNow(0);
   if (byteLength <= memoryLeft()) return;
@@ -176,14 +184,14 @@ function capacityOf(options: Sizes, limitBytes: number, size: number): number {
  * Returns the store size that is guaranteed whatever the keys are, because it fits even under
  * worst-case assumptions. This is the default of release 0.3.0, so it must never decrease.
  */
-function leastBytesOf(options: Sizes, limitBytes: number, size: number): number {
+function guaranteedStoreBytesOf(options: Sizes, limitBytes: number, size: number): number {
   const { dataDir, logBytesMax, historyBytesMax, entryBytesMax } = options;
-  const logBytes = dataDir ? worst.cacheBytes : logBytesMax;
-  const otherBytes = worst.nodeBytes + 12 * entryBytesMax + logBytes + historyBytesMax;
+  const logBytes = dataDir ? worstCase.cacheBytes : logBytesMax;
+  const otherBytes = worstCase.nodeBytes + 12 * entryBytesMax + logBytes + historyBytesMax;
   const bytes = ((1 - runtime.share) * limitBytes) / size - otherBytes;
   return Math.max(
     storeBytesMin,
-    floorToMebibytes(bytes / (dataDir ? worst.onDisk : worst.inMemory)),
+    floorToMebibytes(bytes / (dataDir ? worstCase.onDisk : worstCase.inMemory)),
   );
 }
 

@@ -30,7 +30,7 @@ import { threadLimits } from './reservation.js';
  * Whether all nodes start empty and at the same time: the cluster is in memory and starts
  * automatically.
  */
-export function isNew({ autostart, dataDir }: ResolvedOptions): boolean {
+export function startsEmpty({ autostart, dataDir }: ResolvedOptions): boolean {
   return autostart && dataDir === undefined;
 }
 
@@ -102,10 +102,10 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     seed: options.seed,
     isOneProcess: true,
     isShared: host !== undefined,
-    isFirst: isNew(options) && node.id === members.list.initialMembers[0],
+    isFirst: startsEmpty(options) && node.id === members.list.initialMembers[0],
     machines: options.machines,
     memory: node.storeMemory,
-    ...gateway?.describeTo(node),
+    ...gateway?.startupDataFor(node),
     run: newClusterId,
     calendarOffsetMs: wallClockOffsetMs,
     tickMs: options.tickMs,

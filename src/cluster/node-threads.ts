@@ -14,7 +14,7 @@ import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { compileWhile, loadNode, scriptPath } from '../replica/node/node-script.js';
 import type { ResolvedOptions } from './options.js';
-import { threadText } from './thread-text.js';
+import { threadSource } from './thread-text.js';
 
 /**
  * The entry file of a node's thread. It is CommonJS because the ES module loader is slow to start.
@@ -25,10 +25,10 @@ const threadFile = 'workers/replica-start.cjs';
  * Returns the URL that the nodes' threads load. If a bundler has dropped the script files, this is
  * a `data:` URL with their source text.
  */
-export function threadOf({ worker }: ResolvedOptions): URL {
+export function nodeScriptUrlOf({ worker }: ResolvedOptions): URL {
   if (worker !== undefined) return new URL(worker);
   const file = builtFile(threadFile);
-  const text = existsSync(file) && existsSync(scriptPath()) ? undefined : threadText('node');
+  const text = existsSync(file) && existsSync(scriptPath()) ? undefined : threadSource('node');
   return text === undefined ? file : new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 }
 
@@ -49,7 +49,7 @@ export function startNodes<Result>(
  * Creates the host threads, to which nodes are assigned round-robin. Returns an empty list if each
  * node has its own thread.
  */
-export function hostsOf(
+export function createHostThreads(
   { threads, nodes }: ResolvedOptions,
   worker: URL,
   { loop }: Supervisor,

@@ -129,13 +129,13 @@ async function tryOnCopy(options: ResolvedOptions): Promise<void> {
   const { dataDir = {} } = options;
   rejectNewerFiles(readOnlyFileSystem, Object.values(dataDir));
   // The data must still open if there is no space for a copy.
-  await using copy = await copyDirectories(dataDir).catch(unlessOfDisk);
+  await using copy = await copyDirectories(dataDir).catch(ignoreDiskError);
   if (copy === undefined) return;
   await using trial = new Assembly(onCopy(options, copy.directories), () => undefined);
-  await trial.start().catch((error: unknown) => unlessOfDisk(copy.aboutOriginals(error)));
+  await trial.start().catch((error: unknown) => ignoreDiskError(copy.aboutOriginals(error)));
 }
 
 /** Ignores `RAFT_STORAGE_FAILED`, and rethrows any other error. */
-function unlessOfDisk(error: unknown): undefined {
+function ignoreDiskError(error: unknown): undefined {
   if (!isRaftError(error, 'RAFT_STORAGE_FAILED')) throw error;
 }

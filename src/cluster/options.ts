@@ -31,7 +31,7 @@ import { defaultHistoryLimits as history } from '../state-machine/keys/history.j
 import type { SyncPolicy } from '../storage/index.js';
 import { checkCase } from './directories/case-check.js';
 import type { Layout } from './directories/layout.js';
-import { withinProcess } from './fitting.js';
+import { fitToProcess } from './fitting.js';
 import { inflightBytesMax, inflightEntriesMax } from './inflight-window.js';
 import { votersMax } from './membership/plan.js';
 import type { MemoryLimit } from './memory-limit.js';
@@ -416,7 +416,7 @@ function urlSuchAs(example: string): Option<string> {
  * `RAFT_INVALID_OPTION`, or `RAFT_OVERLOADED` if the process has too little address space.
  */
 export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
-  return withinProcess(withDefaults(options), options);
+  return fitToProcess(withDefaults(options), options);
 }
 
 /** Like `resolveOptions`, but ignores the process's memory and address space limits. */

@@ -35,7 +35,7 @@ export interface Reservation {
  * store, even one that is larger than the options allow.
  */
 export function reservationOf(options: Sizes): Reservation {
-  if (isLimited()) return leastFor(options);
+  if (isAddressSpaceLimited()) return minimalReservationOf(options);
   return { memoryBytes: memoryBytesMax, snapshotBytes: snapshotBytesFor(2 ** 31) };
 }
 
@@ -43,7 +43,7 @@ export function reservationOf(options: Sizes): Reservation {
  * Returns the extra `resourceLimits` that a worker thread needs if the address space is limited.
  */
 export function threadLimits(): { readonly codeRangeSizeMb?: number } {
-  return isLimited() ? { codeRangeSizeMb } : {};
+  return isAddressSpaceLimited() ? { codeRangeSizeMb } : {};
 }
 
 /**
@@ -51,7 +51,7 @@ export function threadLimits(): { readonly codeRangeSizeMb?: number } {
  * so on of the store size until they do. Throws `RAFT_OVERLOADED` if nothing fits, because V8 would
  * abort the process when a thread runs out of address space.
  */
-export function withinAddressSpace<Options extends Sizes>(
+export function fitToAddressSpace<Options extends Sizes>(
   options: Options,
   lowered: (bytes: number) => Options,
 ): Options {
@@ -79,12 +79,12 @@ export function assertSpaceForNodes(options: Sizes, count: number): void {
 }
 
 /** Whether the process has a limit on its address space. */
-export function isLimited(): boolean {
+export function isAddressSpaceLimited(): boolean {
   return addressSpaceLeft() < Number.POSITIVE_INFINITY;
 }
 
 /** Returns the smallest reservation that supports the given options. */
-function leastFor(options: Sizes): Reservation {
+function minimalReservationOf(options: Sizes): Reservation {
   const storeBytesMax = withReserve(unconstrainedStoreBytes(options));
   const sessionBytes = Math.max(16 * mebi, Math.floor(storeBytesMax / 4));
   return {
@@ -96,7 +96,7 @@ function leastFor(options: Sizes): Reservation {
 /** Estimates the address space that all nodes and their threads need together. */
 function bytesOf(options: Sizes): number {
   const { nodes, threads, dataDir, logBytesMax, entryBytesMax } = options;
-  const { memoryBytes, snapshotBytes } = leastFor(options);
+  const { memoryBytes, snapshotBytes } = minimalReservationOf(options);
   // One ring buffer to each other node and two for a client, plus the log's index rows.
   const otherBytes = 4 * entryBytesMax * (nodes.length + 1) + 8 * mebi;
   const ofNode = memoryBytes + logBytesMax + otherBytes + (dataDir ? 0 : 3 * snapshotBytes);

@@ -15,7 +15,7 @@ declare const GATEWAY_THREAD: string;
 declare const ROUTER_THREAD: string;
 
 /** Returns the embedded source text of a thread, or `undefined` if this build has none. */
-export function threadText(name: 'node' | 'gateway' | 'router'): string | undefined {
+export function threadSource(name: 'node' | 'gateway' | 'router'): string | undefined {
   if (typeof NODE_THREAD === 'undefined') return undefined;
   return embeddedText({ node: NODE_THREAD, gateway: GATEWAY_THREAD, router: ROUTER_THREAD }[name]);
 }
@@ -26,7 +26,7 @@ export function threadText(name: 'node' | 'gateway' | 'router'): string | undefi
  */
 export function threadUrl(name: 'gateway' | 'router'): URL {
   const file = builtFile(`workers/${name}-bundle.cjs`);
-  const text = existsSync(file) ? undefined : threadText(name);
+  const text = existsSync(file) ? undefined : threadSource(name);
   if (text === undefined) return file;
   const source = `const require = process.getBuiltinModule;${text}`;
   return new URL(`data:text/javascript,${encodeURIComponent(source)}`);

@@ -103,7 +103,7 @@ export class Waits {
         // Wait for starting nodes too. One of them may have the longest log, and may be running by
         // the time the caller checks.
         if (nodes.some(({ state }) => state === 'starting')) return undefined;
-        return isLevel(running(nodes)) || undefined;
+        return haveConverged(running(nodes)) || undefined;
       });
       const ids = running(this.#observer.status().nodes).map(({ id }) => id);
       const seen = await Promise.all(ids.map((id) => this.#inspectIfUp(id, { timeoutMs })));
@@ -147,7 +147,7 @@ function running(nodes: readonly NodeStatus[]): NodeStatus[] {
 }
 
 /** Whether all nodes have applied everything that any of them has in its log. */
-function isLevel(nodes: readonly NodeStatus[]): boolean {
+function haveConverged(nodes: readonly NodeStatus[]): boolean {
   const end = Math.max(...nodes.map(({ lastLogIndex }) => lastLogIndex));
   return nodes.length > 0 && nodes.every(({ lastApplied }) => lastApplied === end);
 }

@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 import { Prng } from '../../src/base/prng.js';
-import { replaceFrom } from '../../src/cluster/backups/restore.js';
+import { replaceWithBackup } from '../../src/cluster/backups/restore.js';
 import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { readableSnapshot } from '../../src/legacy/format-2-snapshot.js';
@@ -200,7 +200,11 @@ soak(
       ...readableSnapshot(reader),
     };
     const replace = (): void => {
-      for (const _ of replaceFrom(disk, backup, { clusterId: 'next', directories, segmentBytes }));
+      for (const _ of replaceWithBackup(disk, backup, {
+        clusterId: 'next',
+        directories,
+        segmentBytes,
+      }));
     };
     const seen = { old: 0, new: 0 };
 

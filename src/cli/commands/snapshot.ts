@@ -16,7 +16,11 @@ import { flag, integer, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { printable } from '../../base/runtime/printable.js';
 import { checkBackupPath } from '../../cluster/backups/backup-path.js';
-import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
+import {
+  bootstrapFromBackup,
+  openBackup,
+  replaceWithBackup,
+} from '../../cluster/backups/restore.js';
 import { inSteps } from '../../cluster/directories/in-steps.js';
 import type { Layout } from '../../cluster/directories/layout.js';
 import { assertUnchanged, surveyAt } from '../../cluster/directories/lookup.js';
@@ -248,7 +252,7 @@ async function replaceIn(dataDir: string, file: string, stored: StoredCluster): 
     codec: backup.description.codec ?? codec,
   };
   await inSteps((fs) =>
-    replaceFrom(fs, { ...backup, description }, { clusterId, directories, layout }),
+    replaceWithBackup(fs, { ...backup, description }, { clusterId, directories, layout }),
   );
   const { length } = Object.keys(directories);
   return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${length} nodes`;
@@ -265,7 +269,7 @@ async function importInto(dataDir: string, file: string, size: number): Promise<
     size,
     restoreFrom: file,
   });
-  await foundFrom(backup, { clusterId: newClusterId, directories });
+  await bootstrapFromBackup(backup, { clusterId: newClusterId, directories });
   return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${size} nodes`;
 }
 

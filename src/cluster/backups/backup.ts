@@ -49,7 +49,7 @@ export const exportOptions: typeof waitOptions = {
 const partBytesMax = 2 ** 20;
 const pauseMs = { min: 1, max: 100 } as const;
 /** Retryable errors: the leader died, stopped or is busy with other exports. */
-const passing = [
+const retryableCodes = [
   'RAFT_NODE_DOWN',
   'RAFT_CONTROL_FAILED',
   'RAFT_UNKNOWN_NODE',
@@ -82,10 +82,10 @@ export async function exportSnapshot(
   for (const backoff = new ExponentialBackoff(pauseMs); ; deadline.throwIfReached()) {
     const nodeId = await parts.waitForLeader(left());
     try {
-      return await exportAt(parts.assembly, { nodeId, minIndex, target }, deadline.signal);
+      return await exportFromNode(parts.assembly, { nodeId, minIndex, target }, deadline.signal);
     } catch (error) {
       deadline.throwIfReached();
-      if (!passing.some((code) => isRaftError(error, code))) throw error;
+      if (!retryableCodes.some((code) => isRaftError(error, code))) throw error;
     }
     const failure = parts.assembly.failures.get(nodeId);
     if (failure?.code === 'RAFT_MACHINE_FAILED') {
@@ -101,7 +101,7 @@ export async function exportSnapshot(
 }
 
 /** Makes one attempt to stream a snapshot from the given node to the target file. */
-async function exportAt(
+async function exportFromNode(
   { supervisor, codec }: Assembly,
   { nodeId, minIndex, target }: { nodeId: NodeId; minIndex: number; target: string },
   signal: AbortSignal,

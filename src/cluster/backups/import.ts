@@ -12,7 +12,7 @@ import { type ImportedSnapshot, importState } from '../../legacy/import/import-s
 import { commandCapacityOf } from '../../state-machine/capacity.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
 import type { ResolvedOptions } from '../options.js';
-import { isLimited } from '../reservation.js';
+import { isAddressSpaceLimited } from '../reservation.js';
 import type { BackupOptions } from './backup.js';
 import { openBackup } from './restore.js';
 
@@ -44,7 +44,7 @@ export async function importSnapshot(
   const missing = Object.keys(cluster.machines).find((slot) => !Object.hasOwn(machines, slot));
   if (missing !== undefined) throw lacksMachine(path, missing);
   const { storeBytesMax: snapshotBytesMax, valueBytesMax } = cluster;
-  const isTight = cluster.memoryLimit !== undefined || isLimited();
+  const isTight = cluster.memoryLimit !== undefined || isAddressSpaceLimited();
   const commandCapacityBytes = commandCapacityOf(snapshotBytesMax, { isTight });
   const limits = { snapshotBytesMax, commandCapacityBytes, valueBytesMax, timeoutMs, signal };
   const index = await importState({ machines, parts: backup.parts() }, { client, ...limits });

@@ -2,8 +2,8 @@
  * Loads a backup file (written by `exportSnapshot`) into the storage of nodes that are not running.
  *
  * - `restoreCluster` implements the `restoreFrom` option, for a new cluster in memory or on disk.
- * - `foundFrom` creates the directories of a new cluster from a backup.
- * - `replaceFrom` overwrites an existing, closed cluster, for `balsa snapshot import`.
+ * - `bootstrapFromBackup` creates the directories of a new cluster from a backup.
+ * - `replaceWithBackup` overwrites an existing, closed cluster, for `balsa snapshot import`.
  *
  * Every node gets the backup as its snapshot, and then starts as it would after a crash. One log
  * entry follows the snapshot. It skips ahead in the revision numbers, so that revisions and fencing
@@ -38,14 +38,14 @@ import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/inde
 import { BackupReader } from '../../storage/snapshot/backup-file.js';
 import { inSteps } from '../directories/in-steps.js';
 import type { Layout } from '../directories/layout.js';
-import { isKnown } from '../directories/logged-members.js';
-import { refound } from '../directories/rebootstrap.js';
+import { hasIdentity } from '../directories/logged-members.js';
+import { rebootstrap } from '../directories/rebootstrap.js';
 import { findingIn, surveyOf } from '../directories/survey.js';
 import { finishReplacement, replaceNodes } from '../directories/upgrade.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import type { ResolvedOptions } from '../options.js';
-import { isLimited } from '../reservation.js';
+import { isAddressSpaceLimited } from '../reservation.js';
 
 /**
  * Writes the state in `restoreFrom` to the nodes' directories or, without a `dataDir`, to
@@ -70,7 +70,9 @@ export async function restoreCluster(
   const { reserveStart, commandBytes = 0 } = headerIn(backup.parts());
   // With limited address space, the idempotency records of commands get no extra allowance: they
   // have little space there, and a snapshot has none to spare.
-  const recordsBytesMax = isLimited() ? 0 : commandCapacityOf(storeBytesMax, { isTight: false });
+  const recordsBytesMax = isAddressSpaceLimited()
+    ? 0
+    : commandCapacityOf(storeBytesMax, { isTight: false });
   const keysBytes = reserveStart === undefined ? storeBytesMax : withReserve(storeBytesMax);
   const availableBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
   if (backup.byteLength > snapshotBytesFor(availableBytes, { sessionBytes })) {
@@ -78,7 +80,7 @@ export async function restoreCluster(
     throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);
   }
   const state = { ...backup, description: { ...backup.description, codec: statedCodec } };
-  if (dataDir) await foundFrom(state, { clusterId: newClusterId, directories: dataDir });
+  if (dataDir) await bootstrapFromBackup(state, { clusterId: newClusterId, directories: dataDir });
   else await inSteps(() => fillStorages(backup, memories.map(openMemoryStorage)));
   return backup.next.index;
 }
@@ -88,7 +90,10 @@ export async function restoreCluster(
  * `restoreDirectories`, and with `RAFT_STORAGE_LOCKED` if a cluster is using one of the
  * directories.
  */
-export async function foundFrom(backup: RestoredState, cluster: NewCluster): Promise<void> {
+export async function bootstrapFromBackup(
+  backup: RestoredState,
+  cluster: NewCluster,
+): Promise<void> {
   const directories = Object.values(cluster.directories);
   rejectNewerFiles(readOnlyFileSystem, directories);
   for (const directory of directories) assertNew(nodeFileSystem, directory);
@@ -107,7 +112,7 @@ interface ReplacedCluster extends NewCluster {
  * or all have the new one. The caller must lock the directories and run this generator with
  * `inSteps`.
  */
-export function* replaceFrom(
+export function* replaceWithBackup(
   fs: FileSystem,
   { name, description, parts, next }: RestoredState,
   { clusterId, directories, layout, segmentBytes }: ReplacedCluster,
@@ -119,7 +124,7 @@ export function* replaceFrom(
   const nodes = Object.entries(directories).map(([nodeId, directory]) => {
     return { ...findingIn(survey, directory), nodeId };
   });
-  const [known] = leadingNodes(nodes.filter(isKnown));
+  const [known] = leadingNodes(nodes.filter(hasIdentity));
   const cluster = {
     format: dataFormat,
     clusterId,
@@ -134,7 +139,7 @@ export function* replaceFrom(
   const state = { currentTerm: name.term, last: next, snapshot: { name, parts } };
   const contents = { ...state, entries: () => [next] };
   if (layout?.stored === undefined) return yield* replaceNodes(fs, replacements, contents);
-  yield* refound(
+  yield* rebootstrap(
     fs,
     { layout, membershipRecord: withoutJoint(layout.stored), nodes: replacements },
     contents,

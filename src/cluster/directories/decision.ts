@@ -21,15 +21,21 @@ import { mostUpToDate } from '../../storage/node-contents.js';
 import { isLoss, repairOf, withRecovery, withRepair } from '../../storage/storage-error.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
 import { foldersOf } from './found-clusters.js';
-import { commonParentOf, homeOf, listOf, type Places, signpostIn } from './layout.js';
+import {
+  commonParentOf,
+  formatNodeList,
+  homeOf,
+  type NodeLocations,
+  signpostIn,
+} from './layout.js';
 import {
   contradicts,
+  type DirectoryWithLog,
+  hasIdentity,
+  type IdentifiedDirectory,
   initialMembershipRecord,
-  isKnown,
-  type Known,
-  oldCopiesAmong,
-  type Readable,
   readableAmong,
+  staleCopiesAmong,
   votersOf,
 } from './logged-members.js';
 import { rivalRecoveries } from './rival-recoveries.js';
@@ -60,7 +66,7 @@ export type Decision =
 export interface Verdicts {
   readonly clusterId: string;
   /** The directories whose identity has this `clusterId`. */
-  readonly leading: readonly Known[];
+  readonly leading: readonly IdentifiedDirectory[];
   readonly nodes: readonly NodeVerdict[];
 }
 
@@ -71,28 +77,32 @@ export type Failures = ReadonlyMap<NodeId, RaftError>;
  * Decides how to proceed with the directories in `places`. Logs are considered only if the survey
  * includes them, since each node also checks its own log when it starts.
  */
-export function decide(survey: Survey, places: Places, failures: Failures = new Map()): Decision {
+export function decide(
+  survey: Survey,
+  places: NodeLocations,
+  failures: Failures = new Map(),
+): Decision {
   const { stored, directories } = places;
   const rivalry = rivalRecoveries(survey, Object.keys(places.founders));
   if (rivalry !== undefined) return reject(rivalry);
   const found = Object.entries(directories).map(([id, path]) =>
     initialVerdictOf(survey, id, path, failures),
   );
-  const current = found.filter(isKnown).filter(({ identity }) => {
+  const current = found.filter(hasIdentity).filter(({ identity }) => {
     return !stored?.supersedes.includes(identity.clusterId);
   });
   const leading = leadingNodes(current);
   const [first] = leading;
-  if (first === undefined) return withoutNodes(survey, places, found);
+  if (first === undefined) return decideWithoutNodes(survey, places, found);
   const { clusterId, nodes: initialMembers } = first.identity;
   const membershipRecord = stored ?? initialMembershipRecord(Object.keys(directories));
-  if (listOf(initialMembers) !== listOf(membershipRecord.founders)) {
-    return reject(otherNodes(Object.keys(directories), first.directory, initialMembers));
+  if (formatNodeList(initialMembers) !== formatNodeList(membershipRecord.founders)) {
+    return reject(nodeMismatchError(Object.keys(directories), first.directory, initialMembers));
   }
   const logs = readableAmong(leading);
   const best = logs.length > 0 ? mostUpToDate(logs) : undefined;
   const present = best?.configuration ?? membershipRecord.configuration;
-  const nodes = evaluate(survey, found, { clusterId, founders: initialMembers, present });
+  const nodes = evaluateNodes(survey, found, { clusterId, founders: initialMembers, present });
   const serves = (id: NodeId): boolean => nodes.some((one) => one.nodeId === id && !one.refusal);
   const hasMajority = [membershipRecord.configuration, present].every((one) =>
     hasQuorum(one, serves),
@@ -106,7 +116,7 @@ export function decide(survey: Survey, places: Places, failures: Failures = new 
   const cause = errors.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? errors[0];
   const error = cause
     ? (withRecovery(cause) as RaftError)
-    : atOdds(membershipRecord, best ?? first);
+    : recordMismatchError(membershipRecord, best ?? first);
   return { kind: 'recover', error, clusterId, leading, nodes };
 }
 
@@ -138,27 +148,27 @@ export function initialVerdictOf(
  * Completes the verdicts. Rejects directories that are empty, damaged or belong to another node,
  * and stale copies that could elect a second leader.
  */
-export function evaluate(
+export function evaluateNodes(
   survey: Survey,
   found: readonly NodeVerdict[],
   expected: Expectation,
 ): NodeVerdict[] {
   const nodes = found.map((node) => {
-    return { ...node, refusal: node.refusal ?? objectionTo(survey, node, expected) };
+    return { ...node, refusal: node.refusal ?? directoryErrorOf(survey, node, expected) };
   });
   const { present } = expected;
-  const sound = readableAmong(nodes.filter(isKnown).filter(({ refusal }) => !refusal));
-  const copies = present === undefined ? [] : oldCopiesAmong(sound, present);
+  const sound = readableAmong(nodes.filter(hasIdentity).filter(({ refusal }) => !refusal));
+  const copies = present === undefined ? [] : staleCopiesAmong(sound, present);
   return nodes.map((node) => {
     const copy = copies.find(({ directory }) => directory === node.directory);
-    return copy === undefined ? node : { ...node, refusal: oldCopy(copy) };
+    return copy === undefined ? node : { ...node, refusal: staleCopyError(copy) };
   });
 }
 
-const strangerAdvice = 'Put the right directory there, or replace the node';
+const wrongDirectoryAdvice = 'Put the right directory there, or replace the node';
 
 /** Returns the reason why a directory cannot serve as this node of the expected cluster, if any. */
-function objectionTo(
+function directoryErrorOf(
   survey: Survey,
   { nodeId, directory, identity, logError }: NodeVerdict,
   { clusterId, founders: initialMembers }: Expectation,
@@ -175,11 +185,11 @@ function objectionTo(
     return new RaftError('RAFT_STORAGE_LOST', message + repairOf(directory), { details });
   }
   const name = (id: string, cluster: string, nodes: readonly NodeId[]): string =>
-    `${id} of cluster ${cluster} (${listOf(nodes)})`;
+    `${id} of cluster ${cluster} (${formatNodeList(nodes)})`;
   const expected = name(nodeId, clusterId, initialMembers);
   const other = name(identity.nodeId, identity.clusterId, identity.nodes);
   if (other !== expected) {
-    const message = `${directory} belongs to ${other}; expected ${expected}. ${strangerAdvice}`;
+    const message = `${directory} belongs to ${other}; expected ${expected}. ${wrongDirectoryAdvice}`;
     return new RaftError('RAFT_STORAGE_CORRUPT', message, { details });
   }
   if (identity.format1Log !== undefined) return notUpgraded(directory);
@@ -187,8 +197,12 @@ function objectionTo(
 }
 
 /** Decides the case in which no directory holds a node of a cluster that has run. */
-function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdict[]): Decision {
-  if (places.stored !== undefined) return reject(allLost(places));
+function decideWithoutNodes(
+  survey: Survey,
+  places: NodeLocations,
+  found: readonly NodeVerdict[],
+): Decision {
+  if (places.stored !== undefined) return reject(allNodesLostError(places));
   // An unreadable directory may belong to an earlier cluster.
   for (const { refusal, error } of found) {
     if (refusal === undefined) continue;
@@ -197,9 +211,9 @@ function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdic
   }
   const unfinished = found.find(({ identity }) => identity?.state === 'restoring');
   if (unfinished !== undefined) return reject(interruptedRestore(unfinished.directory));
-  const trace = traceOf(survey, places, found);
+  const trace = findEarlierCluster(survey, places, found);
   if (trace !== undefined) return reject(trace);
-  return { kind: 'bootstrap', clusterId: found.find(isKnown)?.identity.clusterId };
+  return { kind: 'bootstrap', clusterId: found.find(hasIdentity)?.identity.clusterId };
 }
 
 const dataFile = /^(?:\d{10}\.wal|\d{16}-\d{16}\.snapshot)$/;
@@ -208,50 +222,53 @@ const dataFile = /^(?:\d{10}\.wal|\d{16}-\d{16}\.snapshot)$/;
  * Looks for evidence that a cluster has run here, and returns it as an error. A bootstrap writes
  * the identity first, so data files without an identity are such evidence.
  */
-function traceOf(
+function findEarlierCluster(
   survey: Survey,
-  { founders: initialMembers }: Places,
+  { founders: initialMembers }: NodeLocations,
   found: readonly NodeVerdict[],
 ): RaftError | undefined {
   for (const { directory, identity, names } of found) {
     const name = identity ? undefined : names.find(isOfNode);
-    if (name !== undefined) return traceIn(directory, `${name}, but no identity.json`);
+    if (name !== undefined) return earlierClusterError(directory, `${name}, but no identity.json`);
   }
   const root = commonParentOf(initialMembers);
   if (root === undefined) return undefined;
   const home = findingIn(survey, root);
   const ids = Object.keys(initialMembers);
   const signpost = home.membershipRecords.find(({ path }) => path === signpostIn(root, ids));
-  if (signpost?.error !== undefined) return traceIn(root, `a damaged ${basename(signpost.path)}`);
+  if (signpost?.error !== undefined)
+    return earlierClusterError(root, `a damaged ${basename(signpost.path)}`);
   if (survey.isPerNode) return undefined;
-  if (home.identity !== undefined) return traceIn(root, `the files of ${home.identity.nodeId}`);
+  if (home.identity !== undefined)
+    return earlierClusterError(root, `the files of ${home.identity.nodeId}`);
   // A log with no identity and no membership record may belong to a node that replaced the initial
   // members.
   const nameless = foldersOf(survey).find((folder) => {
     const isNamed = folder.identity ?? membershipRecordIn(folder)?.record;
     return !isNamed && folder.names.some((name) => dataFile.test(name));
   });
-  if (nameless) return traceIn(root, `a log without a sound identity in ${nameless.directory}`);
+  if (nameless)
+    return earlierClusterError(root, `a log without a sound identity in ${nameless.directory}`);
   // Clusters whose nodes have different names can share a directory.
-  const stray = leadingNodes(foldersOf(survey).filter(isKnown).filter(hasOneOf(ids)))[0];
+  const stray = leadingNodes(foldersOf(survey).filter(hasIdentity).filter(hasOneOf(ids)))[0];
   if (stray === undefined) return undefined;
   const { nodeId, nodes } = stray.identity;
-  if (basename(stray.directory) === nodeId) return otherNodes(ids, root, nodes);
-  return traceIn(root, `${nodeId} in ${stray.directory}`);
+  if (basename(stray.directory) === nodeId) return nodeMismatchError(ids, root, nodes);
+  return earlierClusterError(root, `${nodeId} in ${stray.directory}`);
 }
 
 function isOfNode(name: string): boolean {
   return name === 'members.json' || dataFile.test(name);
 }
 
-function hasOneOf(ids: readonly NodeId[]): (folder: Known) => boolean {
+function hasOneOf(ids: readonly NodeId[]): (folder: IdentifiedDirectory) => boolean {
   return (folder) => {
     const { identity, directory } = folder;
     // Ignore a node that a cluster with a different `dataDir` has placed here.
-    const isGuest = Object.values(membershipRecordIn(folder)?.record?.paths ?? {}).includes(
+    const isForeign = Object.values(membershipRecordIn(folder)?.record?.paths ?? {}).includes(
       directory,
     );
-    return !isGuest && identity.nodes.some((id) => ids.includes(id));
+    return !isForeign && identity.nodes.some((id) => ids.includes(id));
   };
 }
 
@@ -259,7 +276,7 @@ function reject(error: RaftError): Decision {
   return { kind: 'refuse', error };
 }
 
-function traceIn(directory: string, found: string): RaftError {
+function earlierClusterError(directory: string, found: string): RaftError {
   const message =
     `${directory} has ${found}, so a cluster has run there; expected each of its nodes under ` +
     'its name. Bring them back, or restore a backup into a new directory. For an empty store, ' +
@@ -278,7 +295,10 @@ function withoutOthers(error: RaftError): RaftError {
 }
 
 /** The error for a cluster of which only signposts are left. */
-export function allLost({ founders: initialMembers, directories }: Places): RaftError {
+export function allNodesLostError({
+  founders: initialMembers,
+  directories,
+}: NodeLocations): RaftError {
   const directory = homeOf(initialMembers);
   const places = Object.entries(directories).map(([id, path]) => `${id} in ${path}`);
   const message =
@@ -288,19 +308,26 @@ export function allLost({ founders: initialMembers, directories }: Places): Raft
 }
 
 /** The error for a membership record that contradicts the newest log. */
-function atOdds(membershipRecord: MembershipRecord, { directory, log }: Known): RaftError {
-  const logged = listOf(votersOf(log?.configuration ?? membershipRecord.configuration));
+function recordMismatchError(
+  membershipRecord: MembershipRecord,
+  { directory, log }: IdentifiedDirectory,
+): RaftError {
+  const logged = formatNodeList(votersOf(log?.configuration ?? membershipRecord.configuration));
   const message =
     `the newest log, in ${directory}, has the voters ${logged}, but members.json has the nodes ` +
-    `${listOf(membershipRecord.nodes)}; one of the two is an old copy. Bring the newer directories back. ` +
+    `${formatNodeList(membershipRecord.nodes)}; one of the two is an old copy. Bring the newer directories back. ` +
     'If they are lost for good, run `balsa member recover`';
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { directory } });
 }
 
-function oldCopy({ directory, identity: { nodeId }, configuration }: Readable): RaftError {
+function staleCopyError({
+  directory,
+  identity: { nodeId },
+  configuration,
+}: DirectoryWithLog): RaftError {
   const message =
     `${directory} is an old copy: its log still has the voters ` +
-    `${listOf(votersOf(configuration))}, who have agreed to a change since. ${repairOf(directory)}`;
+    `${formatNodeList(votersOf(configuration))}, who have agreed to a change since. ${repairOf(directory)}`;
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, directory } });
 }
 
@@ -323,14 +350,14 @@ function notUpgraded(directory: string): RaftError {
 }
 
 /** The error for options that name different nodes than the cluster in `where` has. */
-export function otherNodes(
+export function nodeMismatchError(
   named: readonly NodeId[],
   where: string,
   present: readonly NodeId[],
 ): RaftError {
   return new RaftError(
     'RAFT_INVALID_OPTION',
-    `nodes is ${named.join(', ')}; the cluster in ${where} has ${listOf(present)}. ` +
+    `nodes is ${named.join(', ')}; the cluster in ${where} has ${formatNodeList(present)}. ` +
       'Leave `size` and `nodes` out to open it. ' +
       `Then \`cluster.resize(${named.length})\` changes its size, and \`replaceNode\` a node`,
     { details: { option: 'nodes' } },

@@ -9,7 +9,7 @@ import { removeIfEmpty } from '../../storage/directory/real-directories.js';
 import { isClaimName } from '../../storage/owner/claim.js';
 import { removeDeadClaims } from '../../storage/owner/lock.js';
 import { foldersOf } from './found-clusters.js';
-import type { Places } from './layout.js';
+import type { NodeLocations } from './layout.js';
 import { findingIn, type Survey } from './survey.js';
 
 /**
@@ -18,7 +18,10 @@ import { findingIn, type Survey } from './survey.js';
  * Some of them appear in no membership record: a node was about to be created there, or an earlier
  * release was about to remove the directory. These are recognized by containing nothing but claims.
  */
-export async function sweepFormerNodes(survey: Survey, places: Places): Promise<void> {
+export async function removeLeftoverDirectories(
+  survey: Survey,
+  places: NodeLocations,
+): Promise<void> {
   const { founders: initialMembers, directories, leaving = {} } = places;
   const unnamed = foldersOf(survey).filter(({ names }) => {
     return names.length > 0 && names.every(isClaimName);

@@ -19,8 +19,19 @@ import { isAbsolute, join, resolve } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
-import { type Directories, listOf, type Places, pathIn, signpostIn } from './layout.js';
-import { hasRemoved, isKnown, type Known, recordFromLogs } from './logged-members.js';
+import {
+  type Directories,
+  formatNodeList,
+  type NodeLocations,
+  pathIn,
+  signpostIn,
+} from './layout.js';
+import {
+  hasIdentity,
+  hasRemoved,
+  type IdentifiedDirectory,
+  recordFromLogs,
+} from './logged-members.js';
 import {
   type Finding,
   findingIn,
@@ -29,12 +40,12 @@ import {
   type Survey,
 } from './survey.js';
 
-export interface FoundCluster extends Places {
+export interface FoundCluster extends NodeLocations {
   readonly clusterId: string;
   /** The names of the initial members, in their original order. */
   readonly names: readonly NodeId[];
   /** Every directory with this cluster id, including those of removed nodes and renamed copies. */
-  readonly folders: readonly Known[];
+  readonly folders: readonly IdentifiedDirectory[];
   /**
    * Whether the identity files and membership records contradict each other, so that only the logs
    * can tell who the members are.
@@ -60,11 +71,11 @@ export function clustersIn(survey: Survey): FoundCluster[] {
     identity?.nodes ?? membershipRecords[0]?.record?.founders ?? [];
   const families = new Map<string, Finding[]>();
   for (const seed of seeds) {
-    const key = listOf(namesOf(seed));
+    const key = formatNodeList(namesOf(seed));
     families.set(key, [...(families.get(key) ?? []), seed]);
   }
   const all = Array.from(families.values(), (family) => {
-    const [first] = [...leadingNodes(family.filter(isKnown)), ...family];
+    const [first] = [...leadingNodes(family.filter(hasIdentity)), ...family];
     return clusterOf(survey, family, namesOf(first as Finding));
   });
   // Clusters can share a directory only if their initial members have different names. If names
@@ -122,12 +133,13 @@ function clusterOf(
   names: readonly NodeId[],
 ): FoundCluster {
   const firstId = leadingIdOf(seeds);
-  const reached = follow(survey, seeds, firstId);
+  const reached = followRecords(survey, seeds, firstId);
   const isCopy = recordsOf(reached, firstId).some((record) => isCopyOf(survey, record));
   const findings = isCopy ? seeds : reached;
   const clusterId = leadingIdOf(findings);
   const records = recordsOf(findings, clusterId);
-  const isOwn = (folder: Finding): folder is Known => folder.identity?.clusterId === clusterId;
+  const isOwn = (folder: Finding): folder is IdentifiedDirectory =>
+    folder.identity?.clusterId === clusterId;
   const nodes = findings.filter(isOwn);
   const others = foldersOf(survey).filter(({ directory }) => {
     return !nodes.some((node) => node.directory === directory);
@@ -155,7 +167,7 @@ function clusterOf(
  * Locates the nodes of a cluster without a membership record. Initial members for which the options
  * give no path are omitted.
  */
-function initialMembersIn({ root, given }: Survey, names: readonly NodeId[]): Places {
+function initialMembersIn({ root, given }: Survey, names: readonly NodeId[]): NodeLocations {
   const paths = names.flatMap((id) => {
     const path = pathIn(given, id) ?? (root && join(root, id));
     return path === undefined ? [] : [[id, path]];
@@ -168,7 +180,7 @@ function initialMembersIn({ root, given }: Survey, names: readonly NodeId[]): Pl
  * Returns the seeds plus all directories that this cluster's membership records lead to,
  * transitively.
  */
-function follow(survey: Survey, seeds: readonly Finding[], clusterId: string): Finding[] {
+function followRecords(survey: Survey, seeds: readonly Finding[], clusterId: string): Finding[] {
   const findings = [...seeds];
   const seen = new Set(seeds.map(({ directory }) => directory));
   // The loop also visits the findings that it appends.
@@ -198,7 +210,7 @@ function leadingIdOf(findings: readonly Finding[]): string {
   const superseded = all.flatMap(({ supersedes }) => supersedes);
   const counts = ({ clusterId }: { readonly clusterId: string }): boolean =>
     !superseded.includes(clusterId);
-  const known = findings.filter(isKnown).filter(({ identity }) => counts(identity));
+  const known = findings.filter(hasIdentity).filter(({ identity }) => counts(identity));
   return (
     leadingNodes(known)[0]?.identity.clusterId ?? newestOf(all.filter(counts))?.clusterId ?? ''
   );
@@ -233,7 +245,7 @@ function placesOf(
   survey: Survey,
   record: StoredMembership,
   { isCopy }: { readonly isCopy: boolean },
-): Places {
+): NodeLocations {
   const { given, root, isPerNode } = survey;
   const [firstGiven = record.home] = Object.values(given);
   // Nodes with per-node paths may happen to share a parent directory that is not the cluster's

@@ -34,9 +34,9 @@ export async function inSteps(
               steps.next(result),
           (error: unknown) => () => steps.throw(error),
         )
-        .then((goOn) => {
+        .then((resume) => {
           check();
-          return goOn();
+          return resume();
         });
     }
   } finally {

@@ -22,7 +22,7 @@ import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 export type Directories = Readonly<Record<NodeId, string>>;
 
 /** The locations of a cluster's nodes. */
-export interface Places {
+export interface NodeLocations {
   /** The directories of the initial members, including those that have since been removed. */
   readonly founders: Directories;
   /** The directories of the current nodes. */
@@ -36,7 +36,7 @@ export interface Places {
 }
 
 /** What was found on disk when the options were resolved, before the directories were locked. */
-export interface Layout extends Omit<Places, 'directories'> {
+export interface Layout extends Omit<NodeLocations, 'directories'> {
   /** Whether the `dataDir` option gives a separate path for each node. */
   readonly isPerNode: boolean;
   /**
@@ -57,7 +57,7 @@ export interface Layout extends Omit<Places, 'directories'> {
  * Formats node names as a sorted, comma-separated list, for messages and for comparing sets of
  * nodes.
  */
-export function listOf(nodes: readonly NodeId[]): string {
+export function formatNodeList(nodes: readonly NodeId[]): string {
   return [...nodes].sort().join(', ');
 }
 

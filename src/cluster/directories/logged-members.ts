@@ -7,7 +7,7 @@
  *
  * The comparisons rely on joint consensus. Every change of voters passes through a joint
  * configuration, so two configurations that are at most one step apart have a voter list in common
- * (`isNear`). If they have none in common, a change between them has been committed.
+ * (`sharesVoterList`). If they have none in common, a change between them has been committed.
  */
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
@@ -15,19 +15,19 @@ import type { Identity } from '../../storage/descriptions.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
-import { listOf } from './layout.js';
+import { formatNodeList } from './layout.js';
 import type { Finding, StoredLog } from './survey.js';
 
 /** A directory whose identity file could be read. */
-export type Known = Finding & { readonly identity: Identity };
+export type IdentifiedDirectory = Finding & { readonly identity: Identity };
 /** A directory whose identity file and log could both be read. */
-export type Readable = Known & StoredLog;
+export type DirectoryWithLog = IdentifiedDirectory & StoredLog;
 
-export function isKnown<T extends Finding>(folder: T): folder is T & Known {
+export function hasIdentity<T extends Finding>(folder: T): folder is T & IdentifiedDirectory {
   return folder.identity !== undefined;
 }
 
-export function readableAmong(folders: readonly Known[]): Readable[] {
+export function readableAmong(folders: readonly IdentifiedDirectory[]): DirectoryWithLog[] {
   return folders.flatMap((folder) => (folder.log ? { ...folder, ...folder.log } : []));
 }
 
@@ -52,7 +52,9 @@ export function initialMembershipRecord(initialMembers: readonly NodeId[]): Memb
 export function hasChanged(membershipRecord: MembershipRecord | undefined): boolean {
   if (membershipRecord === undefined) return false;
   const { founders: initialMembers, nodes, former, isSettled } = membershipRecord;
-  return !isSettled || former.length > 0 || listOf(nodes) !== listOf(initialMembers);
+  return (
+    !isSettled || former.length > 0 || formatNodeList(nodes) !== formatNodeList(initialMembers)
+  );
 }
 
 /**
@@ -60,7 +62,7 @@ export function hasChanged(membershipRecord: MembershipRecord | undefined): bool
  * member of that log. Returns `undefined` if no log can be read or `newest` is adequate.
  */
 export function recordFromLogs(
-  nodes: readonly Known[],
+  nodes: readonly IdentifiedDirectory[],
   newest: StoredMembership | undefined,
   home: string,
 ): StoredMembership | undefined {
@@ -107,12 +109,14 @@ export function hasRemoved(
 /** Whether the membership record and the most up-to-date log cannot date from the same time. */
 export function contradicts(
   membershipRecord: MembershipRecord,
-  { configuration }: Readable,
+  { configuration }: DirectoryWithLog,
 ): boolean {
   // Check only the new voters. A joint configuration's outgoing voters may include a node that was
   // deleted after the final configuration was committed.
   if (configuration.voters.some((id) => !membershipRecord.nodes.includes(id))) return true;
-  return membershipRecord.isSettled && !isNear(membershipRecord.configuration, configuration);
+  return (
+    membershipRecord.isSettled && !sharesVoterList(membershipRecord.configuration, configuration)
+  );
 }
 
 /**
@@ -122,22 +126,26 @@ export function contradicts(
  * cannot legitimately form such a majority. If they do, they are stale copies and could elect a
  * second leader.
  */
-export function oldCopiesAmong(nodes: readonly Readable[], present: Configuration): Readable[] {
+export function staleCopiesAmong(
+  nodes: readonly DirectoryWithLog[],
+  present: Configuration,
+): DirectoryWithLog[] {
   return nodes.filter((node) => {
-    if (isNear(node.configuration, present)) return false;
+    if (sharesVoterList(node.configuration, present)) return false;
     const lacking = nodes.filter((other) => {
-      const isSame = `${listsOf(other.configuration)}` === `${listsOf(node.configuration)}`;
+      const isSame =
+        `${voterListsOf(other.configuration)}` === `${voterListsOf(node.configuration)}`;
       return isSame || mostUpToDate([node, other]) === node;
     });
     return hasQuorum(node.configuration, (id) => lacking.some((one) => one.identity.nodeId === id));
   });
 }
 
-function listsOf({ voters, outgoing = voters }: Configuration): string[] {
-  return [voters, outgoing].map(listOf);
+function voterListsOf({ voters, outgoing = voters }: Configuration): string[] {
+  return [voters, outgoing].map(formatNodeList);
 }
 
 /** Whether two configurations have a voter list in common, as adjacent configurations do. */
-function isNear(one: Configuration, other: Configuration): boolean {
-  return listsOf(one).some((list) => listsOf(other).includes(list));
+function sharesVoterList(one: Configuration, other: Configuration): boolean {
+  return voterListsOf(one).some((list) => voterListsOf(other).includes(list));
 }

@@ -10,7 +10,7 @@
 import { RaftError } from '../../base/errors.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { clustersIn, type FoundCluster } from './found-clusters.js';
-import { type Directories, homeOf, type Layout, listOf } from './layout.js';
+import { type Directories, formatNodeList, homeOf, type Layout } from './layout.js';
 import { readLogs, type Survey, surveyOf } from './survey.js';
 
 export interface Lookup {
@@ -53,7 +53,7 @@ export function assertUnchanged(survey: Survey, layout: Layout): void {
   const { founders: initialMembers, stored, version = stored?.version ?? 0, isTemporary } = layout;
   if (isTemporary) return;
   const found = clustersIn(survey).find(({ names }) => {
-    return listOf(names) === listOf(Object.keys(initialMembers));
+    return formatNodeList(names) === formatNodeList(Object.keys(initialMembers));
   });
   if ((found?.version ?? 0) <= version) return;
   const directory = homeOf(initialMembers);

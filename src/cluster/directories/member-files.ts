@@ -94,7 +94,7 @@ function invalidDirectory(directory: string, why: string): Error {
  * Creates the files of a new node. The membership record is written first, because it shows which
  * cluster the other files belong to.
  */
-export function* foundNode(
+export function* createNodeFiles(
   fs: FileSystem,
   { directory, identity }: KnownDirectory,
   record: StoredMembership,
@@ -115,7 +115,7 @@ export function* foundNode(
  * this node's. Those two files are deleted last. The record is kept if it is one of the
  * `signposts`, the copies through which the application's options lead to the cluster.
  */
-export function* deleteNode(
+export function* deleteNodeFiles(
   fs: FileSystem,
   directory: string,
   { clusterId, nodeId }: Pick<Identity, 'clusterId' | 'nodeId'>,

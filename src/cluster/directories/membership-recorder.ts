@@ -33,9 +33,9 @@ import { storageFailure } from '../../storage/storage-error.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
 import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
 import { initialMembershipRecord } from './logged-members.js';
-import { deleteNode, foundNode } from './member-files.js';
+import { createNodeFiles, deleteNodeFiles } from './member-files.js';
 import { membershipRecordOf } from './stored-membership.js';
-import { failureOf } from './upgrade.js';
+import { catchError } from './upgrade.js';
 
 export class MembershipRecorder {
   clusterId = '';
@@ -76,7 +76,7 @@ export class MembershipRecorder {
    */
   *refresh(fs: FileSystem): Generator<void> {
     if (this.#record === undefined || this.#layout.isTemporary) return;
-    yield* failureOf(this.record(fs, this.#record));
+    yield* catchError(this.record(fs, this.#record));
   }
 
   /**
@@ -90,20 +90,22 @@ export class MembershipRecorder {
     if (this.#leaving.size === 0) return;
     const kept = signpostsOf(this.#layout.founders);
     for (const [nodeId, directory] of this.#leaving) {
-      yield* failureOf(deleteNode(fs, directory, { clusterId: this.clusterId, nodeId }, kept));
+      yield* catchError(
+        deleteNodeFiles(fs, directory, { clusterId: this.clusterId, nodeId }, kept),
+      );
       this.onDeleted(nodeId, directory);
     }
     this.#leaving.clear();
-    yield* failureOf(this.#write(fs, membershipRecord));
+    yield* catchError(this.#write(fs, membershipRecord));
   }
 
   /**
    * Writes a first record, listing the initial members, if the cluster has none. Ignores disk
    * errors.
    */
-  *showInitialMembers(fs: FileSystem): Generator<void> {
+  *recordInitialMembers(fs: FileSystem): Generator<void> {
     if (this.#record !== undefined || this.#layout.isTemporary) return;
-    yield* failureOf(this.#write(fs, initialMembershipRecord(this.initialMembers)));
+    yield* catchError(this.#write(fs, initialMembershipRecord(this.initialMembers)));
   }
 
   *#write(fs: FileSystem, membershipRecord: MembershipRecord): Generator<void> {
@@ -111,11 +113,11 @@ export class MembershipRecorder {
     this.#version = record.version;
     const failures = new Map<NodeId, unknown>();
     for (const [nodeId, directory] of this.#nodes) {
-      const failure = yield* failureOf(this.#writeTo(fs, { nodeId, directory }, record));
+      const failure = yield* catchError(this.#writeTo(fs, { nodeId, directory }, record));
       if (failure !== undefined) failures.set(nodeId, storageFailure(failure, writing, directory));
     }
     for (const signpost of signpostsOf(this.#layout.founders)) {
-      yield* failureOf(putSignpost(fs, signpost, record));
+      yield* catchError(putSignpost(fs, signpost, record));
     }
     if (
       !hasQuorum(membershipRecord.configuration, (id) => this.#nodes.has(id) && !failures.has(id))
@@ -148,7 +150,12 @@ export class MembershipRecorder {
       // `dataDir` once the nodes there are gone.
       const signposts = this.#layout.isPerNode ? [] : signpostsOf(this.#layout.founders);
       for (const signpost of signposts) yield* putSignpost(fs, signpost, record);
-      yield* foundNode(fs, { directory, identity: { ...model, nodeId } }, record, this.#storage);
+      yield* createNodeFiles(
+        fs,
+        { directory, identity: { ...model, nodeId } },
+        record,
+        this.#storage,
+      );
     } catch (error) {
       const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((id) => id !== nodeId);
       const before = {
@@ -156,7 +163,7 @@ export class MembershipRecorder {
         nodes: others(membershipRecord.nodes),
         tentative: others(membershipRecord.tentative),
       };
-      yield* failureOf(this.remove(fs, nodeId, before));
+      yield* catchError(this.remove(fs, nodeId, before));
       throw storageFailure(error, 'founding its node', directory);
     }
   }

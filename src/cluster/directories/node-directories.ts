@@ -43,15 +43,21 @@ import type { MembershipRecord } from '../membership/membership-record.js';
 import {
   type Decision,
   decide,
-  evaluate,
+  evaluateNodes,
   initialVerdictOf,
   type NodeVerdict,
   type Verdicts,
 } from './decision.js';
-import { sweepFormerNodes } from './former-nodes.js';
+import { removeLeftoverDirectories } from './former-nodes.js';
 import { inSteps } from './in-steps.js';
-import { commonParentOf, type Directories, type Layout, type Places, pathIn } from './layout.js';
-import { hasChanged, isKnown } from './logged-members.js';
+import {
+  commonParentOf,
+  type Directories,
+  type Layout,
+  type NodeLocations,
+  pathIn,
+} from './layout.js';
+import { hasChanged, hasIdentity } from './logged-members.js';
 import { assertUnchanged, surveyAt } from './lookup.js';
 import { assertUnused, newDirectoryOf } from './member-files.js';
 import { MembershipRecorder } from './membership-recorder.js';
@@ -59,11 +65,11 @@ import { isCodecOf, recordedCodec } from './stored-codec.js';
 import { initialLimitsOf, replayFormatOf } from './stored-limits.js';
 import { findingIn, readLogs, type Survey } from './survey.js';
 import {
-  catchUp,
-  failureOf,
+  catchError,
   hasMissedUpgrade,
   resumeAll,
   type UpgradeOptions,
+  upgradeLateNode,
   upgradeNodes,
 } from './upgrade.js';
 
@@ -109,7 +115,7 @@ export class NodeDirectories {
   onLost: (nodeId: NodeId, error: RaftError) => void = () => {};
   readonly #options: NodeDirectoryOptions;
   readonly #layout: Layout;
-  readonly #keeper: MembershipRecorder;
+  readonly #recorder: MembershipRecorder;
   readonly #removal = new GradualRemoval();
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, DirectoryLock>();
@@ -127,25 +133,25 @@ export class NodeDirectories {
   constructor(options: NodeDirectoryOptions) {
     this.#options = options;
     this.#layout = options.layout ?? { founders: options.directories, isPerNode: true };
-    this.#keeper = new MembershipRecorder(this.#layout, options.directories, options.storage);
-    this.#keeper.onDeleted = (nodeId, directory) => this.#forget(nodeId, directory);
+    this.#recorder = new MembershipRecorder(this.#layout, options.directories, options.storage);
+    this.#recorder.onDeleted = (nodeId, directory) => this.#forget(nodeId, directory);
   }
 
   get directories(): Directories {
-    return this.#keeper.directories;
+    return this.#recorder.directories;
   }
 
   get #names(): readonly NodeId[] {
     return Object.keys(this.directories);
   }
 
-  get #places(): Places {
+  get #places(): NodeLocations {
     return { ...this.#layout, directories: this.directories };
   }
 
   /** The id of the cluster, available once the directories are open. */
   get clusterId(): string {
-    return this.#keeper.clusterId;
+    return this.#recorder.clusterId;
   }
 
   /** The codec that is recorded in the directories. */
@@ -187,7 +193,7 @@ export class NodeDirectories {
     if (early.kind === 'refuse' && early.error.details.option === 'nodes') throw early.error;
     // Lock existing directories first, and create missing ones only if that succeeds.
     const isMissing = (id: NodeId): number =>
-      Number(!isKnown(findingIn(survey, this.directories[id] ?? '')));
+      Number(!hasIdentity(findingIn(survey, this.directories[id] ?? '')));
     for (const nodeId of this.#names.toSorted((a, b) => isMissing(a) - isMissing(b))) {
       await this.#take(nodeId);
       const failure = this.#failures.get(nodeId);
@@ -195,7 +201,7 @@ export class NodeDirectories {
     }
     this.#footprint?.recordLocked(restoredIndex);
     await inSteps((fs) => this.admitAll(fs));
-    await sweepFormerNodes(survey, this.#places);
+    await removeLeftoverDirectories(survey, this.#places);
   }
 
   /**
@@ -203,9 +209,9 @@ export class NodeDirectories {
    * then find all nodes from any one, even if a disk is lost. Call this after the nodes have
    * started.
    */
-  async showPaths(): Promise<void> {
+  async recordPaths(): Promise<void> {
     if (commonParentOf(this.#layout.founders) !== undefined) return;
-    await this.#inTurn(() => this.#asOwner((fs) => this.#keeper.showInitialMembers(fs)));
+    await this.#enqueue(() => this.#asOwner((fs) => this.#recorder.recordInitialMembers(fs)));
   }
 
   /**
@@ -236,12 +242,14 @@ export class NodeDirectories {
     dataDir: string | undefined,
     membershipRecord: MembershipRecord,
   ): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const directory = newDirectoryOf({ nodeId, dataDir }, this.#layout, this.directories);
       try {
         await this.#lock(nodeId, directory);
         assertUnused(directory);
-        await this.#asOwner((fs) => this.#keeper.add(fs, { nodeId, directory }, membershipRecord));
+        await this.#asOwner((fs) =>
+          this.#recorder.add(fs, { nodeId, directory }, membershipRecord),
+        );
       } catch (error) {
         this.#forget(nodeId, directory);
         throw error;
@@ -256,7 +264,7 @@ export class NodeDirectories {
    * voters has it.
    */
   record(membershipRecord: MembershipRecord): Promise<void> {
-    return this.#inTurn(() => this.#asOwner((fs) => this.#keeper.record(fs, membershipRecord)));
+    return this.#enqueue(() => this.#asOwner((fs) => this.#recorder.record(fs, membershipRecord)));
   }
 
   /**
@@ -264,11 +272,11 @@ export class NodeDirectories {
    * does.
    */
   remove(nodeId: NodeId, membershipRecord: MembershipRecord): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await Promise.allSettled([this.#taking.get(nodeId)]);
       const directory = pathIn(this.directories, nodeId);
       const remove = (): Promise<void> =>
-        this.#asOwner((fs) => this.#keeper.remove(fs, nodeId, membershipRecord));
+        this.#asOwner((fs) => this.#recorder.remove(fs, nodeId, membershipRecord));
       if (directory === undefined) await remove();
       else
         await this.#removal.run(directory, remove).finally(() => this.#forget(nodeId, directory));
@@ -285,7 +293,7 @@ export class NodeDirectories {
       if (identity) writeIdentity(fs, directory, { ...identity, divergedAt });
       yield;
     };
-    return this.#inTurn(() => this.#asOwner((fs) => mark(fs, this.of(nodeId)?.directory)));
+    return this.#enqueue(() => this.#asOwner((fs) => mark(fs, this.of(nodeId)?.directory)));
   }
 
   #forget(nodeId: NodeId, directory: string): void {
@@ -306,7 +314,7 @@ export class NodeDirectories {
     });
   }
 
-  #inTurn(change: () => Promise<void>): Promise<void> {
+  #enqueue(change: () => Promise<void>): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed());
     const done = this.#changing.then(change);
     this.#changing = done.catch(() => undefined);
@@ -385,7 +393,7 @@ export class NodeDirectories {
     assertUnchanged(survey, this.#layout);
     survey = yield* this.#resume(fs, survey, this.#names);
     const first = decide(survey, this.#places, this.#failures);
-    if (first.kind === 'bootstrap') return yield* this.#found(fs, first.clusterId);
+    if (first.kind === 'bootstrap') return yield* this.#bootstrap(fs, first.clusterId);
     let decision = verdictsOf(first);
     this.#checkOptions(decision.leading);
     const { upgrade, storage } = this.#options;
@@ -399,26 +407,28 @@ export class NodeDirectories {
       decision = verdictsOf(decide(survey, this.#places, this.#failures));
     }
     const { leading, clusterId } = decision;
-    this.#keeper.clusterId = clusterId;
+    this.#recorder.clusterId = clusterId;
     this.initialLimits = initialLimitsOf(leading.map(({ identity }) => identity));
     this.replayFormat = replayFormatOf(leading.map(({ identity }) => identity));
     this.#codec = recordedCodec(leading) ?? this.#provenCodec(fs, leading);
     survey = yield* this.#catchUp(fs, survey, this.#names);
     // Read the logs also if a node lacks its files: it may be an initial member that was removed,
     // with all membership records lost since.
-    const known = Object.values(this.directories).map((path) => isKnown(findingIn(survey, path)));
+    const known = Object.values(this.directories).map((path) =>
+      hasIdentity(findingIn(survey, path)),
+    );
     if (hasChanged(this.#layout.stored) || known.includes(false)) {
       survey = yield* readLogs(fs, survey, Object.values(this.directories));
     }
     decision = verdictsOf(decide(survey, this.#places, this.#failures));
     if (decision.kind === 'recover') throw decision.error;
     for (const node of decision.nodes) yield* this.#admit(fs, node);
-    yield* this.#keeper.refresh(fs);
+    yield* this.#recorder.refresh(fs);
     // Release 0.2.0 cannot read the node names in a newer identity file. Unless a node is named
     // `n1`, it would bootstrap an empty cluster next to them. A membership record directs it to
     // this cluster.
     const isUpgrade = leading.some(({ identity }) => identity.format === sharedFormat);
-    if (isUpgrade && !this.#names.includes('n1')) yield* this.#keeper.showInitialMembers(fs);
+    if (isUpgrade && !this.#names.includes('n1')) yield* this.#recorder.recordInitialMembers(fs);
   }
 
   /** Repeats the checks of `admitAll` for a single node while the cluster is running. */
@@ -426,7 +436,7 @@ export class NodeDirectories {
     const directory = this.directories[nodeId] ?? '';
     let survey = yield* this.#resume(fs, this.#survey(fs), [nodeId]);
     survey = yield* this.#catchUp(fs, survey, [nodeId]);
-    const { clusterId, initialMembers, recorded } = this.#keeper;
+    const { clusterId, initialMembers, recorded } = this.#recorder;
     const present =
       hasChanged(recorded) && recorded?.isSettled ? recorded.configuration : undefined;
     // Stale copies are dangerous only as a group, so include the other nodes that are still down.
@@ -436,7 +446,7 @@ export class NodeDirectories {
     const found = down.map((id, at) =>
       initialVerdictOf(survey, id, paths[at] ?? '', this.#failures),
     );
-    const nodes = evaluate(survey, found, { clusterId, founders: initialMembers, present });
+    const nodes = evaluateNodes(survey, found, { clusterId, founders: initialMembers, present });
     for (const node of nodes) if (node.directory === directory) yield* this.#admit(fs, node);
   }
 
@@ -494,7 +504,7 @@ export class NodeDirectories {
    * affects only its own node.
    */
   *#catchUp(fs: FileSystem, survey: Survey, ids: readonly NodeId[]): Generator<void, Survey> {
-    const known = this.#usable(survey).filter(isKnown);
+    const known = this.#usable(survey).filter(hasIdentity);
     let hasWritten = false;
     for (const node of known) {
       const { nodeId, directory } = node;
@@ -504,7 +514,9 @@ export class NodeDirectories {
       });
       if (upgraded.length === 0) continue;
       hasWritten = true;
-      const failure = yield* failureOf(catchUp(fs, node, upgraded, this.#options.storage ?? {}));
+      const failure = yield* catchError(
+        upgradeLateNode(fs, node, upgraded, this.#options.storage ?? {}),
+      );
       if (failure === undefined) continue;
       this.#failures.set(
         nodeId,
@@ -518,9 +530,9 @@ export class NodeDirectories {
    * Bootstraps a new cluster in two passes. Every directory gets a `founding` identity and an empty
    * log before any of them is marked as `founded`.
    */
-  *#found(fs: FileSystem, clusterId = this.#options.newClusterId): Generator<void> {
+  *#bootstrap(fs: FileSystem, clusterId = this.#options.newClusterId): Generator<void> {
     const { codec } = this.#options;
-    this.#keeper.clusterId = clusterId;
+    this.#recorder.clusterId = clusterId;
     this.#codec = codec;
     const identityOf = (nodeId: NodeId, state: Identity['state']): Identity => {
       return { format: dataFormat, clusterId, nodeId, nodes: this.#names, state, codec };

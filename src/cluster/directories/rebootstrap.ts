@@ -20,9 +20,9 @@ import type { MembershipRecord } from '../membership/membership-record.js';
 import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
 import { putSignpost } from './membership-recorder.js';
 import { membershipRecordOf } from './stored-membership.js';
-import { failureOf, type NodeReplacement, replaceNodes } from './upgrade.js';
+import { catchError, type NodeReplacement, replaceNodes } from './upgrade.js';
 
-export interface Refounding {
+export interface RebootstrapPlan {
   readonly layout: Pick<Layout, 'founders' | 'stored'>;
   readonly membershipRecord: MembershipRecord;
   /**
@@ -36,9 +36,9 @@ export interface Refounding {
  * Replaces the files of all nodes with `contents` plus a configuration entry. The caller must hold
  * the directory locks. Throws `RAFT_STORAGE_FAILED`.
  */
-export function* refound(
+export function* rebootstrap(
   fs: FileSystem,
-  { layout: { founders: initialMembers, stored }, membershipRecord, nodes }: Refounding,
+  { layout: { founders: initialMembers, stored }, membershipRecord, nodes }: RebootstrapPlan,
   contents: NodeContents,
 ): Generator<void> {
   const { clusterId = '', formerClusterId = stored?.clusterId } = nodes[0]?.identity ?? {};
@@ -67,7 +67,7 @@ export function* refound(
   // Update the signposts (the record's copies on the paths that the options name). Errors are
   // harmless: the old ones lead to the same directories, and the next start rewrites them.
   for (const signpost of signpostsOf(initialMembers)) {
-    yield* failureOf(putSignpost(fs, signpost, record));
+    yield* catchError(putSignpost(fs, signpost, record));
   }
 }
 

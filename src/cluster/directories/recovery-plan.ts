@@ -16,7 +16,12 @@ import { votersMax } from '../membership/plan.js';
 import { decide } from './decision.js';
 import { type FoundCluster, foldersOf } from './found-clusters.js';
 import { type Directories, pathIn } from './layout.js';
-import { type Known, type Readable, readableAmong, votersOf } from './logged-members.js';
+import {
+  type DirectoryWithLog,
+  type IdentifiedDirectory,
+  readableAmong,
+  votersOf,
+} from './logged-members.js';
 import { lookUp } from './lookup.js';
 import { rivalRecoveries } from './rival-recoveries.js';
 import { type Finding, findingIn, type Survey } from './survey.js';
@@ -34,9 +39,9 @@ export interface Remains extends FoundCluster {
 
 export interface RecoveryPlan {
   readonly remains: Remains;
-  readonly survivors: readonly Readable[];
+  readonly survivors: readonly DirectoryWithLog[];
   /** The directory whose log all survivors get. It may be a copy, or belong to a removed node. */
-  readonly source: Readable;
+  readonly source: DirectoryWithLog;
   /** For each node that is not a survivor, the reason why it cannot take part. */
   readonly lost: ReadonlyMap<NodeId, string>;
   /** Whether the cluster can open and elect a leader without a recovery. */
@@ -92,7 +97,7 @@ export function planRecovery(remains: Remains): RecoveryPlan {
   if (inPlace.length === 0 && expected !== source.directory) throw misplaced(source, expected);
   const ids = survivors.map(idOf);
   const absent = Object.entries(directories).filter(([id]) => !ids.includes(id));
-  const lost = new Map(absent.map(([id, path]) => [id, absenceOf(findingIn(survey, path))]));
+  const lost = new Map(absent.map(([id, path]) => [id, describeLoss(findingIn(survey, path))]));
   const hasMajority = decide(survey, remains).kind === 'open';
   const { tentative = [], former = initialMembers } = stored ?? {};
   const { configuration } = source;
@@ -103,7 +108,7 @@ export function planRecovery(remains: Remains): RecoveryPlan {
   return { remains, survivors, source, lost, hasMajority, membershipRecord };
 }
 
-function idOf({ identity }: Known): NodeId {
+function idOf({ identity }: IdentifiedDirectory): NodeId {
   return identity.nodeId;
 }
 
@@ -129,7 +134,7 @@ function membersOf(
 }
 
 /** Describes why a directory has no usable node. */
-function absenceOf({ directory, identity, error, logError = error }: Finding): string {
+function describeLoss({ directory, identity, error, logError = error }: Finding): string {
   // Keep only the first sentence. The rest is advice on repairing a single node, which does not
   // help here.
   if (logError !== undefined) return logError.message.split('. ')[0] ?? '';
@@ -154,7 +159,10 @@ function noSurvivor(directories: Directories): RaftError {
  * The error for a sole log in the wrong place. A start looks for an initial member only at the path
  * that the options give.
  */
-function misplaced({ directory, identity: { nodeId } }: Known, expected: string): RaftError {
+function misplaced(
+  { directory, identity: { nodeId } }: IdentifiedDirectory,
+  expected: string,
+): RaftError {
   const message =
     `the only log that can be read is in ${directory}, where no start looks for ${nodeId}. ` +
     `Move that folder to ${expected}, in place of what is there, and run this again`;

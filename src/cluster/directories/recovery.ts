@@ -12,7 +12,7 @@ import { skipEntry } from '../../state-machine/commands/revision-skip.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { whyLocked } from '../../storage/owner/lock.js';
-import { endingWith, refound } from './rebootstrap.js';
+import { endingWith, rebootstrap } from './rebootstrap.js';
 import type { RecoveryPlan, Remains } from './recovery-plan.js';
 
 /** Rejects with `RAFT_STORAGE_LOCKED` if a process is running one of the nodes. Writes nothing. */
@@ -82,7 +82,7 @@ export function* recover(
     ...[source, ...survivors].map(({ contents }) => contents.currentTerm),
   );
   const skip = skipEntry({ index: source.contents.last.index, term: currentTerm + 1 }, wallClockMs);
-  yield* refound(
+  yield* rebootstrap(
     fs,
     { layout: remains, membershipRecord, nodes },
     endingWith(source.contents, skip),

@@ -9,7 +9,7 @@
 import { RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { seedsOf } from './found-clusters.js';
-import { listOf } from './layout.js';
+import { formatNodeList } from './layout.js';
 import type { Survey } from './survey.js';
 
 /**
@@ -22,15 +22,15 @@ export function rivalRecoveries(
 ): RaftError | undefined {
   const traces = seedsOf(survey).flatMap(({ directory, membershipRecords: [file] }) => {
     const record = file?.record;
-    return record && listOf(record.founders) === listOf(initialMembers)
+    return record && formatNodeList(record.founders) === formatNodeList(initialMembers)
       ? { directory, ...record }
       : [];
   });
   const superseded = traces.flatMap(({ supersedes }) => supersedes);
-  const heirs = traces.filter(({ clusterId }) => !superseded.includes(clusterId));
+  const successors = traces.filter(({ clusterId }) => !superseded.includes(clusterId));
   const rivals: Record<string, string[]> = {};
-  for (const { clusterId, supersedes, directory } of heirs) {
-    const hasRival = heirs.some((other) => {
+  for (const { clusterId, supersedes, directory } of successors) {
+    const hasRival = successors.some((other) => {
       return (
         other.clusterId !== clusterId && other.supersedes.some((id) => supersedes.includes(id))
       );

@@ -18,10 +18,10 @@ import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import type { ClusterOptions } from '../options.js';
-import { allLost } from './decision.js';
+import { allNodesLostError } from './decision.js';
 import { foldersOf } from './found-clusters.js';
 import { type Directories, pathIn } from './layout.js';
-import { isKnown, type Known } from './logged-members.js';
+import { hasIdentity, type IdentifiedDirectory } from './logged-members.js';
 import { type Lookup, lookUp } from './lookup.js';
 import { recordedCodec } from './stored-codec.js';
 import { recordedLimits } from './stored-limits.js';
@@ -41,7 +41,7 @@ export interface StoredCluster {
   /** The directory of one of the nodes. */
   readonly directory: string;
   /** The nodes whose identity file could be read. */
-  readonly nodes: readonly Known[];
+  readonly nodes: readonly IdentifiedDirectory[];
   /**
    * Whether `directory` is the only known node directory. If so, the cluster can be joined while it
    * is running, but not opened.
@@ -89,11 +89,11 @@ export function clusterIn(path: string): StoredCluster | undefined {
   rejectNewerFiles(fs, Object.values(cluster.directories));
   const found = Object.entries(cluster.directories).flatMap(([id, directory]) => {
     const node = findingIn(survey, directory);
-    return isKnown(node) && node.identity.nodeId === id ? [node] : [];
+    return hasIdentity(node) && node.identity.nodeId === id ? [node] : [];
   });
   const nodes = leadingNodes(found);
   const [first] = nodes;
-  if (first === undefined) throw damageIn(survey) ?? allLost(cluster);
+  if (first === undefined) throw damageIn(survey) ?? allNodesLostError(cluster);
   // Merge the state machine names of all nodes, because a node that missed a start may lack a state
   // machine or its name.
   const recorded = nodes.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
@@ -121,7 +121,7 @@ export function clusterIn(path: string): StoredCluster | undefined {
  */
 function joinedAt(path: string, node: Finding): StoredCluster {
   const { directory } = node;
-  if (isKnown(node)) {
+  if (hasIdentity(node)) {
     const { nodeId, nodes, codec, machines = {} } = node.identity;
     const paths = nodes.map((id) => [id, id === nodeId ? directory : join(directory, '?', id)]);
     const dataDir = Object.fromEntries(paths);
@@ -154,7 +154,7 @@ function assertEmpty(path: string, survey: Survey): undefined {
   }
   const damage = damageIn(survey);
   if (damage !== undefined) throw damage;
-  const strays = leadingNodes(foldersOf(survey).filter(isKnown));
+  const strays = leadingNodes(foldersOf(survey).filter(hasIdentity));
   if (strays.length === 0) return undefined;
   const found = strays.map(({ identity, directory }) => `${identity.nodeId} in ${directory}`);
   const expected =

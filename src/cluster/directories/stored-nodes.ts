@@ -11,16 +11,16 @@ import { checkOption, integer } from '../../base/options/options.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { hasData } from '../../storage/directory/restore.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { withinProcess } from '../fitting.js';
+import { fitToProcess } from '../fitting.js';
 import {
   type ClusterOptions,
   type ResolvedOptions,
   resolveOptions,
   withDefaults,
 } from '../options.js';
-import { otherNodes } from './decision.js';
+import { nodeMismatchError } from './decision.js';
 import type { FoundCluster } from './found-clusters.js';
-import { type Directories, homeOf, listOf } from './layout.js';
+import { type Directories, formatNodeList, homeOf } from './layout.js';
 import { lookUp } from './lookup.js';
 import { findingIn } from './survey.js';
 
@@ -48,7 +48,7 @@ export function resolveStored(
   const { survey, clusters } = lookUp(fs, dataDir);
   const changed = changedClusterOf(given, clusters);
   const options = changed
-    ? withPresentNodes(given, changed)
+    ? withCurrentNodes(given, changed)
     : resolveOptions(withStoredNodes(given, clusters));
   const known = Object.values(options.dataDir ?? {}).flatMap((directory) => {
     const { identity } = findingIn(survey, directory);
@@ -59,7 +59,7 @@ export function resolveStored(
 }
 
 /** Validates the options against the initial members, and then substitutes the current nodes. */
-function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): ResolvedOptions {
+function withCurrentNodes(given: ClusterOptions, changed: ChangedCluster): ResolvedOptions {
   const { stored, founders: initialMembers, directories, leaving } = changed;
   if (given.restoreFrom != null) throw hasData(homeOf(initialMembers));
   const { nodes } = stored;
@@ -80,7 +80,7 @@ function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): Resol
       leaving,
     },
   };
-  return withinProcess({ ...options, ...present }, given);
+  return fitToProcess({ ...options, ...present }, given);
 }
 
 /**
@@ -105,7 +105,9 @@ function changedClusterOf(
   if (size == null && nodes == null) return unnamed;
   const isList = Array.isArray(nodes) && (size ?? nodes.length) === nodes.length;
   const present = isList
-    ? all.find((cluster) => namingsOf(cluster).some((ids) => listOf(ids) === listOf(nodes)))
+    ? all.find((cluster) =>
+        namingsOf(cluster).some((ids) => formatNodeList(ids) === formatNodeList(nodes)),
+      )
     : undefined;
   if (present !== undefined) return present;
   const count = (size ?? nodes) === (nodes ?? size) ? (size ?? nodes) : undefined;
@@ -114,7 +116,9 @@ function changedClusterOf(
     ...(size != null && { size }),
     ...(nodes != null && { nodes }),
   }).nodes;
-  const bootstrapped = all.find(({ stored }) => listOf(stored.founders) === listOf(named));
+  const bootstrapped = all.find(
+    ({ stored }) => formatNodeList(stored.founders) === formatNodeList(named),
+  );
   if (bootstrapped !== undefined) return bootstrapped;
   // Clusters whose nodes have different names can share a directory, so only an overlap is an
   // error.
@@ -123,7 +127,7 @@ function changedClusterOf(
   });
   if (near === undefined) return undefined;
   if (given.restoreFrom != null) return near;
-  throw otherNodes(named, homeOf(near.founders), near.stored.nodes);
+  throw nodeMismatchError(named, homeOf(near.founders), near.stored.nodes);
 }
 
 /** Returns the lists of names that the `nodes` option may use for the current nodes. */

@@ -104,7 +104,8 @@ export function surveyOf(
   const bases = [root ?? [], Object.values(given)[0] ?? []].flat();
   // The loop also visits the findings that it adds.
   for (const { membershipRecords } of findings.values()) {
-    for (const { record } of membershipRecords) if (record) leadsOf(record, bases).forEach(read);
+    for (const { record } of membershipRecords)
+      if (record) candidatePathsOf(record, bases).forEach(read);
   }
   return { given, root, isPerNode, findings };
 }
@@ -189,7 +190,7 @@ function membershipRecordAt(fs: FileSystem, path: string): MembersFile {
  * Returns the paths where a record's nodes are, or would be if the `dataDir` had been moved or
  * copied to one of `bases`.
  */
-function leadsOf(record: StoredMembership, bases: readonly string[]): string[] {
+function candidatePathsOf(record: StoredMembership, bases: readonly string[]): string[] {
   const { home, paths, founders: initialMembers, nodes, leaving } = record;
   return [home, ...bases].flatMap((base) => [
     base,

@@ -55,7 +55,7 @@ export function* replaceNodes(
   try {
     for (const node of nodes) yield* at(node.directory, stage(fs, node, contents));
   } catch (error) {
-    for (const { directory } of nodes) yield* failureOf(discardStaged(fs, directory));
+    for (const { directory } of nodes) yield* catchError(discardStaged(fs, directory));
     throw error;
   }
   for (const { directory, former } of nodes) {
@@ -80,7 +80,7 @@ export function* resumeAll(
     const { directory, identity } = node;
     if (!isInterrupted(node, all)) continue;
     const steps = identity?.state === 'replacing' ? finish(fs, directory) : commit(fs, directory);
-    results.set(directory, yield* failureOf(at(directory, steps)));
+    results.set(directory, yield* catchError(at(directory, steps)));
   }
   return results;
 }
@@ -168,7 +168,7 @@ export function hasMissedUpgrade(identity: Identity, upgraded: Identity): boolea
  * This is safe because every upgraded node has all that was committed in format 1, and this node
  * has never voted in the upgraded cluster.
  */
-export function* catchUp(
+export function* upgradeLateNode(
   fs: FileSystem,
   { directory, identity: former }: KnownDirectory,
   upgraded: readonly KnownDirectory[],
@@ -181,15 +181,15 @@ export function* catchUp(
   }
   let failure: unknown;
   for (const source of upgraded) {
-    failure = yield* failureOf(copy(source));
+    failure = yield* catchError(copy(source));
     if (failure === undefined) return yield* at(directory, commit(fs, directory));
   }
-  yield* failureOf(discardStaged(fs, directory));
+  yield* catchError(discardStaged(fs, directory));
   throw failure;
 }
 
 /** Runs a generator to completion, and returns its error instead of throwing it. */
-export function* failureOf(steps: Generator<void>): Generator<void, unknown> {
+export function* catchError(steps: Generator<void>): Generator<void, unknown> {
   try {
     yield* steps;
     return undefined;

@@ -15,18 +15,18 @@ import type { DiskFaults } from '../../storage/file-system/faulty.js';
 
 export type { DiskFaults };
 
-const chance = optional(decimal({ min: 0, max: 1 }));
+const probability = optional(decimal({ min: 0, max: 1 }));
 
 export const diskFaultOptions: OptionTable<DiskFaults> = {
   // Each disk gets its own seed, counting up from this one.
   seed: optional(integer({ min: 0, max: 2 ** 32 - 1 })),
-  errorChance: chance,
-  fullChance: chance,
+  errorChance: probability,
+  fullChance: probability,
   freeBytes: optional(integer({ min: 0 })),
-  flipChance: chance,
-  misdirectChance: chance,
+  flipChance: probability,
+  misdirectChance: probability,
   silentMax: optional(integer({ min: 0 })),
-  stallChance: chance,
+  stallChance: probability,
   stallMs: optional(decimal({ min: 0, max: 86_400_000 })),
 };
 

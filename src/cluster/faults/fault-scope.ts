@@ -37,7 +37,7 @@ const kindOption = oneOf([...raftKinds, ...Object.values(clientFrame).map(frameN
 const formerKinds: ReadonlyMap<unknown, string> = new Map([['read-reply', 'part-of-reply']]);
 
 /** Returns the rule with old kind names replaced by the current ones. */
-export function withPresentKinds<T extends Pick<Rule, 'kinds'>>(rule: T): T {
+export function withCurrentKinds<T extends Pick<Rule, 'kinds'>>(rule: T): T {
   const kinds = rule?.kinds;
   if (!Array.isArray(kinds) || !kinds.some((kind) => formerKinds.has(kind))) return rule;
   return { ...rule, kinds: kinds.map((kind) => formerKinds.get(kind) ?? kind) };

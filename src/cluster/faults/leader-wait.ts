@@ -9,7 +9,7 @@ import { isRaftError, RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import type { NodeStatus } from '../../status/status.js';
 import type { Assembly } from '../assembly.js';
-import type { Reach } from '../membership/host.js';
+import type { Connectivity } from '../membership/host.js';
 import { electable } from '../membership/majority.js';
 import type { ClusterObserver } from '../observer.js';
 import type { Waits } from '../waits.js';
@@ -30,7 +30,7 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
     return await waits.until('a leader', { timeoutMs, signal: undefined }, () => {
       const { leaderId, nodes, configuration } = observer.status();
       if (leaderId !== undefined) return leaderId;
-      if (electable(reachOf(assembly, nodes), configuration).length > 0) return undefined;
+      if (electable(connectivityOf(assembly, nodes), configuration).length > 0) return undefined;
       throw noLeader('no majority of the nodes runs and is connected; resume, restart or heal');
     });
   } catch (error) {
@@ -43,7 +43,10 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
  * Describes which nodes can reach each other. Only partitions count as cuts, not rules or lossy
  * links.
  */
-export function reachOf({ networkFaults }: Assembly, nodes: readonly NodeStatus[]): Reach {
+export function connectivityOf(
+  { networkFaults }: Assembly,
+  nodes: readonly NodeStatus[],
+): Connectivity {
   const cut = networkFaults.all.flatMap(({ effect }) =>
     effect.kind === 'partition' ? effect.links : [],
   );

@@ -44,7 +44,7 @@ import type { ClusterEvent } from '../../status/event.js';
 import type { FaultEffect, HeldMessage, SeenMessage } from '../../status/network-status.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
-import { isLimited } from '../reservation.js';
+import { isAddressSpaceLimited } from '../reservation.js';
 import { threadUrl } from '../thread-text.js';
 import type { WithClients } from './client-objects.js';
 import { FaultResolver } from './fault-resolver.js';
@@ -130,8 +130,8 @@ export class NetworkFaults {
       kindOf: frameName,
       contentOf: decodeMessage,
       threadSpec: () => (threads === 0 ? undefined : routerThread()),
-      onChange: () => this.#silent.review(this.#network),
-      onSeen: (seen) => this.#show(seen),
+      onChange: () => this.#silent.update(this.#network),
+      onSeen: (seen) => this.#notifyViewers(seen),
     });
     this.#slowMotion = new SlowMotion(this.#network, supervisor.space.clock, options.options);
   }
@@ -147,7 +147,7 @@ export class NetworkFaults {
    */
   handleEvent(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') this.#silent.leaderId = event.nodeId;
-    if ('nodeId' in event || 'configuration' in event) this.#silent.review(this.#network);
+    if ('nodeId' in event || 'configuration' in event) this.#silent.update(this.#network);
   }
 
   /**
@@ -208,15 +208,15 @@ export class NetworkFaults {
     return this.#resolver.nodes(who, leaderId);
   }
 
-  /** Installs a partition. `standardName` is its name if the options do not set one. */
+  /** Installs a partition. `defaultName` is its name if the options do not set one. */
   partition(
     given: WithClients<PartitionShape>,
     options: PartitionOptions = {},
-    standardName?: string,
+    defaultName?: string,
   ): Fault {
     const { mode } = checkOptions(partitionOptions, options, 'partition');
     const { shape, links } = this.#resolver.partition(given);
-    const name = options.name ?? standardName ?? `partition ${shape.kind}`;
+    const name = options.name ?? defaultName ?? `partition ${shape.kind}`;
     const installed = this.#network.partition(links, { mode, name });
     return this.#install(name, installed, { kind: 'partition', links, mode });
   }
@@ -238,9 +238,9 @@ export class NetworkFaults {
   heal(options?: ReleaseOptions): void {
     const healed = [...this.#faults];
     this.#network.heal(options);
-    this.#slowMotion.renew();
+    this.#slowMotion.reinstall();
     this.#faults.clear();
-    this.#keepWatch();
+    this.#updateQuiescence();
     for (const { name } of healed) this.#options.onHealed(name);
   }
 
@@ -250,7 +250,7 @@ export class NetworkFaults {
 
   set hopMs(hopMs: number) {
     this.#slowMotion.hopMs = hopMs;
-    this.#keepWatch();
+    this.#updateQuiescence();
   }
 
   /** See `Cluster.slowMotion`. */
@@ -281,7 +281,7 @@ export class NetworkFaults {
     return this.#network.router.call('held').map((frame) => this.#messageOf(frameOf(frame)));
   }
 
-  #show({ frame: routed, at, arrivesAt }: SeenFrame): void {
+  #notifyViewers({ frame: routed, at, arrivesAt }: SeenFrame): void {
     const { members } = this.#options;
     if (this.#viewers.size === 0) return;
     if (!members.isNode(routed.source) || !members.isNode(routed.destination)) return;
@@ -357,7 +357,7 @@ export class NetworkFaults {
       if (!installed.isInstalled) return;
       for (const part of [installed, ...additions]) part.release(options);
       if (!this.#faults.delete(fault)) return;
-      this.#keepWatch();
+      this.#updateQuiescence();
       this.#options.onHealed(name);
     };
     const fault: Fault = {
@@ -371,7 +371,7 @@ export class NetworkFaults {
     };
     this.#faults.add(fault);
     this.#additions.set(fault, additions);
-    this.#keepWatch();
+    this.#updateQuiescence();
     this.#options.onInstalled(name);
     return fault;
   }
@@ -380,9 +380,9 @@ export class NetworkFaults {
    * Keeps the nodes from becoming quiescent (idle, without heartbeats) while a fault or slow motion
    * is active.
    */
-  #keepWatch(): void {
-    const isOdd = this.#faults.size > 0 || this.hopMs > 0;
-    this.#options.supervisor.space.setWaiting(supervisorId, isOdd);
+  #updateQuiescence(): void {
+    const isFaulty = this.#faults.size > 0 || this.hopMs > 0;
+    this.#options.supervisor.space.setWaiting(supervisorId, isFaulty);
   }
 }
 
@@ -392,7 +392,7 @@ export class NetworkFaults {
 function routerThread(): ThreadSpec | undefined {
   // Under `ulimit -v`, the cluster was sized to fit the address space, and what remains is for
   // nodes and the application.
-  if (isLimited()) return undefined;
+  if (isAddressSpaceLimited()) return undefined;
   const preloads = Preloads.ofThisThread();
   const resourceLimits = { maxYoungGenerationSizeMb: 8 };
   const options = { ...preloads.only(preloads.essential), resourceLimits };
@@ -413,9 +413,9 @@ function frameOf(routed: RoutedFrame): Frame {
 /** Wraps a rule's `content` predicate, so that an exception in it counts as no match. */
 function guarded<T extends Pick<Rule, 'content'>>(rule: T): T {
   // Anything that is not a rule is passed on, and the network rejects it.
-  const isMeant = isObject(rule) ? rule.content : undefined;
-  if (typeof isMeant !== 'function') return rule;
-  return { ...rule, content: (message: unknown) => callGuarded(isMeant, message) ?? false };
+  const predicate = isObject(rule) ? rule.content : undefined;
+  if (typeof predicate !== 'function') return rule;
+  return { ...rule, content: (message: unknown) => callGuarded(predicate, message) ?? false };
 }
 
 /**

@@ -48,8 +48,8 @@ export class NodeFaults {
   async crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     const { restart, announce } = checkOptions(crashOptions, options);
     const { elections, supervisor } = this.#assembly;
-    return await this.#hurt(who, (ids) => {
-      if (!announce) for (const id of ids) elections.withholdDeath(id);
+    return await this.#inject(who, (ids) => {
+      if (!announce) for (const id of ids) elections.suppressFailover(id);
       return Promise.all(ids.map((id) => supervisor.crash(id, { restart })));
     });
   }
@@ -62,7 +62,7 @@ export class NodeFaults {
   }
 
   async pause(who: Selector): Promise<NodeId[]> {
-    return await this.#hurt(who, async (ids) => {
+    return await this.#inject(who, async (ids) => {
       await Promise.all(ids.map((id) => this.#assembly.supervisor.pause(id)));
       for (const nodeId of ids)
         this.#assembly.emit({ kind: 'node-paused', nodeId, at: systemClock.nowMs() });
@@ -81,7 +81,7 @@ export class NodeFaults {
 
   async disk(who: Selector, faults: DiskFaults): Promise<NodeId[]> {
     const { seed = this.#assembly.options.seed, ...checked } = checkFaults(faults);
-    return await this.#hurt(who, async (ids) => {
+    return await this.#inject(who, async (ids) => {
       for (const [at, nodeId] of ids.entries()) {
         // With the same seed, all disks would fail at the same moment.
         const own = { ...checked, seed: seed + at };
@@ -94,7 +94,7 @@ export class NodeFaults {
   }
 
   /** Like `#select`, but for methods that inject a fault: it rejects an empty list of nodes. */
-  #hurt(who: Selector, act: Act): Promise<NodeId[]> {
+  #inject(who: Selector, act: Act): Promise<NodeId[]> {
     this.#assembly.assertOpen();
     rejectEmptyList('selector', who);
     return this.#select(who, act);

@@ -29,7 +29,7 @@ export class SilentClients {
    * Recomputes which clients are silent. If that has changed, wakes the affected clients and all
    * nodes. Call this whenever a fault, a client or a node is added or removed.
    */
-  review(network: LiveNetwork): void {
+  update(network: LiveNetwork): void {
     if (!network.hasFaults && !this.#isAnySilent) return;
     const space = this.#space;
     const { clients, table } = this.#members;

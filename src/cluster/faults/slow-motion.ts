@@ -53,7 +53,7 @@ export class SlowMotion {
     // While the delay is changing, the clock runs at the slower of the old and new speeds.
     if (slowness > this.#clock.slowness) this.#clock.slowDown(slowness);
     this.#hopMs = hopMs;
-    this.renew();
+    this.reinstall();
     if (slowness < this.#clock.slowness) this.#clock.slowDown(slowness);
   }
 
@@ -61,7 +61,7 @@ export class SlowMotion {
    * Installs the delay rule again, for example after `heal` has removed all rules. Messages delayed
    * by the previous rule are delivered immediately.
    */
-  renew(): void {
+  reinstall(): void {
     const before = this.#delay;
     const effect = { kind: 'delay', delay: this.#hopMs } as const;
     this.#delay = this.#hopMs === 0 ? undefined : this.#network.install({ effect });

@@ -30,7 +30,7 @@ import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.js';
 /** The delay before retrying a proposal that the leader has rejected temporarily. */
 const retryMs = 10;
 /** The rejection reasons that are temporary. */
-const passing: readonly string[] = [
+const temporaryReasons: readonly string[] = [
   ...['not-leader', 'transferring', 'no-commit-in-term', 'stale-configuration'],
   ...['change-in-progress', 'log-full'],
 ];
@@ -81,7 +81,7 @@ export class RunningChange {
    * Rolls back by deleting the new nodes. Allowed only while `isInDoubt` is false. Call `settle`
    * afterwards.
    */
-  async takeBack(): Promise<void> {
+  async rollBack(): Promise<void> {
     for (const id of [...this.#host.list.tentative]) {
       await retireNode(this.#host, id, { mayHaveVoted: this.#wasProposed });
     }
@@ -185,7 +185,7 @@ export class RunningChange {
         'a shorter one',
       );
     }
-    if (!passing.includes(response.reason)) {
+    if (!temporaryReasons.includes(response.reason)) {
       const message = `${view.leaderId} has refused a change of members: ${response.reason}`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', message);
     }

@@ -68,7 +68,7 @@ export class Coordinator {
     const settling = this.#settleLater();
     if (!this.#canElect()) return;
     const timeoutMs = this.#host.options.startTimeoutMs;
-    using limit = this.#limitOf({ timeoutMs, signal: undefined }, () => undefined);
+    using limit = this.#deadlineOf({ timeoutMs, signal: undefined }, () => undefined);
     await limit.race(settling).catch(() => undefined);
   }
 
@@ -112,7 +112,7 @@ export class Coordinator {
     const copies = new CopyCheck(host);
     let change: RunningChange | undefined;
     let plan: Plan | undefined;
-    using limit = this.#limitOf(given, () => {
+    using limit = this.#deadlineOf(given, () => {
       const checks = copies.awaited.length > 0 && `${copies.awaited.join(', ')} to check the files`;
       return timedOut(checks || (change?.awaited ?? 'a leader'), given.timeoutMs);
     });
@@ -134,9 +134,9 @@ export class Coordinator {
       }
       // If a full disk or the closing of the cluster prevents the rollback, settling finishes it
       // later.
-      const takenBack = change?.takeBack().catch(() => undefined);
-      if (takenBack && !host.list.isSettled) void this.#settleLater(takenBack);
-      if (takenBack) await cleanUp(takenBack, { clock: host.clock, signal });
+      const rollback = change?.rollBack().catch(() => undefined);
+      if (rollback && !host.list.isSettled) void this.#settleLater(rollback);
+      if (rollback) await cleanUp(rollback, { clock: host.clock, signal });
       throw failureOf(error, 'rejected', undefined, 'change');
     }
   }
@@ -154,7 +154,7 @@ export class Coordinator {
       inProgress('the last change of members is not complete; it needs a majority of its voters');
     if (!this.#canElect()) throw unsettledError();
     const timeoutMs = this.#host.options.requestTimeoutMs;
-    using limit = this.#limitOf({ timeoutMs, signal }, unsettledError);
+    using limit = this.#deadlineOf({ timeoutMs, signal }, unsettledError);
     await limit.race(settling);
   }
 
@@ -174,7 +174,7 @@ export class Coordinator {
       if (early !== undefined) return early;
       const { requestTimeoutMs: timeoutMs } = host.options;
       const stays = (): RaftError => timedOut('the outcome of the change', timeoutMs);
-      using limit = this.#limitOf({ timeoutMs, signal: undefined }, stays);
+      using limit = this.#deadlineOf({ timeoutMs, signal: undefined }, stays);
       const found = await limit.race(known).catch((error: unknown) => {
         throw failureOf(error, 'unknown', undefined, 'change');
       });
@@ -187,13 +187,13 @@ export class Coordinator {
    * Starts settling in the background, after `after` resolves, unless that is already in progress.
    */
   #settleLater(after?: Promise<void>): Promise<void> {
-    this.#settling ??= this.#settleForGood(after).finally(() => {
+    this.#settling ??= this.#settleWithRetries(after).finally(() => {
       this.#settling = undefined;
     });
     return this.#settling;
   }
 
-  async #settleForGood(after: Promise<void> | undefined): Promise<void> {
+  async #settleWithRetries(after: Promise<void> | undefined): Promise<void> {
     if (after) await after;
     const { closing } = this.#host;
     while (!closing.aborted) {
@@ -212,7 +212,7 @@ export class Coordinator {
    * Creates the deadline of one call, which combines its signal, its timeout and the closing of the
    * cluster.
    */
-  #limitOf({ timeoutMs, signal }: WaitLimit, late: () => unknown): CallDeadline {
+  #deadlineOf({ timeoutMs, signal }: WaitLimit, late: () => unknown): CallDeadline {
     const { clock, closing } = this.#host;
     return new CallDeadline({ clock, signals: [signal, closing], timeoutMs, late });
   }

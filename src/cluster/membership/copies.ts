@@ -25,7 +25,7 @@ export class CopyCheck {
   /** The nodes whose results are still pending. */
   awaited: readonly NodeId[] = [];
   readonly #host: ChangeHost;
-  readonly #found = new Map<NodeId, RaftError | 'sound'>();
+  readonly #results = new Map<NodeId, RaftError | 'sound'>();
   readonly #pendingChecks = new Map<NodeId, Promise<void>>();
 
   constructor(host: ChangeHost) {
@@ -37,7 +37,7 @@ export class CopyCheck {
    * cluster.
    */
   isSound(id: NodeId): boolean {
-    return this.#host.directories === undefined || this.#found.get(id) === 'sound';
+    return this.#host.directories === undefined || this.#results.get(id) === 'sound';
   }
 
   /**
@@ -51,7 +51,7 @@ export class CopyCheck {
       const awake = host.status().nodes.filter(isAwake);
       this.awaited = awake
         .map(({ id }) => id)
-        .filter((id) => ids.includes(id) && !this.#found.has(id));
+        .filter((id) => ids.includes(id) && !this.#results.has(id));
       if (this.awaited.length === 0) return;
       const responses = this.awaited.map(
         (id) => this.#pendingChecks.get(id) ?? this.#requestCheck(id, signal),
@@ -73,7 +73,7 @@ export class CopyCheck {
     await this.check(staying, signal);
     const isEnough = staying.filter((id) => this.isSound(id)).length >= majorityOf(staying.length);
     for (const id of staying) {
-      const damage = this.#found.get(id);
+      const damage = this.#results.get(id);
       if (damage === undefined || damage === 'sound') continue;
       if (isEnough) await this.check(removed, signal);
       if (!isEnough || removed.some((old) => this.isSound(old)))
@@ -87,9 +87,9 @@ export class CopyCheck {
     const pendingCheck = host
       .call(id, ['checkStorage'], { signal })
       .then(
-        () => void this.#found.set(id, 'sound'),
+        () => void this.#results.set(id, 'sound'),
         async (error: unknown) => {
-          if (isRaftError(error) && isStorageFailure(error)) this.#found.set(id, error);
+          if (isRaftError(error) && isStorageFailure(error)) this.#results.set(id, error);
           // The node has died or has not started yet, so wait before asking again.
           else await sleep(host.clock, pollIntervalMs, { signal });
         },

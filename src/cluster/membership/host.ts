@@ -22,12 +22,12 @@ export interface HostedNode {
 }
 
 /** The state of each node, and which links between nodes are cut. */
-export interface Reach {
+export interface Connectivity {
   readonly nodes: readonly Pick<HostedNode, 'id' | 'state'>[];
   isCut(source: NodeId, destination: NodeId): boolean;
 }
 
-export interface HostStatus extends Reach {
+export interface HostStatus extends Connectivity {
   /** The running leader with the highest term. */
   readonly leaderId: NodeId | undefined;
   readonly nodes: readonly HostedNode[];

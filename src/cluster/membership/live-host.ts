@@ -12,7 +12,7 @@ import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Assembly } from '../assembly.js';
-import { reachOf } from '../faults/leader-wait.js';
+import { connectivityOf } from '../faults/leader-wait.js';
 import { assertMemoryForNodes } from '../memory-limit.js';
 import type { ClusterObserver } from '../observer.js';
 import { assertSpaceForNodes } from '../reservation.js';
@@ -42,7 +42,7 @@ export class LiveHost implements ChangeHost {
 
   status(): HostStatus {
     const { leaderId, nodes } = this.#observer.status();
-    return { ...reachOf(this.#assembly, nodes), leaderId, nodes };
+    return { ...connectivityOf(this.#assembly, nodes), leaderId, nodes };
   }
 
   failureOf(id: NodeId): Error | undefined {

@@ -6,7 +6,7 @@
 import { isVoter, votersOf } from '../../raft/configuration.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
-import type { HostedNode, Reach } from './host.js';
+import type { Connectivity, HostedNode } from './host.js';
 
 export function isAwake({ state }: Pick<HostedNode, 'state'>): boolean {
   return state === 'running' || state === 'starting';
@@ -18,7 +18,7 @@ export function isAwake({ state }: Pick<HostedNode, 'state'>): boolean {
  * reach every node.
  */
 export function electable(
-  { nodes, isCut }: Reach,
+  { nodes, isCut }: Connectivity,
   configuration: Configuration,
   coming: readonly NodeId[] = [],
 ): NodeId[] {
@@ -34,7 +34,7 @@ export function electable(
  * Describes what keeps these voters from forming a majority, such as `n2 is down, links are cut`.
  */
 export function obstaclesOf(
-  { nodes, isCut }: Reach,
+  { nodes, isCut }: Connectivity,
   configuration: Configuration,
   coming: readonly NodeId[],
 ): string {

@@ -100,7 +100,7 @@ export class MemberChanges {
       const { length } = list.configuration.voters;
       if (wanted < length) {
         await copies.check(list.configuration.voters, signal);
-        return { ...emptyPlan, remove: this.#votersByWorth(copies).slice(wanted) };
+        return { ...emptyPlan, remove: this.#votersByPriority(copies).slice(wanted) };
       }
       const ids: NodeId[] = [];
       while (length + ids.length < wanted) ids.push(this.#nextName(undefined, ids));
@@ -133,16 +133,16 @@ export class MemberChanges {
    * order, are: intact files, reaching a majority, running, being the leader, and age. A voter that
    * has no node comes last.
    */
-  #votersByWorth(copies: CopyCheck): NodeId[] {
+  #votersByPriority(copies: CopyCheck): NodeId[] {
     const { configuration } = this.#host.list;
     const status = this.#host.status();
     const connected = electable(status, configuration);
-    const worth = ({ id, state }: HostedNode): number =>
+    const priority = ({ id, state }: HostedNode): number =>
       8 * Number(copies.isSound(id)) +
       4 * Number(connected.includes(id)) +
       2 * Number(state === 'running') +
       Number(id === status.leaderId);
-    const nodes = status.nodes.toSorted((a, b) => worth(b) - worth(a)).map(({ id }) => id);
+    const nodes = status.nodes.toSorted((a, b) => priority(b) - priority(a)).map(({ id }) => id);
     const { voters } = configuration;
     return [...new Set([...nodes.filter((id) => voters.includes(id)), ...voters])];
   }

@@ -99,14 +99,14 @@ export class MemberList {
     }
     for (let number = last + 1; ; number += 1) {
       const id = `n${number}`;
-      if (!others.includes(id) && this.#objectionTo(id) === undefined) return id;
+      if (!others.includes(id) && this.#nameConflictOf(id) === undefined) return id;
     }
   }
 
   /** Throws `RAFT_INVALID_OPTION` unless a new node may have this name. */
   checkName(id: NodeId): void {
-    const objection = this.#objectionTo(id);
-    if (objection !== undefined) throw invalidValue('name', id, `a name that is not ${objection}`);
+    const conflict = this.#nameConflictOf(id);
+    if (conflict !== undefined) throw invalidValue('name', id, `a name that is not ${conflict}`);
   }
 
   /** Adds a node as tentative. */
@@ -148,7 +148,7 @@ export class MemberList {
     return promoted;
   }
 
-  #objectionTo(id: NodeId): string | undefined {
+  #nameConflictOf(id: NodeId): string | undefined {
     if (this.has(id)) return 'that of a node';
     if (this.#former.has(id)) return 'that of a removed node, whose old votes must not count again';
     if (isRoleOrGroup(id)) return 'that of a role or a group';

@@ -21,7 +21,7 @@ import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
 import { busyTooLong, carryOutChange } from './ordered-change.js';
-import { OrderedFaults } from './ordered-faults.js';
+import { OperatorFaults } from './ordered-faults.js';
 import { UpdateBuffer } from './update-buffer.js';
 
 const sessionsMax = 32;
@@ -33,7 +33,7 @@ const idleMsMax = 30_000;
 
 interface Session {
   readonly updates: UpdateBuffer;
-  readonly faults: OrderedFaults;
+  readonly faults: OperatorFaults;
   idle: Timer | undefined;
 }
 
@@ -73,11 +73,11 @@ export class OperatorSessions {
       const traffic = this.#observer.traffic().map(({ source, destination, messages }) => {
         return [source, destination, messages];
       });
-      return { condition: this.#condition(), traffic, ...updates.take() };
+      return { condition: this.#activeFaults(), traffic, ...updates.take() };
     }
     if (systemClock.nowMs() > message.untilMs) throw busyTooLong();
     const fault = await faults.carryOut(message.order);
-    return { fault: fault && this.#numbered(fault), condition: this.#condition() };
+    return { fault: fault && this.#numbered(fault), condition: this.#activeFaults() };
   }
 
   /** Returns an operator's session, creating it if necessary, and restarts its idle timer. */
@@ -96,7 +96,7 @@ export class OperatorSessions {
     const assembly = this.#assembly;
     const faultOf = (number: number): Fault | undefined =>
       assembly.networkFaults.all.find((fault) => this.#numbers.get(fault) === number);
-    const faults = new OrderedFaults({ assembly, observer: this.#observer, faultOf });
+    const faults = new OperatorFaults({ assembly, observer: this.#observer, faultOf });
     const session = { updates: new UpdateBuffer(assembly), faults, idle: undefined };
     this.#sessions.set(id, session);
     return session;
@@ -112,7 +112,7 @@ export class OperatorSessions {
   }
 
   /** Describes the faults that are currently active, whoever injected them. */
-  #condition(): FaultCondition {
+  #activeFaults(): FaultCondition {
     const { networkFaults, diskFaults } = this.#assembly;
     const { nodes } = this.#observer.status();
     return {

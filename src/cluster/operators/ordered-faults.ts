@@ -17,15 +17,15 @@ import { transferLeadership } from '../leadership-transfer.js';
 import type { ClusterObserver } from '../observer.js';
 import { Waits } from '../waits.js';
 
-export interface OrderParts {
+export interface OperatorFaultParts {
   readonly assembly: Assembly;
   readonly observer: ClusterObserver;
   /** Returns the network fault with this number, if it is still installed. */
   readonly faultOf: (number: number) => Fault | undefined;
 }
 
-export class OrderedFaults {
-  readonly #parts: OrderParts;
+export class OperatorFaults {
+  readonly #parts: OperatorFaultParts;
   readonly #waits: Waits;
   readonly #nodes: NodeFaults;
   readonly #inFlight = new Set<Promise<unknown>>();
@@ -35,7 +35,7 @@ export class OrderedFaults {
   #faults: Fault[] = [];
   #hopMs = 0;
 
-  constructor(parts: OrderParts) {
+  constructor(parts: OperatorFaultParts) {
     this.#parts = parts;
     this.#waits = new Waits(parts.assembly, parts.observer);
     this.#nodes = new NodeFaults({ ...parts, waits: this.#waits });
@@ -80,12 +80,12 @@ export class OrderedFaults {
     switch (order.kind) {
       case 'isolate': {
         const shape = { kind: 'isolate', nodes: [order.node] } as const;
-        return this.#own(networkFaults.partition(shape, undefined, 'isolate'));
+        return this.#track(networkFaults.partition(shape, undefined, 'isolate'));
       }
       case 'partition':
-        return this.#own(networkFaults.partition(order.shape));
+        return this.#track(networkFaults.partition(order.shape));
       case 'link':
-        return this.#own(networkFaults.link(order.options));
+        return this.#track(networkFaults.link(order.options));
       case 'release':
         faultOf(order.fault)?.release();
         return undefined;
@@ -116,7 +116,7 @@ export class OrderedFaults {
         this.#crashed.add(id);
         return this.#nodes.crash([id], { restart: false });
       case 'restart':
-        for (const hurt of [this.#paused, this.#crashed, this.#disks]) hurt.delete(id);
+        for (const affected of [this.#paused, this.#crashed, this.#disks]) affected.delete(id);
         return this.#nodes.restart([id]);
       case 'disk':
         this.#disks.add(id);
@@ -131,7 +131,7 @@ export class OrderedFaults {
   }
 
   /** Remembers a network fault for `undo`, and forgets those that are already healed. */
-  #own(fault: Fault): Fault {
+  #track(fault: Fault): Fault {
     this.#faults = [...this.#faults.filter(({ isInstalled }) => isInstalled), fault];
     return fault;
   }

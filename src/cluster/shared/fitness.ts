@@ -28,7 +28,7 @@ import type { ResolvedOptions } from '../options.js';
  * not continue the store. A process that only lacks access to the directories is still useful as a
  * client, so it gets a warning instead.
  */
-export async function checkFitness(
+export async function checkHostEligibility(
   options: ResolvedOptions,
   directory: SharedDirectory,
   { clusterId, machineVersions = {} }: Welcome,
@@ -78,7 +78,8 @@ async function machinesOf(options: ResolvedOptions): Promise<Map<string, Machine
   const machines = new Map<string, MachineHost>();
   if (options.worker !== undefined) return machines;
   for (const [slot, url] of Object.entries(options.machines)) {
-    const machine = options.threads === 0 ? await loadMachine(url) : await outlineOf(url, options);
+    const machine =
+      options.threads === 0 ? await loadMachine(url) : await loadMachineStub(url, options);
     machines.set(slot, new MachineHost(machine));
   }
   return machines;
@@ -88,7 +89,7 @@ async function machinesOf(options: ResolvedOptions): Promise<Map<string, Machine
  * Loads a state machine in a separate thread, as a node would. Returns a stub with its name and
  * versions, but none of its code.
  */
-async function outlineOf(url: string, options: ResolvedOptions): Promise<Machine> {
+async function loadMachineStub(url: string, options: ResolvedOptions): Promise<Machine> {
   const body = `const module = await import(${JSON.stringify(url)});
     const { types } = await import('node:util');
     const made = (module.createStateMachine ?? module.default?.createStateMachine)();

@@ -63,7 +63,7 @@ export interface Operator extends AsyncDisposable {
    * False if the operator could not create its liveness socket. A short-lived application may then
    * start and exit unnoticed.
    */
-  readonly hasSign: boolean;
+  readonly hasLivenessSocket: boolean;
   /**
    * Returns the hosts that the operator has learned of. Still available after the last one has
    * exited.
@@ -148,7 +148,7 @@ async function open(
   };
   const host = async (): Promise<Hosted> =>
     await hostForCommand(rawOptionsOf({ ...reread().options, ...given }));
-  const haveHosted = async (): Promise<void> => {
+  const delegateHosting = async (): Promise<void> => {
     reread();
     await delegate?.();
   };
@@ -156,7 +156,7 @@ async function open(
   const search = {
     directory: sharedDirectoryOf(resolved.layout?.founders ?? {}, present),
     host: mayHost && !delegate ? host : undefined,
-    delegate: mayHost && delegate ? haveHosted : undefined,
+    delegate: mayHost && delegate ? delegateHosting : undefined,
   };
   operator = await operatorOf(resolved, search, { ...options, owner });
   return operator;
@@ -197,7 +197,7 @@ async function operatorOf(
   return {
     store,
     codec,
-    hasSign: peer.hasSign,
+    hasLivenessSocket: peer.hasSign,
     get isHost() {
       return store.isHost;
     },

@@ -18,7 +18,7 @@ import { settingsOf } from '../gateway-thread.js';
 import { openWith } from '../opening.js';
 import type { ClusterOptions, ResolvedOptions } from '../options.js';
 import { thisProcess } from '../this-process.js';
-import { checkFitness, machineVersionsOf } from './fitness.js';
+import { checkHostEligibility, machineVersionsOf } from './fitness.js';
 import { hostedOf, sharedDirectoryOf } from './hosting.js';
 import { SharedClient, type SharedStore } from './shared-client.js';
 import { ensureWorkingDirectory } from './working-directory.js';
@@ -30,7 +30,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   if (layout === undefined) {
     throw invalidOption('shared', 'is given without dataDir', 'the directory that all share');
   }
-  checkFitsAll(options);
+  checkSharedOptions(options);
   // Pin the paths and the initial members now, because the working directory and the membership may
   // have changed by the time this process takes over.
   const paths = { ...layout.founders, ...dataDir };
@@ -48,7 +48,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     host: () => host(own),
     checkFit: (welcome) => {
       if (Object.keys(options.machines).length > 0) ensureWorkingDirectory();
-      return checkFitness(options, directory, welcome);
+      return checkHostEligibility(options, directory, welcome);
     },
     createStore: (setup, view) => new SharedClient(setup, view, options.name),
     isOperator: false,
@@ -81,7 +81,7 @@ async function host(given: ClusterOptions): Promise<Hosted> {
  * Rejects options that make sense only for a single start. Any process may be the next to open the
  * directory, and does so with its own options.
  */
-function checkFitsAll({ restoreFrom, autostart }: ResolvedOptions): void {
+function checkSharedOptions({ restoreFrom, autostart }: ResolvedOptions): void {
   if (restoreFrom !== undefined) {
     const expected = 'a restore before the first process starts: balsa snapshot import';
     throw invalidOption('restoreFrom', 'is given beside shared', expected);

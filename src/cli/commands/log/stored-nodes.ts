@@ -10,8 +10,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import type { RaftError } from '../../../base/errors.js';
 import { decide, type NodeVerdict, type Verdicts } from '../../../cluster/directories/decision.js';
 import { foldersOf } from '../../../cluster/directories/found-clusters.js';
-import type { Places } from '../../../cluster/directories/layout.js';
-import { hasChanged, isKnown } from '../../../cluster/directories/logged-members.js';
+import type { NodeLocations } from '../../../cluster/directories/layout.js';
+import { hasChanged, hasIdentity } from '../../../cluster/directories/logged-members.js';
 import { lookUp } from '../../../cluster/directories/lookup.js';
 import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
 import { findingIn, type Survey } from '../../../cluster/directories/survey.js';
@@ -46,7 +46,7 @@ export function storedNodesIn(path: string): StoredNodes {
   const first = lookUpForCommand(path);
   const withLogs = first.clusters.some(({ stored }) => hasChanged(stored));
   const { survey, clusters } = withLogs ? lookUp(fs, first.dataDir, { withLogs }) : first;
-  const all: readonly Places[] = clusters.length > 0 ? clusters : fallbackPlaces(survey);
+  const all: readonly NodeLocations[] = clusters.length > 0 ? clusters : fallbackPlaces(survey);
   const named = foldersOf(survey).map(({ directory }) => directory);
   rejectNewerFiles(
     fs,
@@ -64,7 +64,7 @@ export function storedNodesIn(path: string): StoredNodes {
   };
 }
 
-function reportOn(survey: Survey, places: Places): StoredNodes {
+function reportOn(survey: Survey, places: NodeLocations): StoredNodes {
   const decision = decide(survey, places);
   if (decision.kind === 'bootstrap') return { nodes: [], problems: [] };
   if (decision.kind === 'refuse') {
@@ -108,9 +108,9 @@ function isRepairedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Ver
  * its node. Nodes that run under a chistributed broker have directories named `NUMBER-NAME` (see
  * `node-directory.ts`).
  */
-function fallbackPlaces(survey: Survey): Places[] {
+function fallbackPlaces(survey: Survey): NodeLocations[] {
   const folders = foldersOf(survey);
-  const nodes = leadingNodes(folders.filter(isKnown));
+  const nodes = leadingNodes(folders.filter(hasIdentity));
   const numbered = nodes.filter(({ directory }) => /^\d+-/.test(basename(directory)));
   const damaged = folders.filter(({ error }) => error).map(({ directory }) => basename(directory));
   const paths = (nodes[0]?.identity.nodes ?? damaged).map((id) => {

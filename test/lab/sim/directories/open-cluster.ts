@@ -6,9 +6,9 @@
 import type { Directories, Layout } from '../../../../src/cluster/directories/layout.js';
 import { commonParentOf } from '../../../../src/cluster/directories/layout.js';
 import {
+  type DirectoryWithLog,
+  hasIdentity,
   initialMembershipRecord,
-  isKnown,
-  type Readable,
   readableAmong,
 } from '../../../../src/cluster/directories/logged-members.js';
 import { surveyAt } from '../../../../src/cluster/directories/lookup.js';
@@ -34,7 +34,7 @@ export function finish<T>(steps: Generator<unknown, T>): T {
   }
 }
 
-export function writesIn({ contents }: Readable): number {
+export function writesIn({ contents }: DirectoryWithLog): number {
   // The command of a recovery is longer.
   const entries = [...contents.entries()];
   return entries.filter(({ kind, byteLength }) => kind === 'command' && byteLength === 1).length;
@@ -70,7 +70,7 @@ export class OpenCluster {
   constructor(fs: FileSystem, layout: Layout, nodes: Directories, serving: Directories) {
     const paths = Object.values(serving);
     const survey = finish(readLogs(fs, surveyAt(fs, layout, nodes), paths));
-    const logs = readableAmong(paths.map((path) => findingIn(survey, path)).filter(isKnown));
+    const logs = readableAmong(paths.map((path) => findingIn(survey, path)).filter(hasIdentity));
     const leader = mostUpToDate(logs);
     this.clusterId = leader.identity.clusterId;
     this.writes = writesIn(leader);
@@ -83,7 +83,8 @@ export class OpenCluster {
     this.#term = 1 + Math.max(...logs.map(({ contents }) => contents.currentTerm));
     this.#keeper = new MembershipRecorder(layout, nodes, storage);
     this.#keeper.clusterId = this.clusterId;
-    if (commonParentOf(layout.founders) === undefined) finish(this.#keeper.showInitialMembers(fs));
+    if (commonParentOf(layout.founders) === undefined)
+      finish(this.#keeper.recordInitialMembers(fs));
   }
 
   get roster(): MembershipRecord {
