@@ -12,14 +12,14 @@ import type { Received } from './protobuf/messages.js';
 /**
  * What is needed to decode etcd's bytes: the store's key space for keys, and its codec for values.
  */
-export interface Reading {
+export interface EntryDecoding {
   readonly space: KeySpace;
   readonly codec: Codec;
 }
 
 /** Converts a key-value pair to an entry. Throws if the codec cannot decode the value. */
-export function entryOf(kv: Received<'KeyValue'>, { space, codec }: Reading): StoreEntry {
-  const entry = keyOf(kv, space);
+export function entryOf(kv: Received<'KeyValue'>, { space, codec }: EntryDecoding): StoreEntry {
+  const entry = keyOnlyEntryOf(kv, space);
   return { ...entry, value: decodeAt(codec, kv.value, entry.key) };
 }
 
@@ -27,16 +27,16 @@ export function entryOf(kv: Received<'KeyValue'>, { space, codec }: Reading): St
  * Converts the key-value pair that a failed check found. A value that cannot be decoded is omitted,
  * so that it does not make the write throw.
  */
-export function foundEntryOf(kv: Received<'KeyValue'>, reading: Reading): StoreEntry {
+export function foundEntryOf(kv: Received<'KeyValue'>, decoding: EntryDecoding): StoreEntry {
   try {
-    return entryOf(kv, reading);
+    return entryOf(kv, decoding);
   } catch {
-    return keyOf(kv, reading.space);
+    return keyOnlyEntryOf(kv, decoding.space);
   }
 }
 
 /** Converts a key-value pair to an entry without a value. */
-export function keyOf(kv: Received<'KeyValue'>, space: KeySpace): StoreEntry {
+export function keyOnlyEntryOf(kv: Received<'KeyValue'>, space: KeySpace): StoreEntry {
   return {
     key: space.text(kv.key),
     value: undefined,
@@ -51,9 +51,12 @@ export function keyOf(kv: Received<'KeyValue'>, space: KeySpace): StoreEntry {
  * Converts a watch event to a change. Returns `undefined` for an event without a key, which etcd
  * never sends.
  */
-export function changeOf({ type, kv }: Received<'Event'>, reading: Reading): Change | undefined {
+export function changeOf(
+  { type, kv }: Received<'Event'>,
+  decoding: EntryDecoding,
+): Change | undefined {
   if (kv === undefined) return undefined;
-  if (type === 0) return { type: 'set', ...entryOf(kv, reading) };
-  const key = reading.space.text(kv.key);
+  if (type === 0) return { type: 'set', ...entryOf(kv, decoding) };
+  const key = decoding.space.text(kv.key);
   return { type: 'delete', key, value: undefined, revision: kv.modRevision };
 }

@@ -8,7 +8,7 @@ import { type Clock, systemClock, timeoutClock } from '../base/time/clock.js';
 import { Dialer } from './connection/dialer.js';
 import { loadGrpc } from './connection/grpc.js';
 import { type EtcdLimits, etcdLimits } from './limits.js';
-import type { Newest } from './newest.js';
+import type { NewestRevision } from './newest.js';
 import type { ChannelSource } from './transport/channel.js';
 import type { Target } from './transport/protocol.js';
 
@@ -18,7 +18,7 @@ export interface EtcdEnvironment {
   readonly limitClock: Clock;
   readonly limits: EtcdLimits;
   /** The newest revision that this thread's stores have seen of each etcd, by its addresses. */
-  readonly seen: Map<string, Newest>;
+  readonly seen: Map<string, NewestRevision>;
   /**
    * Returns a factory for connections to `address`. Throws `RAFT_INVALID_OPTION` if the credentials
    * are unusable.
@@ -27,7 +27,7 @@ export interface EtcdEnvironment {
   newMetadata(): Metadata;
 }
 
-const seen = new Map<string, Newest>();
+const seen = new Map<string, NewestRevision>();
 
 /**
  * Creates the production environment, with real time and real sockets. Rejects with

@@ -1,5 +1,5 @@
 /**
- * Classifies a failed gRPC request of the etcd-backed store. `meaningOf` decides whether the
+ * Classifies a failed gRPC request of the etcd-backed store. `classifyFailure` decides whether the
  * request may have taken effect and whether a retry could succeed, and builds the `RaftError` for
  * the caller.
  *
@@ -19,7 +19,7 @@ export type AttemptEffect =
   /** The attempt may have been applied, or may still be applied later. */
   | 'open';
 
-export interface FailureMeaning {
+export interface ClassifiedFailure {
   readonly effect: AttemptEffect;
   /** Whether a retry would fail in the same way, at any member. */
   readonly isFinal: boolean;
@@ -28,11 +28,11 @@ export interface FailureMeaning {
 }
 
 /** Maps an error text to a balsa error code. */
-interface Row {
+interface ErrorPattern {
   readonly text: RegExp;
   readonly code: ErrorCode;
   /** Set if the error is transient: the same request may succeed later, or at another member. */
-  readonly mayPass?: true;
+  readonly isTransient?: true;
   /** Advice for the user, appended to the error message. */
   readonly advice?: string;
 }
@@ -53,11 +53,11 @@ export type EtcdErrorName =
  * etcd's own errors, matched without their `etcdserver:` or `auth:` prefix. All except `full` prove
  * that the request had no effect.
  */
-const etcdErrors: Readonly<Record<EtcdErrorName, Row>> = {
+const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
   badToken: {
     text: /^(?:invalid auth token|revision of auth store is old|revision in header is old)$/,
     code: 'RAFT_ACCESS_DENIED',
-    mayPass: true,
+    isTransient: true,
   },
   noUser: {
     text: /^user name is empty$/,
@@ -87,9 +87,14 @@ const etcdErrors: Readonly<Record<EtcdErrorName, Row>> = {
   compacted: { text: /^mvcc: required revision has been compacted$/, code: 'RAFT_COMPACTED' },
   future: { text: /^mvcc: required revision is a future revision$/, code: 'RAFT_INVALID_OPTION' },
   leaseNotFound: { text: /^requested lease not found$/, code: 'RAFT_LEASE_ENDED' },
-  busy: { text: /^too many requests$/, code: 'RAFT_OVERLOADED', mayPass: true },
-  noLeader: { text: /^no leader$/, code: 'RAFT_NO_LEADER', mayPass: true, advice: needsMajority },
-  learner: { text: /^rpc not supported for learner$/i, code: 'RAFT_NOT_LEADER', mayPass: true },
+  busy: { text: /^too many requests$/, code: 'RAFT_OVERLOADED', isTransient: true },
+  noLeader: {
+    text: /^no leader$/,
+    code: 'RAFT_NO_LEADER',
+    isTransient: true,
+    advice: needsMajority,
+  },
+  learner: { text: /^rpc not supported for learner$/i, code: 'RAFT_NOT_LEADER', isTransient: true },
   // etcd also returns this error after it has applied the write that exceeds its quota.
   full: {
     text: /^mvcc: database space exceeded$/,
@@ -113,7 +118,7 @@ const etcdErrors: Readonly<Record<EtcdErrorName, Row>> = {
  * Errors from gRPC and from proxies. They explain a failure, but prove nothing about the request's
  * effect. The first matching row is used.
  */
-const hints: readonly Row[] = [
+const hints: readonly ErrorPattern[] = [
   { text: /message larger than max|code 413/, code: 'RAFT_VALUE_TOO_LARGE', advice: sizeLimit },
   {
     text: /certificate|altnames|self.signed|CERT_|wrong version number/i,
@@ -124,10 +129,10 @@ const hints: readonly Row[] = [
   {
     text: /before secure TLS connection|without gRPC status/,
     code: 'RAFT_WRONG_SERVER',
-    mayPass: true,
+    isTransient: true,
     advice: wrongPort,
   },
-  { text: /HTTP status code (?:408|429|5\d\d)/, code: 'RAFT_NODE_DOWN', mayPass: true },
+  { text: /HTTP status code (?:408|429|5\d\d)/, code: 'RAFT_NODE_DOWN', isTransient: true },
   { text: /HTTP status code 40[13]/, code: 'RAFT_ACCESS_DENIED' },
   {
     text: /does not implement|unknown (?:method|service)|Received HTTP status code/,
@@ -135,13 +140,13 @@ const hints: readonly Row[] = [
     advice: 'this is not an etcd of version 3.4 or newer',
   },
   // The server closed the connection immediately.
-  { text: /Failed to connect/, code: 'RAFT_NODE_DOWN', mayPass: true, advice: wrongPort },
+  { text: /Failed to connect/, code: 'RAFT_NODE_DOWN', isTransient: true, advice: wrongPort },
   {
     text: /No connection established|Name resolution failed|Connection dropped|ECONNRESET/,
     code: 'RAFT_NODE_DOWN',
-    mayPass: true,
+    isTransient: true,
   },
-  { text: /deadline exceeded/i, code: 'RAFT_TIMEOUT', mayPass: true },
+  { text: /deadline exceeded/i, code: 'RAFT_TIMEOUT', isTransient: true },
 ];
 
 /** The gRPC status codes for which a retry is pointless. Used only if no row matches the text. */
@@ -164,7 +169,7 @@ interface GrpcFailure {
 }
 
 /**
- * Returns the name of the etcd error in a grpc-js failure, or in the `RaftError` that `meaningOf`
+ * Returns the name of the etcd error in a grpc-js failure, or in the `RaftError` that `classifyFailure`
  * built from it. Returns `undefined` if the failure is not one of etcd's recognized errors.
  */
 export function etcdErrorIn(failure: unknown): EtcdErrorName | undefined {
@@ -191,20 +196,23 @@ export interface Endpoint {
 /**
  * Classifies a failed request: its possible effect, whether it is final, and the error to report.
  */
-export function meaningOf({ address, proxyNote }: Endpoint, failure: unknown): FailureMeaning {
+export function classifyFailure(
+  { address, proxyNote }: Endpoint,
+  failure: unknown,
+): ClassifiedFailure {
   const { code: status, details } = detailsOf(failure);
   const answer = etcdErrorIn(failure);
-  const row: Row | undefined = answer
+  const row: ErrorPattern | undefined = answer
     ? etcdErrors[answer]
     : hints.find(({ text }) => text.test(details));
   const error = new RaftError(
     row?.code ?? finalStatuses[status] ?? 'RAFT_NO_QUORUM',
-    [`${address}: ${plain(details)}`, row?.advice, proxyNote].filter(Boolean).join('; '),
+    [`${address}: ${simplifyDetails(details)}`, row?.advice, proxyNote].filter(Boolean).join('; '),
     { details: { outcome: 'rejected', nodeId: address, ...(answer && { answer }) } },
   );
   return {
     effect: answer === undefined ? 'open' : answer === 'full' ? 'past' : 'none',
-    isFinal: row ? !row.mayPass : status in finalStatuses,
+    isFinal: row ? !row.isTransient : status in finalStatuses,
     error,
   };
 }
@@ -220,7 +228,7 @@ function detailsOf(failure: unknown): GrpcFailure {
 }
 
 /** Shortens a grpc-js error text by removing internal details that are of no use to the user. */
-function plain(details: string): string {
+function simplifyDetails(details: string): string {
   return details
     .replace(/No connection established\. Last error: (?:Error: )?/, 'no connection: ')
     .replace(/\w+:error:\w+:SSL routines:\w*:([^:]+):.*$/s, 'TLS: $1')

@@ -35,7 +35,7 @@ export async function healthOfEtcd(
   const addresses = membersOfUrl(target);
   const resolved = resolveEtcdOptions(options);
   const environment = await loadEnvironment();
-  const { key } = new KeySpace(resolved).nothing;
+  const { key } = new KeySpace(resolved).emptySpan;
   const probe = async (address: string): Promise<MemberProbe> => {
     const member = new EtcdMember(environment, address, resolved);
     return await probeMember(member, key, call).finally(() => member.close());
@@ -84,15 +84,15 @@ async function probeMember(
       members = list?.members;
       await reading;
     }
-    return { address, status, members, hasAnswered: true, problem: troubleIn(address, status) };
+    return { address, status, members, hasAnswered: true, problem: problemIn(address, status) };
   } catch (failure) {
     call.signal?.throwIfAborted();
-    const problem = troubleIn(address, status) ?? member.explain(failure).error;
+    const problem = problemIn(address, status) ?? member.explain(failure).error;
     return { address, status, members, hasAnswered: status !== undefined, problem };
   }
 }
 
-function troubleIn(address: string, status: MemberProbe['status']): RaftError | undefined {
+function problemIn(address: string, status: MemberProbe['status']): RaftError | undefined {
   if (status?.leader === '0') return new RaftError('RAFT_NO_LEADER', `${address} knows no leader`);
   if (!status?.error) return undefined;
   const code = status.error.includes('NOSPACE') ? 'RAFT_OVERLOADED' : 'RAFT_STORAGE_CORRUPT';

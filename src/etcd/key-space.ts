@@ -14,7 +14,7 @@ import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey, onceEnd } from '../protocol/once-keys.js';
 import type { ResolvedEtcdOptions } from './options.js';
 
-const own = Uint8Array.of(0xff, 0xff, 0xff);
+const reservedPrefix = Uint8Array.of(0xff, 0xff, 0xff);
 
 /** A key range in etcd's form, [`key`, `rangeEnd`). An empty `rangeEnd` selects only `key`. */
 export interface EtcdSpan {
@@ -41,7 +41,7 @@ export function nameOf(key: Uint8Array): string {
   return bufferOf(key).toString('latin1');
 }
 
-function isOfOnce(key: Uint8Array): boolean {
+function isOnceRecordKey(key: Uint8Array): boolean {
   return isOnceKey({ bytes: bufferOf(key), start: 0, end: key.length });
 }
 
@@ -57,24 +57,27 @@ export class KeySpace {
   /**
    * Returns the etcd key for an application key. Throws `RAFT_INVALID_OPTION` for a reserved key.
    */
-  inside(key: Uint8Array): Uint8Array {
-    if (Buffer.compare(key.subarray(0, own.length), own) === 0 && !isOfOnce(key)) {
+  toEtcdKey(key: Uint8Array): Uint8Array {
+    if (
+      Buffer.compare(key.subarray(0, reservedPrefix.length), reservedPrefix) === 0 &&
+      !isOnceRecordKey(key)
+    ) {
       throw invalidOption('key', 'begins with the bytes ff ff ff', 'another one; these are taken');
     }
-    return this.#behindPrefix(key);
+    return this.#withPrefix(key);
   }
 
   /** Returns the etcd key for one of balsa's internal keys. */
-  ownKey(name: string): Uint8Array {
-    return this.#behindPrefix(Buffer.concat([own, Buffer.from(name)]));
+  internalKey(name: string): Uint8Array {
+    return this.#withPrefix(Buffer.concat([reservedPrefix, Buffer.from(name)]));
   }
 
   /**
    * A key that is never written. It represents the empty range, which etcd does not accept in a
    * watch.
    */
-  get nothing(): EtcdSpan {
-    return { key: this.ownKey('nothing'), rangeEnd: new Uint8Array(0) };
+  get emptySpan(): EtcdSpan {
+    return { key: this.internalKey('nothing'), rangeEnd: new Uint8Array(0) };
   }
 
   get hasPrefix(): boolean {
@@ -82,7 +85,7 @@ export class KeySpace {
   }
 
   /** The span of all keys under the prefix, including balsa's internal keys. */
-  get whole(): EtcdSpan {
+  get wholeSpan(): EtcdSpan {
     const key = this.#prefix;
     const last = key.at(-1);
     if (last === undefined) return { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
@@ -92,22 +95,23 @@ export class KeySpace {
 
   /** Converts an application range to an etcd span that excludes the reserved keys. */
   span(span: KeySpan): EtcdSpan {
-    if (isEmptySpan(span)) return this.nothing;
+    if (isEmptySpan(span)) return this.emptySpan;
     const { start, end } = span;
-    const last = isOfOnce(start) ? onceEnd : own;
+    const last = isOnceRecordKey(start) ? onceEnd : reservedPrefix;
     const isOpen = end === undefined || Buffer.compare(end, last) > 0;
-    return { key: this.#behindPrefix(start), rangeEnd: this.#behindPrefix(isOpen ? last : end) };
+    return { key: this.#withPrefix(start), rangeEnd: this.#withPrefix(isOpen ? last : end) };
   }
 
   /** Returns the stem of a lock. Each holder or waiter of the lock has a key `STEM/LEASE_ID`. */
   lockStem(name: Uint8Array): Uint8Array {
-    if (!this.#separateLocks) return this.#behindPrefix(name);
-    return Buffer.concat([this.ownKey('locks/'), name]);
+    if (!this.#separateLocks) return this.#withPrefix(name);
+    return Buffer.concat([this.internalKey('locks/'), name]);
   }
 
   /** The span that contains the keys of all locks. */
   get lockSpan(): EtcdSpan {
-    if (this.#separateLocks) return { key: this.ownKey('locks/'), rangeEnd: this.ownKey('locks0') };
+    if (this.#separateLocks)
+      return { key: this.internalKey('locks/'), rangeEnd: this.internalKey('locks0') };
     return this.span({ start: Uint8Array.of(0), end: undefined });
   }
 
@@ -124,7 +128,7 @@ export class KeySpace {
     return keyText(key.subarray(this.#prefix.length));
   }
 
-  #behindPrefix(key: Uint8Array): Uint8Array {
+  #withPrefix(key: Uint8Array): Uint8Array {
     return this.#prefix.length === 0 ? key : Buffer.concat([this.#prefix, key]);
   }
 }

@@ -29,19 +29,19 @@ export class EtcdTimeline {
     this.lostRevision = lostRevision;
   }
 
-  see(revision: number): void {
+  recordRevision(revision: number): void {
     if (revision > this.revision) this.revision = revision;
   }
 }
 
 /** Holds the current timeline of one etcd cluster. Shared between stores and reference-counted. */
-export class Newest implements Disposable {
-  readonly #all: Map<string, Newest>;
+export class NewestRevision implements Disposable {
+  readonly #all: Map<string, NewestRevision>;
   readonly #name: string;
   #users = 0;
   #timeline = new EtcdTimeline(0);
 
-  private constructor(name: string, all: Map<string, Newest>) {
+  private constructor(name: string, all: Map<string, NewestRevision>) {
     this.#all = all;
     this.#name = name;
   }
@@ -50,9 +50,9 @@ export class Newest implements Disposable {
    * Returns the instance for these addresses. All callers that pass the same addresses share it
    * until the last of them disposes of it.
    */
-  static of(addresses: readonly string[], all: Map<string, Newest>): Newest {
+  static of(addresses: readonly string[], all: Map<string, NewestRevision>): NewestRevision {
     const name = addresses.toSorted().join();
-    const newest = all.get(name) ?? new Newest(name, all);
+    const newest = all.get(name) ?? new NewestRevision(name, all);
     all.set(name, newest);
     newest.#users += 1;
     return newest;
@@ -63,11 +63,11 @@ export class Newest implements Disposable {
   }
 
   /** Records that etcd no longer has the timeline `lost`, and is at `revision` of a new one. */
-  lose(lost: EtcdTimeline, revision: number): void {
+  replaceTimeline(lost: EtcdTimeline, revision: number): void {
     if (lost !== this.#timeline) return;
     this.#timeline = new EtcdTimeline(Math.max(lost.revision, lost.lostRevision));
-    this.#timeline.see(revision);
-    lost.end.abort(restored(revision));
+    this.#timeline.recordRevision(revision);
+    lost.end.abort(restoredError(revision));
   }
 
   /**
@@ -81,7 +81,7 @@ export class Newest implements Disposable {
 }
 
 /** Creates the error for a watch whose history was lost. `revision` is etcd's current revision. */
-export function restored(revision: number): RaftError {
+export function restoredError(revision: number): RaftError {
   const message =
     'etcd has lost revisions that this client has seen: it was restored from a backup, or ' +
     `replaced; read the range again, and go on from revision ${revision}`;

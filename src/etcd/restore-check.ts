@@ -15,8 +15,8 @@
 import type { Clock, Timer } from '../base/time/clock.js';
 import type { EtcdEnvironment } from './environment.js';
 import { etcdErrorIn } from './failure.js';
-import type { EtcdTimeline, Newest } from './newest.js';
-import type { Given, Received } from './protobuf/messages.js';
+import type { EtcdTimeline, NewestRevision } from './newest.js';
+import type { Outgoing, Received } from './protobuf/messages.js';
 
 /** The interval between checks while a watch is open (`watchedMs`) and while none is (`idleMs`). */
 const watchedMs = 1_000;
@@ -31,12 +31,12 @@ export interface SeenVersion {
 }
 
 /** The timeline and its newest known revision at the time a request was sent. */
-export interface Before {
+export interface KnownAtSend {
   readonly timeline: EtcdTimeline;
   readonly revision: number;
 }
 
-type Read = (request: Given<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
+type Read = (request: Outgoing<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
 
 interface Witness extends SeenVersion {
   readonly timeline: EtcdTimeline;
@@ -45,7 +45,7 @@ interface Witness extends SeenVersion {
 export class RestoreCheck implements Disposable {
   readonly #clock: Clock;
   readonly #valueBytesMax: number;
-  readonly #newest: Newest;
+  readonly #newest: NewestRevision;
   readonly #key: Uint8Array;
   readonly #read: Read;
   #latest: Witness | undefined;
@@ -60,20 +60,25 @@ export class RestoreCheck implements Disposable {
   #isClosed = false;
 
   /** `key` is any key that the etcd user may read. A check reads it if there is no witness. */
-  constructor({ clock, limits }: EtcdEnvironment, newest: Newest, key: Uint8Array, read: Read) {
+  constructor(
+    { clock, limits }: EtcdEnvironment,
+    newest: NewestRevision,
+    key: Uint8Array,
+    read: Read,
+  ) {
     this.#clock = clock;
     this.#valueBytesMax = limits.witnessBytesMax;
     this.#newest = newest;
     this.#key = key;
     this.#read = read;
-    this.#plan();
+    this.#scheduleCheck();
   }
 
   get timeline(): EtcdTimeline {
     return this.#newest.timeline;
   }
 
-  get before(): Before {
+  get before(): KnownAtSend {
     const { timeline } = this;
     return { timeline, revision: timeline.revision };
   }
@@ -81,11 +86,11 @@ export class RestoreCheck implements Disposable {
   /**
    * Checks the header of a linearizable response for a lower revision or a different cluster id.
    */
-  compare({ timeline, revision: known }: Before, header: Received<'Header'>): void {
+  compare({ timeline, revision: known }: KnownAtSend, header: Received<'Header'>): void {
     const { clusterId, revision } = header;
     if (timeline.clusterId === '0') timeline.clusterId = clusterId;
     const isOther = clusterId !== '0' && clusterId !== timeline.clusterId;
-    if (isOther || revision < known) this.#newest.lose(timeline, revision);
+    if (isOther || revision < known) this.#newest.replaceTimeline(timeline, revision);
   }
 
   /** Keeps a key version as the witness, if it is the newest one seen in the current timeline. */
@@ -100,14 +105,14 @@ export class RestoreCheck implements Disposable {
    * Pins the current witness for the next check, because the next response may come from a restored
    * etcd.
    */
-  doubt(): void {
+  pinWitness(): void {
     if (this.#unchecked?.timeline !== this.timeline) this.#unchecked = this.#latest;
   }
 
   /** Registers an open watch, which makes checks frequent until the result is disposed of. */
   watch(): Disposable {
     this.#watches += 1;
-    if (this.#watches === 1) this.#plan();
+    if (this.#watches === 1) this.#scheduleCheck();
     return {
       [Symbol.dispose]: () => {
         this.#watches -= 1;
@@ -124,7 +129,7 @@ export class RestoreCheck implements Disposable {
       .catch(() => undefined)
       .finally(() => {
         this.#checking = undefined;
-        this.#plan();
+        this.#scheduleCheck();
       });
     return this.#checking;
   }
@@ -134,7 +139,7 @@ export class RestoreCheck implements Disposable {
     this.#timer?.[Symbol.dispose]();
   }
 
-  #plan(): void {
+  #scheduleCheck(): void {
     this.#timer?.[Symbol.dispose]();
     if (this.#isClosed) return;
     const delayMs = this.#watches > 0 ? watchedMs : idleMs;
@@ -142,7 +147,7 @@ export class RestoreCheck implements Disposable {
   }
 
   async #check(): Promise<number | undefined> {
-    this.doubt();
+    this.pinWitness();
     const witness = this.#unchecked;
     const revision = witness?.timeline === this.timeline ? await this.#verify(witness) : undefined;
     this.#unchecked = undefined;
@@ -162,7 +167,7 @@ export class RestoreCheck implements Disposable {
       const isSame =
         found?.modRevision === modRevision &&
         (keysOnly || Buffer.compare(found.value, value) === 0);
-      if (!isSame) this.#newest.lose(timeline, header?.revision ?? 0);
+      if (!isSame) this.#newest.replaceTimeline(timeline, header?.revision ?? 0);
       return header?.revision;
     } catch (error) {
       const response = etcdErrorIn(error);
@@ -178,7 +183,7 @@ export class RestoreCheck implements Disposable {
 /** Returns a key version that a request and its response prove to exist, if there is one. */
 export function versionIn(
   method: string,
-  request: Given<'PutRequest'> & Given<'RangeRequest'> & Given<'TxnRequest'>,
+  request: Outgoing<'PutRequest'> & Outgoing<'RangeRequest'> & Outgoing<'TxnRequest'>,
   response: Partial<Received<'RangeResponse'> & Received<'TxnResponse'>>,
 ): SeenVersion | undefined {
   const found = response.kvs?.[0];

@@ -47,7 +47,7 @@ import { checkOption, integer } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
 import { stubClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
-import { changeOf, type Reading } from './entry.js';
+import { changeOf, type EntryDecoding } from './entry.js';
 import { type EtcdEnvironment, loadEnvironment } from './environment.js';
 import { etcdErrorIn } from './failure.js';
 import { KeySpace } from './key-space.js';
@@ -63,7 +63,7 @@ import {
   resolveEtcdOptions,
 } from './options.js';
 import { PageReader } from './reads/page-reader.js';
-import { failing, oldestRevision, Watch } from './watches/watch.js';
+import { failedWatch, oldestRevision, Watch } from './watches/watch.js';
 import { withAttempts } from './writes/attempts.js';
 import { IdempotencyKeys } from './writes/idempotency-keys.js';
 import { Writer, type Written } from './writes/writer.js';
@@ -152,7 +152,7 @@ export class EtcdStore extends StoreMethods {
     this.#idempotencyKeys = idempotencyKeys;
     this.#ttlLeases = ttlLeases;
     this.#writer = writer;
-    this.#pages = new PageReader(connection, this.#reading);
+    this.#pages = new PageReader(connection, this.#decoding);
     const lease = (call: CheckedLease): Promise<api.Lease> => this.openLease(call);
     const closing = this.closing.signal;
     this.#locks = new EtcdLocks({ connection, space, writer, keyBytesMax, closing, lease });
@@ -192,13 +192,13 @@ export class EtcdStore extends StoreMethods {
   }
 
   watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Changes<T> {
-    const reading = this.#reading;
+    const decoding = this.#decoding;
     try {
       const span = this.#space.span(watchedSpanOf(target, this.common));
       const call = checkOption(this.common.options.watch, '', options);
       if (this.#watches >= this.#watchesMax) throw tooManyWatches(this.#watchesMax);
       const watch = new Watch(this.#connection, span, call, {
-        changeOf: (event) => changeOf(event, reading),
+        changeOf: (event) => changeOf(event, decoding),
         filter: this.#space.hidesLocksIn(span)
           ? new WatchFilter(this.#connection.limits)
           : undefined,
@@ -209,7 +209,7 @@ export class EtcdStore extends StoreMethods {
       });
       return watch as Changes<T>;
     } catch (error) {
-      return Object.assign(failing(error), { [Symbol.asyncDispose]: async () => {} });
+      return Object.assign(failedWatch(error), { [Symbol.asyncDispose]: async () => {} });
     }
   }
 
@@ -260,10 +260,10 @@ export class EtcdStore extends StoreMethods {
     const call = checkOption(this.common.options.call, '', options);
     const checked = checkOption(integer({ min: 1 }), 'revision', revision);
     const remaining = this.#connection.remainderOf(call);
-    await this.#connection.restores.timeline.starts.over(this.common.clock, call);
+    await this.#connection.restores.timeline.starts.waitUntilStarted(this.common.clock, call);
     await withAttempts((attempts) => {
       attempts.isRepeatable = true;
-      return this.#past(checked, call, async () => {
+      return this.#explainRevisionErrors(checked, call, async () => {
         try {
           await this.#connection.call('compact', { revision: checked }, remaining(), attempts);
         } catch (error) {
@@ -281,7 +281,7 @@ export class EtcdStore extends StoreMethods {
 
   protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {
     const read = (left: ReadCall): Promise<Page> =>
-      this.#past(query.revision, left, () => this.#pages.read(query, left));
+      this.#explainRevisionErrors(query.revision, left, () => this.#pages.read(query, left));
     return this.#reads?.run({ call, closing: this.closing.signal }, read) ?? read(call);
   }
 
@@ -295,7 +295,7 @@ export class EtcdStore extends StoreMethods {
     call: CommitCall,
   ): Promise<CommitResult> {
     if (operations.length === 0) {
-      const { key } = this.#space.nothing;
+      const { key } = this.#space.emptySpan;
       const { header } = await this.#connection.call('range', { key }, call);
       const revision = header?.revision ?? 0;
       return { succeeded: true, revision, index: revision };
@@ -327,7 +327,7 @@ export class EtcdStore extends StoreMethods {
     return { ...(await deletion.run(space.span(range.span))), succeeded: true, entries: [] };
   }
 
-  get #reading(): Reading {
+  get #decoding(): EntryDecoding {
     return { space: this.#space, codec: this.common.codec };
   }
 
@@ -335,7 +335,11 @@ export class EtcdStore extends StoreMethods {
    * Runs a request for a given revision. If etcd rejects that revision as compacted or in the
    * future, throws an error that includes the oldest or the current revision.
    */
-  async #past<T>(revision: number, call: CheckedCall, run: () => Promise<T>): Promise<T> {
+  async #explainRevisionErrors<T>(
+    revision: number,
+    call: CheckedCall,
+    run: () => Promise<T>,
+  ): Promise<T> {
     const endMs = this.common.clock.nowMs() + call.timeoutMs;
     try {
       return await run();

@@ -1,6 +1,6 @@
 /** Exact borders of revisions, times and outcomes, on the simulated etcd. */
 import test from 'ava';
-import { meaningOf } from '../../src/etcd/failure.js';
+import { classifyFailure } from '../../src/etcd/failure.js';
 import { codeOf, inShort } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import { refusal } from './simulated/keys.js';
@@ -138,7 +138,7 @@ test.serial('a rejected login says nothing about the outcome of an earlier attem
 test('an error with a code that is not from gRPC leaves a write open', (t) => {
   const failure = new DOMException('it was cut short', 'AbortError');
 
-  t.like(meaningOf({ address: 'a' }, failure), {
+  t.like(classifyFailure({ address: 'a' }, failure), {
     effect: 'open',
     error: { message: 'a: it was cut short' },
   });

@@ -2,8 +2,8 @@
 import test from 'ava';
 import { RaftError } from '../../src/base/errors.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
-import { barePages } from '../../src/etcd/locks/lock-keys.js';
-import { fittingPage } from '../../src/etcd/reads/fitting-page.js';
+import { keysOnlyPages } from '../../src/etcd/locks/lock-keys.js';
+import { readPageThatFits } from '../../src/etcd/reads/fitting-page.js';
 import { all } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import { refusal } from './simulated/keys.js';
@@ -16,7 +16,7 @@ test('the pages of a long scan stop growing when one is too large', async (t) =>
     return { kvs: [{ key: Buffer.of(1) }], more: limits.length < 4, count: 1_280_000 };
   };
 
-  await all(barePages(read, { key: Buffer.of(1), rangeEnd: Buffer.of(2) }, 1, etcdLimits));
+  await all(keysOnlyPages(read, { key: Buffer.of(1), rangeEnd: Buffer.of(2) }, 1, etcdLimits));
 
   t.deepEqual(limits, [1_000, 80_000, 10_000, 10_000]);
 });
@@ -52,7 +52,7 @@ test.serial('the connection of pages is replaced if it alone leads to a hung mem
 test('a page of values that is too large is followed by a short one', async (t) => {
   const limits: number[] = [];
 
-  await fittingPage({ limit: 4_000 }, async (limit) => {
+  await readPageThatFits({ limit: 4_000 }, async (limit) => {
     if (limits.push(limit) === 1) throw new RaftError('RAFT_VALUE_TOO_LARGE', 'too large');
   });
 

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { runInNewContext } from 'node:vm';
 import { Metadata, status } from '@grpc/grpc-js';
 import test from 'ava';
-import { meaningOf } from '../../src/etcd/failure.js';
+import { classifyFailure } from '../../src/etcd/failure.js';
 import { ThreadChannel } from '../../src/etcd/transport/thread-channel.js';
 import { hangMs } from '../support/hang.js';
 
@@ -30,5 +30,5 @@ test('a channel that closes does not end the requests of the others in its threa
 test('an error of that thread keeps its text under Jest, where it has another class', (t) => {
   const failure = runInNewContext('new Error("out of memory")');
 
-  t.is(meaningOf({ address: 'a' }, failure).error.message, 'a: out of memory');
+  t.is(classifyFailure({ address: 'a' }, failure).error.message, 'a: out of memory');
 });

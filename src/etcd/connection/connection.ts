@@ -22,17 +22,17 @@ import type { EtcdEnvironment } from '../environment.js';
 import { KeySpace } from '../key-space.js';
 import { Renewals } from '../leases/renewals.js';
 import type { EtcdLimits } from '../limits.js';
-import { Newest } from '../newest.js';
+import { NewestRevision } from '../newest.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import {
-  type Given,
   keyMethods,
   type MethodName,
+  type Outgoing,
   type Received,
   type RequestOf,
   type ResponseOf,
 } from '../protobuf/messages.js';
-import { type Before, RestoreCheck, versionIn } from '../restore-check.js';
+import { type KnownAtSend, RestoreCheck, versionIn } from '../restore-check.js';
 import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
 import type { WriteAttempts } from '../writes/attempts.js';
 import { EtcdMember } from './member.js';
@@ -61,7 +61,7 @@ export class Connection {
   /** The store's `retry` option. */
   readonly retry: boolean;
   readonly #requestTimeoutMs: number;
-  readonly #newest: Newest;
+  readonly #newest: NewestRevision;
   readonly #members: Members;
   readonly #limiter: RequestLimiter;
   #raftTerm = 0;
@@ -79,8 +79,8 @@ export class Connection {
     this.retry = options.retry;
     this.#requestTimeoutMs = Math.max(options.requestTimeoutMs, attemptTimeoutMs);
     const all = addresses.map((address) => new EtcdMember(environment, address, options));
-    const { key } = new KeySpace(options).nothing;
-    this.#newest = Newest.of(addresses, environment.seen);
+    const { key } = new KeySpace(options).emptySpan;
+    this.#newest = NewestRevision.of(addresses, environment.seen);
     this.#members = new Members(clock, all, key);
     this.#limiter = new RequestLimiter(clock, limits.requestsMax);
     this.restores = new RestoreCheck(environment, this.#newest, key, (request) => {
@@ -124,13 +124,13 @@ export class Connection {
       // Two kinds of request bypass the limit: lease renewals must not be late, and a call for a
       // specific member must not wait behind calls to another.
       const needsSlot = member && method !== 'leaseKeepAlive' && call.node === undefined;
-      let place = needsSlot ? this.#limiter.enter() : undefined;
-      const waits = needsSlot && !place;
-      if (waits) [member, place] = await this.#waitForSlot(method, call, endMs, last);
-      using _ = place;
+      let slot = needsSlot ? this.#limiter.tryAcquire() : undefined;
+      const waits = needsSlot && !slot;
+      if (waits) [member, slot] = await this.#waitForSlot(method, call, endMs, last);
+      using _ = slot;
       // A call without a timeout must not wait forever for a single member.
       const leftMs = endMs < Infinity ? endMs - this.clock.nowMs() : this.#requestTimeoutMs;
-      if (member === undefined || leftMs <= 0) throw this.#nobody(call, attempts, last);
+      if (member === undefined || leftMs <= 0) throw this.#noMemberError(call, attempts, last);
       const attemptLimitMs = Math.min(leftMs, attemptTimeoutMs * 2 ** attempts);
       let isSent = false;
       try {
@@ -151,7 +151,7 @@ export class Connection {
         if (isSent) write?.ended(effect);
         if (isFinal) throw error;
         // Don't blame the member if the call spent most of its time waiting for a slot.
-        if (!waits || leftMs >= attemptTimeoutMs) this.#members.leave(member);
+        if (!waits || leftMs >= attemptTimeoutMs) this.#members.deselect(member);
         if (!isRepeatable && write?.isInDoubt) throw error;
         last = error;
       }
@@ -185,7 +185,7 @@ export class Connection {
    * Throws the signal's reason, and errors that switching to another member cannot fix.
    */
   async *watch(
-    create: () => Given<'WatchCreateRequest'>,
+    create: () => Outgoing<'WatchCreateRequest'>,
     signal: AbortSignal,
     node?: string,
   ): AsyncGenerator<Received<'WatchResponse'>> {
@@ -193,7 +193,7 @@ export class Connection {
     const attempts: WatchAttempts = { stalls: 0, wasDenied: false, wasIgnored: false };
     for (;;) {
       const member = await this.#memberFor('watch', call, call.timeoutMs);
-      if (member === undefined) throw this.#nobody(call, 0, undefined);
+      if (member === undefined) throw this.#noMemberError(call, 0, undefined);
       attempts.wasIgnored = false;
       try {
         if (member.login.isNeeded) await member.prepare({ timeoutMs: attemptTimeoutMs, signal });
@@ -207,7 +207,7 @@ export class Connection {
         // A round-robin proxy routes the very next request to another member, so retry immediately.
         if (attempts.wasIgnored && this.#members.isOnlyOne) continue;
         member.redial();
-        this.#members.leave(member);
+        this.#members.deselect(member);
       }
       // Check for a restore first, so that the next stream does not resume in a different history.
       const checked = this.restores.check();
@@ -232,7 +232,7 @@ export class Connection {
 
   /** Records the revision, key version and Raft term that a response reveals. */
   #observe(
-    before: Before,
+    before: KnownAtSend,
     method: MethodName,
     request: object,
     response: ResponseWithHeader,
@@ -240,9 +240,9 @@ export class Connection {
     const { header } = response;
     if (header === undefined) return;
     const { timeline } = before;
-    const { serializable } = request as Given<'RangeRequest'>;
+    const { serializable } = request as Outgoing<'RangeRequest'>;
     if (keyMethods.has(method) && !serializable) this.restores.compare(before, header);
-    timeline.see(header.revision);
+    timeline.recordRevision(header.revision);
     const version = versionIn(method, request, response);
     if (version) this.restores.remember(timeline, version);
     if (timeline !== this.restores.timeline) this.#raftTerm = 0;
@@ -250,7 +250,7 @@ export class Connection {
     if (this.#raftTerm > 0) {
       // The leader has changed. Find the new one, because calls are faster there.
       void this.#members.choose();
-      this.renewals.doubt();
+      this.renewals.handleLeaderChange();
     }
     this.#raftTerm = header.raftTerm;
   }
@@ -278,11 +278,11 @@ export class Connection {
       const member = node === undefined ? this.#members.chosen : this.#members.named(node);
       const leftMs = endMs - this.clock.nowMs();
       if (member || leftMs <= 0) return member;
-      this.restores.doubt();
+      this.restores.pinWitness();
       const until = this.#members.choose();
       await sleep(this.clock, leftMs, signal ? { signal, until } : { until });
       this.#checkOpen(method, call);
-      if (this.#members.isHopeless) return undefined;
+      if (this.#members.areAllUnusable) return undefined;
     }
   }
 
@@ -298,19 +298,19 @@ export class Connection {
   ): Promise<[EtcdMember | undefined, Disposable | undefined]> {
     do {
       this.#checkOpen(method, call);
-      const place = this.#limiter.enter() ?? (await this.#limiter.wait(endMs, call.signal));
-      if (place === undefined || this.clock.nowMs() >= endMs) {
-        place?.[Symbol.dispose]();
+      const slot = this.#limiter.tryAcquire() ?? (await this.#limiter.wait(endMs, call.signal));
+      if (slot === undefined || this.clock.nowMs() >= endMs) {
+        slot?.[Symbol.dispose]();
         this.#checkOpen(method, call);
-        throw this.#crowded(call, last);
+        throw this.#slotTimeoutError(call, last);
       }
-      if (this.#members.chosen) return [this.#members.chosen, place];
-      place[Symbol.dispose]();
+      if (this.#members.chosen) return [this.#members.chosen, slot];
+      slot[Symbol.dispose]();
     } while (await this.#memberFor(method, call, endMs));
     return [undefined, undefined];
   }
 
-  #crowded({ timeoutMs }: CheckedCall, last: RaftError | undefined): RaftError {
+  #slotTimeoutError({ timeoutMs }: CheckedCall, last: RaftError | undefined): RaftError {
     const why = `it has waited behind ${this.limits.requestsMax} requests; make fewer calls at once`;
     return new RaftError('RAFT_TIMEOUT', `no answer within ${timeoutMs} ms; ${why}`, {
       ...(last && { cause: last }),
@@ -322,9 +322,13 @@ export class Connection {
    * Creates the error for a call that timed out or that no member can ever serve. `last` is the
    * error of the last attempt.
    */
-  #nobody({ timeoutMs }: CheckedCall, attempts: number, last: RaftError | undefined): RaftError {
-    const { problem, isHopeless } = this.#members;
-    if (isHopeless && problem) return problem;
+  #noMemberError(
+    { timeoutMs }: CheckedCall,
+    attempts: number,
+    last: RaftError | undefined,
+  ): RaftError {
+    const { problem, areAllUnusable } = this.#members;
+    if (areAllUnusable && problem) return problem;
     const known = [last, problem].flatMap((error) => error?.message ?? []);
     const why = [...new Set(known)].join('; ') || 'no member has answered';
     const cause = last ?? problem;

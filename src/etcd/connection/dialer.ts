@@ -66,11 +66,11 @@ export class Dialer implements ChannelSource {
 
   /** Opens a connection that moves to a worker thread if a test installs fake timers. */
   dial(): GrpcChannel {
-    return new SwitchingChannel(this.dialHere(), this.#target);
+    return new SwitchingChannel(this.dialInThisThread(), this.#target);
   }
 
   /** Opens a connection that always stays in this thread. */
-  dialHere(): LocalChannel {
+  dialInThisThread(): LocalChannel {
     const { address } = this.#target;
     return new LocalChannel(new this.#grpc.Client(address, this.#credentials, this.#options));
   }

@@ -70,7 +70,7 @@ export class Login {
    * Stops later requests from waiting for the login in progress. Its token is still used if it
    * arrives.
    */
-  giveUp(): void {
+  abandon(): void {
     this.#login = undefined;
   }
 

@@ -13,13 +13,13 @@ import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Clock } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdEnvironment } from '../environment.js';
-import { etcdErrorIn, type FailureMeaning, meaningOf } from '../failure.js';
+import { type ClassifiedFailure, classifyFailure, etcdErrorIn } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import {
-  type Given,
   keyMethods,
   type MethodName,
   methods,
+  type Outgoing,
   type Received,
   type RequestOf,
   type ResponseOf,
@@ -57,10 +57,10 @@ export class EtcdMember {
   readonly #clock: Clock;
   readonly #dialer: ChannelSource;
   readonly #calls = new Set<{ cancel(): void }>();
-  readonly #dialPages: () => GrpcChannel;
+  readonly #dialPageChannel: () => GrpcChannel;
   #client: GrpcChannel;
   /** The connection for large pages, opened on first use. */
-  #pages: GrpcChannel | undefined;
+  #pageChannel: GrpcChannel | undefined;
   #lastPageAtMs = 0;
   #dialedAtMs: number;
   readonly #redials = new ExponentialBackoff(redialMs);
@@ -72,7 +72,8 @@ export class EtcdMember {
     this.#clock = clock;
     this.#dialer = environment.dialerOf(address, options);
     const { answerBytesMax } = environment.limits;
-    this.#dialPages = () => environment.dialerOf(address, { ...options, answerBytesMax }).dial();
+    this.#dialPageChannel = () =>
+      environment.dialerOf(address, { ...options, answerBytesMax }).dial();
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = clock.nowMs();
     this.watches = new WatchPool(environment, this.#dialer);
@@ -116,9 +117,9 @@ export class EtcdMember {
     return this.#send(method, request, options, this.login.metadata);
   }
 
-  explain(failure: unknown): FailureMeaning {
+  explain(failure: unknown): ClassifiedFailure {
     const proxyNote = this.isConnected ? undefined : this.#dialer.proxyNote;
-    const meaning = meaningOf({ address: this.address, proxyNote }, failure);
+    const meaning = classifyFailure({ address: this.address, proxyNote }, failure);
     // Authentication was enabled after the login. The next attempt will log in again and have a
     // token.
     const willLogIn = etcdErrorIn(failure) === 'noUser' && this.login.hasUser;
@@ -133,11 +134,11 @@ export class EtcdMember {
     const nowMs = this.#clock.nowMs();
     if (this.#isClosed || nowMs < this.#dialedAtMs + this.#redials.pauseMs) return;
     this.#client.close();
-    this.#closePages();
+    this.#closePageChannel();
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = nowMs;
     this.#redials.next();
-    this.login.giveUp();
+    this.login.abandon();
   }
 
   /** Cancels all calls and watches in flight. */
@@ -150,7 +151,7 @@ export class EtcdMember {
     this.#isClosed = true;
     this.cancel();
     this.#client.close();
-    this.#closePages();
+    this.#closePageChannel();
   }
 
   async #send<Method extends MethodName>(
@@ -161,7 +162,7 @@ export class EtcdMember {
   ): Promise<ResponseOf<Method>> {
     const [path, requestName, responseName] = methods[method];
     const bytes = encode(requestName, request as object);
-    const { leases } = request as Given<'Renewals'>;
+    const { leases } = request as Outgoing<'Renewals'>;
     const options = { path, metadata, timeoutMs };
     const client = method === 'range' ? this.#clientFor(request as object) : this.#client;
     const received = await new Promise<Buffer>((resolve, reject) => {
@@ -172,11 +173,11 @@ export class EtcdMember {
         // a different member than the main connection.
         if (
           !response &&
-          client === this.#pages &&
+          client === this.#pageChannel &&
           !signal?.aborted &&
           !this.explain(failure).isFinal
         ) {
-          this.#closePages();
+          this.#closePageChannel();
         }
         if (response) resolve(response);
         else reject(this.#failed(failure, metadata, bytes));
@@ -196,18 +197,18 @@ export class EtcdMember {
     return response;
   }
 
-  #clientFor(request: Given<'RangeRequest'>): GrpcChannel {
+  #clientFor(request: Outgoing<'RangeRequest'>): GrpcChannel {
     if (this.#isClosed || !isLongPage(request)) return this.#client;
     const nowMs = this.#clock.nowMs();
-    if (nowMs > this.#lastPageAtMs + pagesIdleMs) this.#closePages();
+    if (nowMs > this.#lastPageAtMs + pagesIdleMs) this.#closePageChannel();
     this.#lastPageAtMs = nowMs;
-    this.#pages ??= this.#dialPages();
-    return this.#pages;
+    this.#pageChannel ??= this.#dialPageChannel();
+    return this.#pageChannel;
   }
 
-  #closePages(): void {
-    this.#pages?.close();
-    this.#pages = undefined;
+  #closePageChannel(): void {
+    this.#pageChannel?.close();
+    this.#pageChannel = undefined;
   }
 
   #failed(failure: unknown, metadata: Metadata, request: Buffer): unknown {
@@ -225,7 +226,7 @@ export class EtcdMember {
  */
 function renew(
   stream: GrpcStream,
-  requests: readonly Given<'LeaseRequest'>[],
+  requests: readonly Outgoing<'LeaseRequest'>[],
   ended: CallCallback,
 ): { cancel(): void } {
   const leases: Received<'LeaseResponse'>[] = [];

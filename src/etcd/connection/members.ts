@@ -33,7 +33,7 @@ const newestMinor = 7;
 let hasWarned = false;
 
 /** The result of probing one member. */
-interface Word {
+interface ProbeResult {
   readonly member: EtcdMember;
   /** The id of the leader, if the member knows one. */
   readonly leader?: string;
@@ -52,7 +52,7 @@ export class Members {
   #chosen: EtcdMember | undefined;
   #choosing: Promise<void> | undefined;
   /** The results of the last round of probes, if it did not find the leader. */
-  #words: readonly Word[] = [];
+  #probeResults: readonly ProbeResult[] = [];
   #lostLeaderAtMs: number | undefined;
 
   /**
@@ -77,7 +77,7 @@ export class Members {
 
   /** Why no member is chosen. */
   get problem(): RaftError | undefined {
-    const problems = this.#words.flatMap(({ problem }) => problem ?? []);
+    const problems = this.#probeResults.flatMap(({ problem }) => problem ?? []);
     const [first] = problems;
     if (problems.length < 2 || first === undefined) return first;
     const message = problems.map((problem) => problem.message).join('; ');
@@ -85,8 +85,10 @@ export class Members {
   }
 
   /** Whether every member has a permanent problem, for example because none of them is an etcd. */
-  get isHopeless(): boolean {
-    return this.#words.length > 0 && this.#words.every(({ isPermanent }) => isPermanent);
+  get areAllUnusable(): boolean {
+    return (
+      this.#probeResults.length > 0 && this.#probeResults.every(({ isPermanent }) => isPermanent)
+    );
   }
 
   /** Returns the member with this address. Throws `RAFT_UNKNOWN_NODE` if there is none. */
@@ -98,7 +100,7 @@ export class Members {
   }
 
   /** Deselects a member that failed to serve a call, so that the next call chooses again. */
-  leave(member: EtcdMember): void {
+  deselect(member: EtcdMember): void {
     if (this.#chosen === member) this.#chosen = undefined;
   }
 
@@ -132,11 +134,11 @@ export class Members {
     });
     try {
       this.#chosen = await Promise.any(leading);
-      this.#words = [];
+      this.#probeResults = [];
       this.#lostLeaderAtMs = undefined;
     } catch {
-      this.#words = await Promise.all(probes);
-      this.#chosen = this.#substitute();
+      this.#probeResults = await Promise.all(probes);
+      this.#chosen = this.#fallbackFollower();
       if (this.#chosen === undefined) await sleep(this.#clock, pauseMs);
     }
   }
@@ -145,8 +147,8 @@ export class Members {
    * Returns a follower that can forward calls when the leader itself is unreachable, or `undefined`
    * if calls should keep waiting.
    */
-  #substitute(): EtcdMember | undefined {
-    const follower = this.#words.find(({ leader }) => leader !== undefined);
+  #fallbackFollower(): EtcdMember | undefined {
+    const follower = this.#probeResults.find(({ leader }) => leader !== undefined);
     if (follower === undefined) return undefined;
     const nowMs = this.#clock.nowMs();
     this.#lostLeaderAtMs ??= nowMs;
@@ -158,20 +160,20 @@ export class Members {
   }
 
   /** Probes one member. Never rejects. */
-  async #probe(member: EtcdMember): Promise<Word> {
-    const word = await this.#wordOf(member).catch((failure): Word => {
+  async #probe(member: EtcdMember): Promise<ProbeResult> {
+    const result = await this.#requestStatus(member).catch((failure): ProbeResult => {
       const { error, isFinal } = member.explain(failure);
       return { member, problem: error, isPermanent: isFinal };
     });
-    if (word.problem && !word.isPermanent) member.redial();
-    return word;
+    if (result.problem && !result.isPermanent) member.redial();
+    return result;
   }
 
-  async #wordOf(member: EtcdMember): Promise<Word> {
+  async #requestStatus(member: EtcdMember): Promise<ProbeResult> {
     const options = { timeoutMs: probeTimeoutMs };
     if (member.login.isNeeded) await member.prepare(options);
     try {
-      return wordIn(await member.call('status', {}, options), member);
+      return probeResultOf(await member.call('status', {}, options), member);
     } catch (failure) {
       if (!member.explain(failure).isFinal) throw failure;
     }
@@ -182,7 +184,7 @@ export class Members {
   }
 }
 
-function wordIn(status: ResponseOf<'status'>, member: EtcdMember): Word {
+function probeResultOf(status: ResponseOf<'status'>, member: EtcdMember): ProbeResult {
   const { version, leader, header, isLearner } = status;
   member.id = header?.memberId;
   if (compareTo(version, oldestMinor) < 0) {

@@ -1,5 +1,5 @@
 /**
- * Limits how many requests the etcd-backed store has in flight. A request takes a slot (`Place`) or
+ * Limits how many requests the etcd-backed store has in flight. A request takes a slot (`Slot`) or
  * waits in a queue for one. The queue is FIFO, but switches to LIFO under sustained overload.
  *
  * The first attempt of a request times out after one second. Without a limit, a burst that takes
@@ -14,30 +14,30 @@ import { onAbort } from '../../base/time/on-abort.js';
  * A request loses its slot after this long, because it may be stuck at a member that other requests
  * no longer use.
  */
-const countedMs = 1_000;
+const slotMsMax = 1_000;
 
 /** The slot of a request in flight. Dispose of it when the request finishes. */
-class Place extends Link implements Disposable {
+class Slot extends Link implements Disposable {
   readonly sinceMs: number;
-  readonly #leave: (place: Place) => void;
+  readonly #release: (slot: Slot) => void;
 
-  constructor(sinceMs: number, leave: (place: Place) => void) {
+  constructor(sinceMs: number, release: (slot: Slot) => void) {
     super();
     this.sinceMs = sinceMs;
-    this.#leave = leave;
+    this.#release = release;
   }
 
   [Symbol.dispose](): void {
-    if (this.isListed) this.#leave(this);
+    if (this.isListed) this.#release(this);
   }
 }
 
 class Waiter extends Link {
   /** From this time on, the waiter has less time left than an attempt should get. */
   readonly lateMs: number;
-  readonly resolve: (place: Place | undefined) => void;
+  readonly resolve: (slot: Slot | undefined) => void;
 
-  constructor(lateMs: number, resolve: (place: Place | undefined) => void) {
+  constructor(lateMs: number, resolve: (slot: Slot | undefined) => void) {
     super();
     this.lateMs = lateMs;
     this.resolve = resolve;
@@ -46,7 +46,7 @@ class Waiter extends Link {
 
 export class RequestLimiter {
   readonly #clock: Clock;
-  readonly #places = new LinkedList<Place>();
+  readonly #slots = new LinkedList<Slot>();
   readonly #waiters = new LinkedList<Waiter>();
   #free: number;
   /** Frees the slots of old requests. Runs only while requests are waiting. */
@@ -58,8 +58,8 @@ export class RequestLimiter {
   }
 
   /** Takes a slot. Returns `undefined` if none is free and the request has to `wait`. */
-  enter(): Disposable | undefined {
-    return this.#free > 0 ? this.#newPlace() : undefined;
+  tryAcquire(): Disposable | undefined {
+    return this.#free > 0 ? this.#newSlot() : undefined;
   }
 
   /**
@@ -69,11 +69,11 @@ export class RequestLimiter {
   wait(endMs: number, signal: AbortSignal | undefined): Promise<Disposable | undefined> {
     return new Promise((resolve) => {
       const leftMs = Math.max(0, endMs - this.#clock.nowMs());
-      const waiter = new Waiter(endMs - Math.min(countedMs, leftMs / 2), (place) => {
+      const waiter = new Waiter(endMs - Math.min(slotMsMax, leftMs / 2), (slot) => {
         waiter.unlink();
         timer?.[Symbol.dispose]();
         listener?.[Symbol.dispose]();
-        resolve(place);
+        resolve(slot);
       });
       const giveUp = (): void => waiter.resolve(undefined);
       const timer = leftMs < Infinity ? this.#clock.setTimer(leftMs, giveUp) : undefined;
@@ -83,36 +83,36 @@ export class RequestLimiter {
     });
   }
 
-  #newPlace(): Place {
-    const place = new Place(this.#clock.nowMs(), this.#leave);
-    this.#places.push(place);
+  #newSlot(): Slot {
+    const slot = new Slot(this.#clock.nowMs(), this.#release);
+    this.#slots.push(slot);
     this.#free -= 1;
-    return place;
+    return slot;
   }
 
-  readonly #leave = (place: Place): void => {
-    place.unlink();
+  readonly #release = (slot: Slot): void => {
+    slot.unlink();
     this.#free += 1;
     const { first, last } = this.#waiters;
     if (first === undefined) return;
     // Serve the newest waiter if the oldest is short of time. Under sustained overload, FIFO order
     // would send every request just before its deadline, and all of them would fail.
     const next = this.#clock.nowMs() < first.lateMs ? first : last;
-    next?.resolve(this.#newPlace());
+    next?.resolve(this.#newSlot());
   };
 
   #watchOldest(): void {
-    const oldest = this.#places.first;
+    const oldest = this.#slots.first;
     if (this.#timer || oldest === undefined || this.#waiters.isEmpty) return;
     const releaseOldSlots = (): void => {
       this.#timer = undefined;
       const nowMs = this.#clock.nowMs();
-      for (const place of [...this.#places]) {
-        if (place === oldest || nowMs - place.sinceMs >= countedMs) place[Symbol.dispose]();
+      for (const slot of [...this.#slots]) {
+        if (slot === oldest || nowMs - slot.sinceMs >= slotMsMax) slot[Symbol.dispose]();
       }
       this.#watchOldest();
     };
-    const leftMs = Math.max(0, oldest.sinceMs + countedMs - this.#clock.nowMs());
+    const leftMs = Math.max(0, oldest.sinceMs + slotMsMax - this.#clock.nowMs());
     this.#timer = this.#clock.setTimer(leftMs, releaseOldSlots, { keepsAlive: false });
   }
 }

@@ -7,7 +7,7 @@ import type { StoreOperation } from '../../api/operation.js';
 import type { LeaseId } from '../../api/store.js';
 import { numberAt, numberLike } from '../../protocol/number.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
-import type { Given } from '../protobuf/messages.js';
+import type { Outgoing } from '../protobuf/messages.js';
 
 /** A store operation, or an operation that only the etcd engine uses. */
 export type EtcdOperation =
@@ -19,7 +19,7 @@ export type EtcdOperation =
   | {
       readonly kind: 'pieces';
       readonly spans: readonly EtcdSpan[];
-      readonly condition: Given<'Compare'>;
+      readonly condition: Outgoing<'Compare'>;
     };
 
 export type OperationOf<Kind extends StoreOperation['kind']> = Extract<
@@ -78,22 +78,22 @@ export interface RequestParts {
 }
 
 export interface EtcdTransaction {
-  readonly compare: readonly Given<'Compare'>[];
-  readonly success: readonly Given<'RequestOp'>[];
-  readonly failure: readonly Given<'RequestOp'>[];
+  readonly compare: readonly Outgoing<'Compare'>[];
+  readonly success: readonly Outgoing<'RequestOp'>[];
+  readonly failure: readonly Outgoing<'RequestOp'>[];
 }
 
 /** Builds the success branch of a transaction: the puts and deletes for these operations. */
 export function writesOf(
   operations: readonly EtcdOperation[],
   { space, sums, leases, exists }: RequestParts,
-): Given<'RequestOp'>[] {
+): Outgoing<'RequestOp'>[] {
   const left = [...sums];
-  return operations.flatMap((one): Given<'RequestOp'> | Given<'RequestOp'>[] => {
+  return operations.flatMap((one): Outgoing<'RequestOp'> | Outgoing<'RequestOp'>[] => {
     if (one.kind === 'pieces') return one.spans.map((deleteRange) => ({ deleteRange }));
     if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
     if (one.kind !== 'set' && one.kind !== 'increment' && one.kind !== 'expire') return [];
-    const key = space.inside(one.key);
+    const key = space.toEtcdKey(one.key);
     const lease = (one.kind === 'set' && one.leaseId) || leases.get(one.ttlMs ?? 0)?.id;
     if (one.kind === 'expire') return { put: { key, ignoreValue: true, lease } };
     const { value } = one.kind === 'set' ? one : (left.shift() as Sum);
@@ -107,51 +107,51 @@ const target = { createRevision: 1, modRevision: 2, value: 3, lease: 4 } as cons
 const result = { less: 2, notEqual: 3 } as const;
 
 /** Holds if the key was last modified at `revision`. Revision 0 means that it does not exist. */
-export function revisionIs(key: Uint8Array, revision: number): Given<'Compare'> {
+export function revisionIs(key: Uint8Array, revision: number): Outgoing<'Compare'> {
   return { target: target.modRevision, key, modRevision: revision };
 }
 
 /** Holds if the key was created at `revision`. Revision 0 means that it does not exist. */
-export function createdAt(key: Uint8Array, revision: number): Given<'Compare'> {
+export function createdAt(key: Uint8Array, revision: number): Outgoing<'Compare'> {
   return { target: target.createRevision, key, createRevision: revision };
 }
 
-export function exists(key: Uint8Array): Given<'Compare'> {
+export function exists(key: Uint8Array): Outgoing<'Compare'> {
   return { ...createdAt(key, 0), result: result.notEqual };
 }
 
 /** Holds if the key exists and is attached to a lease. */
-export function hasLease(key: Uint8Array): Given<'Compare'> {
+export function hasLease(key: Uint8Array): Outgoing<'Compare'> {
   return { target: target.lease, result: result.notEqual, key };
 }
 
 /** Holds if no key in the span was modified after `revision`. */
-export function setUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
+export function notModifiedAfter(span: EtcdSpan, revision: number): Outgoing<'Compare'> {
   return { ...span, target: target.modRevision, result: result.less, modRevision: revision + 1 };
 }
 
 /** Never holds, because no key can have this revision. */
-export function never(key: Uint8Array): Given<'Compare'> {
+export function never(key: Uint8Array): Outgoing<'Compare'> {
   return revisionIs(key, Number.MAX_SAFE_INTEGER);
 }
 
 /** Holds if the key exists and is attached to this lease. */
-export function leaseIs(key: Uint8Array, lease: LeaseId): Given<'Compare'> {
+export function leaseIs(key: Uint8Array, lease: LeaseId): Outgoing<'Compare'> {
   return { target: target.lease, key, lease };
 }
 
 /** Holds if no key in the span was created after `revision`. */
-export function createdUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
+export function notCreatedAfter(span: EtcdSpan, revision: number): Outgoing<'Compare'> {
   const createRevision = revision + 1;
   return { ...span, target: target.createRevision, result: result.less, createRevision };
 }
 
 /** Holds if the span has at least one key and none of its values is empty. */
-export function noValueIsEmpty(span: EtcdSpan): Given<'Compare'> {
+export function noValueIsEmpty(span: EtcdSpan): Outgoing<'Compare'> {
   return { ...span, target: target.value, result: result.notEqual };
 }
 
 /** Holds if the key exists and has this value. */
-export function valueIs(key: Uint8Array, expected: Uint8Array): Given<'Compare'> {
+export function valueIs(key: Uint8Array, expected: Uint8Array): Outgoing<'Compare'> {
   return { target: target.value, key, value: expected };
 }

@@ -38,7 +38,7 @@ import type { LeaseId } from '../../api/store.js';
 import type { Timer } from '../../base/time/clock.js';
 import { type Connection, cleanUpCall } from '../connection/connection.js';
 import type { KeySpace } from '../key-space.js';
-import { barePages, type RangeReader } from '../locks/lock-keys.js';
+import { keysOnlyPages, type RangeReader } from '../locks/lock-keys.js';
 import { revokeLease } from './lease.js';
 
 /** The pause after a scan is this multiple of its duration, which limits the load on etcd. */
@@ -67,7 +67,7 @@ export class EmptyLeases {
    * The candidates for the next cleanup pass, each with a callback for when it has been revoked.
    */
   #waiting = new Map<LeaseId, () => void>();
-  #sweeping: Promise<void> | undefined;
+  #cleaning: Promise<void> | undefined;
   #pauseEndMs = 0;
   #scannedKeys = 0;
   #timer: Timer | undefined;
@@ -85,7 +85,7 @@ export class EmptyLeases {
    */
   add(id: LeaseId, revoked: () => void): void {
     this.#waiting.set(id, revoked);
-    this.#plan();
+    this.#scheduleCleanup();
   }
 
   delete(id: LeaseId): void {
@@ -99,34 +99,34 @@ export class EmptyLeases {
   async close(adding: Promise<unknown>): Promise<void> {
     this.#isStopped = true;
     this.#timer?.[Symbol.dispose]();
-    await Promise.all([adding, this.#sweeping]);
+    await Promise.all([adding, this.#cleaning]);
     if (this.#waiting.size === 0) return;
-    const { count } = await this.#read({ ...this.#space.whole, countOnly: true });
-    if (count <= this.#waiting.size * this.#connection.limits.closingKeysMax) await this.#sweep();
+    const { count } = await this.#read({ ...this.#space.wholeSpan, countOnly: true });
+    if (count <= this.#waiting.size * this.#connection.limits.closingKeysMax) await this.#cleanUp();
   }
 
-  #plan(): void {
-    if (this.#sweeping || this.#isStopped || this.#waiting.size === 0) return;
+  #scheduleCleanup(): void {
+    if (this.#cleaning || this.#isStopped || this.#waiting.size === 0) return;
     const { clock, limits } = this.#connection;
     const next = (): void => {
-      this.#sweeping = undefined;
-      this.#plan();
+      this.#cleaning = undefined;
+      this.#scheduleCleanup();
     };
-    const sweep = (): void => {
-      this.#sweeping = this.#sweep().then(next, next);
+    const cleanUp = (): void => {
+      this.#cleaning = this.#cleanUp().then(next, next);
     };
     const worthScan = Math.max(urgentLeasesMin, this.#scannedKeys / keysPerLease);
     const isUrgent = this.#waiting.size >= Math.min(worthScan, limits.emptyLeasesMax);
     const delayMs = isUrgent ? 0 : Math.max(0, this.#pauseEndMs - clock.nowMs());
     this.#timer?.[Symbol.dispose]();
-    this.#timer = clock.setTimer(delayMs, sweep, { keepsAlive: false });
+    this.#timer = clock.setTimer(delayMs, cleanUp, { keepsAlive: false });
   }
 
   /**
    * Scans the prefix once, then revokes the candidates that neither the scan nor a listing found a
    * key for.
    */
-  async #sweep(): Promise<void> {
+  async #cleanUp(): Promise<void> {
     const { clock, limits } = this.#connection;
     const leases = this.#waiting;
     this.#waiting = new Map();
@@ -134,7 +134,7 @@ export class EmptyLeases {
     const beganMs = clock.nowMs();
     try {
       const sizes = { ...limits, pageKeys: limits.scanFirstKeys };
-      for await (const { kvs } of barePages(this.#read, this.#space.whole, 0, sizes)) {
+      for await (const { kvs } of keysOnlyPages(this.#read, this.#space.wholeSpan, 0, sizes)) {
         this.#scannedKeys += kvs.length;
         for (const { lease } of kvs) leases.delete(lease);
       }
@@ -143,7 +143,7 @@ export class EmptyLeases {
       this.#pauseEndMs = clock.nowMs() + Math.min(pauseMs, pauseMsMax);
     }
     for (const ids = [...leases.keys()]; ids.length > 0; ) {
-      const empty = await this.#neverListed(ids.splice(0, limits.revokesAtOnce));
+      const empty = await this.#confirmEmpty(ids.splice(0, limits.revokesAtOnce));
       await Promise.allSettled(
         empty.map((id) => revokeLease(this.#connection, id).then(leases.get(id))),
       );
@@ -151,13 +151,13 @@ export class EmptyLeases {
   }
 
   /** Returns the leases for which repeated listings all show no keys. */
-  async #neverListed(ids: readonly LeaseId[]): Promise<readonly LeaseId[]> {
+  async #confirmEmpty(ids: readonly LeaseId[]): Promise<readonly LeaseId[]> {
     // Without a prefix, the scan covered all keys, so one listing is enough.
     const rounds = this.#space.hasPrefix ? this.#connection.limits.listRounds : 1;
     let left = ids;
     let before: number | undefined;
     for (let round = 0; round < rounds; round += 1) {
-      const { header } = await this.#read({ key: this.#space.nothing.key });
+      const { header } = await this.#read({ key: this.#space.emptySpan.key });
       if (before !== undefined && header?.revision === before) break;
       before = header?.revision;
       const lists = left.map((id) => listsNoKey(this.#connection, id).catch(() => false));

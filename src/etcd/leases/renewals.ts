@@ -13,12 +13,12 @@ import type { LeaseId } from '../../api/store.js';
 import { isRaftError } from '../../base/errors.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 
 /** A lease is renewed at the latest when this fraction of its TTL has passed. */
 const renewalShare = 1 / 3;
 /** The renewal interval for leases that have outlived a leader. */
-const doubtedMs = 1_000;
+const afterLeaderChangeMs = 1_000;
 /**
  * The minimum timeout for a renewal. The event loop may have been blocked until after the lease's
  * expiry time.
@@ -34,7 +34,7 @@ export interface Renewable {
   readonly lose: () => void;
 }
 
-type Renew = (request: Given<'Renewals'>, call: CheckedCall) => Promise<Received<'Renewed'>>;
+type Renew = (request: Outgoing<'Renewals'>, call: CheckedCall) => Promise<Received<'Renewed'>>;
 
 interface Group {
   readonly ttlMs: number;
@@ -90,12 +90,12 @@ export class Renewals {
   }
 
   /** Handles a leader change by switching all existing leases to frequent renewals. */
-  doubt(): void {
+  handleLeaderChange(): void {
     this.#open.clear();
     for (const group of this.#groups) {
-      if (group.intervalMs <= doubtedMs) continue;
-      group.intervalMs = doubtedMs;
-      if (group.timer) this.#plan(group, 0);
+      if (group.intervalMs <= afterLeaderChangeMs) continue;
+      group.intervalMs = afterLeaderChangeMs;
+      if (group.timer) this.#scheduleRenewal(group, 0);
     }
   }
 
@@ -105,11 +105,11 @@ export class Renewals {
     const group: Group = { ttlMs, intervalMs, leases: new Set(), controller, timer: undefined };
     this.#open.set(ttlMs, group);
     this.#groups.add(group);
-    this.#plan(group, intervalMs);
+    this.#scheduleRenewal(group, intervalMs);
     return group;
   }
 
-  #plan(group: Group, delayMs: number): void {
+  #scheduleRenewal(group: Group, delayMs: number): void {
     if (group.controller.signal.aborted) return;
     group.timer?.[Symbol.dispose]();
     const renew = (): void => void this.#renew(group);
@@ -130,13 +130,13 @@ export class Renewals {
         lease.endMs = beganMs + (times.get(lease.id) ?? 0) * 1_000;
         if (lease.endMs <= beganMs) lease.lose();
       }
-      this.#plan(group, Math.max(0, beganMs + group.intervalMs - this.#clock.nowMs()));
+      this.#scheduleRenewal(group, Math.max(0, beganMs + group.intervalMs - this.#clock.nowMs()));
     } catch (error) {
       // After a timeout, keep the leases that have time for another attempt. Any other error loses
       // all of them.
       const lastMs = isRaftError(error, 'RAFT_TIMEOUT') ? beganMs + timeoutMs : Infinity;
       for (const lease of leases) if (lease.endMs <= lastMs + renewalTimeoutMs) lease.lose();
-      this.#plan(group, 0);
+      this.#scheduleRenewal(group, 0);
     }
   }
 }

@@ -66,7 +66,7 @@ export class TtlLeases {
    * Whether the lease would expire less than `ttlMs` from now, and so too early for a key just
    * written.
    */
-  isShort(lease: TtlLease, ttlMs: number): boolean {
+  expiresTooSoon(lease: TtlLease, ttlMs: number): boolean {
     return lease.endMs < this.#connection.clock.nowMs() + ttlMs;
   }
 
@@ -147,6 +147,6 @@ export class TtlLeases {
     to.isWritten = true;
     // `to.ended` is deliberately not incremented: a duplicate of these requests may still be in
     // flight.
-    if (isMoved && this.isShort(to, ttlMs)) await this.prolong(to, ttlMs, keys);
+    if (isMoved && this.expiresTooSoon(to, ttlMs)) await this.prolong(to, ttlMs, keys);
   }
 }

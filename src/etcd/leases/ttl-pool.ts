@@ -108,7 +108,7 @@ export class TtlPool {
   add(lease: TtlLease): void {
     this.#all.add(lease);
     this.#slots.set(lease.slot, lease);
-    this.#plan(lease, this.#limits.firstCheckMs);
+    this.#scheduleCheck(lease, this.#limits.firstCheckMs);
     const [oldest] = this.#all.size > this.#limits.leasesMax ? this.#all : [];
     if (oldest) this.forget(oldest);
   }
@@ -142,11 +142,11 @@ export class TtlPool {
   }
 
   /** Schedules the check of a lease for when it is `ageMs` old. */
-  #plan(lease: TtlLease, ageMs: number): void {
+  #scheduleCheck(lease: TtlLease, ageMs: number): void {
     const { clock } = this.#connection;
     const atAge = (): void => {
       const nowMs = clock.nowMs();
-      this.#plan(lease, checkFactor * Math.max(ageMs, nowMs - lease.beganMs));
+      this.#scheduleCheck(lease, checkFactor * Math.max(ageMs, nowMs - lease.beganMs));
       if (nowMs > lease.sharedUntilMs && lease.endMs < nowMs + this.#limits.shortLeaseMs)
         this.forget(lease);
       // If the check fails, a later one follows or the lease expires.

@@ -21,7 +21,6 @@ import type { EtcdTimeline } from '../newest.js';
 import type { Received } from '../protobuf/messages.js';
 import { Watch } from '../watches/watch.js';
 import {
-  despiteCompaction,
   isLockKey,
   type KeyValue,
   lockKeysIn,
@@ -29,6 +28,7 @@ import {
   mayBeLockKey,
   partsOf,
   type RangeReader,
+  retryOnCompaction,
 } from './lock-keys.js';
 
 /** The key of a lock's holder or of a waiter. */
@@ -77,17 +77,17 @@ export class LockQueue {
    */
   async wait(mine: LockKey, call: WaitingCall): Promise<boolean> {
     const token = mine.createRevision;
-    await this.#beFirst(token, call.signal);
+    await this.#waitUntilFirst(token, call.signal);
     const read = retryingReader(this.#connection, call);
     for (;;) {
       const knownTo = this.#knownTo;
-      const before = await despiteCompaction(() => this.#before(token, read));
+      const before = await retryOnCompaction(() => this.#findPredecessor(token, read));
       if (before === undefined) {
         const isFirstInQueue = this.#known[0]?.createRevision === token;
         if (isFirstInQueue && this.#knownTo > knownTo) return true;
         const isMissing = !isFirstInQueue && token <= this.#knownTo;
         // If our key is gone, the next waiter takes the lock, so we must not take it as well.
-        if ((await seenAt(read, mine)) === undefined) return false;
+        if ((await revisionIfPresent(read, mine)) === undefined) return false;
         if (isMissing) throw notInQueueError();
         return true;
       }
@@ -114,12 +114,12 @@ export class LockQueue {
    * the holder has a different one.
    */
   async holder(read: RangeReader, token: number | undefined): Promise<LockKey | undefined> {
-    await despiteCompaction(() => this.#readAll(read));
+    await retryOnCompaction(() => this.#readAll(read));
     const [first] = this.#known;
     return token === undefined || first?.createRevision === token ? first : undefined;
   }
 
-  async #beFirst(token: number, signal: AbortSignal): Promise<void> {
+  async #waitUntilFirst(token: number, signal: AbortSignal): Promise<void> {
     // Insert in token order, because etcd's responses may arrive in a different order.
     const at = this.#tokens.findLastIndex((other) => other < token) + 1;
     this.#tokens.splice(at, 0, token);
@@ -137,7 +137,7 @@ export class LockQueue {
    * Finds the predecessor to wait for: the newest key that is older than `token` and may still
    * exist.
    */
-  async #before(token: number, read: RangeReader): Promise<LockKey | undefined> {
+  async #findPredecessor(token: number, read: RangeReader): Promise<LockKey | undefined> {
     const { keysForWaiter, lineChecksMax } = this.#connection.limits;
     if (token > this.#knownTo) await this.#readIfShort(read);
     if (token <= this.#knownTo && this.#countBefore(token) <= lineChecksMax) {
@@ -146,7 +146,7 @@ export class LockQueue {
     const older = { ...this.#span, maxCreateRevision: token - 1, keysOnly: true };
     const { kvs, more } = await read({ ...older, ...newestFirst, limit: keysForWaiter });
     for (const kv of kvs.filter((one) => this.#belongs(one) && mayBeLockKey(one))) {
-      if ((await seenAt(read, kv)) !== undefined) return kv;
+      if ((await revisionIfPresent(read, kv)) !== undefined) return kv;
     }
     // Ordinary keys in the span may hide older lock keys. Read the span in key order, because etcd
     // would load all of it for every further page sorted by revision.
@@ -178,15 +178,15 @@ export class LockQueue {
     const areOwn = kvs.every(({ modRevision }) => this.#wakers.has(modRevision));
     const locks = [...(areOwn ? kvs : await locksAmong(read, kvs, revision))];
     locks.sort((a, b) => a.createRevision - b.createRevision);
-    this.#learn(locks, revision);
+    this.#updateKnown(locks, revision);
   }
 
   async #readAll(read: RangeReader): Promise<void> {
     const { locks, revision } = await lockKeysIn(read, this.#span, 0, this.#connection.limits);
-    this.#learn(locks, revision);
+    this.#updateKnown(locks, revision);
   }
 
-  #learn(locks: readonly KeyValue[], revision: number): void {
+  #updateKnown(locks: readonly KeyValue[], revision: number): void {
     if (revision < this.#knownTo) return;
     this.#knownTo = revision;
     // Copy each key, because a view would keep the whole response in memory.
@@ -219,7 +219,7 @@ export async function untilGone(
   const read = retryingReader(connection, call);
   const span = { key: lockKey.key, rangeEnd: new Uint8Array(0) };
   for (;;) {
-    const since = await seenAt(read, lockKey);
+    const since = await revisionIfPresent(read, lockKey);
     if (since === undefined) return;
     try {
       const watch = new Watch(connection, span, { ...call, since }, { changeOf: deletionOf });
@@ -239,7 +239,7 @@ function deletionOf({ type, kv }: Received<'Event'>): Change | undefined {
 }
 
 /** Returns etcd's current revision if the lock key still exists, and `undefined` otherwise. */
-async function seenAt(
+async function revisionIfPresent(
   read: RangeReader,
   { key, createRevision }: LockKey,
 ): Promise<number | undefined> {

@@ -15,11 +15,11 @@ import { bufferOf } from '../../protocol/bytes.js';
 import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
-import type { Given, Received } from '../protobuf/messages.js';
-import { fittingPage } from '../reads/fitting-page.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
+import { readPageThatFits } from '../reads/fitting-page.js';
 
 export type KeyValue = Received<'KeyValue'>;
-export type RangeReader = (request: Given<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
+export type RangeReader = (request: Outgoing<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
 
 const anyLeaseId = /^[1-9a-f][\da-f]{0,15}$/;
 const emptyFirst = { sortOrder: 1, sortTarget: 4 } as const;
@@ -28,7 +28,7 @@ const restartsMax = 8;
 
 /** Whether `kv` is a lock key. It must have been read with its value. */
 export function isLockKey(kv: KeyValue): boolean {
-  return kv.value.length === 0 && hasNameOfLease(kv);
+  return kv.value.length === 0 && endsWithLeaseId(kv);
 }
 
 /** Splits a key at its last slash. */
@@ -43,10 +43,10 @@ export function partsOf(key: Uint8Array): { readonly stem: Buffer; readonly last
  * Whether `kv` could be a lock key, given that it was read without its value and perhaps its lease.
  */
 export function mayBeLockKey(kv: KeyValue): boolean {
-  return kv.lease === '0' ? anyLeaseId.test(partsOf(kv.key).last) : hasNameOfLease(kv);
+  return kv.lease === '0' ? anyLeaseId.test(partsOf(kv.key).last) : endsWithLeaseId(kv);
 }
 
-function hasNameOfLease({ key, lease }: KeyValue): boolean {
+function endsWithLeaseId({ key, lease }: KeyValue): boolean {
   return lease !== '0' && partsOf(key).last === lease;
 }
 
@@ -60,14 +60,14 @@ export async function locksAmong(
   revision: number,
 ): Promise<ReadonlySet<KeyValue>> {
   const hasLeases = kvs.some(({ lease }) => lease !== '0');
-  const suspects = kvs.filter(hasLeases ? hasNameOfLease : mayBeLockKey);
-  if (suspects.length === 0) return new Set();
+  const candidates = kvs.filter(hasLeases ? endsWithLeaseId : mayBeLockKey);
+  if (candidates.length === 0) return new Set();
   // Sort the two ends, because the page may be in descending order.
-  const ends = [suspects[0], suspects.at(-1)].map((kv) => (kv as KeyValue).key);
+  const ends = [candidates[0], candidates.at(-1)].map((kv) => (kv as KeyValue).key);
   const span = spanFrom(...(ends.sort(Buffer.compare) as [Uint8Array, Uint8Array]));
-  for (let limit = hasLeases ? suspects.length + 1 : 1; ; limit *= 2) {
+  for (let limit = hasLeases ? candidates.length + 1 : 1; ; limit *= 2) {
     const request = { ...span, ...emptyFirst, revision };
-    const page = await fittingPage({ ...request, limit }, (fewer) =>
+    const page = await readPageThatFits({ ...request, limit }, (fewer) =>
       read({ ...request, limit: fewer }),
     );
     const { kvs: found, more } = page;
@@ -75,12 +75,12 @@ export async function locksAmong(
       if (page.limit === limit) continue;
       // A larger page would be too big, and a read sorted by value cannot be continued. Split the
       // candidates in half instead.
-      const halves = [suspects.splice(suspects.length >> 1), suspects];
+      const halves = [candidates.splice(candidates.length >> 1), candidates];
       const locks = await Promise.all(halves.map((half) => locksAmong(read, half, revision)));
       return new Set(locks.flatMap((some) => [...some]));
     }
     const names = new Set(found.filter(isLockKey).map(({ key }) => nameOf(key)));
-    return new Set(suspects.filter(({ key }) => names.has(nameOf(key))));
+    return new Set(candidates.filter(({ key }) => names.has(nameOf(key))));
   }
 }
 
@@ -91,14 +91,14 @@ export interface KeyPage {
   readonly locks: ReadonlySet<KeyValue>;
 }
 
-/** Like `barePages`, but also identifies the lock keys in each page. */
+/** Like `keysOnlyPages`, but also identifies the lock keys in each page. */
 export async function* keyPages(
   read: RangeReader,
   span: EtcdSpan,
   atRevision: number,
   limits: EtcdLimits,
 ): AsyncGenerator<KeyPage> {
-  for await (const page of barePages(read, span, atRevision, limits)) {
+  for await (const page of keysOnlyPages(read, span, atRevision, limits)) {
     yield { ...page, locks: await locksAmong(read, page.kvs, page.revision) };
   }
 }
@@ -107,7 +107,7 @@ export async function* keyPages(
  * Yields all keys of a span in keys-only pages, at a single revision (0 for the current one).
  * Always yields at least one page.
  */
-export async function* barePages(
+export async function* keysOnlyPages(
   read: RangeReader,
   span: EtcdSpan,
   atRevision: number,
@@ -118,7 +118,7 @@ export async function* barePages(
   let limitMax = Number.POSITIVE_INFINITY;
   for (let { key } = span; ; ) {
     const request = { ...span, key, revision, keysOnly: true };
-    const page = await fittingPage({ ...request, limit }, (fewer) =>
+    const page = await readPageThatFits({ ...request, limit }, (fewer) =>
       read({ ...request, limit: fewer }),
     );
     const { header, kvs, more, count } = page;
@@ -152,7 +152,7 @@ export async function lockKeysIn(
  * Runs a scan of the current revision, and restarts it if that revision is compacted before it
  * finishes.
  */
-export async function despiteCompaction<T>(scan: () => Promise<T>): Promise<T> {
+export async function retryOnCompaction<T>(scan: () => Promise<T>): Promise<T> {
   for (let restarts = 0; ; restarts += 1) {
     try {
       return await scan();

@@ -25,7 +25,7 @@ import { withAttempts } from '../writes/attempts.js';
 import type { Writer } from '../writes/writer.js';
 import { HeldLock } from './held-lock.js';
 import { type LockKey, LockQueue, untilGone, type WaitingCall } from './line.js';
-import { despiteCompaction, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
+import { lockKeysIn, partsOf, type RangeReader, retryOnCompaction } from './lock-keys.js';
 
 /** The parts of the store that the locks use. */
 export interface LockParts {
@@ -101,7 +101,7 @@ export class EtcdLocks {
   async list(call: CheckedCall): Promise<LockInfo[]> {
     const { connection, space } = this.#parts;
     const read: RangeReader = (request) => connection.call('range', request, call);
-    const { locks } = await despiteCompaction(() =>
+    const { locks } = await retryOnCompaction(() =>
       lockKeysIn(read, space.lockSpan, 0, connection.limits),
     );
     const start = space.lockStem(new Uint8Array(0)).length;
@@ -180,12 +180,12 @@ export class EtcdLocks {
     if (!(await queue.wait(mine, until))) throw leaseEnded(lease.id);
     until.signal.throwIfAborted();
     this.#held.set(token, lease);
-    this.#guard(mine, lease, { ...until, signal: lease.signal }).catch(() => undefined);
+    this.#watchOwnKey(mine, lease, { ...until, signal: lease.signal }).catch(() => undefined);
     return new HeldLock(name, mine, lease);
   }
 
   /** Watches the holder's key, and closes its lease if someone breaks the lock. */
-  async #guard(mine: LockKey, lease: Lease, call: WaitingCall): Promise<void> {
+  async #watchOwnKey(mine: LockKey, lease: Lease, call: WaitingCall): Promise<void> {
     const { connection } = this.#parts;
     await sleep(connection.clock, unwatchedMs, { signal: call.signal });
     await untilGone(connection, mine, call);

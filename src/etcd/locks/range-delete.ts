@@ -18,19 +18,19 @@ import type { CheckedCall } from '../../api/call-options.js';
 import type { StoreOperation } from '../../api/operation.js';
 import type { Connection } from '../connection/connection.js';
 import {
-  createdUpTo,
   type EtcdOperation,
   type EtcdTransaction,
+  notCreatedAfter,
   noValueIsEmpty,
 } from '../connection/request.js';
 import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 import { WriteAttempts, withAttempts } from '../writes/attempts.js';
 import type { WriteResponse } from '../writes/idempotency-keys.js';
 import type { Writer, Written } from '../writes/writer.js';
-import { despiteCompaction, keyPages, type RangeReader } from './lock-keys.js';
+import { keyPages, type RangeReader, retryOnCompaction } from './lock-keys.js';
 
 export interface Deleted {
   readonly revision: number;
@@ -90,7 +90,7 @@ export class RangeDelete {
       const written = await this.#writer.commit([...guards, pieces], this.#remaining());
       if (written.succeeded || written.entries.length > 0) return written;
       const { revision, pieces: spans } = await this.#piecesOf(span);
-      pieces = { kind: 'pieces', spans, condition: createdUpTo(span, revision) };
+      pieces = { kind: 'pieces', spans, condition: notCreatedAfter(span, revision) };
     }
   }
 
@@ -108,12 +108,12 @@ export class RangeDelete {
       if (pieces.length === 0) return;
       // The atomic attempts may use only a quarter of the call's timeout.
       const hasTime = this.#remaining().timeoutMs >= 0.75 * this.#call.timeoutMs;
-      if (!hasTime || fittingOf(pieces, limits) < pieces.length) break;
+      if (!hasTime || countFitting(pieces, limits) < pieces.length) break;
       const success = grouped(
         pieces.map((deleteRange) => ({ deleteRange })),
         limits,
       );
-      const compare = [createdUpTo(span, revision)];
+      const compare = [notCreatedAfter(span, revision)];
       if ((await this.#send(span, { compare, success, failure: [] })).succeeded) return;
     }
     for (let left: EtcdSpan | undefined = span; left; ) left = await this.#piecewise(left);
@@ -128,7 +128,7 @@ export class RangeDelete {
     const { limits } = this.#connection;
     const left: EtcdSpan[] = [];
     while (pieces.length > 0) {
-      const some = pieces.splice(0, fittingOf(pieces, limits));
+      const some = pieces.splice(0, countFitting(pieces, limits));
       const success = grouped(
         some.map((piece) => unlessLocked(piece, revision)),
         limits,
@@ -173,7 +173,7 @@ export class RangeDelete {
    * nearest to a lock key, because new waiters add their keys next to the existing ones.
    */
   #piecesOf(span: EtcdSpan): Promise<{ readonly revision: number; readonly pieces: EtcdSpan[] }> {
-    return despiteCompaction(async () => {
+    return retryOnCompaction(async () => {
       const pieces: EtcdSpan[] = [];
       let revision = 0;
       let first: Uint8Array | undefined = span.key;
@@ -194,7 +194,7 @@ export class RangeDelete {
   }
 }
 
-type Operation = Given<'RequestOp'>;
+type Operation = Outgoing<'RequestOp'>;
 
 /**
  * Builds a nested transaction that deletes a piece unless it may contain a lock key. The piece had
@@ -203,7 +203,7 @@ type Operation = Given<'RequestOp'>;
 function unlessLocked(piece: EtcdSpan, revision: number): Operation {
   const success = [{ deleteRange: piece }];
   const otherwise = { txn: { compare: [noValueIsEmpty(piece)], success } };
-  return { txn: { compare: [createdUpTo(piece, revision)], success, failure: [otherwise] } };
+  return { txn: { compare: [notCreatedAfter(piece, revision)], success, failure: [otherwise] } };
 }
 
 /**
@@ -219,7 +219,7 @@ function grouped(
 }
 
 /** Returns how many of the leading pieces fit in one request, which is at least one. */
-function fittingOf(
+function countFitting(
   pieces: readonly EtcdSpan[],
   { groupPiecesMax, pieceBytesMax }: EtcdLimits,
 ): number {

@@ -6,16 +6,16 @@
 
 import { type EtcdSpan, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 import {
-  despiteCompaction,
   isLockKey,
   keyPages,
   locksAmong,
   type RangeReader,
+  retryOnCompaction,
 } from './lock-keys.js';
 
-export type PageRequest = Given<'RangeRequest'> &
+export type PageRequest = Outgoing<'RangeRequest'> &
   EtcdSpan & { readonly limit: number; readonly revision: number };
 type Response = Received<'RangeResponse'>;
 
@@ -75,5 +75,5 @@ export function countWithoutLocks(
     }
     return counted;
   };
-  return revision === 0 ? despiteCompaction(scan) : scan();
+  return revision === 0 ? retryOnCompaction(scan) : scan();
 }

@@ -1,7 +1,7 @@
 /**
  * The schema of the subset of etcd's gRPC API that the etcd-backed store uses. It replaces
  * generated protobuf code: `wire.ts` encodes and decodes messages from this table, and the types
- * `Given` (to send) and `Received` (decoded) are derived from it.
+ * `Outgoing` (to send) and `Received` (decoded) are derived from it.
  *
  * Each field maps its name to its field number and kind. Numbers and meanings follow `rpc.proto`,
  * `kv.proto` and `auth.proto` of etcd 3.4. Fields that are not listed are skipped when decoding. A
@@ -200,7 +200,7 @@ export const keyMethods: ReadonlySet<MethodName> = new Set(['range', 'put', 'del
 type Messages = typeof messages;
 export type MessageName = keyof Messages;
 export type MethodName = keyof typeof methods;
-export type RequestOf<Method extends MethodName> = Given<(typeof methods)[Method][1]>;
+export type RequestOf<Method extends MethodName> = Outgoing<(typeof methods)[Method][1]>;
 export type ResponseOf<Method extends MethodName> = Received<(typeof methods)[Method][2]>;
 
 /** The TypeScript type of each scalar field kind. */
@@ -229,12 +229,12 @@ type Read<Field> = Field extends readonly [number, infer Kind extends MessageNam
       : never;
 
 /** A message to encode. Omitted fields have their default values. */
-export type Given<Name extends MessageName> = {
+export type Outgoing<Name extends MessageName> = {
   readonly [Field in keyof Messages[Name]]?: Written<Messages[Name][Field]> | undefined;
 };
 
 type Written<Field> = Field extends readonly [number, infer Kind extends MessageName, 'many']
-  ? readonly Given<Kind>[]
+  ? readonly Outgoing<Kind>[]
   : Field extends readonly [number, infer Kind extends MessageName]
-    ? Given<Kind>
+    ? Outgoing<Kind>
     : Read<Field>;

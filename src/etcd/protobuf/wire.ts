@@ -7,10 +7,16 @@
  * therefore known by the time its length prefix is written, and nothing has to be measured in
  * advance or moved.
  */
-import { type Given, type MessageName, messages, type Received, type Scalars } from './messages.js';
+import {
+  type MessageName,
+  messages,
+  type Outgoing,
+  type Received,
+  type Scalars,
+} from './messages.js';
 
 /** Encodes a message. */
-export function encode<Name extends MessageName>(name: Name, message: Given<Name>): Buffer {
+export function encode<Name extends MessageName>(name: Name, message: Outgoing<Name>): Buffer {
   const output = new Output();
   write(output, name, message as Fields);
   return output.bytes();
@@ -24,81 +30,81 @@ export function decode<Name extends MessageName>(name: Name, bytes: Buffer): Rec
 type Fields = Record<string, unknown>;
 
 /** How one kind of scalar field is encoded and decoded. */
-interface Form<T> {
+interface ScalarCodec<T> {
   /** Whether the field is length-delimited. Otherwise it is a varint. */
-  readonly isLong: boolean;
+  readonly isLengthDelimited: boolean;
   /** The default value, which is omitted when encoding and assumed for an absent field. */
-  readonly standard: T;
+  readonly defaultValue: T;
   readonly write: (output: Output, value: T) => void;
   readonly read: (input: Input, end: number) => T;
 }
 
-const forms: { readonly [Kind in keyof Scalars]: Form<Scalars[Kind]> } = {
+const scalarCodecs: { readonly [Kind in keyof Scalars]: ScalarCodec<Scalars[Kind]> } = {
   bytes: {
-    isLong: true,
-    standard: new Uint8Array(0),
+    isLengthDelimited: true,
+    defaultValue: new Uint8Array(0),
     write: (output, bytes) => output.copy(bytes),
     read: (input, end) => input.slice(end),
   },
   text: {
-    isLong: true,
-    standard: '',
+    isLengthDelimited: true,
+    defaultValue: '',
     write: (output, text) => output.copy(Buffer.from(text)),
     read: (input, end) => input.slice(end).toString(),
   },
   number: {
-    isLong: false,
-    standard: 0,
+    isLengthDelimited: false,
+    defaultValue: 0,
     write: (output, value) => output.number(value),
     read: (input) => input.number(),
   },
   id: {
-    isLong: false,
-    standard: '0',
+    isLengthDelimited: false,
+    defaultValue: '0',
     write: (output, id) => output.bits(BigInt(`0x${id}`)),
     read: (input) => input.bits().toString(16),
   },
   flag: {
-    isLong: false,
-    standard: false,
+    isLengthDelimited: false,
+    defaultValue: false,
     write: (output, value) => output.number(value ? 1 : 0),
     read: (input) => input.number() !== 0,
   },
 };
 
 /** One field of a message, resolved from the schema. */
-interface Plan {
+interface FieldSpec {
   readonly name: string;
   readonly number: number;
   /** Undefined for a field that is a nested message. */
-  readonly form: Form<unknown> | undefined;
+  readonly form: ScalarCodec<unknown> | undefined;
   readonly message: MessageName;
   readonly isMany: boolean;
 }
 
-const plans = new Map<MessageName, readonly Plan[]>();
+const fieldSpecs = new Map<MessageName, readonly FieldSpec[]>();
 
 /** Returns the fields of a message in schema order. The result is cached. */
-function planOf(message: MessageName): readonly Plan[] {
-  const known = plans.get(message);
+function fieldSpecsOf(message: MessageName): readonly FieldSpec[] {
+  const known = fieldSpecs.get(message);
   if (known) return known;
-  const plan = Object.entries(messages[message]).map(([name, field]): Plan => {
+  const specs = Object.entries(messages[message]).map(([name, field]): FieldSpec => {
     const [number, kind, many] = field as readonly [number, string, 'many'?];
-    const form = (forms as Readonly<Record<string, Form<unknown>>>)[kind];
+    const form = (scalarCodecs as Readonly<Record<string, ScalarCodec<unknown>>>)[kind];
     return { name, number, form, message: kind as MessageName, isMany: many === 'many' };
   });
-  plans.set(message, plan);
-  return plan;
+  fieldSpecs.set(message, specs);
+  return specs;
 }
 
-/** The protobuf wire types: `shortTag` is a varint, and `longTag` is length-delimited. */
-const shortTag = 0;
-const longTag = 2;
+/** The protobuf wire types: `varintType` is a varint, and `lengthDelimitedType` is length-delimited. */
+const varintType = 0;
+const lengthDelimitedType = 2;
 
 function write(output: Output, message: MessageName, fields: Fields): void {
-  const plan = planOf(message);
-  for (let at = plan.length - 1; at >= 0; at -= 1) {
-    const field = plan[at] as Plan;
+  const specs = fieldSpecsOf(message);
+  for (let at = specs.length - 1; at >= 0; at -= 1) {
+    const field = specs[at] as FieldSpec;
     const value = fields[field.name];
     if (value === undefined) continue;
     const { form, number } = field;
@@ -108,33 +114,37 @@ function write(output: Output, message: MessageName, fields: Fields): void {
         const end = output.length;
         write(output, field.message, parts[part] as Fields);
         output.number(output.length - end);
-        output.number(number * 8 + longTag);
+        output.number(number * 8 + lengthDelimitedType);
       }
       continue;
     }
     // Omit default and empty values. In a read, etcd treats an empty `rangeEnd` that is sent
     // explicitly as a range without an upper bound.
-    if (value === form.standard || (form.isLong && (value as Uint8Array).length === 0)) continue;
+    if (
+      value === form.defaultValue ||
+      (form.isLengthDelimited && (value as Uint8Array).length === 0)
+    )
+      continue;
     const end = output.length;
     form.write(output, value);
-    if (form.isLong) output.number(output.length - end);
-    output.number(number * 8 + (form.isLong ? longTag : shortTag));
+    if (form.isLengthDelimited) output.number(output.length - end);
+    output.number(number * 8 + (form.isLengthDelimited ? lengthDelimitedType : varintType));
   }
 }
 
 function read(input: Input, message: MessageName, end: number): Fields {
-  const plan = planOf(message);
+  const specs = fieldSpecsOf(message);
   const fields: Fields = {};
-  for (const { name, form, isMany } of plan) fields[name] = isMany ? [] : form?.standard;
+  for (const { name, form, isMany } of specs) fields[name] = isMany ? [] : form?.defaultValue;
   while (input.at < end) {
     const tag = input.number();
-    const field = plan.find(({ number }) => number === tag >>> 3);
-    const isLong = (tag & 7) === longTag;
-    if (field === undefined || isLong !== (field.form?.isLong ?? true)) {
+    const field = specs.find(({ number }) => number === tag >>> 3);
+    const isLengthDelimited = (tag & 7) === lengthDelimitedType;
+    if (field === undefined || isLengthDelimited !== (field.form?.isLengthDelimited ?? true)) {
       input.skip(tag & 7);
       continue;
     }
-    const partEnd = isLong ? input.end() : 0;
+    const partEnd = isLengthDelimited ? input.end() : 0;
     const value = field.form
       ? field.form.read(input, partEnd)
       : read(input, field.message, partEnd);
@@ -249,8 +259,8 @@ class Input {
   }
 
   skip(wireType: number): void {
-    if (wireType === shortTag) this.bits();
-    else if (wireType === longTag) this.at = this.end();
+    if (wireType === varintType) this.bits();
+    else if (wireType === lengthDelimitedType) this.at = this.end();
     // Fixed 64-bit and 32-bit fields, which etcd does not currently send.
     else if (wireType === 1 || wireType === 5) this.at += wireType === 1 ? 8 : 4;
     else throw new RangeError(`a message has no field of type ${wireType}`);

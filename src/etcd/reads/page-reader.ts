@@ -10,17 +10,17 @@ import type { CheckedRange, ReadCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
 import type { Page, PageQuery } from '../../api/operation.js';
 import type { Connection } from '../connection/connection.js';
-import { entryOf, keyOf, type Reading } from '../entry.js';
+import { type EntryDecoding, entryOf, keyOnlyEntryOf } from '../entry.js';
 import { etcdErrorIn } from '../failure.js';
-import { despiteCompaction, type RangeReader } from '../locks/lock-keys.js';
+import { type RangeReader, retryOnCompaction } from '../locks/lock-keys.js';
 import { countWithoutLocks, type PageRequest, pageWithoutLocks } from '../locks/range-filter.js';
 import type { Received } from '../protobuf/messages.js';
-import { fittingPage } from './fitting-page.js';
+import { readPageThatFits } from './fitting-page.js';
 import { ReverseReader } from './reverse-reader.js';
 
 export class PageReader {
   readonly #connection: Connection;
-  readonly #reading: Reading;
+  readonly #decoding: EntryDecoding;
   /**
    * The state of descending reads. All pages of one range use the same call object, so it serves as
    * the key.
@@ -34,9 +34,9 @@ export class PageReader {
   /** The average size of an entry in the last page that had several. */
   #entryBytes = 2 ** 16;
 
-  constructor(connection: Connection, reading: Reading) {
+  constructor(connection: Connection, decoding: EntryDecoding) {
     this.#connection = connection;
-    this.#reading = reading;
+    this.#decoding = decoding;
   }
 
   read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
@@ -51,7 +51,7 @@ export class PageReader {
 
   async #read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
     const { revision, what } = query;
-    const { space } = this.#reading;
+    const { space } = this.#decoding;
     const { limits } = this.#connection;
     // Request at least two entries. Only a page with several updates the size estimate, so a limit
     // of one would never grow again.
@@ -78,8 +78,10 @@ export class PageReader {
       const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
       this.#entryBytes = Math.max(1, bytes / kvs.length);
     }
-    const reading = query.isRaw ? { space, codec: codecs.bytes } : this.#reading;
-    const entries = kvs.map((kv) => (what === 'keys' ? keyOf(kv, space) : entryOf(kv, reading)));
+    const decoding = query.isRaw ? { space, codec: codecs.bytes } : this.#decoding;
+    const entries = kvs.map((kv) =>
+      what === 'keys' ? keyOnlyEntryOf(kv, space) : entryOf(kv, decoding),
+    );
     return { revision: revision || (header?.revision ?? 0), entries, hasMore: more, count };
   }
 
@@ -96,7 +98,7 @@ export class PageReader {
       limitMax: Math.min(fitting, this.#connection.limits.pageKeys),
     };
     if (query.revision > 0) return pageWithoutLocks(source, request);
-    return despiteCompaction(() => {
+    return retryOnCompaction(() => {
       this.#reverseReaders.delete(call);
       return pageWithoutLocks(source, request);
     });
@@ -110,7 +112,7 @@ export class PageReader {
   ): Promise<Received<'RangeResponse'>> {
     if (request.limit === 1) return await this.#inOrder(request, query, call, fitting);
     const first = Math.min(request.limit, this.#nextLimits.get(call) ?? request.limit);
-    const page = await fittingPage({ ...request, limit: first }, (limit) =>
+    const page = await readPageThatFits({ ...request, limit: first }, (limit) =>
       this.#inOrder({ ...request, limit }, query, call, limit < first ? limit : fitting),
     );
     if (page.limit < request.limit) this.#nextLimits.set(call, 2 * page.limit);

@@ -11,11 +11,11 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan } from '../key-space.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 
-const downwards = 2;
+const sortDescending = 2;
 
-type Request = Given<'RangeRequest'> & EtcdSpan;
+type Request = Outgoing<'RangeRequest'> & EtcdSpan;
 type Response = Received<'RangeResponse'>;
 
 interface Piece {
@@ -68,7 +68,7 @@ export class ReverseReader {
     }
     const key = this.#joinLast(countMax)?.first ?? request.key;
     const revision = this.#revision;
-    const descending = { ...request, key, revision, sortOrder: downwards };
+    const descending = { ...request, key, revision, sortOrder: sortDescending };
     const page = await this.#connection.call('range', descending, remaining());
     const header = page.header && { ...page.header, revision };
     return { ...page, header, more: page.more || this.#pieces.length > 1 };

@@ -8,31 +8,36 @@ import { parentPort } from 'node:worker_threads';
 import { Dialer } from '../connection/dialer.js';
 import { type GrpcPackage, loadGrpc } from '../connection/grpc.js';
 import type { GrpcStream, LocalChannel } from './channel.js';
-import { bufferOf, type ChannelEvent, type ChannelFailure, type ChannelOrder } from './protocol.js';
+import {
+  bufferOf,
+  type ChannelCommand,
+  type ChannelEvent,
+  type ChannelFailure,
+} from './protocol.js';
 
 /** Serves the parent thread until the parent terminates this one. */
 export async function serveChannels(): Promise<void> {
-  const server = new ChannelServer(await loadGrpc(), (news) => parentPort?.postMessage(news));
-  parentPort?.on('message', (order: ChannelOrder) => server.obey(order));
+  const server = new ChannelServer(await loadGrpc(), (event) => parentPort?.postMessage(event));
+  parentPort?.on('message', (command: ChannelCommand) => server.execute(command));
 }
 
 class ChannelServer {
   readonly #grpc: GrpcPackage;
-  readonly #post: (news: ChannelEvent) => void;
+  readonly #post: (event: ChannelEvent) => void;
   readonly #channels = new Map<number, LocalChannel>();
   readonly #requests = new Map<number, Partial<GrpcStream>>();
 
-  constructor(grpc: GrpcPackage, post: (news: ChannelEvent) => void) {
+  constructor(grpc: GrpcPackage, post: (event: ChannelEvent) => void) {
     this.#grpc = grpc;
     this.#post = post;
   }
 
-  obey(order: ChannelOrder): void {
-    const { id } = order;
-    if (order.kind === 'dial') this.#dial(order);
-    else if (order.kind === 'request') this.#request(order);
-    else if (order.kind === 'write') this.#requests.get(id)?.write?.(bufferOf(order.bytes));
-    else if (order.kind !== 'close') this.#requests.get(id)?.[order.kind]?.();
+  execute(command: ChannelCommand): void {
+    const { id } = command;
+    if (command.kind === 'dial') this.#dial(command);
+    else if (command.kind === 'request') this.#request(command);
+    else if (command.kind === 'write') this.#requests.get(id)?.write?.(bufferOf(command.bytes));
+    else if (command.kind !== 'close') this.#requests.get(id)?.[command.kind]?.();
     else {
       const channel = this.#channels.get(id);
       // Remove the channel first: `close` calls `#watchState` synchronously, and a closed channel
@@ -42,11 +47,14 @@ class ChannelServer {
     }
   }
 
-  #dial({ id, target }: Extract<ChannelOrder, { kind: 'dial' }>): void {
+  #dial({ id, target }: Extract<ChannelCommand, { kind: 'dial' }>): void {
     const { address, credentials: given } = target;
     const entries = Object.entries(given ?? {}).map(([name, pem]) => [name, pem && bufferOf(pem)]);
     const credentials = given && Object.fromEntries(entries);
-    this.#channels.set(id, new Dialer(this.#grpc, address, { ...target, credentials }).dialHere());
+    this.#channels.set(
+      id,
+      new Dialer(this.#grpc, address, { ...target, credentials }).dialInThisThread(),
+    );
     this.#watchState(id);
   }
 
@@ -62,18 +70,18 @@ class ChannelServer {
     return channel;
   }
 
-  #request(order: Extract<ChannelOrder, { kind: 'request' }>): void {
-    const { id, path, timeoutMs, bytes } = order;
-    const channel = this.#channels.get(order.channel) as LocalChannel;
+  #request(command: Extract<ChannelCommand, { kind: 'request' }>): void {
+    const { id, path, timeoutMs, bytes } = command;
+    const channel = this.#channels.get(command.channel) as LocalChannel;
     const metadata = new this.#grpc.Metadata();
-    for (const [name, value] of Object.entries(order.headers)) metadata.set(name, value);
+    for (const [name, value] of Object.entries(command.headers)) metadata.set(name, value);
     const request = { path, metadata, ...(timeoutMs !== undefined && { timeoutMs }) };
     // Copy the bytes, because posting a view would clone its entire underlying buffer.
     const data = (view: Buffer): void =>
       this.#post({ kind: 'data', id, bytes: new Uint8Array(view) });
     const over = (error?: unknown): void => {
       if (!this.#requests.delete(id)) return;
-      this.#reportState(order.channel);
+      this.#reportState(command.channel);
       this.#post({ kind: 'over', id, failure: error ? failureOf(error) : undefined });
     };
     if (bytes === undefined) {

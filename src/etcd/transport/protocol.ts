@@ -1,7 +1,7 @@
 /**
  * The messages between the etcd-backed store (`thread-channel.ts`) and the worker thread that holds
  * its gRPC connections while fake timers are installed (`channel-server.ts`). The store sends
- * `ChannelOrder` commands, and the worker replies with `ChannelEvent` messages.
+ * `ChannelCommand` commands, and the worker replies with `ChannelEvent` messages.
  */
 import type { ResolvedEtcdOptions } from '../options.js';
 
@@ -16,7 +16,7 @@ export interface Target extends Pick<ResolvedEtcdOptions, 'credentials' | 'httpP
 }
 
 /** A command for the worker thread. Channels and requests take their ids from the same sequence. */
-export type ChannelOrder =
+export type ChannelCommand =
   | { readonly kind: 'dial'; readonly id: number; readonly target: Target }
   | {
       readonly kind: 'request';

@@ -11,7 +11,7 @@ import { entryFor } from '../../actor/supervisor/thread-entry.js';
 import { newThread } from '../../base/runtime/new-thread.js';
 import { builtFile } from '../../built-file.js';
 import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
-import { bufferOf, type ChannelEvent, type ChannelOrder, type Target } from './protocol.js';
+import { bufferOf, type ChannelCommand, type ChannelEvent, type Target } from './protocol.js';
 
 const threadFile = 'workers/etcd-channels.js';
 
@@ -28,32 +28,32 @@ class ChannelThread {
     const preloads = Preloads.ofThisThread();
     const inheritance = preloads.only(preloads.essential);
     this.#worker = newThread(entryFor(builtFile(threadFile), inheritance), inheritance);
-    this.#worker.on('message', (news: ChannelEvent) => this.#handleEvent(news));
+    this.#worker.on('message', (event: ChannelEvent) => this.#handleEvent(event));
     this.#worker.on('error', (error) => this.#fail(error));
     this.#worker.unref();
   }
 
-  send(order: ChannelOrder): void {
-    this.#worker.postMessage(order);
-    this.#adjust();
+  send(command: ChannelCommand): void {
+    this.#worker.postMessage(command);
+    this.#updateWorkerLifetime();
   }
 
-  #handleEvent(news: ChannelEvent): void {
-    const request = this.requests.get(news.id);
-    if (news.kind === 'data') request?.emit('data', bufferOf(news.bytes));
-    else if (news.kind === 'state') {
-      const channel = this.channels.get(news.id);
-      if (channel !== undefined) channel.isConnected = news.isConnected;
+  #handleEvent(event: ChannelEvent): void {
+    const request = this.requests.get(event.id);
+    if (event.kind === 'data') request?.emit('data', bufferOf(event.bytes));
+    else if (event.kind === 'state') {
+      const channel = this.channels.get(event.id);
+      if (channel !== undefined) channel.isConnected = event.isConnected;
     } else {
-      const { failure } = news;
-      this.#end(news.id, failure && Object.assign(new Error(failure.message), failure));
+      const { failure } = event;
+      this.#end(event.id, failure && Object.assign(new Error(failure.message), failure));
     }
   }
 
   #end(id: number, failure: Error | undefined): void {
     const request = this.requests.get(id);
     this.requests.delete(id);
-    this.#adjust();
+    this.#updateWorkerLifetime();
     request?.emit(failure === undefined ? 'end' : 'error', failure);
     request?.emit('status');
   }
@@ -65,7 +65,7 @@ class ChannelThread {
     for (const id of [...this.requests.keys()]) this.#end(id, error);
   }
 
-  #adjust(): void {
+  #updateWorkerLifetime(): void {
     if (this.requests.size > 0) this.#worker.ref();
     else if (this.channels.size > 0) this.#worker.unref();
     else {

@@ -6,7 +6,7 @@
 import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdMember } from '../connection/member.js';
 import { etcdErrorIn } from '../failure.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 
 export interface WatchAttempts {
   /** The number of consecutive streams that stalled, that is, left a request without a response. */
@@ -29,7 +29,7 @@ const failedPrecondition = 9;
  */
 export async function* responsesOf(
   member: EtcdMember,
-  create: Given<'WatchCreateRequest'>,
+  create: Outgoing<'WatchCreateRequest'>,
   signal: AbortSignal,
   attempts: WatchAttempts,
 ): AsyncGenerator<Received<'WatchResponse'>> {
@@ -54,7 +54,7 @@ export async function* responsesOf(
     if (attempts.wasDenied) throw failure;
     attempts.wasDenied = true;
   } finally {
-    if (stream.isProven) attempts.stalls = 0;
+    if (stream.hasPingResponse) attempts.stalls = 0;
     if (stream.hasStalled) attempts.stalls += 1;
     attempts.wasIgnored = stream.hasStalled && !stream.isCreated;
   }

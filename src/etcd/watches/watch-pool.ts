@@ -12,7 +12,7 @@ import type { Metadata } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
 import type { EtcdLimits } from '../limits.js';
-import { type Given, methods } from '../protobuf/messages.js';
+import { methods, type Outgoing } from '../protobuf/messages.js';
 import type { ChannelSource, GrpcChannel } from '../transport/channel.js';
 import { WatchStream } from './watch-stream.js';
 
@@ -42,7 +42,7 @@ export class WatchPool {
   /**
    * Opens a watch stream. `stalls` is the number of consecutive streams of this watch that stalled.
    */
-  open(create: Given<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
+  open(create: Outgoing<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
     const [client, streams] = this.#withCapacity();
     const duplex = client.stream({ path: methods.watch[0], metadata });
     const stream = new WatchStream(duplex, create, stalls, this.#limits);

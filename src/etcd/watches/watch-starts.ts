@@ -33,7 +33,7 @@ export class WatchStarts {
   }
 
   /** Records that etcd has accepted a watch that starts in the past and needs time to catch up. */
-  catchesUp(clock: Clock): void {
+  recordCatchUp(clock: Clock): void {
     this.#caughtUpAtMs = clock.nowMs() + catchUpMs;
   }
 
@@ -41,7 +41,7 @@ export class WatchStarts {
    * Waits until the starting watches are established and have had time to catch up. Takes at most
    * `waitMsMax`, or half of the call's timeout if that is less. Never rejects.
    */
-  async over(clock: Clock, { timeoutMs, signal }: CheckedCall): Promise<void> {
+  async waitUntilStarted(clock: Clock, { timeoutMs, signal }: CheckedCall): Promise<void> {
     const limitMs = Math.min(waitMsMax, timeoutMs / 2);
     const endMs = clock.nowMs() + limitMs;
     const alarms = signal ? { signal } : {};

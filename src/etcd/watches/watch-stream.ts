@@ -7,7 +7,7 @@
  * requests to a different member.
  */
 import type { EtcdLimits } from '../limits.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
 import type { GrpcStream } from '../transport/channel.js';
 
@@ -22,7 +22,7 @@ export class WatchStream implements Disposable {
   /** Whether the stream was closed because a request got no response. */
   hasStalled = false;
   /** Whether etcd has responded to a ping on this stream. */
-  isProven = false;
+  hasPingResponse = false;
   readonly #stream: GrpcStream;
   readonly #ping: Buffer;
   readonly #readAheadBytesMax: number;
@@ -36,7 +36,7 @@ export class WatchStream implements Disposable {
 
   constructor(
     stream: GrpcStream,
-    create: Given<'WatchCreateRequest'>,
+    create: Outgoing<'WatchCreateRequest'>,
     stalls: number,
     limits: EtcdLimits,
   ) {
@@ -125,7 +125,7 @@ export class WatchStream implements Disposable {
       return;
     }
     if (response.created && this.#isCreated) {
-      this.isProven = true;
+      this.hasPingResponse = true;
       return;
     }
     this.#isCreated ||= response.created;
@@ -140,7 +140,7 @@ export class WatchStream implements Disposable {
  * Encodes the ping: a request to watch an empty range, which etcd rejects immediately. A progress
  * request would be simpler, but `etcd grpc-proxy` does not support it.
  */
-function encodePing({ key: start = Buffer.of(0) }: Given<'WatchCreateRequest'>): Buffer {
+function encodePing({ key: start = Buffer.of(0) }: Outgoing<'WatchCreateRequest'>): Buffer {
   // A range end of a single zero byte would mean all keys.
   const key = start.length === 1 && start[0] === 0 ? Buffer.of(0, 0) : start;
   // Old etcd versions drop the watch whose id appears in a rejection, so the ping uses a different

@@ -22,8 +22,8 @@ import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { RangeReader } from '../locks/lock-keys.js';
 import type { WatchFilter } from '../locks/watch-filter.js';
-import { type EtcdTimeline, restored } from '../newest.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import { type EtcdTimeline, restoredError } from '../newest.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 
 type Response = Received<'WatchResponse'>;
 type Event = Received<'Event'>;
@@ -49,9 +49,9 @@ export interface WatchView {
 const batchRevisions = 1_000;
 /**
  * A read is taken to show etcd's revision at the time of the `watch` call only if it is sent within
- * `leavingMsMax` and its response arrives within `responseMsMax`.
+ * `sendDelayMsMax` and its response arrives within `responseMsMax`.
  */
-const leavingMsMax = 15;
+const sendDelayMsMax = 15;
 const responseMsMax = 100;
 
 export class Watch implements AsyncIterableIterator<RevisionChanges> {
@@ -92,7 +92,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     this.#timeline = timeline;
     this.#next = (since ?? timeline.revision) + 1;
     if (since && since > timeline.revision && since <= timeline.lostRevision) {
-      throw restored(timeline.revision);
+      throw restoredError(timeline.revision);
     }
     const endsWith = (one: AbortSignal): Disposable => onAbort(one, () => this.#abort(one.reason));
     view.count?.(1);
@@ -151,7 +151,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
    */
   #abort(reason: unknown): void {
     this.#end(reason);
-    if (this.#reads === 0) this.#changes = failing(reason);
+    if (this.#reads === 0) this.#changes = failedWatch(reason);
   }
 
   #end(reason: unknown): void {
@@ -197,12 +197,12 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
         }
         this.#remember(response);
         if (response.events.length > 0) yield response;
-        if (!this.#goesOn(response)) break;
+        if (!this.#advance(response)) break;
       }
     }
   }
 
-  #create(): Given<'WatchCreateRequest'> {
+  #create(): Outgoing<'WatchCreateRequest'> {
     // Overlap only when necessary: a stream that need not catch up gets its first change up to 100
     // ms sooner.
     this.#overlaps ||= this.#timeline.revision >= this.#next;
@@ -211,14 +211,14 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   }
 
   /** Updates the watch's position from a response. Returns false if a new stream must be opened. */
-  #goesOn({ created, events, header }: Response): boolean {
+  #advance({ created, events, header }: Response): boolean {
     const revision = header?.revision ?? 0;
     if (created) {
       if (!this.#overlaps && revision >= this.#next) {
         this.#overlaps = true;
         return false;
       }
-      if (this.#overlaps) this.#timeline.starts.catchesUp(this.#connection.clock);
+      if (this.#overlaps) this.#timeline.starts.recordCatchUp(this.#connection.clock);
       this.#starting[Symbol.dispose]();
       return true;
     }
@@ -260,14 +260,14 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   }
 
   #remember({ events }: Response): void {
-    this.#timeline.see(events.at(-1)?.kv?.modRevision ?? 0);
+    this.#timeline.recordRevision(events.at(-1)?.kv?.modRevision ?? 0);
     const put = events.findLast(({ type }) => type === 0)?.kv;
     if (put) this.#connection.restores.remember(this.#timeline, put);
   }
 }
 
 /** Returns a watch whose first read throws `error`. */
-export async function* failing(error: unknown): AsyncGenerator<never> {
+export async function* failedWatch(error: unknown): AsyncGenerator<never> {
   yield await Promise.reject(error);
 }
 
@@ -279,7 +279,7 @@ async function revisionNow({ clock, restores }: Connection): Promise<number> {
   const checking = restores.check();
   // The request is sent only when the thread returns to its event loop.
   await sleep(clock, 1);
-  if (clock.nowMs() > startMs + leavingMsMax) return 0;
+  if (clock.nowMs() > startMs + sendDelayMsMax) return 0;
   const revision = (await checking) ?? 0;
   return clock.nowMs() > startMs + responseMsMax ? 0 : revision;
 }
@@ -294,7 +294,7 @@ export async function oldestRevision(
   const late = (): Error => timedOut('the oldest revision', timeoutMs);
   using deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late });
   // etcd reveals that revision only when it cancels a watch that starts before it.
-  const create = { ...space.nothing, startRevision: 1 };
+  const create = { ...space.emptySpan, startRevision: 1 };
   for await (const response of connection.watch(() => create, deadline.signal)) {
     if (response.compactRevision > 0) return response.compactRevision;
   }

@@ -29,7 +29,7 @@ export class WriteAttempts {
   }
 
   /** Whether an attempt may still reach etcd. */
-  get mayLand(): boolean {
+  get mayStillArrive(): boolean {
     return this.#open > 0;
   }
 
@@ -62,7 +62,7 @@ export class WriteAttempts {
   /** Returns the error for the caller when the write fails with `reason`. */
   failure(reason: unknown): unknown {
     const { outcome } = this.#attempts;
-    return failureOf(reason, outcome, this.settle ?? nobodyKnows(reason, this.isRepeatable));
+    return failureOf(reason, outcome, this.settle ?? unknowableSettle(reason, this.isRepeatable));
   }
 }
 
@@ -80,7 +80,7 @@ export async function withAttempts<T>(write: (attempts: WriteAttempts) => Promis
  * Returns a `settle` function that always rejects, because etcd does not record which client made a
  * write.
  */
-function nobodyKnows(reason: unknown, isRepeatable: boolean): Settle {
+function unknowableSettle(reason: unknown, isRepeatable: boolean): Settle {
   const code = isRaftError(reason) ? reason.code : 'RAFT_STOPPED';
   const advice = isRepeatable
     ? 'it does no harm to repeat the call'

@@ -16,15 +16,15 @@ import {
   exists,
   hasLease,
   never,
+  notModifiedAfter,
   revisionIs,
   type Sum,
-  setUpTo,
   valueIs,
 } from '../connection/request.js';
 import { type KeySpace, nameOf } from '../key-space.js';
 import { keyOfLock } from '../locks/held-lock.js';
 import type { KeyValue } from '../locks/lock-keys.js';
-import type { Given } from '../protobuf/messages.js';
+import type { Outgoing } from '../protobuf/messages.js';
 import type { RangeState } from './range-guards.js';
 
 /** The keys that a failed attempt read, indexed by `nameOf`. */
@@ -43,9 +43,9 @@ export interface Assumptions {
  */
 export class Conditions {
   readonly #space: KeySpace;
-  readonly #revisions = new Map<string, Given<'Compare'>>();
-  readonly #others: Given<'Compare'>[] = [];
-  readonly #reads = new Map<string, Given<'RangeRequest'>>();
+  readonly #revisions = new Map<string, Outgoing<'Compare'>>();
+  readonly #others: Outgoing<'Compare'>[] = [];
+  readonly #reads = new Map<string, Outgoing<'RangeRequest'>>();
   /** For each key, whether it exists if the comparisons hold. */
   readonly #exists = new Map<string, boolean>();
 
@@ -56,19 +56,19 @@ export class Conditions {
   ) {
     this.#space = space;
     for (const { span, revision, keys } of ranges) {
-      this.#others.push(setUpTo(span, revision));
+      this.#others.push(notModifiedAfter(span, revision));
       for (const { key, modRevision } of keys) this.#requireRevision(key, modRevision);
     }
     for (const { key, revision } of sums) this.#add({ kind: 'check', key, revision }, found);
     for (const one of operations) this.#add(one, found);
   }
 
-  get compare(): Given<'Compare'>[] {
+  get compare(): Outgoing<'Compare'>[] {
     return [...this.#revisions.values(), ...this.#others];
   }
 
   /** The failure branch: the reads that the transaction makes if a comparison fails. */
-  get failure(): Given<'RequestOp'>[] {
+  get failure(): Outgoing<'RequestOp'>[] {
     return Array.from(this.#reads.values(), (range) => ({ range }));
   }
 
@@ -88,7 +88,7 @@ export class Conditions {
       this.#read(key, 'entry');
     }
     if (!('key' in one) || one.kind === 'increment' || (one.kind === 'set' && !one.keepTtl)) return;
-    const key = this.#space.inside(one.key);
+    const key = this.#space.toEtcdKey(one.key);
     const name = nameOf(key);
     if (one.kind === 'set' && this.#exists.has(name)) return;
     const isPersist = one.kind === 'expire' && one.ttlMs === undefined;

@@ -83,7 +83,9 @@ export class Counters {
   async lost(found: Found): Promise<void> {
     const { space } = this.#parts;
     const before = this.#known;
-    this.#known = this.increments.map(({ key }) => counterOf(found.get(nameOf(space.inside(key)))));
+    this.#known = this.increments.map(({ key }) =>
+      counterOf(found.get(nameOf(space.toEtcdKey(key)))),
+    );
     const at = this.#known.findIndex(({ revision }, each) => revision !== before[each]?.revision);
     const name = this.#names[at];
     if (name !== undefined && this.#contender.lost(name)) await this.#waitFor(at);
@@ -99,7 +101,7 @@ export class Counters {
 
   async #read(at: number): Promise<Counter> {
     const { connection, space } = this.#parts;
-    const key = space.inside((this.increments[at] as OperationOf<'increment'>).key);
+    const key = space.toEtcdKey((this.increments[at] as OperationOf<'increment'>).key);
     return counterOf((await connection.call('range', { key }, this.#remaining())).kvs[0]);
   }
 }

@@ -39,7 +39,7 @@ export interface IdempotencySession {
 
 const settleCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
 /** The value that marks a key whose write was not applied and never will be. */
-const claim = Buffer.from('claimed');
+const fenceValue = Buffer.from('claimed');
 const notDone: Settled = { done: false, revision: undefined };
 
 export class IdempotencyKeyUse {
@@ -66,9 +66,9 @@ export class IdempotencyKeyUse {
    * may be called again.
    */
   settle(call: CheckedCall = settleCall): Promise<Settled> {
-    this.#settling ??= this.#findOut(this.#connection.remainderOf(call)).catch((error) => {
+    this.#settling ??= this.#determineOutcome(this.#connection.remainderOf(call)).catch((error) => {
       this.#settling = undefined;
-      const reason = etcdErrorIn(error) === 'leaseNotFound' ? forgotten(error) : error;
+      const reason = etcdErrorIn(error) === 'leaseNotFound' ? keysExpiredError(error) : error;
       throw failureOf(reason, 'unknown', () => this.settle());
     });
     return this.#settling;
@@ -80,20 +80,20 @@ export class IdempotencyKeyUse {
     return (await this.#connection.call('leaseTimeToLive', { id }, call)).ttl > 0;
   }
 
-  async #findOut(remaining: () => CheckedCall): Promise<Settled> {
+  async #determineOutcome(remaining: () => CheckedCall): Promise<Settled> {
     const { key, session, revision } = this.#idempotencyKey;
     // Read first, because a full etcd would reject the fencing write.
     const [found] = (await this.#connection.call('range', { key }, remaining())).kvs;
     if ((found?.modRevision ?? 0) !== revision) return this.#outcomeFrom(found);
-    if (!this.#attempts.mayLand) {
+    if (!this.#attempts.mayStillArrive) {
       // A key that expired with its lease looks the same as one that was never set.
-      if (found === undefined && !(await this.isAlive(remaining()))) throw forgotten();
+      if (found === undefined && !(await this.isAlive(remaining()))) throw keysExpiredError();
       this.free(revision);
       return notDone;
     }
     const request = {
       compare: [revisionIs(key, revision)],
-      success: [{ put: { key, value: claim, lease: session.lease.id } }],
+      success: [{ put: { key, value: fenceValue, lease: session.lease.id } }],
       failure: [{ range: { key } }],
     };
     const { succeeded, responses, header } = await this.#connection.call(
@@ -109,13 +109,13 @@ export class IdempotencyKeyUse {
   /** Derives the outcome from a key that has changed since its last use. */
   #outcomeFrom(found: Received<'KeyValue'> | undefined): Settled {
     if (found === undefined || found.modRevision <= this.#idempotencyKey.revision)
-      throw forgotten();
+      throw keysExpiredError();
     this.free(found.modRevision);
-    return claim.equals(found.value) ? notDone : { done: true, revision: found.modRevision };
+    return fenceValue.equals(found.value) ? notDone : { done: true, revision: found.modRevision };
   }
 }
 
-function forgotten(cause?: unknown): RaftError {
+function keysExpiredError(cause?: unknown): RaftError {
   const message = 'the outcome stays unknown: the idempotency keys of this client have ended';
   const details = { outcome: 'unknown' } as const;
   return new RaftError('RAFT_SESSION_EXPIRED', message, { cause, details });

@@ -84,7 +84,7 @@ export class IdempotencyKeys {
     const idempotencyKey = session.free.pop();
     if (idempotencyKey) return idempotencyKey;
     session.count += 1;
-    const key = this.#space.ownKey(`${session.lease.id}/${session.count}`);
+    const key = this.#space.internalKey(`${session.lease.id}/${session.count}`);
     return { key, session, revision: 0 };
   }
 
@@ -145,8 +145,8 @@ export class IdempotencyKeys {
       response = await this.#connection.call('txn', request, remaining(), attempts);
     } catch (error) {
       if (attempts.isInDoubt) {
-        const goesOn = this.#connection.retry || attempts.outlastsLeases;
-        if (!goesOn || etcdErrorIn(error) !== 'leaseNotFound') throw error;
+        const mayContinue = this.#connection.retry || attempts.outlastsLeases;
+        if (!mayContinue || etcdErrorIn(error) !== 'leaseNotFound') throw error;
         // The lease of one of the written keys expired while the write was being retried.
         const { revision } = await use.settle(remaining());
         if (revision) return { succeeded: true, revision, responses: undefined };

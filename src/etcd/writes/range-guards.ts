@@ -15,10 +15,10 @@ import type { OperationOf } from '../connection/request.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import {
-  despiteCompaction,
   type KeyValue,
   keyPages,
   type RangeReader,
+  retryOnCompaction,
 } from '../locks/lock-keys.js';
 
 /** The keys in a span at one revision, excluding lock keys. */
@@ -39,7 +39,7 @@ export function stateOf(
 ): Promise<RangeState | undefined> {
   const span = space.span(guard.span);
   const hidesLocks = space.hidesLocksIn(span);
-  return despiteCompaction(async () => {
+  return retryOnCompaction(async () => {
     const keys: KeyValue[] = [];
     let revision = 0;
     for await (const page of keyPages(read, span, 0, limits)) {

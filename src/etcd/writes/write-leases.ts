@@ -3,7 +3,7 @@
  * shared leases that implement `ttlMs`.
  *
  * `Writer` calls `take` before each attempt, `done` if the write was or may have been applied, and
- * `giveBack` once no attempt can reach etcd any more. If etcd reports a missing lease,
+ * `release` once no attempt can reach etcd any more. If etcd reports a missing lease,
  * `replaceEnded` finds out which one it is.
  */
 import type { CheckedCall } from '../../api/call-options.js';
@@ -53,7 +53,7 @@ export class WriteLeases {
     this.#keys = new Map();
     for (const { key, ttlMs } of [...sets, ...increments.filter((_, at) => !sums[at]?.revision)]) {
       if (ttlMs === undefined) continue;
-      this.#keys.set(ttlMs, [...(this.#keys.get(ttlMs) ?? []), space.inside(key)]);
+      this.#keys.set(ttlMs, [...(this.#keys.get(ttlMs) ?? []), space.toEtcdKey(key)]);
     }
     const takes = Array.from(this.#keys, async ([ttlMs, keys]) => {
       if (this.#taken.has(ttlMs)) return;
@@ -76,14 +76,14 @@ export class WriteLeases {
       const keys = this.#keys.get(ttlMs);
       if (keys === undefined) continue;
       lease.isWritten = true;
-      if (ttlLeases.isShort(lease, ttlMs)) steps.push(ttlLeases.prolong(lease, ttlMs, keys));
+      if (ttlLeases.expiresTooSoon(lease, ttlMs)) steps.push(ttlLeases.prolong(lease, ttlMs, keys));
     }
     if (steps.length === 0) return;
     await cleanUp(Promise.all(steps), { ...this.#remaining(), clock: connection.clock });
   }
 
   /** Returns the leases to the pool. Call it only when no attempt can reach etcd any more. */
-  giveBack(): void {
+  release(): void {
     for (const lease of this.#taken.values()) lease.ended += 1;
     this.#taken.clear();
   }

@@ -83,7 +83,7 @@ export class Writer {
       ) {
         // Fast path for a plain put, the most common write. The general path costs the client a
         // third more.
-        const put = { key: space.inside(only.key), value: only.value };
+        const put = { key: space.toEtcdKey(only.key), value: only.value };
         const { header } = await connection.call('put', put, call, attempts);
         const revision = header?.revision ?? 0;
         return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
@@ -101,12 +101,12 @@ export class Writer {
       try {
         const written = await write();
         if (written.succeeded) await leases.done();
-        leases.giveBack();
+        leases.release();
         return written;
       } catch (error) {
         // If the write may have been applied, or may still be, its keys need the leases.
         if (attempts.isInDoubt) void leases.done();
-        else leases.giveBack();
+        else leases.release();
         throw error;
       }
     });
@@ -122,8 +122,8 @@ export class Writer {
     attempts: WriteAttempts,
   ): Promise<WriteResponse> {
     const response =
-      (await this.#sendOnce(transaction, remaining, attempts)) ??
-      (await this.#sendUnmarked(transaction, remaining(), attempts));
+      (await this.#sendExactlyOnce(transaction, remaining, attempts)) ??
+      (await this.#sendWithoutKey(transaction, remaining(), attempts));
     if (response.succeeded) attempts.done(response.revision);
     else attempts.notDone();
     return response;
@@ -133,7 +133,7 @@ export class Writer {
    * Sends a transaction with an idempotency key. Resolves to `undefined` if it has to be sent
    * without one.
    */
-  async #sendOnce(
+  async #sendExactlyOnce(
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
@@ -156,7 +156,7 @@ export class Writer {
   }
 
   /** Sends a transaction without an idempotency key. */
-  async #sendUnmarked(
+  async #sendWithoutKey(
     transaction: EtcdTransaction,
     call: CheckedCall,
     attempts: WriteAttempts,
@@ -208,7 +208,7 @@ export class Writer {
       // A write that cannot succeed must still report the state of its guards, so it sends a
       // transaction that always takes the failure branch.
       let transaction: EtcdTransaction = {
-        compare: [never(space.nothing.key)],
+        compare: [never(space.emptySpan.key)],
         success: [],
         failure,
       };
@@ -228,7 +228,7 @@ export class Writer {
       }
       const kvs = responses?.flatMap(({ range }) => range?.kvs ?? []);
       const byName = new Map(kvs?.map((kv) => [nameOf(kv.key), kv]));
-      const entries = this.#verdictOn(operations, byName, { isStale });
+      const entries = this.#failedEntries(operations, byName, { isStale });
       if (entries) return { succeeded, revision, entries, deleted: 0, sums };
       if (invalidIncrement) throw notANumber(keyText(invalidIncrement.key));
       await counters.lost(byName);
@@ -240,14 +240,14 @@ export class Writer {
    * Evaluates a failed transaction. Returns the `entries` to report if the failure is final, or
    * `undefined` if the guards hold and the write should be retried.
    */
-  #verdictOn(
+  #failedEntries(
     operations: readonly EtcdOperation[],
     found: Found,
     { isStale }: { readonly isStale: boolean },
   ): Written['entries'] | undefined {
     const { space, codec } = this.#parts;
     for (const one of operations) if (one.kind === 'lock') this.#checkHeld(one.lock, found);
-    const kvOf = (key: Uint8Array): KeyValue | undefined => found.get(nameOf(space.inside(key)));
+    const kvOf = (key: Uint8Array): KeyValue | undefined => found.get(nameOf(space.toEtcdKey(key)));
     if (
       !isStale &&
       operations.every((one) => !('key' in one) || allows(one, kvOf(one.key), codec))

@@ -6,7 +6,7 @@
 import type { Prng } from '../../../src/base/prng.js';
 import type { Clock } from '../../../src/base/time/clock.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
-import type { Given, MethodName, Received } from '../../../src/etcd/protobuf/messages.js';
+import type { MethodName, Outgoing, Received } from '../../../src/etcd/protobuf/messages.js';
 import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
 import { type Applied, Keys, leaseNotFound, rangesOnly, refusal, validate } from './keys.js';
 import { electionMs, Leases } from './leases.js';
@@ -202,7 +202,7 @@ export class SimulatedEtcd {
   }
 
   /** Another program writes. */
-  write(...success: Given<'RequestOp'>[]): void {
+  write(...success: Outgoing<'RequestOp'>[]): void {
     this.keys.txn(decode('TxnRequest', encode('TxnRequest', { success })));
     this.#changed();
   }

@@ -2,7 +2,7 @@
 
 import type { Prng } from '../../../src/base/prng.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
-import type { Given, Received } from '../../../src/etcd/protobuf/messages.js';
+import type { Outgoing, Received } from '../../../src/etcd/protobuf/messages.js';
 
 export type KeyValue = Received<'KeyValue'>;
 export type Event = { readonly type: 0 | 1; readonly kv: KeyValue };
@@ -62,7 +62,7 @@ export class Keys implements Applied {
   }
 
   /** Runs a transaction in one revision, or throws and changes nothing. */
-  txn(request: Txn, applied: Applied = this): Given<'TxnResponse'> {
+  txn(request: Txn, applied: Applied = this): Outgoing<'TxnResponse'> {
     const path = this.#pathOf(request, applied.revision);
     this.#check(path, applied);
     const answer = this.#run(path, applied === this ? Infinity : applied.revision);
@@ -125,8 +125,8 @@ export class Keys implements Applied {
     if (wanted < compacted) throw refusal(11, 'mvcc: required revision has been compacted');
   }
 
-  #run({ succeeded, steps }: Path, revision: number): Given<'TxnResponse'> {
-    const responses = steps.map((step): Given<'ResponseOp'> => {
+  #run({ succeeded, steps }: Path, revision: number): Outgoing<'TxnResponse'> {
+    const responses = steps.map((step): Outgoing<'ResponseOp'> => {
       if ('steps' in step) return { txn: this.#run(step, revision) };
       if (step.range) return { range: this.#range(step.range, revision) };
       if (step.put) return { put: this.#put(step.put) };
@@ -137,7 +137,7 @@ export class Keys implements Applied {
     return { succeeded, responses };
   }
 
-  #range(request: Received<'RangeRequest'>, present: number): Given<'RangeResponse'> {
+  #range(request: Received<'RangeRequest'>, present: number): Outgoing<'RangeResponse'> {
     const { sortOrder, sortTarget, maxCreateRevision, keysOnly, countOnly } = request;
     const all = this.#within(request, request.revision || present);
     if (countOnly) return { count: all.length };

@@ -2,7 +2,7 @@
 
 import type { Clock, Timer } from '../../../src/base/time/clock.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
-import type { Given, Received } from '../../../src/etcd/protobuf/messages.js';
+import type { Outgoing, Received } from '../../../src/etcd/protobuf/messages.js';
 import { type Applied, isIn, type Keys } from './keys.js';
 
 /** A watch that is behind is served so often, and gets so many revisions each time. */
@@ -14,7 +14,7 @@ export interface WatchParts {
   readonly clock: Clock;
   readonly keys: Keys;
   readonly applied: () => Applied;
-  readonly send: (response: Given<'WatchResponse'>) => void;
+  readonly send: (response: Outgoing<'WatchResponse'>) => void;
 }
 
 export class ServedWatch implements Disposable {
