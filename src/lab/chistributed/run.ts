@@ -9,7 +9,7 @@
 
 import { RaftError } from '../../base/errors.js';
 import { sleep } from '../../base/time/clock.js';
-import type { InForce } from '../faults/nemesis.js';
+import type { ReleasableFault } from '../faults/nemesis.js';
 import type { ParsedOptions } from './commands/options.js';
 import { ScriptRequests } from './commands/requests.js';
 import type { Printer } from './printer.js';
@@ -39,7 +39,7 @@ export interface ChiNode {
 export interface NamedPartition {
   readonly side1: readonly string[];
   readonly side2: readonly string[];
-  readonly inForce: InForce;
+  readonly inForce: ReleasableFault;
 }
 
 export interface RunOptions {
@@ -78,7 +78,7 @@ export class Run implements AsyncDisposable {
    */
   readonly partitions: Map<string | null, NamedPartition> = new Map();
   /** The faults that `delay` and `drop` have installed, by effect and target node. */
-  readonly linkFaults: Map<string, InForce> = new Map();
+  readonly linkFaults: Map<string, ReleasableFault> = new Map();
   readonly requests: ScriptRequests;
   /** The reason why the run stopped early, if it did. */
   ended: 'quit' | 'node-crashed' | undefined;

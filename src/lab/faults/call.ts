@@ -26,15 +26,15 @@ import { isRead, type SeenEntry } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
 import type { OperationResponse, Request } from './request.js';
-import { type Run, transact } from './transaction.js';
+import { type CallbackState, transact } from './transaction.js';
 import { UnknownOutcome } from './unknown-outcome.js';
-import { type Done, expiryOf, seenEntry, writtenBy } from './written.js';
+import { type CallResult, expiryOf, seenEntry, writeResultOf } from './written.js';
 
 /**
  * The result of a call. `outcome` is present if it is unknown whether a write took effect, in which
  * case `outcome.settle()` may still find out.
  */
-interface CallCompletion extends Done {
+interface CallCompletion extends CallResult {
   readonly outcome?: UnknownOutcome;
 }
 
@@ -80,10 +80,14 @@ export class Caller {
     });
     const call = { ...options, ...guards, ...(revision && { revision }) };
     using _timer = earlyEnd && this.#interrupt(call, earlyEnd);
-    const run: Run = { error: earlyEnd?.kind === 'throw' ? errorFor(earlyEnd.reason) : undefined };
+    const run: CallbackState = {
+      error: earlyEnd?.kind === 'throw' ? errorFor(earlyEnd.reason) : undefined,
+    };
     try {
       const done = await this.#execute(request, call, run);
-      return onceKey === undefined ? done : keyed(request, { ...done.answer, isRepeat });
+      return onceKey === undefined
+        ? done
+        : idempotentResultOf(request, { ...done.answer, isRepeat });
     } catch (error) {
       return failureOf(request, error, run);
     }
@@ -117,7 +121,11 @@ export class Caller {
     return this.#clock.setTimer(afterMs, () => controller.abort(errorFor(reason)));
   }
 
-  async #execute(request: Request, options: ReadOptions & WriteOptions, run: Run): Promise<Done> {
+  async #execute(
+    request: Request,
+    options: ReadOptions & WriteOptions,
+    run: CallbackState,
+  ): Promise<CallResult> {
     const { op, key, value = null, expected, range = {}, limit, reverse } = request;
     const store = this.#store;
     switch (op) {
@@ -129,7 +137,7 @@ export class Caller {
         return await this.#set(request, options);
       case 'cas': {
         const all = { ...options, ...expiryOf(request) };
-        return writtenBy(await store.cas(key, expected ?? undefined, value ?? undefined, all));
+        return writeResultOf(await store.cas(key, expected ?? undefined, value ?? undefined, all));
       }
       case 'expire':
         return doneIf(await store.expire(key, request.ttlMs ?? 0, options));
@@ -141,7 +149,7 @@ export class Caller {
       }
       case 'delete': {
         const result = await store.delete(key, options);
-        const { answer: response, index } = writtenBy(result);
+        const { answer: response, index } = writeResultOf(result);
         return { answer: { ...response, value: result.existed }, index };
       }
       case 'increment':
@@ -159,7 +167,7 @@ export class Caller {
       case 'transaction':
         return await transact(store, request, options, run);
       case 'watch':
-        return { answer: await this.#next(request, options) };
+        return { answer: await this.#nextChanges(request, options) };
       case 'revoke':
         await this.#leases.get(key)?.close();
         return { answer: { type: 'ok' } };
@@ -175,7 +183,7 @@ export class Caller {
     }
   }
 
-  async #set(request: Request, options: WriteOptions): Promise<Done> {
+  async #set(request: Request, options: WriteOptions): Promise<CallResult> {
     const expiry = await this.#expiry(request).catch((error: unknown) => {
       if (!isRaftError(error)) throw error;
       return error;
@@ -184,7 +192,7 @@ export class Caller {
     if (isRaftError(expiry)) return { answer: { type: 'fail', error: expiry.code } };
     const { key, value = null, ifPresent } = request;
     const all = { ...options, ...expiry, ...(ifPresent && { ifPresent }) };
-    return writtenBy(await this.#store.set(key, value, all));
+    return writeResultOf(await this.#store.set(key, value, all));
   }
 
   /**
@@ -202,7 +210,10 @@ export class Caller {
    * Waits for the next revision of changes. Continues the current watch if the request's `since`
    * matches its position, and otherwise starts a new watch.
    */
-  async #next({ range = {}, since }: Request, options: CallOptions): Promise<OperationResponse> {
+  async #nextChanges(
+    { range = {}, since }: Request,
+    options: CallOptions,
+  ): Promise<OperationResponse> {
     const { timeoutMs, signal } = options;
     // A signal can only be passed when a watch starts, so a request with a signal needs a new
     // watch.
@@ -213,7 +224,7 @@ export class Caller {
       this.#watch = { seen: since ?? 0, changes };
     }
     const watch = this.#watch;
-    // To time out, close the iterator, which resolves the pending `next()`.
+    // To time out, close the iterator, which resolves the pending `nextChanges()`.
     using _timer = timeoutMs
       ? this.#clock.setTimer(timeoutMs, () => void watch.changes.return?.())
       : undefined;
@@ -235,15 +246,18 @@ export class Caller {
  * failed condition and the count of a duplicate range delete are dropped because etcd records them
  * in a later revision.
  */
-function keyed({ steps = [], isInteractive }: Request, response: OperationResponse): Done {
-  const { revision: _revision, ...undated } = response;
-  if (response.type === 'fail') return { answer: undated };
-  const { results: _results, ...uncounted } = response;
+function idempotentResultOf(
+  { steps = [], isInteractive }: Request,
+  response: OperationResponse,
+): CallResult {
+  const { revision: _revision, ...withoutRevision } = response;
+  if (response.type === 'fail') return { answer: withoutRevision };
+  const { results: _results, ...withoutResults } = response;
   const isRangeDelete = !isInteractive && steps.some((step) => 'range' in step);
-  return { answer: isRangeDelete && response.isRepeat ? uncounted : response };
+  return { answer: isRangeDelete && response.isRepeat ? withoutResults : response };
 }
 
-function doneIf(isDone: boolean): Done {
+function doneIf(isDone: boolean): CallResult {
   return { answer: isDone ? { type: 'ok' } : { type: 'fail', error: precondition } };
 }
 
@@ -257,7 +271,11 @@ function seenChange(change: Change): SeenEntry {
  * Converts an error into a completion. A failed read had no effect (`fail`). A failed write may
  * have taken effect (`info`), unless the store is certain that it rejected the write.
  */
-function failureOf(request: Request, error: unknown, { throws, results }: Run): CallCompletion {
+function failureOf(
+  request: Request,
+  error: unknown,
+  { throws, results }: CallbackState,
+): CallCompletion {
   const { op, steps, onceKey } = request;
   const onlyReads = reads.has(op) || steps?.every(isRead);
   // A transaction whose callback throws must write nothing, whatever outcome its error claims.

@@ -4,7 +4,7 @@
  * `balsa chaos` passes the plan to the nemesis, which injects the faults. A plan alternates between
  * a short fault-free interval and a fault, which a second fault sometimes overlaps. This file also
  * defines the fault names that users can select, and the random parameters of each. `simulate` uses
- * `drawNamed` to generate single faults.
+ * `drawNamedFault` to generate single faults.
  */
 
 import { invalidOption } from '../../base/options/options.js';
@@ -90,7 +90,7 @@ export function parseNemesis(option: string, text: string): readonly NemesisName
  */
 const lengths = { minMs: 200, maxMs: 1_800 };
 /** The duration of the fault-free interval before each fault. */
-const calm = { minMs: 50, maxMs: 500 };
+const gaps = { minMs: 50, maxMs: 500 };
 /**
  * The duration of a restart or a leadership transfer. A restarted node is then down only for as
  * long as restarting takes.
@@ -105,7 +105,7 @@ export function drawPlan(options: PlanOptions): PlannedFault[] {
   if (names.length === 0) return [];
   const prng = new Prng(seed).fork('faults');
   const plan: PlannedFault[] = [];
-  let at = prng.int(calm.minMs, calm.maxMs);
+  let at = prng.int(gaps.minMs, gaps.maxMs);
   for (let position = 0; at < durationMs; position++) {
     const stream = prng.fork(position);
     const first = drawFault(stream, at, options);
@@ -114,7 +114,7 @@ export function drawPlan(options: PlanOptions): PlannedFault[] {
       const during = stream.int(at, Math.max(at, Math.floor(first.until) - 1));
       plan.push(drawFault(stream, during, options));
     }
-    at = Math.ceil(first.until) + stream.int(calm.minMs, calm.maxMs);
+    at = Math.ceil(first.until) + stream.int(gaps.minMs, gaps.maxMs);
   }
   return plan.sort((a, b) => a.at - b.at);
 }
@@ -123,7 +123,7 @@ function drawFault(prng: Prng, at: number, options: PlanOptions): PlannedFault {
   const name = prng.pick(options.names);
   const isBrief = name === 'restart' || name === 'transfer';
   const lengthMs = isBrief ? briefMs : prng.int(lengths.minMs, lengths.maxMs);
-  const fault = drawNamed(name, prng, options);
+  const fault = drawNamedFault(name, prng, options);
   return { at, until: Math.min(at + lengthMs, options.durationMs), fault };
 }
 
@@ -131,7 +131,7 @@ function drawFault(prng: Prng, at: number, options: PlanOptions): PlannedFault {
 type Target = Pick<PlanOptions, 'seed' | 'size'> & Partial<Pick<PlanOptions, 'names'>>;
 
 /** Generates a fault with this name, retrying until it is possible in a cluster of this size. */
-export function drawNamed(name: NemesisName, prng: Prng, target: Target): FaultSpec {
+export function drawNamedFault(name: NemesisName, prng: Prng, target: Target): FaultSpec {
   let fault = kinds[name](prng, target);
   while (!isPossible(fault, target.size)) fault = kinds[name](prng, target);
   return fault;
@@ -167,18 +167,22 @@ const kinds: Readonly<Record<NemesisName, (prng: Prng, options: Target) => Fault
   'disk-full': (prng) => disk(prng, { fullChance: prng.pick([0.1, 1]) }),
   'disk-stall': (prng) =>
     disk(prng, { stallChance: prng.pick([0.05, 0.5]), stallMs: prng.pick([5, 50, 200]) }),
-  'disk-flip': (prng, options) => lyingDisk(prng, options, { flipChance: prng.pick([0.05, 0.5]) }),
+  'disk-flip': (prng, options) =>
+    corruptingDisk(prng, options, { flipChance: prng.pick([0.05, 0.5]) }),
   'disk-astray': (prng, options) =>
-    lyingDisk(prng, options, { misdirectChance: prng.pick([0.05, 0.5]) }),
+    corruptingDisk(prng, options, { misdirectChance: prng.pick([0.05, 0.5]) }),
   'member-add': (prng) => ({ kind: 'change', ...prng.pick([{ add: 1 }, { addLearners: 1 }]) }),
   'member-promote': () => ({ kind: 'change', addLearners: 1, promotes: true }),
   'member-remove': (prng, target) =>
-    hasLiars(target)
+    hasSilentCorruption(target)
       ? { kind: 'change', size: target.size }
       : { kind: 'change', nodes: prng.pick(['leader', 'random']) },
   'member-replace': (prng) => ({ kind: 'change', add: 1, nodes: prng.pick(['leader', 'random']) }),
   'member-resize': (prng, target) => {
-    const size = prng.int(hasLiars(target) ? target.size : 1, Math.min(votersMax, target.size + 2));
+    const size = prng.int(
+      hasSilentCorruption(target) ? target.size : 1,
+      Math.min(votersMax, target.size + 2),
+    );
     return { kind: 'change', size };
   },
 };
@@ -187,7 +191,7 @@ const kinds: Readonly<Record<NemesisName, (prng: Prng, options: Target) => Fault
  * Whether the plan can contain silent disk corruption. The affected nodes must remain a minority,
  * so membership changes in such a plan never shrink the cluster below its initial size.
  */
-function hasLiars({ names = [] }: Target): boolean {
+function hasSilentCorruption({ names = [] }: Target): boolean {
   return names.includes('disk-flip') || names.includes('disk-astray');
 }
 
@@ -200,7 +204,7 @@ function disk(prng: Prng, faults: DiskFaults): FaultSpec {
  * Generates a disk fault that silently corrupts a write. All such faults in a plan hit the same
  * minority of nodes, because those nodes may never recover.
  */
-function lyingDisk(prng: Prng, { seed, size }: Target, faults: DiskFaults): FaultSpec {
+function corruptingDisk(prng: Prng, { seed, size }: Target, faults: DiskFaults): FaultSpec {
   const nodes = new Prng(seed).fork('liars').shuffle(nodesOf(size)).slice(0, minorityOf(size));
   const own = { seed: prng.int(0, 2 ** 31), silentMax: 1 };
   return { kind: 'disk', nodes, faults: { ...own, ...faults } };

@@ -68,6 +68,6 @@ export type SimulatedFault =
 const liveKinds: readonly string[] = ['partition', 'link', 'pause', 'crash', 'disk', 'transfer'];
 
 /** Whether the fault requires a simulated cluster. */
-export function isSimulated(fault: FaultSpec): boolean {
+export function needsSimulator(fault: FaultSpec): boolean {
   return fault.kind === 'change' ? !isLiveChange(fault) : !liveKinds.includes(fault.kind);
 }

@@ -21,7 +21,7 @@ import type { LinkOptions } from '../../network/rule.js';
 import { resolve, type SelectorContext } from '../../network/selector.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { ChangeFault } from './change.js';
-import { isSimulated, type PlannedFault, type SimulatedFault } from './fault.js';
+import { needsSimulator, type PlannedFault, type SimulatedFault } from './fault.js';
 import { faultSentence, linksOf, type Victims } from './sentence.js';
 
 /** The state of one node. */
@@ -41,7 +41,7 @@ export interface NodeReport {
 }
 
 /** A network fault that stays active until it is released. */
-export interface InForce {
+export interface ReleasableFault {
   release(options?: ReleaseOptions): void;
 }
 
@@ -51,8 +51,8 @@ export interface InForce {
  */
 export interface ClusterMethods {
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
-  partition(shape: PartitionShape, options: PartitionOptions): InForce;
-  link(options: LinkOptions): InForce;
+  partition(shape: PartitionShape, options: PartitionOptions): ReleasableFault;
+  link(options: LinkOptions): ReleasableFault;
   pause(ids: readonly string[]): unknown;
   resume(ids: readonly string[]): unknown;
   crash(ids: readonly string[], options: { readonly restart: false }): unknown;
@@ -92,11 +92,11 @@ export interface NemesisOptions {
   /** The source of randomness for resolving selectors such as `random follower`. */
   readonly prng: Prng;
   /** Called when a fault begins, ends or finds no node to act on. Default: none. */
-  readonly onFault?: (news: FaultUpdate) => void;
+  readonly onFault?: (update: FaultUpdate) => void;
 }
 
 /**
- * An event in the life of a fault. `has nobody` means that the fault was skipped because it found
+ * An event in the life of a fault. `has noTargetCodes` means that the fault was skipped because it found
  * no node to act on.
  */
 export interface FaultUpdate {
@@ -109,7 +109,7 @@ export interface FaultUpdate {
 }
 
 /** A fault that was injected and has ended. Times are in ms on the nemesis's clock. */
-export interface Happened {
+export interface CompletedFault {
   /** A description, such as `n1 is cut off from n2 and n3`. */
   readonly name: string;
   readonly atMs: number;
@@ -135,7 +135,7 @@ interface Inflicted {
  */
 export class Nemesis {
   /** The faults that have ended, in the order in which they ended. */
-  readonly happened: Happened[] = [];
+  readonly completed: CompletedFault[] = [];
   /**
    * The number of faults that found no node to act on, such as a fault for the leader during an
    * election.
@@ -150,7 +150,7 @@ export class Nemesis {
   }
 
   /** Descriptions of the active faults. */
-  get inForce(): string[] {
+  get activeFaults(): string[] {
     return [...this.#active].map(([{ fault }, { victims }]) => faultSentence(fault, victims));
   }
 
@@ -198,7 +198,7 @@ export class Nemesis {
     const { plan, target } = this.#options;
     const unsupported = plan.find(({ fault }) => {
       if (fault.kind === 'change' && target.change === undefined) return true;
-      return isSimulated(fault) && target.simulate === undefined;
+      return needsSimulator(fault) && target.simulate === undefined;
     });
     if (unsupported !== undefined) {
       const text = `'${unsupported.fault.kind}' can only be done to a simulated cluster`;
@@ -222,7 +222,7 @@ export class Nemesis {
       onFault?.({ what: 'begins', planned, victims, details });
       await done;
     } catch (error) {
-      if (!isRaftError(error) || !nobody.has(error.code)) throw error;
+      if (!isRaftError(error) || !noTargetCodes.has(error.code)) throw error;
       const active = this.#active.get(planned);
       this.#active.delete(planned);
       this.missed += 1;
@@ -242,7 +242,7 @@ export class Nemesis {
     this.#options.onFault?.({ what: 'ends', planned, victims, details: planned.fault.kind });
     await undone;
     const untilMs = this.#options.clock.nowMs();
-    this.happened.push({ name: faultSentence(planned.fault, victims), atMs, untilMs });
+    this.completed.push({ name: faultSentence(planned.fault, victims), atMs, untilMs });
   }
 
   #inflict({ at, fault }: PlannedFault): Inflicted {
@@ -273,14 +273,14 @@ export class Nemesis {
     }
     const whom = 'nodes' in fault ? resolve(fault.nodes ?? [], context) : [];
     const victims = { nodes: whom, links: [], leaderId };
-    const meant = nodes.filter(({ id }) => whom.includes(id));
+    const selected = nodes.filter(({ id }) => whom.includes(id));
     switch (fault.kind) {
       case 'pause': {
-        const running = meant.filter(({ state }) => state === 'running').map(({ id }) => id);
+        const running = selected.filter(({ state }) => state === 'running').map(({ id }) => id);
         return { victims, done: target.pause(running), undo: () => target.resume(running) };
       }
       case 'crash': {
-        const up = meant.filter(({ state }) => state !== 'down').map(({ id }) => id);
+        const up = selected.filter(({ state }) => state !== 'down').map(({ id }) => id);
         const done = target.crash(up, { restart: false });
         return { victims, done, undo: () => this.#restart(up) };
       }
@@ -306,7 +306,7 @@ export class Nemesis {
 }
 
 /** The error codes which mean that a fault found no node to act on, or found none in time. */
-const nobody: ReadonlySet<string> = new Set([
+const noTargetCodes: ReadonlySet<string> = new Set([
   'RAFT_INVALID_OPTION',
   'RAFT_NO_LEADER',
   'RAFT_NODE_DOWN',

@@ -55,7 +55,7 @@ export interface RecordOptions {
  * Identifies who makes a call. A client keeps its name, but gets a new process number after a call
  * with an unknown outcome.
  */
-interface Who {
+interface ProcessIdentity {
   readonly process: number;
   readonly client: string;
 }
@@ -63,7 +63,7 @@ interface Who {
 /** The maximum of the random delay between two requests of a process. */
 const thinkMsMax = 6;
 
-const standardTimeoutMs = 700;
+const defaultTimeoutMs = 700;
 
 /**
  * The maximum number of `settle()` attempts for one call. `settleAgainMs` is the delay between
@@ -113,7 +113,7 @@ export class HistoryRecorder {
     const { stores, workload } = this.#options;
     const { processesPerClient } = needsOf(workload);
     const storeOf = (process: number) => stores[process - (process % processesPerClient)] as Store;
-    await Promise.all(stores.map((_, process) => this.#live(storeOf(process), process)));
+    await Promise.all(stores.map((_, process) => this.#runClient(storeOf(process), process)));
     await Promise.all(this.#settling);
   }
 
@@ -169,23 +169,23 @@ export class HistoryRecorder {
       if (error === 'RAFT_STOPPED') break;
       // A faulty store may lose this write too, so repeat it until the observer has stopped.
       const until = this.#observing.catch(() => undefined);
-      if (type === 'ok' && (await sleep(clock, standardTimeoutMs, { until }))) break;
+      if (type === 'ok' && (await sleep(clock, defaultTimeoutMs, { until }))) break;
     }
     await Promise.all(this.#settling);
   }
 
   /** Runs one client's sequence of requests until the time is up. */
-  async #live(store: Store, firstProcess: number): Promise<void> {
+  async #runClient(store: Store, firstProcess: number): Promise<void> {
     const { workload, seed, clock, signal } = this.#options;
     const prng = new Prng(seed).fork(`client ${firstProcess}`);
-    const doing = workloads[workload](prng.fork('workload'), this.#shared);
+    const requests = workloads[workload](prng.fork('workload'), this.#shared);
     const caller = new Caller(store, clock);
     const client = `c${firstProcess + 1}`;
     let process = firstProcess;
     let response: OperationResponse = { type: 'ok' };
     let unlock: WorkloadCall | undefined;
     while (clock.nowMs() < this.#options.endMs && !signal.aborted) {
-      const { value: request } = doing.next(response);
+      const { value: request } = requests.next(response);
       response = await this.#recordCall(caller, { process, client }, request);
       if (request.op === 'unlock' && !request.isForced) unlock = undefined;
       if (request.op === 'lock' && response.type === 'ok') {
@@ -201,13 +201,13 @@ export class HistoryRecorder {
 
   async #recordCall(
     caller: Caller,
-    { process, client }: Who,
+    { process, client }: ProcessIdentity,
     call: WorkloadCall,
   ): Promise<OperationResponse> {
     const { earlyEnd, hasNoTimeout, ...request } = call;
-    const { onEvent, timeoutMs = standardTimeoutMs } = this.#options;
+    const { onEvent, timeoutMs = defaultTimeoutMs } = this.#options;
     for (const part of [request, ...(request.steps ?? [])]) {
-      if ('key' in part && part.key !== '' && part.key < keysEnd) this.#use(part.key);
+      if ('key' in part && part.key !== '' && part.key < keysEnd) this.#markKeyUsed(part.key);
     }
     onEvent({ process, client, type: 'invoke', ...request, time: this.#time(Math.floor) });
     const { op, key } = request;
@@ -272,7 +272,7 @@ export class HistoryRecorder {
   }
 
   /** Records `key` as the most recently used one. */
-  #use(key: string): void {
+  #markKeyUsed(key: string): void {
     this.#lastKeys.delete(key);
     this.#lastKeys.add(key);
     const [oldest] = this.#lastKeys;

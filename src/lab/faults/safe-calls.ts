@@ -160,6 +160,6 @@ export function fenced(request: Request, fence: Fence | undefined): Request {
 }
 
 /** Returns a request that forcibly releases this lock. */
-export function breakOf({ name, token }: Fence): Request {
+export function breakLockRequest({ name, token }: Fence): Request {
   return { op: 'unlock', key: name, value: token, isForced: true };
 }

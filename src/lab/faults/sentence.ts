@@ -109,16 +109,18 @@ function cutText(links: readonly Link[], named: Named): string {
   const isMutual = ({ source, destination }: Link): boolean => cut.has(`${destination} ${source}`);
   const described = new Set<string>();
   const apart = groupsOf(links.filter(isMutual)).flatMap(({ ends, others }, position) => {
-    const news = others.filter((other) => ends.some((end) => !described.has(`${other} ${end}`)));
+    const undescribed = others.filter((other) =>
+      ends.some((end) => !described.has(`${other} ${end}`)),
+    );
     for (const end of ends) for (const other of others) described.add(`${end} ${other}`);
     const verb = position > 0 ? 'from' : `${ends.length === 1 ? 'is' : 'are'} cut off from`;
-    return news.length === 0 ? [] : `${named(ends)} ${verb} ${named(news)}`;
+    return undescribed.length === 0 ? [] : `${named(ends)} ${verb} ${named(undescribed)}`;
   });
-  const deaf = groupsOf(links.filter((link) => !isMutual(link))).map(({ ends, others }) => {
+  const oneWay = groupsOf(links.filter((link) => !isMutual(link))).map(({ ends, others }) => {
     const verb = ends.length === 1 ? 'hears' : 'hear';
     return `${named(ends)} ${verb} nothing from ${named(others)}`;
   });
-  return [...apart, ...deaf].join('; ') || 'no link is cut';
+  return [...apart, ...oneWay].join('; ') || 'no link is cut';
 }
 
 /** A set of links: one from each of the `others` (sources) to each of the `ends` (destinations). */

@@ -11,13 +11,13 @@ import type { Store, TransactionOptions, WriteOptions } from '../../api/store.js
 import type { SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import type { Request } from './request.js';
-import { type Done, expiryOf, writtenBy } from './written.js';
+import { type CallResult, expiryOf, writeResultOf } from './written.js';
 
 /**
  * The state of a transaction's callback. The caller provides the error to inject, and can inspect
  * the other fields even if the call rejects.
  */
-export interface Run {
+export interface CallbackState {
   /** An error for the callback to throw after its last step, if the steps need a callback. */
   readonly error: Error | undefined;
   /** Whether the steps need a callback and that callback will throw `error`. */
@@ -33,16 +33,16 @@ export async function transact(
   store: BalsaStore,
   request: Request,
   options: WriteOptions,
-  run: Run,
-): Promise<Done> {
+  run: CallbackState,
+): Promise<CallResult> {
   const { steps = [], isInteractive } = request;
-  const done = isInteractive ? undefined : withoutCode(store, steps, options, run);
+  const done = isInteractive ? undefined : withoutCallback(store, steps, options, run);
   if (done) return await done;
   run.throws = run.error !== undefined;
   const results = await store.transaction(async (tx) => {
     const found: Json[] = [];
     for (const step of steps) {
-      const read = take(tx, step);
+      const read = performStep(tx, step);
       found.push(read ? (((await read) ?? null) as Json) : null);
     }
     if (run.error) throw run.error;
@@ -56,12 +56,12 @@ export async function transact(
  * Executes the steps with a single store method. Returns `undefined` if they need a transaction
  * callback.
  */
-function withoutCode(
+function withoutCallback(
   store: BalsaStore,
   steps: readonly SeenStep[],
   options: WriteOptions,
-  run: Run,
-): Promise<Done> | undefined {
+  run: CallbackState,
+): Promise<CallResult> | undefined {
   const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
   if (steps.every(({ op }) => op === 'delete')) return remove(store, steps, options);
   if (steps.every(({ op }) => op === 'get')) {
@@ -77,7 +77,7 @@ function withoutCode(
   });
   if (pairs.length < steps.length || pairs[0] === undefined || run.error) return undefined;
   // Write the first key twice, to check that the overwritten value is never visible.
-  return store.setMany([[pairs[0][0], 'replaced'], ...pairs], options).then(writtenBy);
+  return store.setMany([[pairs[0][0], 'replaced'], ...pairs], options).then(writeResultOf);
 }
 
 /** Deletes either one range or several keys. */
@@ -85,12 +85,12 @@ async function remove(
   store: BalsaStore,
   steps: readonly SeenStep[],
   options: WriteOptions,
-): Promise<Done> {
+): Promise<CallResult> {
   const [first] = steps;
   const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
   const range = first && 'range' in first ? first.range : undefined;
   const result = await (range ? store.delete(range, options) : store.deleteMany(keys, options));
-  const { answer: response, index } = writtenBy(result);
+  const { answer: response, index } = writeResultOf(result);
   const { deleted } = result;
   // The store returns only a total, which reveals whether each key existed only if it is none or
   // all.
@@ -102,7 +102,7 @@ async function commit(
   store: Store,
   steps: readonly SeenStep[],
   options: WriteOptions,
-): Promise<Done> {
+): Promise<CallResult> {
   const write = store.atomic();
   for (const step of steps) {
     if (step.op === 'check') write.check(step);
@@ -111,13 +111,13 @@ async function commit(
     else if (step.op === 'delete' && 'key' in step) write.delete(step.key);
     else throw new RangeError(`a transaction with checks cannot '${step.op}'`);
   }
-  return writtenBy(await write.commit(options));
+  return writeResultOf(await write.commit(options));
 }
 
 /**
  * Performs one step in a transaction. Returns a promise for a read, and `undefined` for a write.
  */
-function take(tx: Tx, step: SeenStep): Promise<unknown> | undefined {
+function performStep(tx: Tx, step: SeenStep): Promise<unknown> | undefined {
   if (step.op === 'get') return tx.get(step.key);
   if (step.op === 'count') return tx.count(step.range);
   if (step.op === 'entries' || step.op === 'keys') return list(tx, step);

@@ -17,7 +17,7 @@ export class UnknownOutcome {
   /** The completion to record if the outcome is never determined. */
   readonly unsettled: OperationResponse;
   /** The error of the latest failed `settle()` attempt. */
-  problem: RaftError | undefined;
+  lastError: RaftError | undefined;
   readonly #request: Request;
   readonly #error: RaftError;
   readonly #results: OperationResponse['results'];
@@ -44,7 +44,7 @@ export class UnknownOutcome {
       return this.#responseOf(await this.#error.settle());
     } catch (error) {
       if (!isRaftError(error)) throw error;
-      this.problem = error;
+      this.lastError = error;
       return finalCodes.has(error.code) ? this.unsettled : undefined;
     }
   }

@@ -14,7 +14,7 @@ import type { Prng } from '../../base/prng.js';
 import type { Json } from '../check/json.js';
 import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
 import type { OperationResponse, Request } from './request.js';
-import { breakOf, type Fence, fenced, SafeCalls } from './safe-calls.js';
+import { breakLockRequest, type Fence, fenced, SafeCalls } from './safe-calls.js';
 
 /**
  * A request, with instructions on how to interrupt the call. Only the request is recorded in the
@@ -338,10 +338,10 @@ function* bursts(prng: Prng, shared: SharedState): Requester {
  * The number of recent idempotent writes that a process may send again. Each write has its own
  * session (`writeName`), so all processes together exceed `sessionsMax`.
  */
-const namedMax = 8;
+const recentWritesMax = 8;
 
 /** Aborts a call that has no timeout after 30 s, so that the run always finishes. */
-const givingUp: EarlyEnd = { kind: 'abort', reason: 'plain', afterMs: 30_000 };
+const finalAbort: EarlyEnd = { kind: 'abort', reason: 'plain', afterMs: 30_000 };
 
 /**
  * Makes a few requests from `SafeCalls`, sometimes fenced by a lock. Occasionally breaks another
@@ -352,14 +352,14 @@ function* safeRound(
   shared: SharedState,
 ): Generator<WorkloadCall, void, OperationResponse> {
   const name = `${keysEnd}1`;
-  if (shared.lastLock && prng.chance(0.3)) yield breakOf(shared.lastLock);
+  if (shared.lastLock && prng.chance(0.3)) yield breakLockRequest(shared.lastLock);
   const taken = prng.chance(0.3) ? yield { op: 'lock', key: name } : undefined;
   const fence = taken?.type === 'ok' ? { name, token: Number(taken.value) } : undefined;
   shared.lastLock = fence ?? shared.lastLock;
   for (let left = prng.int(1, 4); left > 0; left -= 1) {
     for (const drawn of shared.safeCalls.draw(prng)) {
       const request = fenced(drawn, fence);
-      if (prng.chance(0.2)) yield { ...request, hasNoTimeout: true, earlyEnd: givingUp };
+      if (prng.chance(0.2)) yield { ...request, hasNoTimeout: true, earlyEnd: finalAbort };
       else yield interrupt(request, prng, 0.3);
     }
   }
@@ -389,7 +389,7 @@ function* outcomes(prng: Prng, shared: SharedState): Requester {
     else if (drawn < 0.8) {
       const isRepeat = named.length > 0 && prng.chance(0.5);
       const request = isRepeat ? prng.pick(named) : { ...write, writeName: `write ${value}` };
-      if (!isRepeat && named.push(request) > namedMax) named.shift();
+      if (!isRepeat && named.push(request) > recentWritesMax) named.shift();
       yield interrupt(request, prng, 0.3);
     } else if (drawn < 0.9) {
       const { type, value: token = null } = yield interrupt(lock, prng, 0.7);

@@ -10,7 +10,7 @@ import type { Json } from '../check/json.js';
 import type { OperationResponse } from './request.js';
 
 /** The result of a store call, converted for the history. */
-export interface Done {
+export interface CallResult {
   readonly answer: OperationResponse;
   /** For a write, its index in the Raft log. */
   readonly index?: number;
@@ -29,7 +29,9 @@ export function expiryOf(write: {
  * Converts the result of a write. A failed condition becomes `fail`, with the key's current entry
  * if the store returned it.
  */
-export function writtenBy(result: WriteResult & { readonly entry?: StoreEntry }): Required<Done> {
+export function writeResultOf(
+  result: WriteResult & { readonly entry?: StoreEntry },
+): Required<CallResult> {
   const { succeeded, revision, index, entry } = result;
   if (succeeded) return { answer: { type: 'ok', revision }, index };
   const entries = entry === undefined ? {} : { entries: [seenEntry(entry)] };

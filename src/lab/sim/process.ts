@@ -13,7 +13,7 @@ import type { Json } from '../check/json.js';
 import { Caller } from '../faults/call.js';
 import { interrupted } from '../faults/early-end.js';
 import type { OperationResponse, Request } from '../faults/request.js';
-import { breakOf, type Fence, fenced } from '../faults/safe-calls.js';
+import { breakLockRequest, type Fence, fenced } from '../faults/safe-calls.js';
 import type { UnknownOutcome } from '../faults/unknown-outcome.js';
 import { keysEnd } from '../faults/workload.js';
 import { UnsettledCalls } from './checks/unsettled-calls.js';
@@ -289,7 +289,7 @@ export class Process {
       case 'lock':
         return this.#lock === undefined ? { op, key: keysEnd + key } : undefined;
       case 'unlock': {
-        if (isForced) return this.#writer.lastLock && breakOf(this.#writer.lastLock);
+        if (isForced) return this.#writer.lastLock && breakLockRequest(this.#writer.lastLock);
         const lock = this.#lock;
         this.#lock = undefined;
         return lock && { op, key: lock.name, value: lock.token };

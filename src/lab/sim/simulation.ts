@@ -313,11 +313,11 @@ class Simulation {
     for (const call of unsettled.open) await this.#settle(call);
     // A call addressed to one node is settled by that node, which stays down if its disk has
     // failed.
-    const open = unsettled.open.find(({ outcome }) => outcome.problem?.code !== 'RAFT_NODE_DOWN');
+    const open = unsettled.open.find(({ outcome }) => outcome.lastError?.code !== 'RAFT_NODE_DOWN');
     if (open === undefined) return;
     world.report(
       'a cluster at rest settles every call',
-      open.outcome.problem?.message ?? 'no answer',
+      open.outcome.lastError?.message ?? 'no answer',
     );
   }
 
@@ -336,7 +336,7 @@ class Simulation {
       await this.#waitWhile(() => unsettled.isSettling);
     } while (
       unsettled.open.includes(call) &&
-      call.outcome.problem?.code === 'RAFT_TIMEOUT' &&
+      call.outcome.lastError?.code === 'RAFT_TIMEOUT' &&
       world.time.nowMs() < deadlineMs
     );
   }

@@ -8,7 +8,7 @@ import type {
   ScriptCluster,
   ScriptMessage,
 } from '../../../src/lab/chistributed/runtime.js';
-import type { InForce, NodeReport } from '../../../src/lab/faults/nemesis.js';
+import type { NodeReport, ReleasableFault } from '../../../src/lab/faults/nemesis.js';
 import { symmetric } from '../../../src/network/partition.js';
 import type { LinkOptions } from '../../../src/network/rule.js';
 import type { VirtualClock } from './virtual-clock.js';
@@ -76,7 +76,7 @@ export class FakeCluster implements ScriptCluster {
     return this.#ask(node, key, () => this.values.set(key, value));
   }
 
-  partition(...[shape, { name }]: Parameters<ScriptCluster['partition']>): InForce {
+  partition(...[shape, { name }]: Parameters<ScriptCluster['partition']>): ReleasableFault {
     const [side1 = [], side2 = []] = shape.kind === 'symmetric' ? (shape.groups as string[][]) : [];
     this.calls.push(`partition ${name}: ${side1.join(' ')} | ${side2.join(' ')}`);
     const cut = symmetric([side1, side2]).map(({ source, destination }) => source + destination);
@@ -89,7 +89,7 @@ export class FakeCluster implements ScriptCluster {
     };
   }
 
-  link(options: LinkOptions): InForce {
+  link(options: LinkOptions): ReleasableFault {
     this.calls.push(`link ${JSON.stringify(options)}`);
     return { release: () => void this.calls.push('no link') };
   }

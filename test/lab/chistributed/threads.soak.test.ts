@@ -5,7 +5,7 @@ import type { Cluster } from '../../../src/cluster/cluster.js';
 import { Printer } from '../../../src/lab/chistributed/printer.js';
 import type { QueuedMessage } from '../../../src/lab/chistributed/runtime.js';
 import { ThreadRuntime } from '../../../src/lab/chistributed/threads.js';
-import type { InForce } from '../../../src/lab/faults/nemesis.js';
+import type { ReleasableFault } from '../../../src/lab/faults/nemesis.js';
 
 const nodes = ['a', 'b', 'c'];
 
@@ -28,7 +28,7 @@ async function running(names: readonly string[] = nodes): Promise<Cluster> {
   return cluster;
 }
 
-function cut(cluster: Cluster, name: string, side1: string[], side2: string[]): InForce {
+function cut(cluster: Cluster, name: string, side1: string[], side2: string[]): ReleasableFault {
   return cluster.partition({ kind: 'symmetric', groups: [side1, side2] }, { mode: 'hold', name });
 }
 

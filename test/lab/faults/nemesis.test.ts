@@ -9,7 +9,11 @@ import {
   nemesisNames,
   parseNemesis,
 } from '../../../src/lab/faults/fault-plan.js';
-import { type FaultTarget, type InForce, Nemesis } from '../../../src/lab/faults/nemesis.js';
+import {
+  type FaultTarget,
+  Nemesis,
+  type ReleasableFault,
+} from '../../../src/lab/faults/nemesis.js';
 import { cutLinks } from '../../../src/network/partition.js';
 import { resolve } from '../../../src/network/selector.js';
 import { HurriedClock } from './hurried-clock.js';
@@ -20,7 +24,7 @@ function notingTarget(clock: HurriedClock): { target: FaultTarget; notes: string
   const down = new Set<string>();
   const startMs = clock.nowMs();
   const note = (text: string): void => void notes.push(`${clock.nowMs() - startMs} ${text}`);
-  const installed = (name: string): InForce => {
+  const installed = (name: string): ReleasableFault => {
     note(name);
     return { release: () => note(`no ${name}`) };
   };
@@ -70,7 +74,7 @@ test('faults begin and end according to the plan, and the active ones are report
     clock,
     plan,
     prng,
-    onFault: ({ what }) => told.push(`${what}: ${nemesis.inForce.join('; ')}`),
+    onFault: ({ what }) => told.push(`${what}: ${nemesis.activeFaults.join('; ')}`),
   });
 
   await nemesis.run(new AbortController().signal);
@@ -93,7 +97,7 @@ test('faults begin and end according to the plan, and the active ones are report
     'ends: ',
   ]);
   t.deepEqual(
-    nemesis.happened.map(({ name, atMs, untilMs }) => [name, untilMs - atMs]),
+    nemesis.completed.map(({ name, atMs, untilMs }) => [name, untilMs - atMs]),
     [
       ['n3 is cut off from n1 and n2', 10],
       ['n2 and n3 have crashed', 30],
@@ -130,7 +134,7 @@ test('a fault for a leader that is not there is missed; any other failure is one
   const missing = run({ kind: 'pause', nodes: 'leader' });
   await missing.run(new AbortController().signal);
   t.is(missing.missed, 1);
-  t.deepEqual(missing.happened, []);
+  t.deepEqual(missing.completed, []);
 
   const impossible = run({ kind: 'clock-jump', nodes: 'all', byMs: 5 });
   await t.throwsAsync(impossible.run(new AbortController().signal), {

@@ -243,7 +243,7 @@ async function record(
       output?.write(event);
       if (events.length % eventsPerUpdate !== 0) return;
       const done = (systemClock.nowMs() - startMs) / (durationMs + quietPeriodMs);
-      progress.update(done, `${events.length} events  ${nemesis.inForce.join('; ')}`);
+      progress.update(done, `${events.length} events  ${nemesis.activeFaults.join('; ')}`);
     },
   });
   try {
@@ -261,7 +261,7 @@ async function record(
   } finally {
     await Promise.all(stores.map((store) => store.close()));
   }
-  const bands = nemesis.happened.map(({ name, atMs, untilMs }) => {
+  const bands = nemesis.completed.map(({ name, atMs, untilMs }) => {
     return { name, at: recorder.nanoseconds(atMs), until: recorder.nanoseconds(untilMs) };
   });
   return { events, bands, faultEvents, recorder, missed: nemesis.missed, changes: changes.done };

@@ -19,7 +19,7 @@
  */
 import { Prng } from '../../../base/prng.js';
 import type { FaultSpec } from '../../faults/fault.js';
-import { drawNamed } from '../../faults/fault-plan.js';
+import { drawNamedFault } from '../../faults/fault-plan.js';
 import { type FaultName, isOfClient, isOfProgram, type ProgramFaultName } from './names.js';
 
 /** A generated fault. It is plain data, so that a seed can be rerun with a subset of its faults. */
@@ -182,7 +182,7 @@ function blindFaults(
     const lengthMs = drawLength(name, prng);
     const drawn = { name, moment: moment.id, delayMs, lengthMs, choice: prng.next() };
     if (isOfClient(name) || isOfProgram(name)) return [drawn];
-    return [{ ...drawn, spec: drawNamed(name, prng, { seed, size }) }];
+    return [{ ...drawn, spec: drawNamedFault(name, prng, { seed, size }) }];
   };
 }
 
