@@ -61,7 +61,7 @@ export function* convertFormat1(
     let payload: Buffer[] = [];
     for (const batch of batches) {
       if (keepsLater && batch.hasTime) {
-        misread(replay, batch);
+        replayAsFormat1(replay, batch);
         payload.push(batch.bytes);
         continue;
       }
@@ -119,7 +119,7 @@ function* casKeysOf(old: NodeContents): Generator<unknown, Set<string>> {
  * such batches by its own rules, and the resulting state determined the outcome of its own
  * commands. The opcodes for imports mean other commands in later formats, so they are ignored.
  */
-function misread(replay: Format1Replay, batch: Format1Batch): void {
+function replayAsFormat1(replay: Format1Replay, batch: Format1Batch): void {
   const commands = (batch.commands ?? []).map((command) => {
     return command.op < format1Op.stage ? command : { ...command, op: 0 };
   });

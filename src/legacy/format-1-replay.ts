@@ -91,7 +91,7 @@ export class Format1Replay {
       if (session && (serial < session.floor || session.applied.has(serial))) continue;
       session?.applied.add(serial);
       if (command.op === format1Op.register && clientId === 0) this.#register();
-      const effect = this.#do(command);
+      const effect = this.#applyCommand(command);
       if (effect !== undefined) effects.push(effect);
     }
     return effects;
@@ -121,7 +121,7 @@ export class Format1Replay {
     return Object.assign(session, { floor, highest });
   }
 
-  #do(command: Format1Command): Format1Effect | undefined {
+  #applyCommand(command: Format1Command): Format1Effect | undefined {
     const { op, key, value } = command;
     if (op === format1Op.adopt) return this.#adopt(command);
     if (op === format1Op.stage) this.#stage(command);

@@ -40,7 +40,7 @@ export interface ImportOptions {
 const partBytesMax = 2 ** 18;
 const dayMs = 86_400_000;
 /** Sent with `op.adopt` in place of the total length, to cancel the import. */
-const givenUp = -1;
+const cancelledLength = -1;
 
 let importCount = 0;
 
@@ -53,13 +53,13 @@ export async function importState(state: ExportedState, options: ImportOptions):
   const leftMs = (): number => {
     signal?.throwIfAborted();
     const left = Math.ceil(deadlineMs - timeoutClock.nowMs());
-    if (left <= 0) throw late(timeoutMs);
+    if (left <= 0) throw importTimedOut(timeoutMs);
     return Math.min(left, dayMs);
   };
   const send = async (code: number, args: number[], part?: Uint8Array): Promise<number> => {
     const call = { timeoutMs: leftMs(), signal, node: undefined };
     const response = await client.importStep({ code, id, part, args }, call);
-    if (response.outcome === outcome.mismatch) throw overtaken();
+    if (response.outcome === outcome.mismatch) throw importSuperseded();
     return response.index;
   };
   try {
@@ -68,7 +68,7 @@ export async function importState(state: ExportedState, options: ImportOptions):
   } catch (error) {
     // Cancel on a best-effort basis. If this request is lost, the nodes discard the chunks when the
     // import expires.
-    const step = { code: op.adopt, id, part: undefined, args: [givenUp] };
+    const step = { code: op.adopt, id, part: undefined, args: [cancelledLength] };
     client.importStep(step, { timeoutMs, signal: undefined, node: undefined }).catch(() => {});
     throw error;
   }
@@ -110,13 +110,13 @@ async function stageAll(
   }
 }
 
-function late(timeoutMs: number): RaftError {
+function importTimedOut(timeoutMs: number): RaftError {
   return new RaftError('RAFT_TIMEOUT', `the import did not end within ${timeoutMs} ms`, {
     details: { outcome: 'rejected', timeoutMs },
   });
 }
 
-function overtaken(): RaftError {
+function importSuperseded(): RaftError {
   return new RaftError('RAFT_OVERLOADED', 'another import began; only the last one goes on', {
     details: { outcome: 'rejected' },
   });
