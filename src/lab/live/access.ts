@@ -47,15 +47,15 @@ export function checkAccess(
     granted = access,
   }: { readonly now: Access; readonly granted?: Access | undefined },
 ): void {
-  const isOfData = order.order === 'call' || isStoreOrder(order);
+  const isDataOrder = order.order === 'call' || isStoreOrder(order);
   const isRead = order.order === 'call' && !isWrite(order.line);
-  if (isRead || access === 'control' || (access === 'write' && isOfData)) return;
+  if (isRead || access === 'control' || (access === 'write' && isDataOrder)) return;
   if (access === 'read' && granted !== 'read') {
     const message = 'This page only looks, at a copy of the directory. Start its program first.';
     throw new RaftError('RAFT_ACCESS_DENIED', message);
   }
   const now = access === 'read' ? 'This page only looks.' : 'This page only changes data.';
-  const advice = isOfData
+  const advice = isDataOrder
     ? 'Start it with --write to change data, or with --control for faults, too.'
     : 'Start it with --control to change the cluster.';
   throw new RaftError('RAFT_ACCESS_DENIED', `${now} ${advice}`);

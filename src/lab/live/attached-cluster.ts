@@ -34,7 +34,13 @@ import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';
 import { clusterStatusOf } from '../../status/reading.js';
 import type { LinkTraffic, LogTail, NodeStatus, Reports } from '../../status/status.js';
-import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
+import type {
+  LiveCluster,
+  LiveFault,
+  LiveStore,
+  ObservedStatus,
+  OrderLimit,
+} from './live-cluster.js';
 
 /** A connection to the process that runs the cluster. */
 export interface Attachment extends OperatorConnection, AsyncDisposable {
@@ -54,10 +60,11 @@ const orderMsMax = 120_000;
 const latencyEveryMs = 250;
 const latencyMsMax = 500;
 
-const oldHost = 'The host runs balsa 0.3.0 or earlier, and cannot show this. Upgrade that program.';
-const silent = 'The process of this cluster does not answer';
+const oldHostMessage =
+  'The host runs balsa 0.3.0 or earlier, and cannot show this. Upgrade that program.';
+const unresponsiveMessage = 'The process of this cluster does not answer';
 /** The fault state of a healthy cluster. */
-const sound: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };
+const healthy: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };
 
 export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly options: LiveCluster['options'];
@@ -69,10 +76,10 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly #listeners = new Set<(event: ClusterEvent) => void>();
   readonly #viewers = new Set<(message: SeenMessage) => void>();
   #attachment: Attachment | undefined;
-  #following: Promise<void> | undefined;
+  #polling: Promise<void> | undefined;
   #seen: MembersView = { nodes: [], configuration: { voters: [], learners: [] } };
   #seenAtMs = 0;
-  #condition = sound;
+  #condition = healthy;
   #traffic: LinkTraffic[] = [];
   /**
    * The active faults, keyed by their JSON. A fault's number alone is not unique, because the next
@@ -104,7 +111,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
       await cluster[Symbol.asyncDispose]();
       throw error;
     }
-    cluster.#following = cluster.#follow();
+    cluster.#polling = cluster.#pollLoop();
     return cluster;
   }
 
@@ -143,7 +150,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return this.#condition.hopMs;
   }
 
-  status(): SeenStatus {
+  status(): ObservedStatus {
     const { starting, disks } = this.#condition;
     const nodes = this.#seen.nodes.map((node): NodeStatus => {
       const [, diskFaults] = disks.find(([id]) => id === node.id) ?? [];
@@ -222,7 +229,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   /** Disconnects. The host then undoes all faults that were injected through this connection. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ending.abort();
-    await this.#following;
+    await this.#polling;
     await this.#measuring;
     await this.#detach();
   }
@@ -235,19 +242,21 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   /** The polling loop. Reconnects whenever the connection is lost. */
-  async #follow(): Promise<void> {
+  async #pollLoop(): Promise<void> {
     const { signal } = this.#ending;
     for (;;) {
       await sleep(systemClock, this.absence === undefined ? pollEveryMs : retryMs, { signal });
       if (signal.aborted) return;
       try {
         this.#attachment ??= await this.#connect();
-        using _silence = systemClock.setTimer(silenceMs, () => this.#miss(silent));
+        using _silence = systemClock.setTimer(silenceMs, () =>
+          this.#markUnreachable(unresponsiveMessage),
+        );
         await this.#poll();
         this.#measuring ??= this.#measure();
       } catch (error) {
         if (signal.aborted) return;
-        this.#miss(absenceBy(error));
+        this.#markUnreachable(absenceReasonOf(error));
         await this.#detach();
       }
     }
@@ -264,7 +273,9 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     } catch (error) {
       if (!isRaftError(error, 'RAFT_INVALID_OPTION') || error.details.option !== 'method')
         throw error;
-      throw new RaftError('RAFT_WRONG_SERVER', oldHost, { details: { outcome: 'rejected' } });
+      throw new RaftError('RAFT_WRONG_SERVER', oldHostMessage, {
+        details: { outcome: 'rejected' },
+      });
     }
   }
 
@@ -280,11 +291,11 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   /** Marks the cluster as unreachable: all nodes appear down, with no faults or traffic. */
-  #miss(absence: string): void {
+  #markUnreachable(absence: string): void {
     this.absence = absence;
     const nodes = this.#seen.nodes.map((node): NodeStatus => ({ ...node, state: 'down' }));
     this.#seen = { ...this.#seen, nodes };
-    this.#condition = sound;
+    this.#condition = healthy;
     this.#traffic = [];
     this.faults = [];
     this.#known.clear();
@@ -303,7 +314,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const limit = { timeoutMs: pollMsMax, signal: this.#ending.signal };
     const { nowMs, news: updates, ...members } = await callGateway(this.#attached, ['look'], limit);
     this.absence = undefined;
-    this.#see(members, requestedAtMs);
+    this.#storeMembers(members, requestedAtMs);
     if (updates !== undefined) this.#applyUpdates(updates, systemClock.nowMs() - nowMs);
   }
 
@@ -311,7 +322,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
    * Stores the membership and node status, unless a newer request has already supplied them. The
    * response to a poll can be overtaken by the refresh that follows a command.
    */
-  #see(members: MembersView, requestedAtMs: number): void {
+  #storeMembers(members: MembersView, requestedAtMs: number): void {
     if (requestedAtMs < this.#seenAtMs) return;
     this.#seenAtMs = requestedAtMs;
     this.#seen = members;
@@ -321,7 +332,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
    * Applies the updates from a poll. `shiftMs` converts the host's clock to this process's clock.
    */
   #applyUpdates({ condition, traffic, events, messages }: ClusterUpdates, shiftMs: number): void {
-    this.#adopt(condition);
+    this.#applyFaultCondition(condition);
     this.#traffic = traffic.map(([source, destination, count]) => {
       return { source, destination, messages: count };
     });
@@ -339,7 +350,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     }
   }
 
-  #adopt(condition: FaultCondition): void {
+  #applyFaultCondition(condition: FaultCondition): void {
     if (condition.atMs < this.#condition.atMs) return;
     this.#condition = condition;
     const { faults } = condition;
@@ -360,7 +371,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
     const outcome = await callGateway(attachment, ['order', order], limit);
     await this.#refreshMembers(attachment);
-    this.#adopt(outcome.condition);
+    this.#applyFaultCondition(outcome.condition);
     return outcome;
   }
 
@@ -375,7 +386,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   async #refreshMembers(attachment: Attachment): Promise<void> {
     const requestedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
-    this.#see(await callGateway(attachment, ['members'], limit), requestedAtMs);
+    this.#storeMembers(await callGateway(attachment, ['members'], limit), requestedAtMs);
   }
 
   async #install(order: FaultOrder): Promise<LiveFault> {
@@ -392,8 +403,8 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 }
 
-function absenceBy(error: unknown): string {
-  if (isRaftError(error, 'RAFT_TIMEOUT')) return silent;
+function absenceReasonOf(error: unknown): string {
+  if (isRaftError(error, 'RAFT_TIMEOUT')) return unresponsiveMessage;
   const isGone = isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_STOPPED');
   return isGone ? 'No process runs this cluster' : String((error as Error).message);
 }

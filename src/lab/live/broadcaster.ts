@@ -10,11 +10,11 @@
 import { systemClock, type Timer } from '../../base/time/clock.js';
 import type { RecordedEvent } from '../recording/recording.js';
 import { Projector } from '../recording/scene.js';
-import type { SeenCluster } from './live-cluster.js';
+import type { ObservedCluster } from './live-cluster.js';
 import { recordCluster } from './recorder.js';
 
 /** How much of the recording is retained. */
-const rememberedMs = 300_000;
+const retentionMs = 300_000;
 /** When the recording exceeds this many events, the older half is dropped. */
 const eventsMax = 100_000;
 /** How long recording continues after the last viewer leaves. */
@@ -30,7 +30,7 @@ export interface BroadcasterOptions {
 }
 
 export class Broadcaster implements Disposable {
-  readonly #cluster: SeenCluster;
+  readonly #cluster: ObservedCluster;
   readonly #options: BroadcasterOptions;
   readonly #viewers = new Set<Viewer>();
   #recording = new Projector();
@@ -38,7 +38,7 @@ export class Broadcaster implements Disposable {
   #startedMs = 0;
   #graceTimer: Timer | undefined;
 
-  constructor(cluster: SeenCluster, options: BroadcasterOptions) {
+  constructor(cluster: ObservedCluster, options: BroadcasterOptions) {
     this.#cluster = cluster;
     this.#options = options;
   }
@@ -92,17 +92,17 @@ export class Broadcaster implements Disposable {
     const inOrder = events.map((event) => (event.at < endsAt ? { ...event, at: endsAt } : event));
     this.#recording.add(inOrder);
     for (const viewer of this.#viewers) viewer(inOrder);
-    this.#forget();
+    this.#trim();
   }
 
   /** Drops the oldest events once the recording is too long or too large. */
-  #forget(): void {
+  #trim(): void {
     const { events, endsAt } = this.#recording;
     const [first] = events;
-    const isLong = first !== undefined && first.at < endsAt - 1.2 * rememberedMs;
+    const isLong = first !== undefined && first.at < endsAt - 1.2 * retentionMs;
     if (!isLong && events.length <= eventsMax) return;
     const half = events[events.length >> 1]?.at ?? 0;
-    const since = events.length > eventsMax ? half : endsAt - rememberedMs;
+    const since = events.length > eventsMax ? half : endsAt - retentionMs;
     this.#recording = new Projector(this.#recording.eventsFrom(since));
   }
 

@@ -33,17 +33,17 @@ interface CompletedCall {
 
 const channel = tracingChannel<Call, Call>('balsa:call');
 
-let ownReaders = 0;
+let ignoreDepth = 0;
 
 /**
  * Marks a period in which the dashboard itself reads the store. All reads that start before the
  * returned handle is disposed are ignored.
  */
-export function ownReads(): Disposable {
-  ownReaders += 1;
+export function ignoreReads(): Disposable {
+  ignoreDepth += 1;
   return {
     [Symbol.dispose]: () => {
-      ownReaders -= 1;
+      ignoreDepth -= 1;
     },
   };
 }
@@ -92,7 +92,7 @@ export class CallWatch implements Disposable {
 
   readonly #start = (message: unknown): void => {
     const call = message as Call;
-    if (ownReaders === 0 || !reads.has(call.operation)) this.#begun.set(call, systemClock.nowMs());
+    if (ignoreDepth === 0 || !reads.has(call.operation)) this.#begun.set(call, systemClock.nowMs());
   };
 
   readonly #end = (message: unknown): void => {
@@ -128,9 +128,9 @@ function outcomeOf({ operation, result, error }: Call): CallEvent['outcome'] {
     const hasFailed = (result as { readonly succeeded?: boolean } | undefined)?.succeeded === false;
     return hasFailed ? 'fail' : 'ok';
   }
-  const isSure =
+  const hadNoEffect =
     reads.has(operation) || (isRaftError(error) && error.details.outcome === 'rejected');
-  return isSure ? 'fail' : 'info';
+  return hadNoEffect ? 'fail' : 'info';
 }
 
 const reads: ReadonlySet<string> = new Set(['get', 'getMany', 'page', 'changes', 'query']);

@@ -19,7 +19,7 @@ import type { LiveStore } from './live-cluster.js';
 
 const clientsCount = 3;
 /** A key that has been unused for this long is deleted, and its history is discarded. */
-const rememberedMs = 60_000;
+const retentionMs = 60_000;
 const checkTimeoutMs = 20_000;
 
 /** All recorded events for one key, and when the key was last used. */
@@ -33,7 +33,7 @@ export interface CheckResult extends Omit<VerdictEvent, 'kind' | 'since'> {
   readonly sinceMs: number;
 }
 
-export class LiveClients implements AsyncDisposable {
+export class DemoClients implements AsyncDisposable {
   readonly #cluster: LiveStore;
   readonly #onChange: (areRunning: boolean) => void;
   readonly #startedMs: number = systemClock.nowMs();
@@ -76,7 +76,7 @@ export class LiveClients implements AsyncDisposable {
    * `undefined` if there are no such keys.
    */
   async check(signal: AbortSignal): Promise<CheckResult | undefined> {
-    this.#forget();
+    this.#dropIdleKeys();
     const events = [...this.#histories.values()].flatMap((history) => history.events);
     events.sort((a, b) => compareTimes(a.time, b.time));
     const [first] = events;
@@ -135,15 +135,15 @@ export class LiveClients implements AsyncDisposable {
     if (history === undefined) {
       this.#histories.set(event.key, { events: [event], usedMs });
       // The workload moves to a new key every few hundred calls, so clean up old keys now.
-      this.#forget();
+      this.#dropIdleKeys();
     } else {
       history.events.push(event);
       history.usedMs = usedMs;
     }
   }
 
-  #forget(): void {
-    const sinceMs = systemClock.nowMs() - rememberedMs;
+  #dropIdleKeys(): void {
+    const sinceMs = systemClock.nowMs() - retentionMs;
     for (const [key, { usedMs }] of this.#histories) {
       if (usedMs >= sinceMs) continue;
       this.#histories.delete(key);

@@ -43,10 +43,10 @@ type Command = (call: Call) => Promise<string> | string;
 
 /** Whether a console line would modify the store. */
 export function isWrite(line: string): boolean {
-  return ['set', 'delete', 'increment'].includes(wordsOf(line).name);
+  return ['set', 'delete', 'increment'].includes(splitCommand(line).name);
 }
 
-function wordsOf(line: string): { readonly name: string; readonly argumentText: string } {
+function splitCommand(line: string): { readonly name: string; readonly argumentText: string } {
   const text = line.trim();
   const [name = ''] = text.split(/\s/, 1);
   return { name, argumentText: text.slice(name.length).trimStart() };
@@ -82,14 +82,14 @@ export class Console implements Disposable {
    * invalid, or with the error of the store call.
    */
   async run(node: string | undefined, line: string): Promise<string> {
-    const { name, argumentText } = wordsOf(line);
+    const { name, argumentText } = splitCommand(line);
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
     if (command === undefined)
-      throw unknown(`there is no '${name}'; the commands are\n${this.#help}`);
+      throw invalidInput(`there is no '${name}'; the commands are\n${this.#help}`);
     const [word = ''] = /^(?:"(?:[^"\\]|\\.)*"|\S+)/.exec(argumentText) ?? [];
     const rest = argumentText.slice(word.length).trim();
     if (rest !== '' && ['get', 'delete', 'keys', 'watch'].includes(name)) {
-      throw unknown(`${name} takes one key; put one with spaces in double quotes`);
+      throw invalidInput(`${name} takes one key; put one with spaces in double quotes`);
     }
     const at = node === undefined ? {} : { node };
     return await command({ at, key: word.startsWith('"') ? parseKey(word) : word, rest });
@@ -105,24 +105,27 @@ export class Console implements Disposable {
   readonly #commands: Readonly<Record<string, Command>> = {
     help: () => this.#help,
     get: async ({ at, key }) => {
-      const value = await this.#cluster.get(named(key), { ...at, timeoutMs });
+      const value = await this.#cluster.get(requireKey(key), { ...at, timeoutMs });
       return value === undefined ? `${key} is not there` : valueText(value);
     },
     set: async ({ at, key, rest }) => {
-      if (rest === '') throw unknown(`set ${key} needs a value`);
-      const { revision } = await this.#cluster.set(named(key), parse(rest), { ...at, timeoutMs });
+      if (rest === '') throw invalidInput(`set ${key} needs a value`);
+      const { revision } = await this.#cluster.set(requireKey(key), parse(rest), {
+        ...at,
+        timeoutMs,
+      });
       return `done, revision ${revision}`;
     },
     delete: async ({ at, key }) => {
-      const { existed } = await this.#cluster.delete(named(key), { ...at, timeoutMs });
+      const { existed } = await this.#cluster.delete(requireKey(key), { ...at, timeoutMs });
       return existed ? 'done' : `${key} was not there`;
     },
     increment: async ({ at, key, rest }) => {
       const by = rest === '' ? 1 : Number(rest);
-      return String(await this.#cluster.increment(named(key), by, { ...at, timeoutMs }));
+      return String(await this.#cluster.increment(requireKey(key), by, { ...at, timeoutMs }));
     },
     keys: ({ at, key }) => this.#list(at, key),
-    watch: ({ at, key }) => this.#watch(at, named(key)),
+    watch: ({ at, key }) => this.#watch(at, requireKey(key)),
     unwatch: () => {
       this[Symbol.dispose]();
       return 'done';
@@ -142,7 +145,8 @@ export class Console implements Disposable {
   #watch(at: Call['at'], key: string): string {
     const name = at.node === undefined ? key : `${key} at ${at.node}`;
     if (this.#watched.has(name)) return `${name} is watched already`;
-    if (this.#watched.size >= watchesMax) throw unknown(`${watchesMax} watches are open already`);
+    if (this.#watched.size >= watchesMax)
+      throw invalidInput(`${watchesMax} watches are open already`);
     this.#watched.add(name);
     void this.#follow(name, { at, key });
     return 'changes appear under "What happened"';
@@ -167,8 +171,8 @@ export class Console implements Disposable {
   }
 }
 
-function named(key: string): string {
-  if (key === '') throw unknown('the key is missing');
+function requireKey(key: string): string {
+  if (key === '') throw invalidInput('the key is missing');
   return key;
 }
 
@@ -179,7 +183,7 @@ function withoutStar(key: string): string {
 function parseKey(word: string): string {
   const key = parse(word);
   if (typeof key === 'string') return key;
-  throw unknown(`${word} is no key`);
+  throw invalidInput(`${word} is no key`);
 }
 
 /** Parses text as JSON, or returns it unchanged if it is not valid JSON. */
@@ -196,6 +200,6 @@ function valueText(value: unknown): string {
   return tryOrUndefined(() => jsonText(value, { lengthMax: textLengthMax })) ?? describe(value);
 }
 
-function unknown(text: string): RaftError {
+function invalidInput(text: string): RaftError {
   return new RaftError('RAFT_INVALID_OPTION', text);
 }

@@ -16,9 +16,9 @@ import type { Order, OrderResult } from '../recording/live.js';
 import type { Access } from '../recording/store-view.js';
 import { checkAccess, isStoreOrder } from './access.js';
 import type { Broadcaster } from './broadcaster.js';
-import { LiveClients } from './clients.js';
+import { DemoClients } from './clients.js';
 import { Console } from './console.js';
-import { type FaultInForce, faultsOf, nameOfFault } from './faults-in-force.js';
+import { type ActiveFault, faultsOf, nameOfFault } from './faults-in-force.js';
 import type { LiveCluster, LiveFault } from './live-cluster.js';
 import { changeMembers } from './member-orders.js';
 import { type NodeOrder, readOrder } from './orders.js';
@@ -58,16 +58,16 @@ export interface ControlOptions {
 export class Controls implements AsyncDisposable {
   readonly #cluster: LiveCluster;
   readonly #broadcaster: Broadcaster;
-  readonly #clients: LiveClients;
+  readonly #clients: DemoClients;
   readonly #console: Console;
   readonly access: () => Access;
   readonly #handover: ControlOptions['handover'];
   readonly #isDemonstration: boolean;
   readonly #ending = new AbortController();
   /** The names of the faults that this dashboard injected. */
-  readonly #own = new Set<string>();
+  readonly #ownFaults = new Set<string>();
   /** The restarts in progress, by node. */
-  readonly #starts = new Map<string, Promise<unknown>>();
+  readonly #restarts = new Map<string, Promise<unknown>>();
   #slowMotion: Disposable | undefined;
 
   constructor(cluster: LiveCluster, broadcaster: Broadcaster, options: ControlOptions = {}) {
@@ -78,7 +78,7 @@ export class Controls implements AsyncDisposable {
     handover?.signal.addEventListener('abort', () => this.#clients.stop());
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
-    this.#clients = new LiveClients(cluster, (areRunning) => {
+    this.#clients = new DemoClients(cluster, (areRunning) => {
       broadcaster.add({ kind: 'clients', areRunning });
     });
     const onChange = (client: string, text: string): void => {
@@ -89,9 +89,9 @@ export class Controls implements AsyncDisposable {
   }
 
   /** Validates and executes one command. Never rejects: a failure is reported in the result. */
-  async carryOut(given: unknown): Promise<OrderResult> {
+  async execute(given: unknown): Promise<OrderResult> {
     try {
-      const text = await this.#do(readOrder(given, this.#cluster.nodes));
+      const text = await this.#dispatch(readOrder(given, this.#cluster.nodes));
       return { isDone: true, text };
     } catch (error) {
       // Even a bug must not crash the application that hosts the cluster. The page shows the error.
@@ -107,8 +107,8 @@ export class Controls implements AsyncDisposable {
     this.#console[Symbol.dispose]();
     this.#slowMotion?.[Symbol.dispose]();
     this.#slowMotion = undefined;
-    const own = [...this.#own].filter((fault) => this.#faults.has(fault));
-    this.#own.clear();
+    const own = [...this.#ownFaults].filter((fault) => this.#faults.has(fault));
+    this.#ownFaults.clear();
     await Promise.allSettled(own.map((fault) => this.#heal(fault)));
     await this.#clients[Symbol.asyncDispose]();
   }
@@ -118,7 +118,7 @@ export class Controls implements AsyncDisposable {
     await this.undo();
   }
 
-  #do(order: Order): Promise<string> | string {
+  #dispatch(order: Order): Promise<string> | string {
     checkAccess(order, { now: this.access(), granted: this.#handover?.access });
     if (isStoreOrder(order)) return changeStore(this.#cluster.client, order, this.#ending.signal);
     switch (order.order) {
@@ -128,14 +128,14 @@ export class Controls implements AsyncDisposable {
       case 'restart':
       case 'isolate':
       case 'lead':
-        return this.#doTo(order.node, order.order);
+        return this.#applyToNode(order.node, order.order);
       case 'add':
       case 'promote':
       case 'replace':
       case 'remove':
         return changeMembers(this.#cluster, order, this.#ending.signal);
       case 'link':
-        return this.#change(order);
+        return this.#failLink(order);
       case 'disk':
         return this.#failDisk(order);
       case 'heal':
@@ -153,7 +153,7 @@ export class Controls implements AsyncDisposable {
     }
   }
 
-  async #doTo(node: string, order: NodeOrder): Promise<string> {
+  async #applyToNode(node: string, order: NodeOrder): Promise<string> {
     const cluster = this.#cluster;
     switch (order) {
       case 'pause':
@@ -183,13 +183,13 @@ export class Controls implements AsyncDisposable {
   /** Restarts a node, or joins a restart in progress, which a second restart would interrupt. */
   #restart(node: string): Promise<unknown> {
     const start =
-      this.#starts.get(node) ??
-      this.#cluster.restart([node]).finally(() => this.#starts.delete(node));
-    this.#starts.set(node, start);
+      this.#restarts.get(node) ??
+      this.#cluster.restart([node]).finally(() => this.#restarts.delete(node));
+    this.#restarts.set(node, start);
     return start;
   }
 
-  async #change({ between, fault }: OrderOf<'link'>): Promise<string> {
+  async #failLink({ between, fault }: OrderOf<'link'>): Promise<string> {
     return this.#recordFault(nameOfFault(await this.#installOn(between, fault)));
   }
 
@@ -221,12 +221,12 @@ export class Controls implements AsyncDisposable {
 
   /** Records a fault as injected by this dashboard, and returns a sentence that describes it. */
   #recordFault(fault: string): string {
-    this.#own.add(fault);
+    this.#ownFaults.add(fault);
     const { text = 'done' } = this.#faults.get(fault) ?? {};
     return `${text}.`;
   }
 
-  get #faults(): ReadonlyMap<string, FaultInForce> {
+  get #faults(): ReadonlyMap<string, ActiveFault> {
     return faultsOf(this.#cluster.faults, this.#cluster.status());
   }
 
@@ -238,11 +238,11 @@ export class Controls implements AsyncDisposable {
     }
     const [, what, node = ''] = /^(pause|crash|disk) (.*)$/s.exec(name) ?? [];
     if (!this.#cluster.nodes.includes(node)) return 'It is over already.';
-    if (what === 'pause') return this.#doTo(node, 'resume');
-    if (what === 'crash') return this.#doTo(node, 'restart');
+    if (what === 'pause') return this.#applyToNode(node, 'resume');
+    if (what === 'crash') return this.#applyToNode(node, 'restart');
     const { state } = this.#cluster.status().nodes.find(({ id }) => id === node) ?? {};
     // A node that stopped because of a disk fault gets a healthy disk when it restarts.
-    if (state === 'down') return this.#doTo(node, 'restart');
+    if (state === 'down') return this.#applyToNode(node, 'restart');
     await this.#cluster.disk([node], {});
     return `the disk of ${node} is sound.`;
   }

@@ -144,7 +144,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
     return { access: controls.access(), isAttached: isAttached() };
   });
   const startClients = (): void => {
-    if (hasClients && closing === undefined) void controls.carryOut({ order: 'load', isOn: true });
+    if (hasClients && closing === undefined) void controls.execute({ order: 'load', isOn: true });
   };
   const server = await PageServer.open({
     port,
@@ -157,7 +157,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       unwatched = undefined;
       return viewing;
     },
-    carryOut: (order) => controls.carryOut(order),
+    carryOut: (order) => controls.execute(order),
     answer: (query) => store.query(query),
   });
   if (isAlwaysRecording) broadcaster.start();

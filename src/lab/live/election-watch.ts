@@ -10,7 +10,7 @@ import { isRaftError } from '../../base/errors.js';
 import type { NodeStatus, Reports } from '../../status/status.js';
 import type { RecordedEvent, TimerEvent } from '../recording/recording.js';
 import { voteRejectionEvents } from '../recording/refusals.js';
-import type { SeenCluster } from './live-cluster.js';
+import type { ObservedCluster } from './live-cluster.js';
 
 /** Both the timeout for a node's report and how long to keep polling after a campaign starts. */
 const reportTimeoutMs = 1_000;
@@ -27,7 +27,7 @@ interface Recorder {
 }
 
 /** The polling state for one incarnation of a node, that is, one run between restarts. */
-interface Watched {
+interface WatchedNode {
   readonly incarnation: number;
   isRequestPending: boolean;
   /**
@@ -39,13 +39,13 @@ interface Watched {
 }
 
 export class ElectionWatch {
-  readonly #cluster: SeenCluster;
+  readonly #cluster: ObservedCluster;
   readonly #recorder: Recorder;
-  #nodes: ReadonlyMap<string, Watched> = new Map();
+  #nodes: ReadonlyMap<string, WatchedNode> = new Map();
   #campaigns: string | undefined;
   #campaignedAt = 0;
 
-  constructor(cluster: SeenCluster, recorder: Recorder) {
+  constructor(cluster: ObservedCluster, recorder: Recorder) {
     this.#cluster = cluster;
     this.#recorder = recorder;
   }
@@ -57,7 +57,7 @@ export class ElectionWatch {
     const campaigns = nodes.map((node) => node.campaigns).join();
     if (campaigns !== this.#campaigns) [this.#campaigns, this.#campaignedAt] = [campaigns, nowMs];
     const isWanted = this.#cluster.hopMs > 0 || nowMs - this.#campaignedAt < reportTimeoutMs;
-    const next = new Map<string, Watched>();
+    const next = new Map<string, WatchedNode>();
     for (const { id, state, incarnation } of nodes) {
       let node = this.#nodes.get(id);
       if (node?.incarnation !== incarnation) {
@@ -70,7 +70,7 @@ export class ElectionWatch {
     this.#nodes = next;
   }
 
-  async #requestReport(id: string, node: Watched): Promise<void> {
+  async #requestReport(id: string, node: WatchedNode): Promise<void> {
     const { nowMs, add, signal } = this.#recorder;
     node.isRequestPending = true;
     const { hopMs } = this.#cluster;
@@ -91,7 +91,7 @@ export class ElectionWatch {
   }
 
   /** Records a timer event, unless the node's election deadline is essentially unchanged. */
-  #recordTimer(id: string, node: Watched, timer: Reports['election']['timer']): void {
+  #recordTimer(id: string, node: WatchedNode, timer: Reports['election']['timer']): void {
     const at = this.#recorder.nowMs();
     const to = Math.round(at + (timer?.leftMs ?? 0));
     const span = timer ? { from: to - Math.round(timer.timeoutMs), to } : null;

@@ -16,9 +16,9 @@ import type { FaultSpec } from '../faults/fault.js';
 import { faultSentence, linksOf } from '../faults/sentence.js';
 import { standingOf } from '../recording/members.js';
 import type { FaultEvent } from '../recording/recording.js';
-import type { LiveFault, SeenStatus } from './live-cluster.js';
+import type { LiveFault, ObservedStatus } from './live-cluster.js';
 
-export type FaultInForce = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut' | 'isDiskLost'>;
+export type ActiveFault = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut' | 'isDiskLost'>;
 
 const names = new WeakMap<LiveFault, string>();
 let named = 0;
@@ -36,8 +36,8 @@ export function nameOfFault(fault: LiveFault): string {
 /** Returns the active faults by name, such as `isolate 3` (network) or `pause n2` (node). */
 export function faultsOf(
   faults: readonly LiveFault[],
-  { nodes, configuration }: SeenStatus,
-): ReadonlyMap<string, FaultInForce> {
+  { nodes, configuration }: ObservedStatus,
+): ReadonlyMap<string, ActiveFault> {
   const ids = nodes.map(({ id }) => id);
   // A removed node is down briefly before it disappears, which is not a fault.
   const members = nodes.filter(({ id }) => standingOf(id, configuration) !== 'no member');
@@ -48,21 +48,21 @@ export function faultsOf(
 }
 
 /** Returns a single pseudo-fault, which replaces the real ones while the cluster is unreachable. */
-export function absenceOf(text: string): ReadonlyMap<string, FaultInForce> {
+export function absenceOf(text: string): ReadonlyMap<string, ActiveFault> {
   return new Map([[`absence: ${text}`, { text, nodes: [], links: [], isCut: false }]]);
 }
 
-function networkFault(effect: FaultEffect, ids: readonly string[]): FaultInForce {
-  const fault = effect.kind === 'rule' ? likeRule(effect.rule, ids) : effect;
+function networkFault(effect: FaultEffect, ids: readonly string[]): ActiveFault {
+  const fault = effect.kind === 'rule' ? faultOfRule(effect.rule, ids) : effect;
   if (fault.kind === 'partition') {
     const { links, mode } = fault;
     const spec = { kind: 'partition', mode, shape: { kind: 'links', links } } as const;
-    return inForce(spec, links, true);
+    return activeFaultOf(spec, links, true);
   }
-  return inForce(fault, linksOf(fault.options, ids), fault.options.lossRate === 1);
+  return activeFaultOf(fault, linksOf(fault.options, ids), fault.options.lossRate === 1);
 }
 
-function inForce(fault: FaultSpec, links: readonly Link[], isCut: boolean): FaultInForce {
+function activeFaultOf(fault: FaultSpec, links: readonly Link[], isCut: boolean): ActiveFault {
   return {
     text: faultSentence(fault, { nodes: [], links }),
     nodes: [],
@@ -72,7 +72,7 @@ function inForce(fault: FaultSpec, links: readonly Link[], isCut: boolean): Faul
 }
 
 /** Converts a low-level network rule to the equivalent `link` or `partition` fault. */
-function likeRule({ effect, between }: Rule, ids: readonly string[]): LikeRule {
+function faultOfRule({ effect, between }: Rule, ids: readonly string[]): RuleFault {
   const where = between === undefined ? {} : { between };
   switch (effect.kind) {
     case 'drop':
@@ -94,20 +94,20 @@ function likeRule({ effect, between }: Rule, ids: readonly string[]): LikeRule {
   }
 }
 
-type LikeRule = Exclude<FaultEffect, { readonly kind: 'rule' }>;
+type RuleFault = Exclude<FaultEffect, { readonly kind: 'rule' }>;
 
-function faultsOfNode(node: NodeStatus): (readonly [string, FaultInForce])[] {
+function faultsOfNode(node: NodeStatus): (readonly [string, ActiveFault])[] {
   const { id, state, diskFaults } = node;
   const victims = { nodes: [id], links: [] };
-  const hurt = (name: string, text: string, more?: Partial<FaultInForce>) =>
+  const nodeFault = (name: string, text: string, more?: Partial<ActiveFault>) =>
     [`${name} ${id}`, { text, nodes: [id], links: [], isCut: false, ...more }] as const;
   const isDiskLost = Boolean(diskFaults?.fullChance || diskFaults?.errorChance);
   const disk = diskFaults && ({ kind: 'disk', nodes: id, faults: diskFaults } as const);
   return [
     ...(state === 'paused'
-      ? [hurt('pause', faultSentence({ kind: 'pause', nodes: id }, victims))]
+      ? [nodeFault('pause', faultSentence({ kind: 'pause', nodes: id }, victims))]
       : []),
-    ...(state === 'down' ? [hurt('crash', `${id} is down`)] : []),
-    ...(disk ? [hurt('disk', faultSentence(disk, victims), { isDiskLost })] : []),
+    ...(state === 'down' ? [nodeFault('crash', `${id} is down`)] : []),
+    ...(disk ? [nodeFault('disk', faultSentence(disk, victims), { isDiskLost })] : []),
   ];
 }

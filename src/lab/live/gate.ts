@@ -20,7 +20,7 @@ export interface Denial {
   readonly text: string;
 }
 
-export class Gate {
+export class RequestGuard {
   readonly token: string = randomBytes(tokenBytes).toString('base64url');
   /** The accepted `Host` headers, such as `127.0.0.1:4000` and `localhost:4000`. */
   readonly #hosts: readonly string[];

@@ -1,6 +1,6 @@
 /**
  * The interfaces through which the dashboard and `balsa top` observe and control a running cluster.
- * `SeenCluster` is the read-only part, and `LiveCluster` adds store access, fault injection and
+ * `ObservedCluster` is the read-only part, and `LiveCluster` adds store access, fault injection and
  * membership changes.
  *
  * A `Cluster` in this process satisfies them directly. `attached-cluster.ts` implements them for a
@@ -16,7 +16,7 @@ import type { Presence } from '../../sharing/socket/presence.js';
 import type { ClusterStatus, NodeStatus, ReportQuery, Reports } from '../../status/status.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 
-type Soon<T> = T | Promise<T>;
+type MaybePromise<T> = T | Promise<T>;
 
 export interface OrderLimit {
   readonly timeoutMs: number;
@@ -26,13 +26,13 @@ export interface OrderLimit {
 export type LiveStore = Pick<Cluster, 'get' | 'set' | 'delete' | 'increment' | 'entries' | 'watch'>;
 
 export interface LiveFault extends Pick<Fault, 'name' | 'effect'> {
-  release(): Soon<void>;
+  release(): MaybePromise<void>;
 }
 
-export type SeenStatus = Pick<ClusterStatus, 'nodes' | 'configuration'>;
+export type ObservedStatus = Pick<ClusterStatus, 'nodes' | 'configuration'>;
 
 /** The read-only view of a cluster. */
-export interface SeenCluster
+export interface ObservedCluster
   extends Pick<Cluster, 'nodes' | 'hopMs' | 'traffic' | 'onMessage' | 'onAny'> {
   /** The active network faults. Each keeps its object identity for as long as it is active. */
   readonly faults: readonly LiveFault[];
@@ -50,7 +50,7 @@ export interface SeenCluster
       limit: WaitOptions,
     ): Promise<Reports[Name]>;
   };
-  status(): SeenStatus;
+  status(): ObservedStatus;
   log(node: string, limit: WaitOptions): ReturnType<Cluster['log']>;
 }
 
@@ -58,7 +58,7 @@ export interface SeenCluster
  * A cluster that can also be controlled. The methods mirror those of `Cluster`. Once a method has
  * completed, its effect is visible through the read-only view.
  */
-export interface LiveCluster extends SeenCluster, LiveStore {
+export interface LiveCluster extends ObservedCluster, LiveStore {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
   readonly client: BalsaStore;
   /** Lists the processes that use the store. Absent if the cluster runs in this process. */
@@ -77,11 +77,11 @@ export interface LiveCluster extends SeenCluster, LiveStore {
   promoteNode(name: string, limit: OrderLimit): Promise<void>;
   replaceNode(nodes: [string], limit: OrderLimit): Promise<string>;
   removeNode(nodes: [string], limit: OrderLimit): Promise<unknown>;
-  isolate(nodes: [string]): Soon<LiveFault>;
-  partition(shape: PartitionShape): Soon<LiveFault>;
-  link(options: LinkOptions): Soon<LiveFault>;
-  heal(): Soon<void>;
-  slowMotion(options: { readonly hopMs: number }): Soon<Disposable>;
+  isolate(nodes: [string]): MaybePromise<LiveFault>;
+  partition(shape: PartitionShape): MaybePromise<LiveFault>;
+  link(options: LinkOptions): MaybePromise<LiveFault>;
+  heal(): MaybePromise<void>;
+  slowMotion(options: { readonly hopMs: number }): MaybePromise<Disposable>;
 }
 
 /**

@@ -13,7 +13,7 @@ const readBytesMax = 16_384;
  * Returns a type such as `AppendEntries` and a text such as `term=3 prevLogIndex=7 …`. Lists are
  * shown by their length.
  */
-export function wordsOf(message: SeenMessage): Pick<MessageEvent, 'type' | 'text'> {
+export function summarizeMessage(message: SeenMessage): Pick<MessageEvent, 'type' | 'text'> {
   const { kind, byteLength } = message;
   const type = kind.replace(/(?:^|-)([a-z])/g, (_, letter: string) => letter.toUpperCase());
   const text = byteLength > readBytesMax ? undefined : fieldsOf(message);

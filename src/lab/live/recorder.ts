@@ -29,9 +29,9 @@ import type {
 } from '../recording/recording.js';
 import { CallWatch } from './calls.js';
 import { ElectionWatch } from './election-watch.js';
-import { absenceOf, type FaultInForce, faultsOf } from './faults-in-force.js';
-import { isSettledLeader, type SeenCluster, type SeenStatus } from './live-cluster.js';
-import { wordsOf } from './message-words.js';
+import { type ActiveFault, absenceOf, faultsOf } from './faults-in-force.js';
+import { isSettledLeader, type ObservedCluster, type ObservedStatus } from './live-cluster.js';
+import { summarizeMessage } from './message-words.js';
 
 export interface RecordingOptions {
   /** Receives each batch of new events, sorted by `at`, the ms since the recording began. */
@@ -54,12 +54,12 @@ const logTimeoutMs = 1_000;
  * @example
  * using recording = recordCluster(cluster, { onEvents: (events) => projector.add(events) });
  */
-export function recordCluster(cluster: SeenCluster, options: RecordingOptions): Disposable {
+export function recordCluster(cluster: ObservedCluster, options: RecordingOptions): Disposable {
   return new Recorder(cluster, options);
 }
 
 class Recorder implements Disposable {
-  readonly #cluster: SeenCluster;
+  readonly #cluster: ObservedCluster;
   readonly #onEvents: RecordingOptions['onEvents'];
   readonly #startedMs = systemClock.nowMs();
   readonly #listeners: readonly Disposable[];
@@ -70,13 +70,13 @@ class Recorder implements Disposable {
    * The last state emitted for each subject (a node, a log, the members), to suppress duplicates.
    */
   readonly #lastEmitted = new Map<string, string>();
-  #faults: ReadonlyMap<string, FaultInForce> = new Map();
+  #faults: ReadonlyMap<string, ActiveFault> = new Map();
   /** For each node, the log position for which its log tail was last requested. */
   readonly #requestedLogEnds = new Map<string, string>();
   /** Election steps that were reported but that the node status does not reflect yet. */
   readonly #steps: ElectionEvent[] = [];
   #nodes: readonly string[] = [];
-  #fresh: RecordedEvent[] = [];
+  #pending: RecordedEvent[] = [];
   #lastEmittedAt = 0;
   #polls = 0;
   /** The number of messages seen since the last poll. */
@@ -84,20 +84,20 @@ class Recorder implements Disposable {
   #measured: Measure;
   #timer: Timer | undefined;
 
-  constructor(cluster: SeenCluster, { onEvents }: RecordingOptions) {
+  constructor(cluster: ObservedCluster, { onEvents }: RecordingOptions) {
     this.#cluster = cluster;
     this.#onEvents = onEvents;
     // Each log request adds an abort listener, and there may be more than ten nodes.
     setMaxListeners(0, this.#ending.signal);
     this.#measured = measure(cluster);
     this.#listeners = [
-      cluster.onMessage((message) => this.#follow(message)),
+      cluster.onMessage((message) => this.#handleMessage(message)),
       cluster.onAny((event) => this.#handleEvent(event)),
     ];
     this.#calls = new CallWatch();
     this.#elections = new ElectionWatch(cluster, {
       nowMs: () => this.#now,
-      add: (event) => this.#fresh.push(event),
+      add: (event) => this.#pending.push(event),
       signal: this.#ending.signal,
     });
     this.#poll();
@@ -111,14 +111,14 @@ class Recorder implements Disposable {
   }
 
   readonly #poll = (): void => {
-    this.#see();
+    this.#sampleStatus();
     const { nodes } = this.#cluster.status();
     for (const node of nodes) this.#requestLog(node);
     this.#elections.poll(nodes);
     this.#polls += 1;
     this.#messages = 0;
     if (this.#polls % pollsPerMeasure === 0) this.#measure();
-    this.#fresh.push(...this.#calls.take(this.#startedMs));
+    this.#pending.push(...this.#calls.take(this.#startedMs));
     this.#flush();
     if (this.#ending.signal.aborted) return;
     this.#timer = systemClock.setTimer(pollEveryMs, this.#poll, { keepsAlive: false });
@@ -126,11 +126,11 @@ class Recorder implements Disposable {
 
   /** Emits the buffered events in time order. Times never go backwards between batches. */
   #flush(): void {
-    if (this.#fresh.length === 0) return;
-    const events = this.#fresh.map((event) => {
+    if (this.#pending.length === 0) return;
+    const events = this.#pending.map((event) => {
       return { ...event, at: Math.max(inMicros(event.at), this.#lastEmittedAt) };
     });
-    this.#fresh = [];
+    this.#pending = [];
     events.sort((a, b) => a.at - b.at);
     this.#lastEmittedAt = events.at(-1)?.at ?? this.#lastEmittedAt;
     this.#onEvents(events);
@@ -149,39 +149,39 @@ class Recorder implements Disposable {
     if (step !== undefined && 'term' in event) {
       this.#steps.push({ kind: 'election', id: event.nodeId, term: event.term, step });
     }
-    this.#see();
+    this.#sampleStatus();
   }
 
   /**
    * Emits each pending election step once the status reflects it, with the time of that status.
    * Jumping to the step in the dashboard then shows its effect too.
    */
-  #seeSteps(at: number, { nodes }: SeenStatus): void {
+  #emitSteps(at: number, { nodes }: ObservedStatus): void {
     for (const step of this.#steps.splice(0)) {
       if (nodes.some((node) => isBefore(node, step))) this.#steps.push(step);
-      else this.#fresh.push({ at, ...step });
+      else this.#pending.push({ at, ...step });
     }
   }
 
   /** Samples the members, node status and faults, and buffers an event for each change. */
-  #see(): void {
+  #sampleStatus(): void {
     const at = this.#now;
     const status = this.#cluster.status();
-    this.#seeMembers(at, status);
+    this.#sampleMembers(at, status);
     const { hopMs } = this.#cluster;
     this.#emitIfChanged('pace', at, { kind: 'pace', hopMs });
     for (const node of status.nodes) this.#emitIfChanged(`node ${node.id}`, at, eventOf(node));
-    this.#seeSteps(at, status);
+    this.#emitSteps(at, status);
     const { absence } = this.#cluster;
     const faults = absence ? absenceOf(absence) : faultsOf(this.#cluster.faults, status);
     for (const [fault, event] of this.#faults) {
       if (!faults.has(fault))
-        this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: true });
+        this.#pending.push({ kind: 'fault', at, fault, ...event, isOver: true });
     }
     for (const [fault, event] of faults) {
       // A fault on all links is emitted again when its links change, as nodes are added or removed.
       if (String(this.#faults.get(fault)?.links) === String(event.links)) continue;
-      this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: false });
+      this.#pending.push({ kind: 'fault', at, fault, ...event, isOver: false });
     }
     this.#faults = faults;
   }
@@ -190,7 +190,7 @@ class Recorder implements Disposable {
    * Records membership changes, and forgets the state of nodes that are gone, because a later node
    * may reuse the name of a removed learner.
    */
-  #seeMembers(at: number, { nodes, configuration }: SeenStatus): void {
+  #sampleMembers(at: number, { nodes, configuration }: ObservedStatus): void {
     const ids = nodes.map(({ id }) => id);
     for (const id of this.#nodes.filter((before) => !ids.includes(before))) {
       this.#lastEmitted.delete(`node ${id}`);
@@ -201,20 +201,20 @@ class Recorder implements Disposable {
     this.#emitIfChanged('members', at, membersEvent(ids, configuration));
   }
 
-  #follow(message: SeenMessage): void {
+  #handleMessage(message: SeenMessage): void {
     this.#messages += 1;
     if (this.#messages > messagesMax) return;
     const { source: from, destination: to, at, arrivesAt } = message;
     const until = arrivesAt === undefined ? null : inMicros(arrivesAt - this.#startedMs);
-    const words = wordsOf(message);
-    this.#fresh.push({ kind: 'message', at: at - this.#startedMs, from, to, ...words, until });
+    const summary = summarizeMessage(message);
+    this.#pending.push({ kind: 'message', at: at - this.#startedMs, from, to, ...summary, until });
   }
 
   #emitIfChanged(name: string, at: number, updates: Update): void {
     const text = JSON.stringify(updates);
     if (this.#lastEmitted.get(name) === text) return;
     this.#lastEmitted.set(name, text);
-    this.#fresh.push({ at, ...updates });
+    this.#pending.push({ at, ...updates });
   }
 
   /** Requests the log tail of a running node if it may have changed since the last request. */
@@ -256,8 +256,9 @@ class Recorder implements Disposable {
     const writesPerSecond = Math.round(writesOf(before, now) / seconds);
     const callsPerSecond =
       writesPerSecond + Math.round(growth('readsServed', before, now) / seconds);
-    const [own, ofLeader] = [this.#calls.takeLatency(), this.#cluster.latency];
-    const latency = ofLeader === undefined ? own : { ...ofLeader, isOfLeader: true as const };
+    const [own, leaderLatency] = [this.#calls.takeLatency(), this.#cluster.latency];
+    const latency =
+      leaderLatency === undefined ? own : { ...leaderLatency, isOfLeader: true as const };
     const load: RecordedEvent = { kind: 'load', at, callsPerSecond, writesPerSecond, ...latency };
     this.#emitUnlessIdle('load', callsPerSecond > 0 || latency.p50Ms !== null, load);
   }
@@ -266,7 +267,7 @@ class Recorder implements Disposable {
   #emitUnlessIdle(name: string, isBusy: boolean, event: RecordedEvent): void {
     const before = this.#lastEmitted.get(name);
     this.#lastEmitted.set(name, isBusy ? 'busy' : 'idle');
-    if (isBusy || before !== 'idle') this.#fresh.push(event);
+    if (isBusy || before !== 'idle') this.#pending.push(event);
   }
 
   get #now(): number {
@@ -310,11 +311,11 @@ function eventOf(node: NodeStatus): NodeEvent {
 
 interface Measure {
   readonly atMs: number;
-  readonly traffic: ReturnType<SeenCluster['traffic']>;
+  readonly traffic: ReturnType<ObservedCluster['traffic']>;
   readonly nodes: readonly NodeStatus[];
 }
 
-function measure(cluster: SeenCluster): Measure {
+function measure(cluster: ObservedCluster): Measure {
   return { atMs: systemClock.nowMs(), traffic: cluster.traffic(), nodes: cluster.status().nodes };
 }
 

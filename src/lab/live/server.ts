@@ -16,7 +16,7 @@ import type { AddressInfo } from 'node:net';
 import { RaftError } from '../../base/errors.js';
 import type { OrderResult } from '../recording/live.js';
 import type { Viewer } from './broadcaster.js';
-import { type Denial, Gate } from './gate.js';
+import { type Denial, RequestGuard } from './gate.js';
 
 /** The loopback address, so that only processes on this machine can connect. */
 const host = '127.0.0.1';
@@ -47,7 +47,7 @@ export class PageServer implements AsyncDisposable {
   readonly url: string;
   readonly #parts: ServerParts;
   readonly #server: Server;
-  readonly #gate: Gate;
+  readonly #guard: RequestGuard;
   readonly #headers: Readonly<Record<string, string>>;
 
   /** Starts listening. Rejects with `RAFT_INVALID_OPTION` if the port cannot be used. */
@@ -62,9 +62,9 @@ export class PageServer implements AsyncDisposable {
     const { port } = server.address() as AddressInfo;
     this.#parts = parts;
     this.#server = server;
-    this.#gate = new Gate(port);
+    this.#guard = new RequestGuard(port);
     this.#headers = headersFor(parts.html);
-    this.url = `http://${host}:${port}/?token=${this.#gate.token}`;
+    this.url = `http://${host}:${port}/?token=${this.#guard.token}`;
     server.on('request', (request, response) => {
       // The browser disconnected or the cluster closed. Neither may affect the application.
       this.#handleRequest(request, response).catch(() => response.destroy());
@@ -80,7 +80,7 @@ export class PageServer implements AsyncDisposable {
   async #handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = '', query] = (request.url ?? '').split('?', 2);
     const rejection =
-      this.#gate.check(request, new URLSearchParams(query)) ?? checkRoute(request, path);
+      this.#guard.check(request, new URLSearchParams(query)) ?? checkRoute(request, path);
     if (rejection !== undefined) {
       this.#end(response, rejection, 'text/plain');
     } else if (path === '/') {

@@ -79,7 +79,7 @@ for (let seed = 1; seed <= trials(4, 12); seed += 1) {
       ]);
       question = confirmationFor([order], scene());
       t.log(question);
-      t.like(await controls.carryOut(order), { isDone: true });
+      t.like(await controls.execute(order), { isDone: true });
     }
 
     await t.throwsAsync(cluster.set('k', 2, { timeoutMs: 1_500 }));

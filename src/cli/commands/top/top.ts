@@ -73,10 +73,10 @@ Examples:
     using _viewing = broadcaster.show((events) => view.add(events));
     // Start the load only on a demo cluster. A directory may hold real data, so there the clients
     // start only when the user presses their hotkey.
-    if (isOwn) await controls.carryOut({ order: 'load', isOn: true });
+    if (isOwn) await controls.execute({ order: 'load', isOn: true });
     const { stdout, signal } = terminal;
     if (stdout.isTerminal) {
-      const carryOut: Orders | undefined = isReadOnly ? undefined : (one) => controls.carryOut(one);
+      const carryOut: Orders | undefined = isReadOnly ? undefined : (one) => controls.execute(one);
       await show(view, { carryOut, attached: opened.attached }, terminal);
       return undefined;
     }
@@ -122,7 +122,7 @@ async function clusterOf(
 
 /**
  * Runs the interactive screen until the user presses `q` or the command is interrupted. Without
- * `carryOut`, the screen is read-only. The `attached` signal aborts once an application runs the
+ * `execute`, the screen is read-only. The `attached` signal aborts once an application runs the
  * cluster, and from then on each fault requires confirmation.
  */
 async function show(

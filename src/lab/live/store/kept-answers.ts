@@ -8,25 +8,25 @@
 import { systemClock } from '../../../base/time/clock.js';
 
 /** A result expires this many times its computation time after the computation began. */
-const keptFactor = 20;
-const keptMax = 32;
+const lifetimeFactor = 20;
+const entriesMax = 32;
 
 export class QueryCache<Result> {
-  readonly #kept = new Map<string, { readonly answer: Promise<Result>; untilMs: number }>();
+  readonly #entries = new Map<string, { readonly answer: Promise<Result>; untilMs: number }>();
 
   /** Returns the memoized result for the key `key`, or computes it with `compute`. */
   get(key: string, compute: () => Promise<Result>): Promise<Result> {
     const beganMs = systemClock.nowMs();
-    const known = this.#kept.get(key);
+    const known = this.#entries.get(key);
     if (known !== undefined && known.untilMs > beganMs) return known.answer;
     const kept = { answer: compute(), untilMs: Number.POSITIVE_INFINITY };
-    if (this.#kept.size === keptMax) this.#kept.clear();
-    this.#kept.set(key, kept);
+    if (this.#entries.size === entriesMax) this.#entries.clear();
+    this.#entries.set(key, kept);
     kept.answer.then(
       () => {
-        kept.untilMs = beganMs + keptFactor * (systemClock.nowMs() - beganMs);
+        kept.untilMs = beganMs + lifetimeFactor * (systemClock.nowMs() - beganMs);
       },
-      () => this.#kept.delete(key),
+      () => this.#entries.delete(key),
     );
     return kept.answer;
   }

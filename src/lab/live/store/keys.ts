@@ -103,12 +103,12 @@ export class KeyBrowser {
   async #list(prefix: string, from: string): Promise<Reports['keys']> {
     const deeper = prefix.startsWith(queuePrefix) ? rootPrefix : queuePrefix;
     const query = { prefix: bytesOfKey(prefix), from: bytesOfKey(from), deeper };
-    const page = await this.#nodes.ofLeader('keys', query);
+    const page = await this.#nodes.fromLeader('keys', query);
     const isHidden = (key = ''): boolean =>
       key.startsWith(cacheRoot) && prefix.length < cacheRoot.length;
     const at = [...page.rows.map(({ key }) => key), page.next].findIndex(isHidden);
     if (at < 0) return page;
-    const rest = await this.#nodes.ofLeader('keys', { ...query, from: afterCaches });
+    const rest = await this.#nodes.fromLeader('keys', { ...query, from: afterCaches });
     return { ...rest, rows: [...page.rows.slice(0, at), ...rest.rows] };
   }
 }

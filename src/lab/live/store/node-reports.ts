@@ -41,7 +41,10 @@ export class NodeReports {
   }
 
   /** Requests a report from the leader, whose state includes every acknowledged write. */
-  ofLeader<Name extends 'keys' | 'locks'>(name: Name, query: ReportQuery): Promise<Reports[Name]> {
+  fromLeader<Name extends 'keys' | 'locks'>(
+    name: Name,
+    query: ReportQuery,
+  ): Promise<Reports[Name]> {
     const limit = { timeoutMs: timeoutsMs.walk };
     return this.#cluster.reports.report(this.#leader.id, [name, query], limit);
   }
@@ -73,17 +76,17 @@ export class NodeReports {
   get #leader(): NodeStatus {
     const leaders = this.#running.filter(({ role }) => role === 'leader');
     const [leader] = leaders.sort((a, b) => b.currentTerm - a.currentTerm);
-    if (leader === undefined) throw absent('No node leads');
+    if (leader === undefined) throw unavailable('No node leads');
     if (isSettledLeader(leader)) return leader;
-    throw absent('The leader is replaying its log');
+    throw unavailable('The leader is replaying its log');
   }
 
   #checkPresent(): void {
     const { absence } = this.#cluster;
-    if (absence !== undefined) throw absent(absence);
+    if (absence !== undefined) throw unavailable(absence);
   }
 }
 
-function absent(why: string): RaftError {
+function unavailable(why: string): RaftError {
   return new RaftError('RAFT_NODE_DOWN', `${why}.`, { details: { outcome: 'rejected' } });
 }

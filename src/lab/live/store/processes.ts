@@ -52,7 +52,7 @@ export async function locksOf(
   nodes: NodeReports,
   prefix: string,
 ): Promise<StoreResponses['locks']> {
-  const { rows, count } = await nodes.ofLeader('locks', { prefix: bytesOfKey(prefix) });
+  const { rows, count } = await nodes.fromLeader('locks', { prefix: bytesOfKey(prefix) });
   const presence = await nodes.presence();
   return {
     count,

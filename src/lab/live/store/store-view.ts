@@ -26,7 +26,7 @@ import type {
   StoreQueries,
   StoreResponses,
 } from '../../recording/store-view.js';
-import { ownReads } from '../calls.js';
+import { ignoreReads } from '../calls.js';
 import type { LiveCluster } from '../live-cluster.js';
 import { anyText } from '../orders.js';
 import { CacheBrowser } from './caches.js';
@@ -82,7 +82,7 @@ export class StoreView {
 
   /** Validates and runs an untrusted query. Never rejects: a failure is reported in the reply. */
   async query(given: unknown): Promise<Reply<Part>> {
-    using _own = ownReads();
+    using _own = ignoreReads();
     try {
       const { part, ...rest } = Object(given) as { readonly part?: unknown };
       const name = checkOption(oneOf(Object.keys(tables) as Part[]), 'part', part);
