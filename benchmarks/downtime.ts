@@ -121,10 +121,10 @@ async function measureDowntime(inject: InjectFault, trial: Trial): Promise<numbe
   const { cluster, load, signal } = trial;
   const { nodeId: leader } = await leaderOf(cluster, signal);
   // Reading the longest gap resets it.
-  load.longestSilenceMs();
+  load.takeLongestGapMs();
   const end = await inject(trial, leader);
   await load.nextAcknowledged();
-  const silenceMs = load.longestSilenceMs();
+  const silenceMs = load.takeLongestGapMs();
   await end();
   await waitForAllApplied(trial);
   return silenceMs;

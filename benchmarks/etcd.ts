@@ -15,7 +15,7 @@
 import { spreadOf } from '../src/base/format/spread.js';
 import type { ValuesOf } from '../src/base/options/setting.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
-import { clientHere } from '../src/lab/load/clients.js';
+import { clientOnThisThread } from '../src/lab/load/clients.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
 import { Windows } from '../src/lab/load/windows.js';
 import type { WriteRecord } from '../src/lab/load/write-record.js';
@@ -129,7 +129,9 @@ async function run(
     const { keys, valueBytes } = load;
     const writes = { keys, valueBytes, outstanding };
     const turns = {
-      balsa: new Windows(clientHere(cluster, writes, loadContext, writeRecords.balsa.length + 1)),
+      balsa: new Windows(
+        clientOnThisThread(cluster, writes, loadContext, writeRecords.balsa.length + 1),
+      ),
       etcd: new Windows(theirs.clients(writes, writeRecords.etcd.length + 1)),
     };
     reportProgress(0, 'warming up');

@@ -18,7 +18,7 @@ import { setting } from '../src/base/options/setting.js';
 import { systemClock } from '../src/base/time/clock.js';
 import { builtFile } from '../src/built-file.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import { clientsOn, openLoadPool } from '../src/lab/load/clients.js';
+import { clientsOnPool, openLoadPool } from '../src/lab/load/clients.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
@@ -111,7 +111,7 @@ async function reads(cluster: Cluster, { seconds, context }: Size): Promise<Figu
     const ending = new AbortController();
     const size = { outstanding: 1_024, keys: readKeys, rate };
     const ends = AbortSignal.any([signal, ending.signal]);
-    const load = clientsOn(pool, cluster, size, { ...context, signal: ends })(3_600).catch(
+    const load = clientsOnPool(pool, cluster, size, { ...context, signal: ends })(3_600).catch(
       () => {},
     );
     await cluster.waitForApplied((cluster.status().nodes[0]?.commitIndex ?? 0) + 100, { signal });

@@ -13,7 +13,7 @@
 import { setMaxListeners } from 'node:events';
 import type { Store } from '../../src/api/store.js';
 import { untilAborted } from '../../src/base/time/call-deadline.js';
-import { clientHere } from '../../src/lab/load/clients.js';
+import { clientOnThisThread } from '../../src/lab/load/clients.js';
 import { type LoadReport, writeKeys } from '../../src/lab/load/load.js';
 import type { LoadSpec } from '../../src/lab/load/load-task.js';
 import { type LoadVerdict, verifyRun } from '../../src/lab/load/verdict.js';
@@ -106,7 +106,7 @@ export async function runPoint(
   const calls =
     urls.workload === undefined ? clients.calls : withTimeLimit(clients.calls, clock, timeoutMs);
   const measured = new Windows(calls, clock);
-  const without = solo && new Windows(clientHere(solo.client, load, context));
+  const without = solo && new Windows(clientOnThisThread(solo.client, load, context));
   if (urls.workload === undefined && point.readRatio > 0) {
     // Write all keys first, because reading a missing key is cheaper and would skew the result.
     const all = { keys, valueBytes, calls: keys, signal, clock, isVirtual: point.virtualTime };

@@ -10,7 +10,12 @@ import { Preloads } from '../../src/actor/supervisor/preloads.js';
 import { systemClock } from '../../src/base/time/clock.js';
 import { openClient } from '../../src/client/port.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
-import { clientHere, clientsOn, type LoadPool, openLoadPool } from '../../src/lab/load/clients.js';
+import {
+  clientOnThisThread,
+  clientsOnPool,
+  type LoadPool,
+  openLoadPool,
+} from '../../src/lab/load/clients.js';
 import type { Context } from '../harness/benchmark.js';
 import { Subject } from '../harness/subject.js';
 import { clusterOptionsOf, resendIntervalOf } from './cluster-options.js';
@@ -82,8 +87,8 @@ async function openClients(
     memoryReads && !hasNetwork(point) ? undefined : await openClient(await ports.port());
   const store = client ?? (load.workloadUrl === undefined ? cluster : cluster.client);
   const calls = pool
-    ? clientsOn(pool, ports, load, { seed, signal }, firstLoadId)
-    : clientHere(store, load, { seed, signal }, firstLoadId);
+    ? clientsOnPool(pool, ports, load, { seed, signal }, firstLoadId)
+    : clientOnThisThread(store, load, { seed, signal }, firstLoadId);
   return { calls, [Symbol.asyncDispose]: async () => await client?.[Symbol.asyncDispose]() };
 }
 
@@ -110,7 +115,7 @@ async function warmUpJit(
   const readRatio = points.some((point) => point.readRatio > 0) ? 0.3 : 0;
   const load = { keys: 100, keyPrefix: 'warm-up/', readRatio };
   const context = { seed: 0, signal };
-  await clientHere(client, { ...load, outstanding: 1_024 }, context)(0.3 * seconds);
-  await clientHere(client, { ...load, outstanding: 2 }, context)(0.7 * seconds);
+  await clientOnThisThread(client, { ...load, outstanding: 1_024 }, context)(0.3 * seconds);
+  await clientOnThisThread(client, { ...load, outstanding: 2 }, context)(0.7 * seconds);
   await client.delete({ prefix: load.keyPrefix }, { signal });
 }

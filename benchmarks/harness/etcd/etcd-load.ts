@@ -7,7 +7,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { openEtcdStore } from '../../../src/etcd/store.js';
-import { type Clients, clientHere } from '../../../src/lab/load/clients.js';
+import { type Clients, clientOnThisThread } from '../../../src/lab/load/clients.js';
 import type { LoadSize } from '../../../src/lab/load/load.js';
 import {
   type Verification,
@@ -71,7 +71,7 @@ async function fromThisThread(members: EtcdMembers, options: EtcdLoadOptions): P
   const { signal } = options;
   const store = await openEtcdStore(`etcd://${members.addresses.join()}`, { codec: 'bytes' });
   return {
-    clients: (size, loadId) => clientHere(store, size, options, loadId),
+    clients: (size, loadId) => clientOnThisThread(store, size, options, loadId),
     verifyRun: async (writeRecords) => {
       const { samples, ...found } = await verifyLoad(store, writeRecords, signal);
       let done = 0;

@@ -27,7 +27,7 @@ export type Clients = (seconds: number) => Promise<readonly LoadReport[]>;
  * Runs the load with one client on this thread. Successive runs get ids from `firstLoadId` upwards,
  * because loads that write the same keys must have different ids.
  */
-export function clientHere(
+export function clientOnThisThread(
   store: LoadTarget,
   size: LoadSpec,
   { seed, signal }: LoadContext,
@@ -113,7 +113,7 @@ let lastSeries = 0;
 /**
  * Runs the load with one client on each thread of a pool, dividing the concurrency and the rate.
  */
-export function clientsOn(
+export function clientsOnPool(
   pool: LoadPool,
   cluster: Pick<Cluster, 'port'>,
   size: SharedLoad,

@@ -51,7 +51,7 @@ export async function killLeader(
       term: statusOf(cluster, leaderId).currentTerm,
       afterMs: sinceMs(),
     })),
-    comesBack(cluster, nodeId, signal).then((isBack) => {
+    waitForRestart(cluster, nodeId, signal).then((isBack) => {
       if (isBack) onRestarted?.(nodeId, sinceMs());
     }),
     // Omit the default: with `--against`, this may be an older release that rejects the option.
@@ -61,7 +61,7 @@ export async function killLeader(
 }
 
 /** Resolves to true when the node restarts, or to false if it is removed first. */
-async function comesBack(cluster: Cluster, id: NodeId, signal: AbortSignal): Promise<boolean> {
+async function waitForRestart(cluster: Cluster, id: NodeId, signal: AbortSignal): Promise<boolean> {
   const decided = new AbortController();
   const options = {
     signal: AbortSignal.any([signal, decided.signal]),

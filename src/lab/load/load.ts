@@ -145,7 +145,7 @@ const progressMs = 250;
 /** The timer interval of an open loop. Calls that fall due within one tick are issued together. */
 const paceMs = 1;
 /** Calls that were due but never issued are added to the latencies in at most this many groups. */
-const unmadeGroupsMax = 1_000;
+const unissuedGroupsMax = 1_000;
 /** The number of key choices that are generated in advance and then cycled through. */
 const choicesCount = 2 ** 16;
 const choiceIsRead = 2 ** 31;
@@ -189,12 +189,12 @@ class Load {
   #reads: LatencyCounts | undefined;
   #writes: LatencyCounts | undefined;
   /** When the load was stopped early, if it was. */
-  #cutMs: number | undefined;
+  #stoppedEarlyMs: number | undefined;
   #nextChoice = 0;
   /** An offset added to the precomputed keys. It changes with each cycle, so all keys get used. */
   #keyShift = 0;
   #lastSerial = 0;
-  #made = 0;
+  #issued = 0;
   /** The total number of calls that were due by the last tick of an open loop. */
   #due = 0;
   #outstanding = 0;
@@ -232,19 +232,19 @@ class Load {
   async run(): Promise<LoadReport> {
     const { signal } = this.#options;
     const { rate } = this.#size;
-    const cut = (): void => this.#cut();
+    const stopEarly = (): void => this.#stopEarly();
     const finished = new Promise<void>((resolve) => {
       this.#finish = resolve;
     });
-    signal?.addEventListener('abort', cut, { once: true });
-    if (signal?.aborted) this.#cut();
+    signal?.addEventListener('abort', stopEarly, { once: true });
+    if (signal?.aborted) this.#stopEarly();
     this.#report();
     if (rate === undefined)
-      for (const slot of this.#idle.splice(0)) this.#next(slot, this.#startMs);
+      for (const slot of this.#idle.splice(0)) this.#issue(slot, this.#startMs);
     else this.#keepPace(rate);
     await finished;
-    signal?.removeEventListener('abort', cut);
-    const endMs = this.#cutMs ?? this.clock.nowMs();
+    signal?.removeEventListener('abort', stopEarly);
+    const endMs = this.#stoppedEarlyMs ?? this.clock.nowMs();
     const [reads, writes] = [this.#reads, this.#writes];
     return {
       operations: this.#operations,
@@ -263,7 +263,7 @@ class Load {
   /** Records a successful call and reuses its slot. */
   done(slot: Slot): void {
     const nowMs = this.clock.nowMs();
-    if (this.#cutMs === undefined) {
+    if (this.#stoppedEarlyMs === undefined) {
       this.#count(slot, nowMs, 1);
       if (!slot.isRead) this.#writeGaps?.succeeded(nowMs);
       if (this.#timeline) countDone(this.#timeline, 'succeeded', nowMs);
@@ -271,7 +271,7 @@ class Load {
       this.#operations += 1;
     }
     this.#outstanding -= 1;
-    this.#goOn(slot, nowMs);
+    this.#reuseSlot(slot, nowMs);
   }
 
   failed(slot: Slot, error: unknown): void {
@@ -281,8 +281,8 @@ class Load {
     const kind = isListed ? code : 'others';
     this.#errors[kind] = (this.#errors[kind] ?? 0) + 1;
     if (!slot.isRead && !this.customCall) this.writeRecord[outcome].push(slot.key, slot.serial);
-    if (code === 'RAFT_STOPPED') this.#cut();
-    if (this.#cutMs === undefined) {
+    if (code === 'RAFT_STOPPED') this.#stopEarly();
+    if (this.#stoppedEarlyMs === undefined) {
       // Count the latency of failures too, or a stall longer than the timeout would be invisible.
       const nowMs = this.clock.nowMs();
       this.#count(slot, nowMs, 1);
@@ -291,7 +291,7 @@ class Load {
     }
     const release = (): void => {
       this.#outstanding -= 1;
-      this.#goOn(slot, this.clock.nowMs());
+      this.#reuseSlot(slot, this.clock.nowMs());
     };
     // A call that is rejected immediately must not starve the event loop.
     if (!this.#options.isVirtual) setImmediate(release);
@@ -314,12 +314,12 @@ class Load {
     if (this.#timeline) countWait(this.#timeline, startMs, endMs, times);
   }
 
-  #goOn(slot: Slot, nowMs: number): void {
+  #reuseSlot(slot: Slot, nowMs: number): void {
     const { rate } = this.#size;
     const isClosed = rate === undefined;
-    if ((isClosed && nowMs >= this.#endMs) || this.#made >= this.#size.calls) this.#stop();
+    if ((isClosed && nowMs >= this.#endMs) || this.#issued >= this.#size.calls) this.#stop();
     if (isClosed && !this.#isOver) {
-      this.#next(slot, nowMs);
+      this.#issue(slot, nowMs);
       return;
     }
     this.#idle.push(slot);
@@ -327,7 +327,7 @@ class Load {
     if (this.#isOver && this.#outstanding === 0) this.#finish();
   }
 
-  #next(slot: Slot, startMs: number): void {
+  #issue(slot: Slot, startMs: number): void {
     const choice = this.#choices[this.#nextChoice] ?? 0;
     const { keys } = this.#size;
     const key = this.#drawKey?.() ?? ((choice & (choiceIsRead - 1)) + this.#keyShift) % keys;
@@ -339,7 +339,7 @@ class Load {
     slot.startMs = startMs;
     slot.key = key;
     slot.isRead = choice >= choiceIsRead;
-    this.#made += 1;
+    this.#issued += 1;
     this.#outstanding += 1;
     if (!slot.isRead) this.#writeGaps?.started(startMs);
     // A custom call may read the shared value after an await, so that value is never stamped.
@@ -354,10 +354,10 @@ class Load {
 
   /** Issues the calls that are due while slots are free. The remaining calls become late. */
   #catchUp(rate: number, nowMs: number): void {
-    while (this.#made < this.#due) {
+    while (this.#issued < this.#due) {
       const slot = this.#idle.pop();
       if (slot === undefined) break;
-      this.#next(slot, Math.min(nowMs, this.#dueMs(this.#made, rate) + this.#size.slackMs));
+      this.#issue(slot, Math.min(nowMs, this.#dueMs(this.#issued, rate) + this.#size.slackMs));
     }
   }
 
@@ -369,13 +369,13 @@ class Load {
     const due = Math.min(calls, Math.ceil(seconds * rate - phase), untilNow);
     this.#due = due;
     this.#catchUp(rate, nowMs);
-    if (nowMs < this.#endMs && this.#made < calls) {
+    if (nowMs < this.#endMs && this.#issued < calls) {
       this.#pace = this.clock.setTimer(paceMs, () => this.#keepPace(rate));
       return;
     }
     // Time is up. Calls that never found a free slot count as having waited until now.
-    const step = Math.ceil((due - this.#made) / unmadeGroupsMax);
-    for (let call = this.#made; call < due; call += step) {
+    const step = Math.ceil((due - this.#issued) / unissuedGroupsMax);
+    for (let call = this.#issued; call < due; call += step) {
       const startMs = Math.min(nowMs, this.#dueMs(call, rate));
       const isRead = (this.#choices[call % this.#choices.length] ?? 0) >= choiceIsRead;
       this.#count({ startMs, isRead }, nowMs, Math.min(step, due - call));
@@ -389,8 +389,8 @@ class Load {
   }
 
   /** Stops the load early. Calls that complete from now on are not measured. */
-  #cut(): void {
-    this.#cutMs ??= this.clock.nowMs();
+  #stopEarly(): void {
+    this.#stoppedEarlyMs ??= this.clock.nowMs();
     this.#stop();
   }
 

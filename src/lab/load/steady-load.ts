@@ -24,7 +24,7 @@ class Stage {
   ms = 0;
 }
 
-interface Waiting {
+interface Waiter {
   /** The waiter is resolved only by a write that was sent after this time. */
   readonly afterMs: number;
   resolve(atMs: number): void;
@@ -35,13 +35,13 @@ export class SteadyLoad implements Disposable {
   readonly #signal: AbortSignal;
   readonly #end = new AbortController();
   readonly #report: Promise<LoadReport>;
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<Waiter>();
   readonly #stages = new Map<string, Stage>();
   #stage: Stage | undefined;
   #stageBeganMs = 0;
   #acknowledged = 0;
   #lastMs = systemClock.nowMs();
-  #silenceMs = 0;
+  #longestGapMs = 0;
 
   constructor(options: Omit<LoadOptions, 'onDone' | 'prng'> & { readonly signal: AbortSignal }) {
     this.#signal = AbortSignal.any([options.signal, this.#end.signal]);
@@ -74,10 +74,10 @@ export class SteadyLoad implements Disposable {
   /**
    * Returns the longest gap in ms between acknowledgments since the previous call, and resets it.
    */
-  longestSilenceMs(): number {
-    const silenceMs = this.#silenceMs;
-    this.#silenceMs = 0;
-    return silenceMs;
+  takeLongestGapMs(): number {
+    const gapMs = this.#longestGapMs;
+    this.#longestGapMs = 0;
+    return gapMs;
   }
 
   /** Ends the current stage and attributes later acknowledgments to the stage `name`, if given. */
@@ -111,7 +111,7 @@ export class SteadyLoad implements Disposable {
 
   #onDone(startMs: number, endMs: number): void {
     this.#acknowledged += 1;
-    this.#silenceMs = Math.max(this.#silenceMs, endMs - this.#lastMs);
+    this.#longestGapMs = Math.max(this.#longestGapMs, endMs - this.#lastMs);
     this.#lastMs = endMs;
     if (this.#stage !== undefined) {
       this.#stage.writes += 1;

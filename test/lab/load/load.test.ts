@@ -1,6 +1,6 @@
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
-import { clientsOn, type LoadPool } from '../../../src/lab/load/clients.js';
+import { clientsOnPool, type LoadPool } from '../../../src/lab/load/clients.js';
 import { customCallOf } from '../../../src/lab/load/custom-workload.js';
 import {
   countLatency,
@@ -483,7 +483,7 @@ test('clients that share a rate take turns, and make no more calls than it says'
     { seed: 1, signal: undefined },
   ];
 
-  void clientsOn(pool, { port: async () => undefined }, size, context)(0.1);
+  void clientsOnPool(pool, { port: async () => undefined }, size, context)(0.1);
   await cluster.round();
   await pass(cluster, 110);
 

@@ -105,8 +105,8 @@ test('the longest time between two acknowledged writes is reported once', async 
   for (const answer of answers.splice(0)) answer({ index: 1 });
   await turn();
 
-  t.true(load.longestSilenceMs() >= 20);
-  t.is(load.longestSilenceMs(), 0);
+  t.true(load.takeLongestGapMs() >= 20);
+  t.is(load.takeLongestGapMs(), 0);
 });
 
 test('a write belongs to the stage in which its response arrived', async (t) => {

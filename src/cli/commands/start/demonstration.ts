@@ -16,7 +16,7 @@ import { count, counted, micros, ms, seconds } from '../../../base/format/figure
 import { systemClock } from '../../../base/time/clock.js';
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
-import { clientHere } from '../../../lab/load/clients.js';
+import { clientOnThisThread } from '../../../lab/load/clients.js';
 import {
   type FailoverTimes,
   killLeader,
@@ -231,7 +231,7 @@ class Story {
     const outstanding = 1_024;
     const valueBytes = 100;
     const environment = { seed: this.#cluster.options.seed, signal: this.#signal };
-    const load = clientHere(this.#cluster, { outstanding, valueBytes }, environment);
+    const load = clientOnThisThread(this.#cluster, { outstanding, valueBytes }, environment);
     const windows = new Windows(load);
     await windows.warmUp(seconds / 3);
     await windows.measure(seconds);
