@@ -21,7 +21,7 @@ export interface EndedProcess {
  * if the signal aborts, with its reason.
  */
 export async function runBalsa(
-  words: readonly string[],
+  args: readonly string[],
   signal: AbortSignal,
 ): Promise<EndedProcess> {
   // Disable the bytecode cache, so that reports describe the package as installed, whether or not
@@ -29,7 +29,7 @@ export async function runBalsa(
   const env = { ...process.env, BALSA_NO_BYTECODE: '1' };
   const options = { env, signal, maxBuffer: outputBytesMax };
   const ended = await new Promise<EndedProcess>((resolve) => {
-    execFile(process.execPath, [balsa, ...words], options, (error, stdout, stderr) => {
+    execFile(process.execPath, [balsa, ...args], options, (error, stdout, stderr) => {
       resolve({ exitCode: error === null ? 0 : (error.code ?? 'a signal'), stdout, stderr });
     });
   });
