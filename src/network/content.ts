@@ -32,7 +32,7 @@ export const contentOption: Option<ContentTest> = {
 };
 
 /** Whether a decoded message satisfies the filter. */
-export function passes(test: ContentTest, content: unknown): boolean {
+export function matchesContent(test: ContentTest, content: unknown): boolean {
   if (typeof test === 'function') return test(content);
   return test.every(([name, value]) => Object.is(Object(content)[name], value));
 }

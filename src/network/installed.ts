@@ -60,28 +60,28 @@ export const partitionOptions: OptionTable<Required<PartitionOptions>> = {
 };
 
 /** The callbacks through which a handle queries and removes its faults. */
-interface Grip {
+interface FaultControl {
   isInstalled(): boolean;
   release(deliver: boolean): void;
 }
 
 /** The handle for one fault, or for several that were installed together. */
-export class Handle implements Installed {
+export class FaultHandle implements Installed {
   readonly name: string;
-  readonly #grip: Grip;
+  readonly #control: FaultControl;
 
-  constructor(name: string, grip: Grip) {
+  constructor(name: string, control: FaultControl) {
     this.name = name;
-    this.#grip = grip;
+    this.#control = control;
   }
 
   get isInstalled(): boolean {
-    return this.#grip.isInstalled();
+    return this.#control.isInstalled();
   }
 
   release(options?: ReleaseOptions): void {
     const deliver = isDelivered(options);
-    if (this.isInstalled) this.#grip.release(deliver);
+    if (this.isInstalled) this.#control.release(deliver);
   }
 
   [Symbol.dispose](): void {

@@ -11,7 +11,7 @@ import { checkOption, checkOptions } from '../base/options/options.js';
 import { linksIn, type Participants } from './coverage.js';
 import {
   type ActivePartition,
-  Handle,
+  FaultHandle,
   type Installed,
   type PartitionOptions,
   partitionOptions,
@@ -71,7 +71,7 @@ export abstract class Installer {
 
   #install(name: string, faults: readonly CheckedFault[]): Installed {
     const ids = faults.map((fault) => this.add(fault));
-    return new Handle(name, {
+    return new FaultHandle(name, {
       isInstalled: () => ids.some((id) => this.has(id)),
       release: (deliver) => {
         for (const id of ids) this.remove(id, { deliver });

@@ -14,12 +14,12 @@ import type { ActivePartition, PartitionMode } from './installed.js';
 import type { Link, TrafficCounters } from './link.js';
 import { addCounters, createCounters } from './link.js';
 import type { LinkOrder } from './pending.js';
-import { type ActiveRule, createLane, isSpent, type RuleLane } from './verdict.js';
+import { type ActiveRule, createRuleLinkState, isSpent, type RuleLinkState } from './verdict.js';
 
 /** A rule that applies to a link, together with the rule's state for that link. */
 export interface LinkRule {
   readonly rule: ActiveRule;
-  readonly lane: RuleLane;
+  readonly lane: RuleLinkState;
 }
 
 /** The state of one link. `LinkTable.of` brings it up to date before returning it. */
@@ -138,7 +138,9 @@ export class LinkTable {
     const known = new Map(link.rules.map((one) => [one.rule, one]));
     link.rules = [...state.rules.values()]
       .filter((rule) => !isSpent(rule) && covers(rule.between, link, state))
-      .map((rule) => known.get(rule) ?? { rule, lane: createLane(rule, source, destination) });
+      .map(
+        (rule) => known.get(rule) ?? { rule, lane: createRuleLinkState(rule, source, destination) },
+      );
     link.cut = undefined;
     for (const partition of state.partitions.values()) {
       // If several partitions cover the link, 'drop' takes precedence over 'hold'.

@@ -45,13 +45,13 @@ import {
   type TrafficCounters,
 } from './link.js';
 import { type LinkState, LinkTable, type TableState } from './link-table.js';
-import { Pending, type PendingFrame, type QueueLimits } from './pending.js';
+import { type PendingFrame, PendingQueue, type QueueLimits } from './pending.js';
 import {
   type ActingRule,
   actingRulesOf,
   activate,
   copiesOf,
-  hasTurned,
+  hasJustStartedOrStopped,
   isBlocking,
   isLostBy,
   retire,
@@ -96,7 +96,7 @@ export interface NetworkState<T> {
 /** The network of one cluster. `T` is the payload type of its frames. */
 export class Network<T> extends Installer {
   readonly #links = new LinkTable();
-  readonly #pending: Pending<T>;
+  readonly #pending: PendingQueue<T>;
   readonly #rulesKey: Key;
   readonly #onChange: () => void;
   readonly #onDrop: (frame: NetworkFrame<T>, isCopy: boolean, reason: DropReason) => void;
@@ -109,7 +109,7 @@ export class Network<T> extends Installer {
     this.#rulesKey = seedHashOf(forkSeed(seedHashOf(options.seed), 'rules'));
     this.#onChange = options.onChange ?? (() => {});
     this.#onDrop = options.onDrop ?? (() => {});
-    this.#pending = new Pending(options);
+    this.#pending = new PendingQueue(options);
     for (const id of options.nodes) this.#links.addEnd(id, 'nodes');
     for (const id of options.clients ?? []) this.#links.addEnd(id, 'clients');
   }
@@ -137,7 +137,7 @@ export class Network<T> extends Installer {
     const actingRules = actingRulesOf(frame, link.rules);
     link.counters.submitted += 1;
     const arrivesMs = this.#evaluateRules(link, frame, actingRules);
-    if (actingRules.some(({ rule }) => hasTurned(rule))) this.#changed();
+    if (actingRules.some(({ rule }) => hasJustStartedOrStopped(rule))) this.#changed();
     return arrivesMs;
   }
 
@@ -174,7 +174,7 @@ export class Network<T> extends Installer {
       const isCut = ({ link }: PendingFrame<T>): boolean => this.#cuts(fault, link);
       partitions.set(id, fault);
       if (fault.mode === 'drop') this.#dropAll(this.#pending.removeScheduled(isCut), 'partition');
-      else this.#catch(isCut);
+      else this.#holdInFlight(isCut);
     }
     this.#changed();
     return id;
@@ -188,9 +188,9 @@ export class Network<T> extends Installer {
     if (rule !== undefined) {
       retire(rule);
       this.#pending.cancelDelays(rule);
-      this.#letGo(({ heldBy }) => heldBy === rule, deliver);
+      this.#releaseHeld(({ heldBy }) => heldBy === rule, deliver);
     } else if (partition?.mode === 'hold') {
-      this.#letGo(
+      this.#releaseHeld(
         ({ heldBy, link }) => heldBy === 'partition' && this.#cuts(partition, link),
         deliver,
       );
@@ -237,7 +237,7 @@ export class Network<T> extends Installer {
     this.#links.state.rules.clear();
     this.#links.state.partitions.clear();
     this.#pending.cancelDelays('all');
-    this.#letGo(() => true, deliver);
+    this.#releaseHeld(() => true, deliver);
     this.#changed();
   }
 
@@ -391,14 +391,14 @@ export class Network<T> extends Installer {
     return covers(between, link, this.participants);
   }
 
-  #letGo(isLetGo: (frame: PendingFrame<T>) => boolean, deliver: boolean): void {
-    if (deliver) this.#pending.release(isLetGo);
-    else this.#dropAll(this.#pending.removeHeld(isLetGo), 'discard');
+  #releaseHeld(isReleased: (frame: PendingFrame<T>) => boolean, deliver: boolean): void {
+    if (deliver) this.#pending.release(isReleased);
+    else this.#dropAll(this.#pending.removeHeld(isReleased), 'discard');
   }
 
   /** Holds the in-flight frames on links that a new 'hold' partition cuts. */
-  #catch(isCaught: (frame: PendingFrame<T>) => boolean): void {
-    const { caught, refused } = this.#pending.catch(isCaught);
+  #holdInFlight(isCaught: (frame: PendingFrame<T>) => boolean): void {
+    const { caught, refused } = this.#pending.holdScheduled(isCaught);
     for (const { link } of caught) link.counters.held += 1;
     this.#dropAll(refused, 'overflow');
   }

@@ -130,10 +130,10 @@ export function linksBetween(from: readonly string[], to: readonly string[]): Li
   return links.links;
 }
 
-/** Cuts all links of each node in `lonely`, including the links among those nodes. */
-export function isolate(nodes: readonly string[], lonely: readonly string[]): Link[] {
+/** Cuts all links of each node in `isolated`, including the links among those nodes. */
+export function isolate(nodes: readonly string[], isolated: readonly string[]): Link[] {
   const cut = new LinkSet();
-  cut.addBoth(lonely, nodes);
+  cut.addBoth(isolated, nodes);
   return cut.links;
 }
 

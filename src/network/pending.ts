@@ -57,7 +57,7 @@ export interface PendingFrame<T> extends Arrival<T> {
 type FramePredicate<T> = (frame: PendingFrame<T>) => boolean;
 
 /** All scheduled and held frames of one network. */
-export class Pending<T> {
+export class PendingQueue<T> {
   readonly #limits: QueueLimits;
   readonly #scheduled = new DueHeap<PendingFrame<T>>();
   #scheduledBytes = 0;
@@ -130,14 +130,14 @@ export class Pending<T> {
   /** Removes and returns the matching held frames. */
   removeHeld(isRemoved: FramePredicate<T>): PendingFrame<T>[] {
     const removed = this.#takeHeld(isRemoved);
-    this.#close(removed);
+    this.#closeGaps(removed);
     return removed;
   }
 
   /** Removes and returns the matching scheduled frames. */
   removeScheduled(isRemoved: FramePredicate<T>): PendingFrame<T>[] {
     const removed = this.#takeScheduled(isRemoved);
-    this.#close(removed);
+    this.#closeGaps(removed);
     return removed;
   }
 
@@ -145,7 +145,10 @@ export class Pending<T> {
    * Holds the matching scheduled frames on behalf of a partition. Frames that exceed the limits for
    * held frames are removed from the queue and returned in `refused`.
    */
-  catch(isCaught: FramePredicate<T>): { caught: PendingFrame<T>[]; refused: PendingFrame<T>[] } {
+  holdScheduled(isCaught: FramePredicate<T>): {
+    caught: PendingFrame<T>[];
+    refused: PendingFrame<T>[];
+  } {
     const caught: PendingFrame<T>[] = [];
     const refused: PendingFrame<T>[] = [];
     for (const frame of this.#takeScheduled(isCaught).sort(bySequence)) {
@@ -158,7 +161,7 @@ export class Pending<T> {
       caught.push(frame);
     }
     this.#held.sort(bySequence);
-    this.#close(refused);
+    this.#closeGaps(refused);
     return { caught, refused };
   }
 
@@ -177,7 +180,7 @@ export class Pending<T> {
   /**
    * Recomputes due times after frames were removed, so that no frame waits behind a removed one.
    */
-  #close(removed: readonly PendingFrame<T>[]): void {
+  #closeGaps(removed: readonly PendingFrame<T>[]): void {
     if (removed.length === 0) return;
     for (const { link } of removed) clearTail(link);
     this.#restoreOrder();

@@ -88,8 +88,9 @@ export function resolveEndpoints(selector: Selector, context: SelectorContext): 
   const { nodes, clients = [] } = context;
   const names = [checkOption(selectorOption, 'selector', selector)].flat();
   const others = names.filter((name) => !clients.includes(name));
-  const stranger = others.find((name) => !nodes.includes(name) && !isRole(name));
-  if (stranger !== undefined) throw unknownNode(stranger, [...nodes, ...clients, ...quotedRoles]);
+  const unknownName = others.find((name) => !nodes.includes(name) && !isRole(name));
+  if (unknownName !== undefined)
+    throw unknownNode(unknownName, [...nodes, ...clients, ...quotedRoles]);
   return [...resolve(others, context), ...clients.filter((id) => names.includes(id))];
 }
 

@@ -14,7 +14,7 @@
 
 import { assertNever } from '../base/errors.js';
 import { forkSeed, type Key, Prng, seedHashOf } from '../base/prng.js';
-import { passes } from './content.js';
+import { matchesContent } from './content.js';
 import { drawMs } from './distribution.js';
 import type { Corruption } from './link.js';
 import type { CheckedEffect, CheckedRule } from './rule.js';
@@ -28,7 +28,7 @@ export interface ActiveRule extends CheckedRule {
 }
 
 /** The state that one rule keeps for one link. */
-export interface RuleLane {
+export interface RuleLinkState {
   readonly key: Key;
   /** The number of frames on this link that the rule has applied to. */
   frames: number;
@@ -49,7 +49,7 @@ interface FrameView {
 /** A rule that applies to the current frame, with a random generator for this frame only. */
 export interface ActingRule {
   readonly rule: ActiveRule;
-  readonly lane: RuleLane;
+  readonly lane: RuleLinkState;
   readonly draws: Prng;
 }
 
@@ -100,12 +100,16 @@ export function isBlocking({ effect, kinds, content, limit, skip, matched }: Act
  * Whether the rule just started or stopped applying: the frame that it last handled was its first
  * after `skip`, or the last within its `limit`.
  */
-export function hasTurned(rule: ActiveRule): boolean {
+export function hasJustStartedOrStopped(rule: ActiveRule): boolean {
   return isSpent(rule) || (rule.skip > 0 && rule.matched === rule.skip + 1);
 }
 
 /** Creates a rule's state for a link that it has not applied to before. */
-export function createLane(rule: ActiveRule, source: string, destination: string): RuleLane {
+export function createRuleLinkState(
+  rule: ActiveRule,
+  source: string,
+  destination: string,
+): RuleLinkState {
   const key = seedHashOf(forkSeed(seedHashOf(forkSeed(rule.key, source)), destination));
   return { key, frames: 0, freeAtMs: -Infinity, controlFreeAtMs: -Infinity };
 }
@@ -116,7 +120,7 @@ export function createLane(rule: ActiveRule, source: string, destination: string
  */
 export function actingRulesOf(
   frame: FrameView,
-  rules: readonly { readonly rule: ActiveRule; readonly lane: RuleLane }[],
+  rules: readonly { readonly rule: ActiveRule; readonly lane: RuleLinkState }[],
 ): ActingRule[] {
   const actingRules: ActingRule[] = [];
   // All filters run before any count is updated, so a predicate that throws changes nothing.
@@ -133,7 +137,7 @@ function matches({ kinds, content: test }: CheckedRule, frame: FrameView): boole
   if (kinds?.includes(frame.kind) === false) return false;
   if (test === undefined) return true;
   const content = frame.content?.();
-  return content !== undefined && passes(test, content);
+  return content !== undefined && matchesContent(test, content);
 }
 
 /** Whether any rule drops the frame. */
@@ -228,7 +232,7 @@ function drawCorruption(byteLength: number, rate: number, draws: Prng): Corrupti
  * those of the data. It still uses bandwidth, which delays the data that is submitted after it.
  */
 function passThrottle(
-  lane: RuleLane,
+  lane: RuleLinkState,
   effect: CheckedEffect & { readonly kind: 'throttle' },
   { byteLength, isControl }: FrameView,
   nowMs: number,

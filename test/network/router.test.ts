@@ -22,7 +22,7 @@ class Stage {
   space = new Space(allocateSpace(routerId + 1));
   options = {
     ...{ space: this.space, actor: routerId, seed: 1, nowMs: () => this.nowMs },
-    ...{ kindOf: String, contentOf: () => undefined, onRuleTurned: () => {} },
+    ...{ kindOf: String, contentOf: () => undefined, onRuleChange: () => {} },
   };
   router = new Router(this.options);
   #mailboxes = [];

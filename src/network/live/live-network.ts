@@ -66,7 +66,7 @@ export class LiveNetwork extends Installer {
       ...options,
       space,
       nowMs: systemClock.nowMs,
-      onRuleTurned: options.onChange,
+      onRuleChange: options.onChange,
     };
     this.#host = this.#localRouter();
   }
@@ -86,7 +86,7 @@ export class LiveNetwork extends Installer {
   add(fault: CheckedFault): number {
     // Move the router first. Links keep bypassing it while its thread starts, so the startup delay
     // cannot depose a leader.
-    this.#place([...this.#faults.values(), fault]);
+    this.#placeRouter([...this.#faults.values(), fault]);
     const id = this.#host.call('add', fault);
     this.#faults.set(id, fault);
     this.#options.onChange();
@@ -97,7 +97,7 @@ export class LiveNetwork extends Installer {
     this.#host.call('remove', id, options);
     this.#faults.delete(id);
     this.#options.onChange();
-    this.#place();
+    this.#placeRouter();
   }
 
   protected has(id: number): boolean {
@@ -129,7 +129,7 @@ export class LiveNetwork extends Installer {
    */
   setWatched(isWatched: boolean): void {
     this.#isWatched = isWatched;
-    this.#place();
+    this.#placeRouter();
   }
 
   /**
@@ -146,16 +146,16 @@ export class LiveNetwork extends Installer {
   }
 
   /** Moves the router to the thread that these faults require (see the diagram above). */
-  #place(faults: readonly CheckedFault[] = [...this.#faults.values()]): void {
+  #placeRouter(faults: readonly CheckedFault[] = [...this.#faults.values()]): void {
     if (this.#isClosed) return;
     const rules = faults.filter((fault) => 'effect' in fault);
-    const callsProgram =
+    const callsApplication =
       this.#isWatched || rules.some(({ content }) => typeof content === 'function');
     const host = this.#host;
     if (host instanceof RouterThread) {
-      if (callsProgram) this.#host = this.#localRouter(host.handOver());
-    } else if (host.isInTurn) nextTick(() => this.#place());
-    else if (rules.length > 0 && !callsProgram) this.#moveToThread();
+      if (callsApplication) this.#host = this.#localRouter(host.handOver());
+    } else if (host.isInTurn) nextTick(() => this.#placeRouter());
+    else if (rules.length > 0 && !callsApplication) this.#moveToThread();
     const isUsed = faults.length > 0 || this.#host !== host;
     if (isUsed && this.#host instanceof LocalRouter) this.#host.start();
   }
@@ -175,7 +175,7 @@ export class LiveNetwork extends Installer {
       const thread = new RouterThread(spec, this.#routerOptions);
       if (!thread.isReady) warnOfNoThread('it did not start in time');
       supervisor.onTurn = () => {
-        if (thread.takeRuleTurn()) onChange();
+        if (thread.takeRuleChange()) onChange();
         return false;
       };
       return thread;

@@ -67,11 +67,12 @@ export class LocalRouter implements RouterHost {
     this.#cancelAlarm?.();
     this.#alarmMs = dueMs;
     const sleepMs = Math.floor(dueMs - systemClock.nowMs() - timerErrorMs);
-    const timer = sleepMs > 0 && systemClock.setTimer(sleepMs, this.#ring, { keepsAlive: false });
-    this.#cancelAlarm = timer ? () => timer[Symbol.dispose]() : afterInput(this.#ring);
+    const timer =
+      sleepMs > 0 && systemClock.setTimer(sleepMs, this.#onAlarm, { keepsAlive: false });
+    this.#cancelAlarm = timer ? () => timer[Symbol.dispose]() : afterInput(this.#onAlarm);
   }
 
-  readonly #ring = (): void => {
+  readonly #onAlarm = (): void => {
     this.#alarmMs = Number.POSITIVE_INFINITY;
     if (this.#router.dueMs > systemClock.nowMs()) this.#setAlarm();
     else this.#loop.space.remind(this.#router.mailbox.owner);

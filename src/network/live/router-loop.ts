@@ -14,7 +14,7 @@ import { adoptTime, monotonicMs } from '../../base/time/thread-time.js';
 import { type FrameReader, Router, type RouterMethod, type RouterState } from './router.js';
 
 /** The `workerData` of the thread. */
-export interface RouterRecord {
+export interface RouterWorkerData {
   readonly space: SpaceBuffers;
   readonly actor: ActorId;
   readonly seed: number | string;
@@ -44,13 +44,13 @@ export const phase = { starting: 0, idle: 1, called: 2, ended: 3 } as const;
 const oversleepMs = 0.08;
 
 export class RouterLoop {
-  readonly #record: RouterRecord;
+  readonly #record: RouterWorkerData;
   readonly #reader: FrameReader;
   readonly #space: Space;
   /** The router, or `undefined` while it runs in the application's thread. */
   #router: Router | undefined;
 
-  constructor(record: RouterRecord, reader: FrameReader) {
+  constructor(record: RouterWorkerData, reader: FrameReader) {
     adoptTime(record.time);
     this.#record = record;
     this.#reader = reader;
@@ -109,7 +109,7 @@ export class RouterLoop {
       actor,
       seed,
       nowMs: monotonicMs,
-      onRuleTurned: this.#report,
+      onRuleChange: this.#report,
     };
     this.#space.setHome(actor, actor);
     this.#router = new Router({ ...this.#reader, ...options }, state);

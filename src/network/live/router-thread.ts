@@ -13,7 +13,7 @@ import { RaftError } from '../../base/errors.js';
 import { exchangeFenced } from '../../base/memory/fences.js';
 import { timeToAdopt } from '../../base/time/thread-time.js';
 import type { RouterHost, RouterOptions, RouterState } from './router.js';
-import { phase, type RouterCall, type RouterRecord, word } from './router-loop.js';
+import { phase, type RouterCall, type RouterWorkerData, word } from './router-loop.js';
 
 export interface ThreadSpec {
   /** A module that runs a `RouterLoop`. */
@@ -42,7 +42,7 @@ export class RouterThread implements RouterHost {
     this.#options = options;
     const { space, actor, seed } = options;
     const calls = this.#calls.port2;
-    const workerData: RouterRecord = {
+    const workerData: RouterWorkerData = {
       space: space.buffers,
       actor,
       seed,
@@ -83,7 +83,7 @@ export class RouterThread implements RouterHost {
    * Whether a rule got past its `skip` or reached its `limit` since the last call. The router
    * thread wakes the supervisor when it sets this flag.
    */
-  takeRuleTurn(): boolean {
+  takeRuleChange(): boolean {
     return exchangeFenced(this.#words, word.hasRuleTurned, 0) === 1;
   }
 

@@ -52,7 +52,7 @@ export interface RouterOptions extends FrameReader {
   readonly seed: number | string;
   readonly nowMs: () => number;
   /** Called when a rule gets past its `skip` or reaches its `limit`. */
-  readonly onRuleTurned: () => void;
+  readonly onRuleChange: () => void;
   /** Called for each routed frame. For a delayed frame, the call precedes its delivery. */
   readonly onSeen?: (seen: SeenFrame) => void;
 }
@@ -122,7 +122,7 @@ export class Router {
   turn(): boolean {
     this.mailbox.drain(this.#route);
     this.mailbox.release();
-    this.#pump();
+    this.#forwardDue();
     return !this.mailbox.isDrained;
   }
 
@@ -210,9 +210,9 @@ export class Router {
     submitted.content = undefined;
     // Deliver an undelayed frame first. Otherwise an `onSeen` callback that cuts the link would
     // catch a frame that has already arrived.
-    if (arrivesAt === at) this.#pump();
+    if (arrivesAt === at) this.#forwardDue();
     onSeen?.({ frame: payload, at, arrivesAt });
-    if (this.dueMs <= at) this.#pump();
+    if (this.dueMs <= at) this.#forwardDue();
   };
 
   #isBetweenNodes({ source, destination }: RoutedFrame): boolean {
@@ -220,18 +220,18 @@ export class Router {
   }
 
   #onChange(): void {
-    if (this.#isRouting) this.#options.onRuleTurned();
-    this.#pump();
-    for (const link of this.#network.links()) this.#switch(link);
+    if (this.#isRouting) this.#options.onRuleChange();
+    this.#forwardDue();
+    for (const link of this.#network.links()) this.#updateLinkMode(link);
   }
 
   /** Makes a link routed if a fault or a waiting frame affects it, and express otherwise. */
-  #switch(link: Link): void {
+  #updateLinkMode(link: Link): void {
     this.#links.memoryOf(link)?.setRouted(!this.#network.isClean(link.source, link.destination));
   }
 
   /** Forwards the frames that are due. */
-  #pump(): void {
+  #forwardDue(): void {
     for (const [destination, queue] of this.#waiting) {
       const unsent = queue.findIndex((arrival) => !this.#send(arrival));
       if (unsent === -1) this.#waiting.delete(destination);
@@ -239,7 +239,7 @@ export class Router {
     }
     for (const arrival of this.#network.due(this.#options.nowMs())) {
       this.#deliver(arrival);
-      this.#switch(arrival.frame);
+      this.#updateLinkMode(arrival.frame);
     }
   }
 
