@@ -25,7 +25,7 @@ import {
 import type { Clock } from '../base/time/clock.js';
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
 import { recordKeyOf } from '../protocol/once-keys.js';
-import { printOf } from '../protocol/once-record.js';
+import { argumentsHashOf } from '../protocol/once-record.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';
 import { codecs } from './codec.js';
@@ -202,7 +202,7 @@ const onceTtlMs = 86_400_000;
 const fingerprint: Option<Uint8Array | undefined> = {
   expected: 'a value',
   default: undefined,
-  accept: (value) => printOf([codecs.balsa.encode(value)]),
+  accept: (value) => argumentsHashOf([codecs.balsa.encode(value)]),
 };
 
 export const idempotencyKey: Option<Omit<OnceKey, 'name' | 'key'> & { readonly key: string }> =

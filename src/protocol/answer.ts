@@ -136,14 +136,14 @@ export class ResponseWriter {
         this.#count += 1;
         return;
       }
-      this.#writeOut();
+      this.#writeCountedOutcomes();
     }
     this.#write(code, value, start, end);
   }
 
   /** Adds the same outcome for `count` commands. The outcome must not be `ok`. */
   repeat(code: Outcome, count: number): void {
-    if (this.#isPlain) this.#writeOut();
+    if (this.#isPlain) this.#writeCountedOutcomes();
     const end = this.#at + count * outcomeBytes;
     if (end > this.#bytes.length) this.#grow(end);
     const view = this.#view;
@@ -182,7 +182,7 @@ export class ResponseWriter {
    * Writes out the `ok` outcomes that were only counted so far, because the next outcome is
    * different.
    */
-  #writeOut(): void {
+  #writeCountedOutcomes(): void {
     const before = this.#count;
     this.#isPlain = false;
     this.#count = 0;

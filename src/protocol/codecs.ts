@@ -13,9 +13,9 @@ import { bufferOf } from './bytes.js';
 import { jsonToBytes } from './encoding/json-writer.js';
 import { checkValueSize } from './encoding/refusal.js';
 import {
-  attached,
   decodeValue,
   isValueTag,
+  requireAttached,
   unreadable,
   type Value,
   valueToBytes,
@@ -65,7 +65,7 @@ function encodeBytes(value: Value, valueBytesMax = Infinity): Uint8Array {
     throw invalidOption('value', found, "a Uint8Array, because the codec is 'bytes'");
   }
   checkValueSize({ byteLength: value.length, valueBytesMax });
-  return new Uint8Array(attached(value));
+  return new Uint8Array(requireAttached(value));
 }
 
 function decodeJson(bytes: Uint8Array): Value {

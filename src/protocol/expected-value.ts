@@ -6,7 +6,7 @@
  * fit into one batch, the command carries the SHA-256 hash of the expected value instead.
  */
 import { nodeCrypto } from '../base/runtime/builtins.js';
-import { isSameValue, presentBytesOf } from './value.js';
+import { canonicalBytesOf, isSameValue } from './value.js';
 
 /** The expected value, as encoded in a command. */
 export interface ExpectedValue {
@@ -23,7 +23,7 @@ export interface ExpectedValue {
 export function isExpected(stored: Uint8Array, expected: ExpectedValue): boolean {
   const { bytes, isHash, isOfBalsa } = expected;
   if (!isHash) return isOfBalsa ? isSameValue(stored, bytes) : Buffer.compare(stored, bytes) === 0;
-  return hashOf(isOfBalsa ? presentBytesOf(stored) : stored).equals(bytes);
+  return hashOf(isOfBalsa ? canonicalBytesOf(stored) : stored).equals(bytes);
 }
 
 export function hashOf(bytes: Uint8Array): Buffer {

@@ -66,14 +66,14 @@ const [colon, comma] = [0x3a, 0x2c];
 /** An upper bound for the length of a number as text. */
 const numberCharsMax = 32;
 
-/** A reusable buffer for the input of `printOf`. Longer inputs get their own buffer. */
+/** A reusable buffer for the input of `argumentsHashOf`. Longer inputs get their own buffer. */
 const shortParts = Buffer.allocUnsafeSlow(2 ** 12);
 
 /**
  * Hashes the arguments of a write, for the `print` field. Returns the first 16 bytes of a SHA-256
  * hash.
  */
-export function printOf(parts: readonly (Uint8Array | number | undefined)[]): Uint8Array {
+export function argumentsHashOf(parts: readonly (Uint8Array | number | undefined)[]): Uint8Array {
   let lengthMax = 0;
   for (const part of parts)
     lengthMax += numberCharsMax + (typeof part === 'object' ? part.length : 0);

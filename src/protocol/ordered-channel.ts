@@ -62,7 +62,7 @@ export class OrderedChannel {
    * The flags of a control frame that must be sent even if there is no data. 0 means a plain
    * acknowledgement.
    */
-  #owed: number | undefined;
+  #pendingFlags: number | undefined;
   /**
    * The position of the gap for which retransmission was requested. The next field counts the
    * frames received beyond it since then.
@@ -76,7 +76,9 @@ export class OrderedChannel {
 
   /** Whether `flush` has something to send. */
   get hasUnsent(): boolean {
-    return this.#owed !== undefined || this.#sent < this.#confirmed + this.#unconfirmed.length;
+    return (
+      this.#pendingFlags !== undefined || this.#sent < this.#confirmed + this.#unconfirmed.length
+    );
   }
 
   /**
@@ -98,7 +100,7 @@ export class OrderedChannel {
 
   /** Makes the next `flush` request an acknowledgement from the other end. */
   probe(): void {
-    this.#owe(flag.wantsAnswer);
+    this.#requireControlFrame(flag.wantsAnswer);
   }
 
   /** Sends as many pending frames as there is space for. */
@@ -109,10 +111,14 @@ export class OrderedChannel {
       if (!this.#send(frame)) return;
       this.#sent += 1;
       // Every frame carries an acknowledgement, so a separate one is no longer needed.
-      if (this.#owed === 0) this.#owed = undefined;
+      if (this.#pendingFlags === 0) this.#pendingFlags = undefined;
     }
-    if (this.#owed === undefined || !this.#send(this.#frame(this.#sent, this.#owed, 0))) return;
-    this.#owed = undefined;
+    if (
+      this.#pendingFlags === undefined ||
+      !this.#send(this.#frame(this.#sent, this.#pendingFlags, 0))
+    )
+      return;
+    this.#pendingFlags = undefined;
   }
 
   /**
@@ -124,7 +130,7 @@ export class OrderedChannel {
     const flags = bytes.readUInt32LE(start + 16);
     this.#confirm(bytes.readDoubleLE(start + 8));
     if (flags & flag.wantsRepeat) this.#sent = this.#confirmed;
-    if (flags & flag.wantsAnswer) this.#owe(0);
+    if (flags & flag.wantsAnswer) this.#requireControlFrame(0);
     // The retransmission request may itself have been lost, so repeat it after a probe or many more
     // frames.
     const isProbe = (flags & (flag.hasPart | flag.wantsRepeat)) === 0;
@@ -133,7 +139,7 @@ export class OrderedChannel {
     if (sequence > this.#received && this.#reportedGap !== this.#received) {
       this.#reportedGap = this.#received;
       this.#framesAfterGap = 0;
-      this.#owe(flag.wantsRepeat);
+      this.#requireControlFrame(flag.wantsRepeat);
     }
     if (sequence !== this.#received || (flags & flag.hasPart) === 0) return undefined;
     this.#received += 1;
@@ -155,8 +161,8 @@ export class OrderedChannel {
     this.#sent = Math.max(this.#sent, this.#confirmed);
   }
 
-  #owe(flags: number): void {
-    this.#owed = (this.#owed ?? 0) | flags;
+  #requireControlFrame(flags: number): void {
+    this.#pendingFlags = (this.#pendingFlags ?? 0) | flags;
   }
 
   #frame(sequence: number, flags: number, partBytes: number): Buffer {

@@ -75,7 +75,7 @@ export function* valuePieces(
   ...lists: readonly Iterable<Value>[]
 ): Generator<Uint8Array, undefined> {
   const piece = new PieceBuffer(valuesBytes);
-  for (const value of inTurn(lists)) {
+  for (const value of concatenated(lists)) {
     const byteLength = valueByteLength(value);
     const end = lengthBytes + roundUp(byteLength, 4);
     if (!piece.fits(end)) {
@@ -89,7 +89,7 @@ export function* valuePieces(
   yield piece.take();
 }
 
-function* inTurn(lists: readonly Iterable<Value>[]): Generator<Value> {
+function* concatenated(lists: readonly Iterable<Value>[]): Generator<Value> {
   for (const list of lists) yield* list;
 }
 
@@ -179,18 +179,18 @@ export class PieceCursor {
     }
     this.add(piece.subarray(start));
     read();
-    this.#settle();
+    this.#copyUnread();
   }
 
   /** Appends `piece` to the input. It is not copied if there are no unread bytes before it. */
   add(piece: Uint8Array): void {
     const own = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
-    this.#show(this.left === 0 ? own : this.#keep(own));
+    this.#setInput(this.left === 0 ? own : this.#keep(own));
   }
 
   /** Copies the unread bytes, because the caller is about to reuse the piece's memory. */
-  #settle(): void {
-    this.#show(this.#keep(Buffer.alloc(0)));
+  #copyUnread(): void {
+    this.#setInput(this.#keep(Buffer.alloc(0)));
   }
 
   /** Returns the unread bytes followed by `more`, in the cursor's own buffer. */
@@ -204,7 +204,7 @@ export class PieceCursor {
     return this.#kept.subarray(0, byteLength);
   }
 
-  #show(bytes: Buffer): void {
+  #setInput(bytes: Buffer): void {
     this.bytes = bytes;
     this.view = viewOf(bytes);
     this.at = 0;

@@ -115,13 +115,13 @@ export function encodeValue(
   }
   if (isCount(value) && at + countBytesMax <= end) return writeCount(value, target, at);
   if (isUint8Array(value)) {
-    const valueEnd = copyInto(attached(value), target, at + 1, end);
+    const valueEnd = copyInto(requireAttached(value), target, at + 1, end);
     if (valueEnd >= 0) target[at] = tagBytes;
     return valueEnd;
   }
   const encoded = EncodedValue.bytesOf(value);
   if (encoded) return copyInto(encoded, target, at, end);
-  const { bytes, at: length } = formOf(value, valueBytesMax);
+  const { bytes, at: length } = encodeToWriter(value, valueBytesMax);
   if (at + length > end) return -1;
   copyBytes({ bytes, start: 0, end: length }, target, at);
   return at + length;
@@ -136,8 +136,8 @@ export function valueByteLength(value: Value, valueBytesMax: number = Infinity):
   if (typeof value === 'string') {
     checkValueSize({ byteLength: 1 + value.length, valueBytesMax });
     byteLength = 1 + (isWellFormed(value) ? Buffer.byteLength(value) : value.length * 2);
-  } else if (isUint8Array(value)) byteLength = 1 + attached(value).length;
-  else byteLength = EncodedValue.bytesOf(value)?.length ?? formOf(value, valueBytesMax).at;
+  } else if (isUint8Array(value)) byteLength = 1 + requireAttached(value).length;
+  else byteLength = EncodedValue.bytesOf(value)?.length ?? encodeToWriter(value, valueBytesMax).at;
   checkValueSize({ byteLength, valueBytesMax });
   return byteLength;
 }
@@ -159,7 +159,7 @@ export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Bu
     encodeValue(value, bytes, 0);
     return bytes;
   }
-  const { bytes, at } = formOf(value, valueBytesMax);
+  const { bytes, at } = encodeToWriter(value, valueBytesMax);
   return bufferCopyOf({ bytes, start: 0, end: at });
 }
 
@@ -239,7 +239,7 @@ export function isSameValue(stored: Uint8Array, expected: Uint8Array): boolean {
   // This check also limits a node's work in proportion to the length of the command.
   const lengthMax = stored[0] === tagV8 ? v8BytesPerByteMax * expected.length : expected.length;
   if (stored.length > lengthMax) return false;
-  const present = presentBytesOf(stored);
+  const present = canonicalBytesOf(stored);
   return present !== stored && Buffer.compare(present, expected) === 0;
 }
 
@@ -253,7 +253,7 @@ const v8BytesPerByteMax = 16;
  * Re-encodes a stored value as this release would write it. Returns `stored` itself if it is
  * already current or cannot be decoded.
  */
-export function presentBytesOf(stored: Uint8Array): Uint8Array {
+export function canonicalBytesOf(stored: Uint8Array): Uint8Array {
   const tag = stored[0];
   if (tag !== tagV8 && !(tag === tagPlain && mayHaveOtherNaN(bufferOf(stored)))) return stored;
   const source = new ByteReader(bufferOf(stored), 1, stored.length);
@@ -332,7 +332,7 @@ function copyInto(bytes: Uint8Array, target: Buffer, at: number, end: number): n
  * Returns `bytes`, or throws if their buffer is detached, in which case they would appear to be
  * empty.
  */
-export function attached(bytes: Uint8Array): Uint8Array {
+export function requireAttached(bytes: Uint8Array): Uint8Array {
   try {
     return bytes.length > 0 ? bytes : bytesOfView(bytes);
   } catch (cause) {
@@ -344,9 +344,9 @@ export function attached(bytes: Uint8Array): Uint8Array {
  * Encodes any value other than a string or bytes, including its tag. The result is valid until the
  * next call.
  */
-function formOf(value: Value, valueBytesMax: number): ByteWriter {
+function encodeToWriter(value: Value, valueBytesMax: number): ByteWriter {
   const out = ByteWriter.take(Math.min(valueBytesMax, anyValueBytesMax));
-  if (!triesPlain(out, value)) {
+  if (!tryWritePlain(out, value)) {
     writeStructured(out, value);
     checkValueSize({ byteLength: out.at, valueBytesMax });
   }
@@ -354,7 +354,7 @@ function formOf(value: Value, valueBytesMax: number): ByteWriter {
   return out;
 }
 
-function triesPlain(out: ByteWriter, value: Value): boolean {
+function tryWritePlain(out: ByteWriter, value: Value): boolean {
   try {
     out.uint8(tagPlain);
     return writePlain(out, value);

@@ -6,7 +6,7 @@ import { checkedKeyText, keyBytes, keyText } from '../../src/api/key-range.js';
 import { codecs } from '../../src/protocol/codecs.js';
 import { ByteReader } from '../../src/protocol/encoding/byte-reader.js';
 import { readPlain } from '../../src/protocol/encoding/plain-reader.js';
-import { printOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.js';
+import { argumentsHashOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.js';
 import { utf8Of } from '../../src/protocol/text.js';
 import { countAt, decodeValue, encodeValue, valueToBytes } from '../../src/protocol/value.js';
 import { propertySeed } from '../support/seeds.js';
@@ -92,18 +92,23 @@ test('a print is the beginning of the SHA-256 hash of its parts, however long th
     const part = Buffer.alloc(length, 0xe9);
     const whole = createHash('sha256').update(`-1.5,${length}:`).update(part).update('undefined,');
 
-    t.deepEqual(printOf([-1.5, part, undefined]), whole.digest().subarray(0, 16));
+    t.deepEqual(argumentsHashOf([-1.5, part, undefined]), whole.digest().subarray(0, 16));
   }
 });
 
 test('the records of successes are those of the general encoding, and share no memory', (t) => {
-  const records = [undefined, printOf([0])].flatMap((fingerprint) =>
+  const records = [undefined, argumentsHashOf([0])].flatMap((fingerprint) =>
     [1, 2].flatMap((serial) =>
       [
         { method: 'set', result: { succeeded: true } },
         { method: 'increment', result: { succeeded: true, total: 0 } },
       ].map(({ method, result }) => {
-        return { method, print: printOf([serial]), ...(fingerprint && { fingerprint }), result };
+        return {
+          method,
+          print: argumentsHashOf([serial]),
+          ...(fingerprint && { fingerprint }),
+          result,
+        };
       }),
     ),
   );

@@ -9,9 +9,9 @@
 import { RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import {
+  argumentsHashOf,
   leavesKeyFree,
   type OnceRecord,
-  printOf,
   recordIn,
   storedSuccess,
   valueOfRecord,
@@ -38,7 +38,8 @@ export class IdempotentCall {
   constructor(once: OnceKey, write: Write | Uncompared = 'transaction') {
     this.once = once;
     this.#method = typeof write === 'string' ? write : write.method;
-    this.#argumentsHash = typeof write === 'string' ? undefined : printOf(argumentsOf(write));
+    this.#argumentsHash =
+      typeof write === 'string' ? undefined : argumentsHashOf(argumentsOf(write));
   }
 
   recordOf<Result>(result: Result): OnceRecord<Result> {

@@ -123,7 +123,7 @@ function writeProperties(out: ByteWriter, object: object, parents: object[]): vo
 
 function writeString(out: ByteWriter, text: string): void {
   out.reserve(text.length + 2);
-  if (text.length > loopCharsMax || !triesUnescaped(out, text))
+  if (text.length > loopCharsMax || !tryWriteUnescaped(out, text))
     writeText(out, JSON.stringify(text));
 }
 
@@ -131,7 +131,7 @@ function writeString(out: ByteWriter, text: string): void {
  * Writes a quoted string if it is ASCII and needs no escaping, and otherwise returns false. The
  * caller must have reserved the space.
  */
-function triesUnescaped(out: ByteWriter, text: string): boolean {
+function tryWriteUnescaped(out: ByteWriter, text: string): boolean {
   const { bytes } = out;
   let { at } = out;
   bytes[at++] = quote;

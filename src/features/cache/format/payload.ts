@@ -11,7 +11,7 @@ import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';
 import { isWellFormed } from '../../../protocol/text.js';
-import { attached, decodeValue, valueToBytes } from '../../../protocol/value.js';
+import { decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.js';
 import { applyToJson, customToJsonOf, type ToJsonOptions } from './to-json.js';
 
 /**
@@ -67,7 +67,7 @@ function packSimple(value: Value, valueBytesMax: number): Packed | undefined {
     checkValueSize({ byteLength: value.length, valueBytesMax });
     // Store an empty array as an empty string. Paired with empty bytes, the record's header would
     // take twice as much space in the codec.
-    const payload = attached(value).length === 0 ? '' : Buffer.from(value);
+    const payload = requireAttached(value).length === 0 ? '' : Buffer.from(value);
     return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload, isLossless: true };
   }
   // Prefer JSON, because native parsing is fast enough to offset the rest of the cost of a hit.
