@@ -27,9 +27,9 @@ import { CommitCapacity, noReserve } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints, raiseHintsWithin } from './groups/hints.js';
 import type { JobStore, WorkerRecord } from './job-store.js';
-import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
+import { candidatePathsOf, generatedId, groupSuffixOf, rankOf, successorPath } from './keys.js';
 import type { JobRecord, SizedBody } from './records.js';
-import { ignoredBy, isOld } from './rules.js';
+import { isLegacyWorker, legacyWorkerError } from './rules.js';
 import type { AddResult } from './types.js';
 import { initialStateOf, JobWriter } from './writer.js';
 
@@ -41,14 +41,14 @@ export interface NewJob extends SizedBody {
 }
 
 /** Jobs of one call that are committed together. A job with a user-supplied id is always alone. */
-interface Part {
+interface Chunk {
   readonly jobs: readonly NewJob[];
   readonly operations: number;
   readonly bytes: number;
 }
 
 /** A chunk of jobs that is waiting for its commit. */
-interface Pending extends Part {
+interface PendingChunk extends Chunk {
   /**
    * The signal of the call. It is never passed to the store, because other calls share the commit.
    */
@@ -63,36 +63,36 @@ interface Pending extends Part {
 }
 
 /** What is read before jobs are written: the queue's position, and a live 0.4.0 worker, if any. */
-interface Sight {
+interface PositionRead {
   readonly position: number;
   readonly oldWorker?: WorkerRecord | undefined;
 }
 
 /** Estimated overhead of a new job in addition to its data, both in a commit and in memory. */
-const jobBytes = 400;
+const jobOverheadBytes = 400;
 
 /** Estimated memory overhead of a waiting call, in addition to its jobs. */
-const callBytes = 1_000;
+const callOverheadBytes = 1_000;
 
 export class Adder {
   readonly #jobStore: JobStore;
   readonly #token = newToken();
   #serial = 0;
-  readonly #waiting = new Set<Pending>();
+  readonly #waiting = new Set<PendingChunk>();
   /** The commit in flight, if any. */
   #committing: Promise<AtomicResult> | undefined;
   #waitingBytes = 0;
   #isSending = false;
   #lastRead: Promise<unknown> = Promise.resolve();
-  #nextRead: Promise<Sight> | undefined;
-  #begunReads = 0;
+  #nextRead: Promise<PositionRead> | undefined;
+  #startedReads = 0;
   /** The `staleReads` of the most recent call. */
   #lastStaleReads = 0;
   /**
    * Whether this handle has used a feature that a 0.4.0 worker would ignore. From then on, each
    * position read also lists the workers.
    */
-  #hasRules = false;
+  #usesNewerFeatures = false;
   #lastGroup = { group: '', suffix: '' };
 
   constructor(jobStore: JobStore) {
@@ -110,22 +110,22 @@ export class Adder {
     call: Call,
   ): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
-    const rule = jobs[0] && ruleOf(jobs[0]);
+    const feature = jobs[0] && newerFeatureOf(jobs[0]);
     if (tx) return await this.#addWithin(tx, jobs, call);
     // The commit detects duplicates by the key `id/ID`, but a job with a generated id may not have
     // that key. An id that looks generated therefore needs an explicit lookup.
-    if (id !== undefined && pathsOf(id).length > 0) {
+    if (id !== undefined && candidatePathsOf(id).length > 0) {
       if (await this.#jobStore.boundTo(call).find(id)) return [{ id, added: false }];
     }
-    if (rule) this.#hasRules = true;
+    if (feature) this.#usesNewerFeatures = true;
     call.signal?.throwIfAborted();
     const { waitingBytesMax } = this.#jobStore.limits;
     if (this.#waitingBytes > waitingBytesMax) throw overloaded(waitingBytesMax);
-    const parts = Array.from(this.#partsOf(jobs), (part) =>
-      call.track(this.#send(part, call.signal)),
+    const chunks = Array.from(this.#chunksOf(jobs), (chunk) =>
+      call.track(this.#send(chunk, call.signal)),
     );
     // Return the promise without `await`, so that a burst of calls keeps no async frames alive.
-    return jobs.length === 1 ? (parts[0] as Promise<AddResult[]>) : joined(parts);
+    return jobs.length === 1 ? (chunks[0] as Promise<AddResult[]>) : joinResults(chunks);
   }
 
   /**
@@ -150,12 +150,12 @@ export class Adder {
   }
 
   /**
-   * Reads the position for new jobs. Throws `RAFT_OLD_WORKER` if a live worker would ignore `rule`.
+   * Reads the position for new jobs. Throws `RAFT_OLD_WORKER` if a live worker would ignore `feature`.
    */
-  async positionFor(rule: string | undefined): Promise<number> {
-    if (rule) this.#hasRules = true;
+  async positionFor(feature: string | undefined): Promise<number> {
+    if (feature) this.#usesNewerFeatures = true;
     const { position, oldWorker } = await this.#readPosition();
-    if (rule && oldWorker) throw ignoredBy(this.#jobStore, oldWorker, rule);
+    if (feature && oldWorker) throw legacyWorkerError(this.#jobStore, oldWorker, feature);
     return position;
   }
 
@@ -163,7 +163,7 @@ export class Adder {
    * Raises the priority hint (`groups/hints.ts`) to cover those of the jobs that belong to a group.
    * Must be called before the jobs are committed.
    */
-  async hint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
+  async raisePriorityHint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
     const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
     const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
     if (tx) await raiseHintsWithin(tx, this.#jobStore, { priority });
@@ -172,7 +172,7 @@ export class Adder {
 
   #suffixOf(group: string | undefined): string {
     if (group === undefined) return '';
-    if (group !== this.#lastGroup.group) this.#lastGroup = { group, suffix: suffixOf(group) };
+    if (group !== this.#lastGroup.group) this.#lastGroup = { group, suffix: groupSuffixOf(group) };
     return this.#lastGroup.suffix;
   }
 
@@ -188,8 +188,8 @@ export class Adder {
     const { signal } = call;
     const id = jobs[0]?.fields.id;
     checkOwn(this.#jobStore.traits, tx, 'openQueue');
-    const position = await this.positionFor(jobs[0] && ruleOf(jobs[0]));
-    if (this.#hasRules) await this.hint(jobs, tx);
+    const position = await this.positionFor(jobs[0] && newerFeatureOf(jobs[0]));
+    if (this.#usesNewerFeatures) await this.raisePriorityHint(jobs, tx);
     // After an abort, the caller has been told that nothing was added and may still commit its
     // transaction, so nothing may be written.
     signal?.throwIfAborted();
@@ -209,10 +209,10 @@ export class Adder {
    * Reads the position, sharing the read with other callers until it starts. Reads run one at a
    * time, so a later call never gets a lower position.
    */
-  #readPosition(): Promise<Sight> {
+  #readPosition(): Promise<PositionRead> {
     this.#nextRead ??= this.#lastRead.then(() => {
       const read = this.#read();
-      this.#begunReads += 1;
+      this.#startedReads += 1;
       this.#nextRead = undefined;
       this.#lastRead = read.catch(() => {});
       return read;
@@ -220,44 +220,44 @@ export class Adder {
     return this.#nextRead;
   }
 
-  async #read(): Promise<Sight> {
+  async #read(): Promise<PositionRead> {
     const reading = this.#jobStore.counters.position();
-    if (!this.#hasRules) return { position: await reading };
+    if (!this.#usesNewerFeatures) return { position: await reading };
     const [position, workers] = await Promise.all([reading, this.#jobStore.workers()]);
-    return { position, oldWorker: workers.find(isOld) };
+    return { position, oldWorker: workers.find(isLegacyWorker) };
   }
 
-  *#partsOf(jobs: readonly NewJob[]): Generator<Part> {
+  *#chunksOf(jobs: readonly NewJob[]): Generator<Chunk> {
     for (let start = 0; start < jobs.length; ) {
       const capacity = new CommitCapacity(this.#jobStore);
       let [end, operations, bytes] = [start, 0, 0];
       for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {
         const keys = job.fields.id === undefined && !job.body.keepMs ? 1 : 2;
-        if (!capacity.take(keys, job.bytes + jobBytes)) break;
+        if (!capacity.take(keys, job.bytes + jobOverheadBytes)) break;
         operations += keys;
-        bytes += job.bytes + jobBytes;
+        bytes += job.bytes + jobOverheadBytes;
       }
       yield { jobs: jobs.slice(start, end), operations, bytes };
       start = end;
     }
   }
 
-  #send({ jobs, operations, bytes }: Part, signal: AbortSignal | undefined): Promise<AddResult[]> {
-    this.#waitingBytes += bytes + callBytes;
+  #send({ jobs, operations, bytes }: Chunk, signal: AbortSignal | undefined): Promise<AddResult[]> {
+    this.#waitingBytes += bytes + callOverheadBytes;
     let listener: Disposable | undefined;
     const sent = new Promise<AddResult[]>((resolve, reject) => {
-      const part = {
+      const chunk = {
         jobs,
         operations,
         bytes,
         signal,
-        staleReads: this.#begunReads,
+        staleReads: this.#startedReads,
         resolve,
         reject,
       };
-      this.#waiting.add(part);
-      this.#lastStaleReads = part.staleReads;
-      listener = signal && onAbort(signal, () => this.#giveUp(part, signal.reason));
+      this.#waiting.add(chunk);
+      this.#lastStaleReads = chunk.staleReads;
+      listener = signal && onAbort(signal, () => this.#abortChunk(chunk, signal.reason));
       if (!this.#isSending) void this.#sendAll();
     });
     return signal ? sent.finally(() => listener?.[Symbol.dispose]()) : sent;
@@ -267,16 +267,16 @@ export class Adder {
    * Rejects the chunk of an aborted call. If the chunk is still waiting, it is never sent.
    * Otherwise its commit continues, still ahead of later chunks, and the outcome is `unknown`.
    */
-  #giveUp(part: Pending, reason: unknown): void {
+  #abortChunk(chunk: PendingChunk, reason: unknown): void {
     const commit = this.#committing;
-    if (this.#leave(part) || commit === undefined) part.reject(failureOf(reason, 'rejected'));
-    else part.reject(failureOf(reason, 'unknown', () => settledBy(commit)));
+    if (this.#dequeue(chunk) || commit === undefined) chunk.reject(failureOf(reason, 'rejected'));
+    else chunk.reject(failureOf(reason, 'unknown', () => settledBy(commit)));
   }
 
   /** Removes a chunk from the waiting set, and returns whether it was there. */
-  #leave(part: Pending): boolean {
-    const wasWaiting = this.#waiting.delete(part);
-    if (wasWaiting) this.#waitingBytes -= part.bytes + callBytes;
+  #dequeue(chunk: PendingChunk): boolean {
+    const wasWaiting = this.#waiting.delete(chunk);
+    if (wasWaiting) this.#waitingBytes -= chunk.bytes + callOverheadBytes;
     return wasWaiting;
   }
 
@@ -287,19 +287,20 @@ export class Adder {
   async #sendAll(): Promise<void> {
     this.#isSending = true;
     while (this.#waiting.size > 0) {
-      let calls: Pending[] = [];
+      let calls: PendingChunk[] = [];
       try {
-        let read = this.#begunReads + 1;
-        let sight = await this.#readPosition();
+        let read = this.#startedReads + 1;
+        let positionRead = await this.#readPosition();
         // More calls arrived during the read. A second read is cheaper than a separate commit for
         // them.
         if (this.#lastStaleReads >= read) {
-          read = this.#begunReads + 1;
-          sight = await this.#readPosition();
+          read = this.#startedReads + 1;
+          positionRead = await this.#readPosition();
         }
-        calls = this.#takeCalls(read, sight);
-        if (this.#hasRules) await this.hint(calls.flatMap(({ jobs }) => jobs.slice(0, 1)));
-        while (calls.length > 0) calls = await this.#commit(calls, sight.position);
+        calls = this.#takeCalls(read, positionRead);
+        if (this.#usesNewerFeatures)
+          await this.raisePriorityHint(calls.flatMap(({ jobs }) => jobs.slice(0, 1)));
+        while (calls.length > 0) calls = await this.#commit(calls, positionRead.position);
       } catch (error) {
         for (const { reject } of calls) reject(error);
         // Reject the waiting calls too. Each of them would either run into the same timeout, or
@@ -318,15 +319,15 @@ export class Adder {
    * Dequeues as many chunks as fit into one commit, from the calls that were made before position
    * read number `read` started. Rejects those that need a feature that `oldWorker` would ignore.
    */
-  #takeCalls(read: number, { oldWorker }: Sight): Pending[] {
+  #takeCalls(read: number, { oldWorker }: PositionRead): PendingChunk[] {
     const capacity = new CommitCapacity(this.#jobStore);
-    const calls: Pending[] = [];
-    for (const part of this.#waiting) {
-      if (part.staleReads >= read || !capacity.take(part.operations, part.bytes)) break;
-      this.#leave(part);
-      const rule = oldWorker && ruleOf(part.jobs[0] as NewJob);
-      if (rule) part.reject(ignoredBy(this.#jobStore, oldWorker, rule));
-      else calls.push(part);
+    const calls: PendingChunk[] = [];
+    for (const chunk of this.#waiting) {
+      if (chunk.staleReads >= read || !capacity.take(chunk.operations, chunk.bytes)) break;
+      this.#dequeue(chunk);
+      const feature = oldWorker && newerFeatureOf(chunk.jobs[0] as NewJob);
+      if (feature) chunk.reject(legacyWorkerError(this.#jobStore, oldWorker, feature));
+      else calls.push(chunk);
     }
     return calls;
   }
@@ -336,8 +337,8 @@ export class Adder {
    * fails: that call resolves with `added: false`, and the other chunks are returned to be sent
    * again.
    */
-  async #commit(parts: readonly Pending[], position: number): Promise<Pending[]> {
-    const calls = parts.filter(({ signal }) => !signal?.aborted);
+  async #commit(chunks: readonly PendingChunk[], position: number): Promise<PendingChunk[]> {
+    const calls = chunks.filter(({ signal }) => !signal?.aborted);
     if (calls.length === 0) return [];
     const { store, prefix } = this.#jobStore;
     const write = store.atomic();
@@ -348,7 +349,7 @@ export class Adder {
       if (id !== undefined && ids.has(id)) return [{ id, added: false }];
       if (id !== undefined) {
         ids.add(id);
-        write.check({ key: `${prefix}id/${id}` }).check({ key: prefix + nextPath + id });
+        write.check({ key: `${prefix}id/${id}` }).check({ key: prefix + successorPath + id });
       }
       return jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
     });
@@ -367,7 +368,7 @@ export class Adder {
 }
 
 /** Returns the name of an option of this job that a 0.4.0 worker would ignore, if it has one. */
-export function ruleOf({ body }: Pick<NewJob, 'body'>): string | undefined {
+export function newerFeatureOf({ body }: Pick<NewJob, 'body'>): string | undefined {
   if (body.group !== undefined) return 'group';
   return body.keepMs ? 'keepMs' : undefined;
 }
@@ -378,11 +379,11 @@ function overloaded(waitingBytesMax: number): RaftError {
 }
 
 /** Concatenates the results of a call's chunks. If one chunk fails, so do all later ones. */
-async function joined(sent: readonly Promise<AddResult[]>[]): Promise<AddResult[]> {
-  const parts = await allSettled(sent);
-  const results = parts.flatMap((part) => (part.status === 'fulfilled' ? part.value : []));
-  const failure = parts.find((part) => part.status === 'rejected');
-  if (failure) throw withCount(failure.reason, results.length);
+async function joinResults(sent: readonly Promise<AddResult[]>[]): Promise<AddResult[]> {
+  const chunks = await allSettled(sent);
+  const results = chunks.flatMap((chunk) => (chunk.status === 'fulfilled' ? chunk.value : []));
+  const failure = chunks.find((chunk) => chunk.status === 'rejected');
+  if (failure) throw withAddedCount(failure.reason, results.length);
   return results;
 }
 
@@ -391,7 +392,7 @@ async function joined(sent: readonly Promise<AddResult[]>[]): Promise<AddResult[
  * retrying the call would add its jobs twice, so the outcome becomes `unknown` instead of
  * `rejected`.
  */
-function withCount(error: unknown, addedCount: number): unknown {
+function withAddedCount(error: unknown, addedCount: number): unknown {
   if (!isRaftError(error)) return error;
   const { code, message, details } = error;
   if (addedCount === 0) {

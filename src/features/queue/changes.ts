@@ -2,7 +2,7 @@
  * The job queue's state transitions, and the code that commits them in batches.
  *
  * A `Change` pairs a job, as it was read, with its next state and record. Functions such as
- * `afterFailure`, `afterSnooze` and `afterLoss` only compute changes. `batchOf` packs as many
+ * `afterFailure`, `afterSnooze` and `afterWorkerLoss` only compute changes. `batchOf` packs as many
  * changes as fit into one atomic write, which is conditional on the jobs being unmodified, and
  * `commitAll` commits such batches until all changes are stored.
  *
@@ -14,20 +14,20 @@
 import type { BalsaAtomic } from '../../api/balsa-store.js';
 import { isRaftError } from '../../base/errors.js';
 import { nowMs, random } from '../shared/ambient.js';
-import { departureOf } from './counters.js';
+import { departureCounterOf } from './counters.js';
 import type { Check, JobStore, StoredJob } from './job-store.js';
-import { groupIn, nextPath } from './keys.js';
+import { groupIn, successorPath } from './keys.js';
 import { observedCommit } from './observed.js';
-import { brief, hasRun, headBytes, type JobRecord, without } from './records.js';
+import { hasRun, type JobRecord, recordOverheadBytes, shortenError, without } from './records.js';
 import { isReplacedBy } from './succession.js';
 import type { JobError } from './types.js';
 import {
   type Change,
-  hasTurn,
+  holdsGroup,
   initialStateOf,
+  isRepeatableLastAttempt,
   JobWriter,
-  keepsTurn,
-  mayBeSpared,
+  keepsGroup,
   operationsOf,
   type Target,
 } from './writer.js';
@@ -36,7 +36,7 @@ import {
  * Operations set aside in each commit for keys that its jobs share: one per counter, one for the
  * groups' change marker, and one for the key of a worker or schedule.
  */
-const otherOperations = 8;
+const sharedOperations = 8;
 
 /**
  * Commit options for claims, leases and other small or temporary growth. Such a commit can use all
@@ -48,7 +48,7 @@ export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 1
  * Commit options for permanent growth. The store denies the third part of its reserved space to
  * calls that request more than 512 KiB.
  */
-export const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
+export const permanentReserve: typeof reserve = { reserveBytes: 2 ** 20 };
 
 /** Commit options for a commit that a full store accepts only if it does not grow the store. */
 export const noReserve: typeof reserve = { reserveBytes: 0 };
@@ -56,12 +56,12 @@ export const noReserve: typeof reserve = { reserveBytes: 0 };
 const backoffMsMax = 86_400_000;
 
 /**
- * How `afterLoss` spreads out jobs that lost a worker before: the maximum gap between two jobs, and
+ * How `afterWorkerLoss` spreads out jobs that lost a worker before: the maximum gap between two jobs, and
  * the maximum delay across all of them.
  */
-const suspectMs = { gap: 1_000, all: 10_000 } as const;
+const staggerMs = { gap: 1_000, all: 10_000 } as const;
 
-export const workerLost: JobError = {
+export const workerLostError: JobError = {
   name: 'RaftError',
   code: 'RAFT_LEASE_ENDED',
   message: 'the worker of this attempt has died, or has lost its lease',
@@ -74,7 +74,7 @@ export class CommitCapacity {
   #isEmpty = true;
 
   constructor({ traits, limits, records }: JobStore) {
-    this.operations = Math.min(traits.operationsMax, limits.commitOperationsMax) - otherOperations;
+    this.operations = Math.min(traits.operationsMax, limits.commitOperationsMax) - sharedOperations;
     this.#bytes = Math.min(limits.commitBytesMax, records.bytesMax);
   }
 
@@ -126,7 +126,7 @@ export function isFailure({ job, to }: Change): boolean {
  * Whether a change takes up space permanently. A job's first failure or snooze adds fields and a
  * key for its id, a kept job gets a TTL, and a final failure may store a longer error.
  */
-export function grows({ job, to }: Change): boolean {
+export function growsPermanently({ job, to }: Change): boolean {
   if (to === undefined) return false;
   if (to.state === 'completed') return true;
   if (!hasRun(job.record)) return hasRun(to.record);
@@ -142,12 +142,12 @@ function errorLengthOf({ error }: JobRecord): number {
  * changes grow the store permanently.
  */
 export function reserveFor({ count, bytes }: Batch, changes: readonly Change[]): typeof reserve {
-  return bytes > 0 && changes.slice(0, count).some(grows) ? lastingReserve : reserve;
+  return bytes > 0 && changes.slice(0, count).some(growsPermanently) ? permanentReserve : reserve;
 }
 
 /** Whether a change puts an active job back into the queue. */
 function requeuesActiveJob({ job, to }: Change): boolean {
-  return job.state === 'active' && (to?.state === 'blocked' || keepsTurn(to));
+  return job.state === 'active' && (to?.state === 'blocked' || keepsGroup(to));
 }
 
 /**
@@ -158,17 +158,17 @@ function requeuesActiveJob({ job, to }: Change): boolean {
  * over. Resolves to a function that turns the change of a replaced job into a removal. For any
  * other change, the function sets the `nextRevision` that the commit has to check.
  */
-export async function readReplaced(
+export async function checkSuccessors(
   jobStore: JobStore,
   changes: readonly Change[],
 ): Promise<<C extends Change>(change: C) => C> {
   const again = changes.filter(requeuesActiveJob);
-  const keys = again.map(({ job }) => jobStore.prefix + nextPath + job.id);
+  const keys = again.map(({ job }) => jobStore.prefix + successorPath + job.id);
   const successors = keys.length > 0 ? await jobStore.store.getMany(keys) : [];
   const reads = again
     .filter((_, at) => successors[at] !== undefined)
     .map(async (change) => {
-      const { value, revision } = await jobStore.read<string>(nextPath + change.job.id);
+      const { value, revision } = await jobStore.read<string>(successorPath + change.job.id);
       const isReplaced = isReplacedBy(change.job, value ? await jobStore.at(value) : undefined);
       return [change, isReplaced ? { to: undefined } : { nextRevision: revision }] as const;
     });
@@ -192,14 +192,15 @@ export function batchOf(
   for (const fence of fences ?? []) write.check(fence);
   let [count, bytes] = [0, 0];
   for (const wanted of changes) {
-    const { change, size } = fitted(jobStore, wanted);
+    const { change, size } = shrinkToFit(jobStore, wanted);
     const isTooLarge = size > jobStore.records.bytesMax;
-    if (!capacity.take(isTooLarge ? Infinity : operationsOf(change), size + headBytes)) break;
+    if (!capacity.take(isTooLarge ? Infinity : operationsOf(change), size + recordOverheadBytes))
+      break;
     count += 1;
     bytes += size;
     if (!fences || !change.isOwned) write.check(change.job);
     if (requeuesActiveJob(change)) {
-      const key = jobStore.prefix + nextPath + change.job.id;
+      const key = jobStore.prefix + successorPath + change.job.id;
       write.check({ key, revision: change.nextRevision ?? 0 });
     }
     writeChange({ jobStore, write, writer }, change, size);
@@ -251,8 +252,8 @@ export async function commitAll(
     const batch = batchOf(jobStore, rest.slice(0, limit));
     const { write, count } = batch;
     complete?.(batch, count === rest.length);
-    const share = options ?? reserveFor(batch, rest);
-    const commit = observedCommit(jobStore, { changes: rest, count }, write.commit(share));
+    const commitOptions = options ?? reserveFor(batch, rest);
+    const commit = observedCommit(jobStore, { changes: rest, count }, write.commit(commitOptions));
     try {
       if (!(await commit).succeeded) return false;
     } catch (error) {
@@ -276,7 +277,7 @@ export async function trimFailed(
   jobs: readonly StoredJob[],
   departures: readonly Check[],
 ): Promise<boolean> {
-  const own = jobStore.counters.keyOf(departureOf('failed'));
+  const own = jobStore.counters.keyOf(departureCounterOf('failed'));
   let checks = [...departures];
   for (let rest = jobs.map((job) => ({ job })); rest.length > 0; ) {
     const { write, count } = batchOf(jobStore, rest, { fences: checks });
@@ -293,13 +294,13 @@ export async function trimFailed(
  * otherwise `waiting`.
  */
 export function dueStateOf(job: StoredJob): 'waiting' | 'blocked' {
-  return hasTurn(job) ? 'waiting' : initialStateOf(job.rank);
+  return holdsGroup(job) ? 'waiting' : initialStateOf(job.rank);
 }
 
 /**
  * Moves a job to `state` with its record unchanged, so that the change does not grow a full store.
  */
-export function passed(job: StoredJob, state: Target['state']): Change {
+export function movedAsIs(job: StoredJob, state: Target['state']): Change {
   return { job, to: { state, record: job.record } };
 }
 
@@ -340,7 +341,7 @@ export function afterFailure(
   const counted = { ...record, attempts: (record.attempts ?? 0) + 1 };
   if (counted.attempts >= record.attemptsMax || pauseMs === Infinity)
     return moved(job, 'failed', { ...counted, error });
-  const next = { ...counted, error: brief(error), dueAt: nowMs() + pauseMs };
+  const next = { ...counted, error: shortenError(error), dueAt: nowMs() + pauseMs };
   return moved(job, pauseMs > 0 ? 'delayed' : 'waiting', next);
 }
 
@@ -371,9 +372,12 @@ export function backoffOf({ attempts = 0, backoffMs }: JobRecord): number {
  * `alone` (`worker/isolation.ts`) or the job allows fewer than three attempts. Jobs that lost a
  * worker before get staggered due times, so that the poison job is likely to run alone next time.
  */
-export function afterLoss(jobs: readonly StoredJob[], alone: StoredJob | undefined): Change[] {
+export function afterWorkerLoss(
+  jobs: readonly StoredJob[],
+  alone: StoredJob | undefined,
+): Change[] {
   const suspects = jobs.filter(({ record }) => record.losses);
-  const gapMs = Math.ceil(Math.min(suspectMs.gap, suspectMs.all / suspects.length));
+  const gapMs = Math.ceil(Math.min(staggerMs.gap, staggerMs.all / suspects.length));
   return jobs.map((job) => {
     const before = without(job.record, 'progress');
     // Another job ran alone and is the culprit. This job was only waiting for it, so no loss is
@@ -381,9 +385,9 @@ export function afterLoss(jobs: readonly StoredJob[], alone: StoredJob | undefin
     if (alone && alone !== job && before.isSpared)
       return moved(job, 'waiting', without(before, 'isSpared'));
     const record = { ...before, losses: (before.losses ?? 0) + 1 };
-    if (alone !== job && mayBeSpared(record))
+    if (alone !== job && isRepeatableLastAttempt(record))
       return moved(job, 'waiting', { ...record, isSpared: true });
-    return afterFailure(job, record, workerLost, Math.max(0, suspects.indexOf(job)) * gapMs);
+    return afterFailure(job, record, workerLostError, Math.max(0, suspects.indexOf(job)) * gapMs);
   });
 }
 
@@ -392,7 +396,10 @@ export function afterLoss(jobs: readonly StoredJob[], alone: StoredJob | undefin
  * record's size. In order, it drops the progress, shortens the error, drops the data of a completed
  * job, and empties the error. The record may still be too large after that.
  */
-export function fitted({ records }: JobStore, change: Change): { change: Change; size: number } {
+export function shrinkToFit(
+  { records }: JobStore,
+  change: Change,
+): { change: Change; size: number } {
   const { to } = change;
   if (to === undefined) return { change, size: 0 };
   let { record } = to;
@@ -401,7 +408,7 @@ export function fitted({ records }: JobStore, change: Change): { change: Change;
   const { error } = record;
   const cuts: ((record: JobRecord) => JobRecord)[] = [
     (one) => without(one, 'progress'),
-    (one) => (error ? { ...one, error: brief(error) } : one),
+    (one) => (error ? { ...one, error: shortenError(error) } : one),
     (one) => (to.state === 'completed' ? without(one, 'data') : one),
     (one) => (error ? { ...one, error: { name: 'Error', message: '' } } : one),
   ];

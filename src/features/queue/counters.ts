@@ -15,7 +15,7 @@ import type { StoreEntry } from '../../api/store.js';
 import { newToken, random } from '../shared/ambient.js';
 import type { StoreTraits } from '../shared/traits.js';
 import type { QueueLimits } from './limits.js';
-import type { Records } from './records.js';
+import type { RecordCodec } from './records.js';
 
 export type CountedState = 'waiting' | 'blocked' | 'delayed' | 'failed';
 
@@ -29,7 +29,7 @@ interface Source {
   readonly store: BalsaStore;
   readonly traits: StoreTraits;
   readonly limits: QueueLimits;
-  readonly records: Records;
+  readonly records: RecordCodec;
   readonly prefix: string;
   entries(range: { readonly prefix: string; readonly lt?: string }): AsyncIterable<StoreEntry>;
 }
@@ -39,7 +39,7 @@ const etcdShards = 8;
 const allCounters = { prefix: 'meta/', lt: 'meta/f' } as const;
 
 /** Operations set aside for the increments in a commit that merges counters. */
-const sumOperations = 16;
+const mergeOperations = 16;
 
 /**
  * Returns the name (`DIRECTION/STATE`) of the counter for a job that leaves `state`.
@@ -48,7 +48,7 @@ const sumOperations = 16;
  * release uses `departed` only for failed jobs, so any other `departed` counter shows that 0.4.0
  * has moved a job (`groups/repair.ts`).
  */
-export function departureOf(state: CountedState, isCompleted = false): string {
+export function departureCounterOf(state: CountedState, isCompleted = false): string {
   if (state === 'failed') return 'departed/failed';
   return `${isCompleted ? 'completed' : 'deducted'}/${state}`;
 }
@@ -59,7 +59,7 @@ export class Counters {
   readonly #shard: number;
   #token: string | undefined;
   #serial = 0;
-  #isSumming = false;
+  #isMerging = false;
 
   constructor(source: Source) {
     this.#source = source;
@@ -75,9 +75,9 @@ export class Counters {
    * All counter keys that can change when a job leaves the `failed` state. This counter never uses
    * deltas.
    */
-  get keysOfFailed(): string[] {
+  get failedDepartureKeys(): string[] {
     const length = this.#source.traits.isEtcd ? etcdShards : 1;
-    return Array.from({ length }, (_, shard) => this.keyOf(departureOf('failed'), shard));
+    return Array.from({ length }, (_, shard) => this.keyOf(departureCounterOf('failed'), shard));
   }
 
   /**
@@ -92,7 +92,7 @@ export class Counters {
       sum += records.fromValue<number>(value);
       if (isDelta(key)) deltas += 1;
     }
-    if (deltas > limits.deltasMax) void this.#sumDeltas();
+    if (deltas > limits.deltasMax) void this.#mergeDeltas();
     return sum;
   }
 
@@ -128,7 +128,7 @@ export class Counters {
    * that deltas are merged even if each process writes only a few.
    */
   maybeMergeDeltas(): void {
-    if (random() * this.#source.limits.deltasMax < 1) void this.#sumDeltas();
+    if (random() * this.#source.limits.deltasMax < 1) void this.#mergeDeltas();
   }
 
   /**
@@ -140,7 +140,7 @@ export class Counters {
     counterOf: (key: string) => string = this.#counterIn,
   ): Promise<void> {
     const { store, traits, records } = this.#source;
-    const size = traits.operationsMax - sumOperations;
+    const size = traits.operationsMax - mergeOperations;
     for (let start = 0; start < entries.length; start += size) {
       const write = store.atomic();
       const sums = new Map<string, number>();
@@ -158,9 +158,9 @@ export class Counters {
    * Merges all deltas in the background. If the merge fails, the counts are still correct, and the
    * next merge does the work.
    */
-  async #sumDeltas(): Promise<void> {
-    if (this.#isSumming) return;
-    this.#isSumming = true;
+  async #mergeDeltas(): Promise<void> {
+    if (this.#isMerging) return;
+    this.#isMerging = true;
     try {
       const deltas: StoreEntry[] = [];
       for await (const one of this.#source.entries(allCounters)) {
@@ -170,7 +170,7 @@ export class Counters {
     } catch {
       // If the store is unavailable, the call that triggered the merge reports it.
     }
-    this.#isSumming = false;
+    this.#isMerging = false;
   }
 
   readonly #counterIn = (key: string): string =>

@@ -15,15 +15,15 @@ import type { BalsaAtomic, BalsaTransaction } from '../../api/balsa-store.js';
 import { optionalRead } from '../../api/optional-read.js';
 import type { Value } from '../../api/store.js';
 import { checkOwn } from '../shared/arguments.js';
-import { fitted, reserve, writeChange } from './changes.js';
-import { hintAt } from './groups/hints.js';
+import { reserve, shrinkToFit, writeChange } from './changes.js';
+import { raiseHintsFor } from './groups/hints.js';
 import type { JobStore, StoredJob } from './job-store.js';
-import { nextPath, pathsOf } from './keys.js';
+import { candidatePathsOf, successorPath } from './keys.js';
 import { observedCommit } from './observed.js';
 import { type Change, JobWriter } from './writer.js';
 
 /** The jobs that have a given id. */
-export interface Found {
+export interface JobsWithId {
   readonly job: StoredJob | undefined;
   /** The replacement that takes the place of `job` as soon as that job finishes. */
   readonly successor: StoredJob | undefined;
@@ -39,7 +39,7 @@ export interface Edit {
  * Decides what to change, or returns `undefined` to write nothing. Called again after each
  * conflict.
  */
-export type Decide = (found: Found) => Promise<Edit | undefined> | Edit | undefined;
+export type Decide = (found: JobsWithId) => Promise<Edit | undefined> | Edit | undefined;
 
 /** Returns changes that remove the given jobs, ignoring `undefined`. */
 export function removalsOf(...jobs: (StoredJob | undefined)[]): Change[] {
@@ -52,22 +52,24 @@ export function removalsOf(...jobs: (StoredJob | undefined)[]): Change[] {
  */
 export async function edit(jobStore: JobStore, id: string, decide: Decide): Promise<boolean> {
   for (;;) {
-    const checks = await Promise.all([`id/${id}`, nextPath + id].map((one) => jobStore.read(one)));
+    const checks = await Promise.all(
+      [`id/${id}`, successorPath + id].map((one) => jobStore.read(one)),
+    );
     const next = checks[1] as (typeof checks)[number];
     const job = await jobStore.find(id);
     const successor = next.value ? await jobStore.at(next.value as string) : undefined;
     const decided = await decide({ job, successor });
     if (decided === undefined) {
-      if ((await jobStore.read(nextPath + id)).revision === next.revision) return false;
+      if ((await jobStore.read(successorPath + id)).revision === next.revision) return false;
       continue;
     }
     const { changes, add } = decided;
-    await hintAt(jobStore, changes);
+    await raiseHintsFor(jobStore, changes);
     const write = jobStore.store.atomic<BalsaAtomic>();
     const writer = new JobWriter(jobStore, write, true);
     for (const one of [...checks, job, successor]) if (one) write.check(one);
     for (const wanted of changes) {
-      const { change, size } = fitted(jobStore, wanted);
+      const { change, size } = shrinkToFit(jobStore, wanted);
       writeChange({ jobStore, write, writer }, change, size);
     }
     add?.(writer);
@@ -86,7 +88,7 @@ export async function edit(jobStore: JobStore, id: string, decide: Decide): Prom
  * A user's transaction, and the signal of the queue call that is made in it. Nothing is written
  * once `signal` aborts, because the caller may still commit the transaction.
  */
-interface Within {
+interface TransactionCall {
   readonly tx: BalsaTransaction;
   readonly signal: AbortSignal | undefined;
 }
@@ -95,16 +97,16 @@ interface Within {
  * The latest edit of each id, per run of a transaction. Edits of the same id are chained, so that
  * they run one at a time.
  */
-const lastIn = new WeakMap<BalsaTransaction, Map<string, Promise<unknown>>>();
+const lastEditsByTransaction = new WeakMap<BalsaTransaction, Map<string, Promise<unknown>>>();
 
 /** Like `edit`, but reads and writes inside a user's transaction. */
 export function editWithin(
-  within: Within,
+  within: TransactionCall,
   jobStore: JobStore,
   id: string,
   decide: Decide,
 ): Promise<boolean> {
-  return writeWithin(within, jobStore, id, () => foundWithin(within.tx, jobStore, id).then(decide));
+  return writeWithin(within, jobStore, id, () => findWithin(within.tx, jobStore, id).then(decide));
 }
 
 /**
@@ -112,7 +114,7 @@ export function editWithin(
  * added.
  */
 export function addWithin(
-  within: Within,
+  within: TransactionCall,
   jobStore: JobStore,
   id: string,
   add: (writer: JobWriter) => void,
@@ -123,7 +125,7 @@ export function addWithin(
 }
 
 function writeWithin(
-  { tx, signal }: Within,
+  { tx, signal }: TransactionCall,
   jobStore: JobStore,
   id: string,
   decide: () => Promise<Edit | undefined>,
@@ -132,17 +134,17 @@ function writeWithin(
   const run = async (): Promise<boolean> => {
     const decided = await decide();
     if (decided === undefined) return false;
-    await hintAt(jobStore, decided.changes, tx);
+    await raiseHintsFor(jobStore, decided.changes, tx);
     signal?.throwIfAborted();
     const writer = JobWriter.within(tx, jobStore);
-    for (const change of decided.changes) writer.change(fitted(jobStore, change).change);
+    for (const change of decided.changes) writer.change(shrinkToFit(jobStore, change).change);
     decided.add?.(writer);
     writer.flush();
     return true;
   };
-  const last = lastIn.get(tx) ?? new Map<string, Promise<unknown>>();
+  const last = lastEditsByTransaction.get(tx) ?? new Map<string, Promise<unknown>>();
   const done = last.get(jobStore.prefix + id)?.then(run, run) ?? run();
-  lastIn.set(tx, last.set(jobStore.prefix + id, done));
+  lastEditsByTransaction.set(tx, last.set(jobStore.prefix + id, done));
   return done;
 }
 
@@ -157,8 +159,8 @@ async function isTakenWithin(
 ): Promise<boolean> {
   const reader: { get(key: string, mode?: symbol): Promise<Value> } = tx;
   const pointer = `${jobStore.prefix}id/${id}`;
-  const places = pathsOf(id).map((path) => jobStore.prefix + path);
-  const keys = [pointer, jobStore.prefix + nextPath + id, ...places];
+  const places = candidatePathsOf(id).map((path) => jobStore.prefix + path);
+  const keys = [pointer, jobStore.prefix + successorPath + id, ...places];
   const values = await Promise.all(keys.map((key) => reader.get(key, optionalRead)));
   let key = keys.find((key, at) => {
     const value = values[at];
@@ -176,7 +178,11 @@ async function isTakenWithin(
  * Finds the jobs with this id inside a transaction. The transaction reads only single keys, so it
  * does not conflict with changes to other jobs.
  */
-async function foundWithin(tx: BalsaTransaction, jobStore: JobStore, id: string): Promise<Found> {
+async function findWithin(
+  tx: BalsaTransaction,
+  jobStore: JobStore,
+  id: string,
+): Promise<JobsWithId> {
   const { prefix, records } = jobStore;
   const at = async (path: string): Promise<StoredJob | undefined> => {
     const value = await tx.get(prefix + path);
@@ -184,10 +190,10 @@ async function foundWithin(tx: BalsaTransaction, jobStore: JobStore, id: string)
       ? undefined
       : jobStore.jobOf({ key: prefix + path, revision: 0, value });
   };
-  const values = await tx.getMany([`${prefix}id/${id}`, prefix + nextPath + id]);
+  const values = await tx.getMany([`${prefix}id/${id}`, prefix + successorPath + id]);
   const [path, next] = values.map((one) => (one ? records.fromValue<string>(one) : undefined));
   const successor = next === undefined ? undefined : await at(next);
-  const paths = path === undefined ? pathsOf(id) : [path];
+  const paths = path === undefined ? candidatePathsOf(id) : [path];
   for (const one of paths) {
     const job = await at(one);
     if (job?.id === id) return { job, successor };

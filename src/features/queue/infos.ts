@@ -106,12 +106,12 @@ function infoOf<T, R>({ records }: JobStore, job: StoredJob, progress?: Packed):
   const { attempts = 0, attemptsMax, addedAt, dueAt = addedAt, error, schedule, group } = record;
   // A value that this Node.js version cannot decode must not prevent the other jobs from being
   // listed.
-  const shown = <V>(packed: Packed | undefined): V =>
+  const decode = <V>(packed: Packed | undefined): V =>
     tryOrUndefined(() => records.unpack(packed)) as V;
   return {
     id,
     state: stateOf(job) as JobInfo<T, R>['state'],
-    data: shown(record.data),
+    data: decode(record.data),
     priority: priorityIn(rank),
     attempts,
     attemptsMax,
@@ -121,7 +121,7 @@ function infoOf<T, R>({ records }: JobStore, job: StoredJob, progress?: Packed):
     error,
     schedule,
     ...(group !== undefined && { group }),
-    ...(progress !== undefined && { progress: shown(progress) }),
-    ...(state === 'completed' && { completedAt: timeIn(job), result: shown<R>(record.result) }),
+    ...(progress !== undefined && { progress: decode(progress) }),
+    ...(state === 'completed' && { completedAt: timeIn(job), result: decode<R>(record.result) }),
   };
 }

@@ -16,16 +16,16 @@ import type { StoreEntry } from '../../api/store.js';
 import type { StoreTraits } from '../shared/traits.js';
 import { Counters } from './counters.js';
 import {
+  candidatePathsOf,
   generatedId,
-  nextPath,
-  type Place,
-  pathsOf,
-  placeOf,
+  type JobLocation,
+  locationOf,
   prefixOf,
+  successorPath,
   workerPath,
 } from './keys.js';
 import { type QueueLimits, queueLimits } from './limits.js';
-import { type JobRecord, Records } from './records.js';
+import { type JobRecord, RecordCodec } from './records.js';
 import { keepsId } from './succession.js';
 import type { JobCounts } from './types.js';
 
@@ -39,7 +39,7 @@ export interface Check {
 }
 
 /** A job as it was read. A change to the job commits only if its key still has this revision. */
-export interface StoredJob extends Place, Check {
+export interface StoredJob extends JobLocation, Check {
   readonly id: string;
   readonly record: JobRecord;
 }
@@ -75,7 +75,7 @@ export class JobStore {
   readonly store: BalsaStore;
   readonly traits: StoreTraits;
   readonly limits: QueueLimits;
-  readonly records: Records;
+  readonly records: RecordCodec;
   readonly prefix: string;
   readonly counters: Counters;
   /** The view of this queue that is not tied to any call's timeout or signal. */
@@ -83,7 +83,7 @@ export class JobStore {
   /**
    * The trailing argument of each read: the revision to read at, or nothing for the latest state.
    */
-  readonly #past: [] | [{ readonly revision: number }];
+  readonly #readOptions: [] | [{ readonly revision: number }];
 
   /**
    * If `origin` is another job store, the new one is a view of it and shares its counters and
@@ -94,11 +94,11 @@ export class JobStore {
     this.store = store;
     this.traits = traits;
     this.limits = origin?.limits ?? queueLimits;
-    this.records = origin?.records ?? new Records(traits);
+    this.records = origin?.records ?? new RecordCodec(traits);
     this.prefix = prefixOf(name);
     this.counters = origin?.counters ?? new Counters(this);
     this.unbound = origin?.unbound ?? this;
-    this.#past = origin?.revision === undefined ? [] : [{ revision: origin.revision }];
+    this.#readOptions = origin?.revision === undefined ? [] : [{ revision: origin.revision }];
   }
 
   /** Returns a view whose requests obey the timeout and signal of `call`. */
@@ -122,14 +122,14 @@ export class JobStore {
   }
 
   jobOf({ key, revision, value }: Pick<StoreEntry, 'key' | 'revision' | 'value'>): StoredJob {
-    const { state, rank, section } = placeOf(this.pathOf(key));
+    const { state, rank, section } = locationOf(this.pathOf(key));
     const record = this.records.fromValue<JobRecord>(value);
     const id = record.id ?? generatedId(rank, record.dueAt);
     return { state, rank, section, key, revision, id, record };
   }
 
   entries(range: PathRange): AsyncIterable<StoreEntry> {
-    return this.store.entries(this.#inQueue(range), ...this.#past);
+    return this.store.entries(this.#inQueue(range), ...this.#readOptions);
   }
 
   async jobs(range: PathRange): Promise<StoredJob[]> {
@@ -140,7 +140,7 @@ export class JobStore {
 
   async paths(range: PathRange): Promise<string[]> {
     const paths: string[] = [];
-    for await (const key of this.store.keys(this.#inQueue(range), ...this.#past)) {
+    for await (const key of this.store.keys(this.#inQueue(range), ...this.#readOptions)) {
       paths.push(this.pathOf(key));
     }
     return paths;
@@ -149,14 +149,14 @@ export class JobStore {
   /** Reads and decodes one key, with its revision. */
   async read<T>(path: string): Promise<Check & { readonly value: T | undefined }> {
     const key = this.prefix + path;
-    const entry = await this.store.entry(key, ...this.#past);
+    const entry = await this.store.entry(key, ...this.#readOptions);
     const value = entry && this.records.fromValue<T>(entry.value);
     return { key, revision: entry?.revision ?? 0, value };
   }
 
   /** Reads the job at a path, if there is one. */
   async at(path: string): Promise<StoredJob | undefined> {
-    const entry = await this.store.entry(this.prefix + path, ...this.#past);
+    const entry = await this.store.entry(this.prefix + path, ...this.#readOptions);
     return entry && this.jobOf(entry);
   }
 
@@ -184,9 +184,9 @@ export class JobStore {
    * finished, that is its successor.
    */
   async current(id: string): Promise<StoredJob | undefined> {
-    const keys = [`${this.prefix}id/${id}`, this.prefix + nextPath + id];
+    const keys = [`${this.prefix}id/${id}`, this.prefix + successorPath + id];
     for (let seen: string | undefined; ; ) {
-      const values = await this.store.getMany(keys, ...this.#past);
+      const values = await this.store.getMany(keys, ...this.#readOptions);
       const [path, next] = values.map((one) => one && this.records.fromValue<string>(one));
       if (`${path} ${next}` === seen) return path ? await this.find(id) : undefined;
       seen = `${path} ${next}`;
@@ -223,7 +223,7 @@ export class JobStore {
   }
 
   async #findGenerated(id: string): Promise<StoredJob | undefined> {
-    for (const path of pathsOf(id)) {
+    for (const path of candidatePathsOf(id)) {
       const job = await this.#follow(path);
       if (job?.id === id) return job;
     }
@@ -236,7 +236,7 @@ export class JobStore {
    */
   async #follow(path: string): Promise<StoredJob | undefined> {
     const job = await this.at(path);
-    const { state, rank } = placeOf(path);
+    const { state, rank } = locationOf(path);
     if (job || state !== 'waiting') return job;
     const active = await this.paths({ prefix: 'active/' });
     const claimed = active.find((one) => one.endsWith(`/${rank}`));

@@ -57,7 +57,7 @@ export const keysVersion = 3;
 export const workerPath = 'meta/worker/';
 export const schedulePath = 'meta/schedule/';
 export const markerPath = 'meta/notice/';
-export const nextPath = 'meta/next/';
+export const successorPath = 'meta/next/';
 export const fencePath = 'meta/fence';
 export const joinedPath = 'meta/joined';
 export const parkedPath = 'meta/parked/';
@@ -72,7 +72,7 @@ export const markerSeparators = { changed: '-', ended: '+', retried: '!' } as co
 export type MarkerCause = keyof typeof markerSeparators;
 
 /** Takes the place of GROUP in the key of a successor: `blocked/next/RANK`. */
-export const nextSection = 'next';
+export const successorSection = 'next';
 
 export const priorityMax: number = 2 ** 31 - 1;
 
@@ -97,7 +97,7 @@ export function rulesKeyOf(name: string): string {
  * The key of a copy of `starts` that survives `clear`, as the rate limit does. Release 0.5.0 knows
  * only the original key.
  */
-export function startsCopyOf(name: string): string {
+export function startsCopyKeyOf(name: string): string {
   return `balsa-queue/starts/${name}`;
 }
 
@@ -114,7 +114,7 @@ export function rankOf(priority: number, position: number, serial: number, token
  * The suffix for the ranks of a group's jobs, which is a hash of the group's name. It lets the
  * group be derived from any key of a job.
  */
-export function suffixOf(group: string): string {
+export function groupSuffixOf(group: string): string {
   return `_${createHash('sha256').update(group).digest('hex').slice(0, 16)}`;
 }
 
@@ -145,7 +145,7 @@ export function generatedId(rank: string, dueAt: number | undefined): string {
  * The paths that a job with a generated id may have, in the order in which it passes through them.
  * Empty for any other id.
  */
-export function pathsOf(id: string): string[] {
+export function candidatePathsOf(id: string): string[] {
   const [, rank, time] = generatedPattern.exec(id) ?? [];
   if (rank === undefined) return [];
   return [
@@ -175,7 +175,7 @@ export function timePart(ms: number): string {
 export type StoredState = JobState | 'blocked' | 'completed';
 
 /** The information in a job's key. */
-export interface Place {
+export interface JobLocation {
   readonly state: StoredState;
   readonly rank: string;
   /**
@@ -186,27 +186,27 @@ export interface Place {
 }
 
 /** Parses a job's path, which is its key without the queue's prefix. */
-export function placeOf(path: string): Place {
+export function locationOf(path: string): JobLocation {
   const parts = path.split('/');
   return { state: parts[0] as StoredState, section: parts[1] ?? '', rank: parts.at(-1) ?? '' };
 }
 
 /** The time in the key of a delayed, failed or completed job, in ms since 1970. */
-export function timeIn({ section }: Place): number {
+export function timeIn({ section }: JobLocation): number {
   return Number.parseInt(section, 36);
 }
 
-export function isSuccessor({ state, section }: Place): boolean {
-  return state === 'blocked' && section === nextSection;
+export function isSuccessor({ state, section }: JobLocation): boolean {
+  return state === 'blocked' && section === successorSection;
 }
 
 /** Whether the job is failed or completed, and so will not run again automatically. */
-export function hasEnded({ state }: Place): boolean {
+export function hasEnded({ state }: JobLocation): boolean {
   return state === 'failed' || state === 'completed';
 }
 
 /** Whether the job exists, and is running or will run. */
-export function isPending(job: Place | undefined): boolean {
+export function isPending(job: JobLocation | undefined): boolean {
   return job !== undefined && !hasEnded(job);
 }
 

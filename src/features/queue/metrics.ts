@@ -11,7 +11,7 @@ import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
 import { JobStore, type StoredJob } from './job-store.js';
-import { isSuccessor, placeOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
+import { isSuccessor, locationOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
 import { queueLimits } from './limits.js';
 
 /** Limits on the requests and bytes that the search for the oldest due job spends on each state. */
@@ -102,7 +102,7 @@ async function oldestDueAt(jobStore: JobStore): Promise<number> {
       .then((groups) => oldestIn(jobStore, 'waiting/', 2 * groups)),
     oldestIn(jobStore, 'blocked/', 0),
   ]);
-  return Math.min(delayed === undefined ? Infinity : timeIn(placeOf(delayed)), ...times);
+  return Math.min(delayed === undefined ? Infinity : timeIn(locationOf(delayed)), ...times);
 }
 
 /**
@@ -137,9 +137,9 @@ async function oldestIn(jobStore: JobStore, prefix: string, depth: number): Prom
     gt = isDone ? sectionPrefixOf(last) + afterRanks : jobStore.pathOf(last.key);
     // If the page lay within one long section, most of it was wasted, so go back to single jobs.
     // Short sections and unfinished ones need larger pages.
-    const wasInVain =
+    const wasWasted =
       isDone && limit > 1 && sectionPrefixOf(jobs[0] as StoredJob) === sectionPrefixOf(last);
-    limit = wasInVain ? 1 : Math.min(2 * limit, jobStore.limits.pageJobs);
+    limit = wasWasted ? 1 : Math.min(2 * limit, jobStore.limits.pageJobs);
   }
   return oldest;
 }

@@ -53,7 +53,7 @@ export function unobserved<T>(run: () => Promise<T>): Promise<T> {
  * Returns the store's current revision, by committing an empty write. A watch that starts from this
  * revision misses nothing that happens after the call.
  */
-export async function presentRevision({ store }: JobStore, signal?: AbortSignal): Promise<number> {
+export async function currentRevision({ store }: JobStore, signal?: AbortSignal): Promise<number> {
   return (await unobserved(() => store.atomic().commit(signal && { signal }))).revision;
 }
 
@@ -71,7 +71,7 @@ const endingTexts = {
   withdrawn: 'is aborted, the job goes back to the queue',
 } as const;
 
-export type Ending = keyof typeof endingTexts;
+export type AttemptEnding = keyof typeof endingTexts;
 
 /**
  * Reports that an attempt finished. `change` is what the worker is about to write. It is absent if
@@ -80,17 +80,17 @@ export type Ending = keyof typeof endingTexts;
 export function recordAttemptEnd(
   jobStore: JobStore,
   job: StoredJob,
-  how: Ending,
+  how: AttemptEnding,
   change?: Move,
 ): void {
-  const seen = observer();
-  if (seen === undefined) return;
+  const simulation = observer();
+  if (simulation === undefined) return;
   const error = how === 'failed' ? change?.to?.record.error : undefined;
   const values = [...valuesOf(jobStore, job), ...(error ? [error.message] : [])];
   const outcome = how === 'completed' || how === 'snoozed' ? 'ok' : 'fail';
-  seen.event(`${attemptText(jobStore, job)} ${endingTexts[how]}`, values, outcome);
-  const isAway = !change || how === 'snoozed' || how === 'withdrawn';
-  if (isAway && hasOneAttemptLeft(job.record)) seen.release(idOf(jobStore, job));
+  simulation.event(`${attemptText(jobStore, job)} ${endingTexts[how]}`, values, outcome);
+  const isReleased = !change || how === 'snoozed' || how === 'withdrawn';
+  if (isReleased && hasOneAttemptLeft(job.record)) simulation.release(idOf(jobStore, job));
 }
 
 /**
@@ -102,19 +102,20 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   { changes, count }: { readonly changes: readonly Move[]; readonly count: number },
   commit: Promise<Result>,
 ): Promise<Result> {
-  const seen = observer();
-  if (seen === undefined) return commit;
+  const simulation = observer();
+  if (simulation === undefined) return commit;
   const moves = changes.slice(0, count);
   // Other clients may see the commit before this worker gets the response, which a fault can delay
   // indefinitely. The warnings are therefore added now, and withdrawn if the commit fails.
   const warnings = moves.flatMap(({ job, to }) => {
-    if (to?.state === 'waiting' && hasOneAttemptLeft(to.record)) seen.spare(idOf(jobStore, job));
+    if (to?.state === 'waiting' && hasOneAttemptLeft(to.record))
+      simulation.spare(idOf(jobStore, job));
     const warning = to?.state === 'failed' ? warningOf(jobStore, to.record) : undefined;
-    return warning === undefined ? [] : [seen.warn(warning, valuesOf(jobStore, job))];
+    return warning === undefined ? [] : [simulation.warn(warning, valuesOf(jobStore, job))];
   });
   const end = (isDone: boolean): void => {
-    if (isDone) for (const move of moves) recordMove(seen, jobStore, move);
-    else for (const takeBack of warnings) takeBack();
+    if (isDone) for (const move of moves) recordMove(simulation, jobStore, move);
+    else for (const withdraw of warnings) withdraw();
   };
   commit.then(
     ({ succeeded }) => end(succeeded),
@@ -124,15 +125,15 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
   return commit;
 }
 
-function recordMove(seen: FeatureObserver, jobStore: JobStore, { job, to }: Move): void {
-  const emit = (text: string): void => seen.event(text, valuesOf(jobStore, job), 'fail');
+function recordMove(simulation: FeatureObserver, jobStore: JobStore, { job, to }: Move): void {
+  const emit = (text: string): void => simulation.event(text, valuesOf(jobStore, job), 'fail');
   if ((to?.record.losses ?? 0) > (job.record.losses ?? 0)) {
     const how = to?.record.isSpared && to.state === 'waiting' ? 'is repeated, it was' : 'counts as';
     emit(`${attemptText(jobStore, job)} ${how} lost with its worker`);
   }
   if (to?.state === 'failed') emit(`${jobStore.name}: a job is failed, it has no attempt left`);
   if (to === undefined || to.state === 'failed' || to.state === 'completed')
-    seen.release(idOf(jobStore, job));
+    simulation.release(idOf(jobStore, job));
 }
 
 /**

@@ -98,11 +98,11 @@ export const limitOptions: OptionTable<Required<WorkLimits>> = {
   windowMs: optional(integer({ min: 1, max: 365 * dayMs })),
 };
 
-const anyLimits = group(limitOptions);
+const limitsOption = group(limitOptions);
 
 /** Validates the argument of `setLimits`, and returns only the limits that are set. */
 export function limitsOf(limits: unknown): WorkLimits {
-  const { activeMax, startsMax, windowMs } = checkOption(anyLimits, 'limits', limits);
+  const { activeMax, startsMax, windowMs } = checkOption(limitsOption, 'limits', limits);
   if ((startsMax === undefined) !== (windowMs === undefined)) {
     const name = startsMax === undefined ? 'limits.startsMax' : 'limits.windowMs';
     throw invalidOption(name, 'is missing', 'startsMax and windowMs together');

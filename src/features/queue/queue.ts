@@ -45,18 +45,18 @@ import { Replacer } from './replacer.js';
 import { resultOf, waitForFinishedJob } from './results.js';
 import {
   changeRules,
-  ignoredBy,
-  isCurrent,
-  isOld,
+  isCurrentWorker,
+  isLegacyWorker,
+  legacyWorkerError,
   readRules,
   rejectLegacyWorkers,
 } from './rules.js';
-import { declare, readSchedules, scheduleInfoOf, undeclare } from './schedules.js';
+import { deleteSchedule, readSchedules, saveSchedule, scheduleInfoOf } from './schedules.js';
 import { keepsId } from './succession.js';
 import type * as api from './types.js';
 import { QueueWorker } from './worker/worker.js';
 
-const known = {
+const optionsOf = {
   add: group(tables.addOptions, {}),
   addMany: group(tables.addManyOptions, {}),
   work: group(tables.workOptions, {}),
@@ -69,42 +69,45 @@ const known = {
  * Waiting for a result takes as long as the job does, so the queue's default timeout does not
  * apply.
  */
-const noLimit = new CallLimit(undefined);
+const noDefaultTimeout = new CallLimit(undefined);
 
 export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   readonly name: string;
   readonly #jobStore: JobStore;
   readonly #adder: Adder;
   readonly #replacer: Replacer;
-  readonly #failed: FailedJobLimits;
-  readonly #limit: CallLimit;
+  readonly #failedLimits: FailedJobLimits;
+  readonly #callLimit: CallLimit;
 
   constructor(jobStore: JobStore, { callTimeoutMs, ...failed }: Required<api.QueueOptions>) {
     this.name = jobStore.name;
     this.#jobStore = jobStore;
     this.#adder = new Adder(jobStore);
     this.#replacer = new Replacer(jobStore, this.#adder);
-    this.#failed = failed;
-    this.#limit = new CallLimit(callTimeoutMs);
+    this.#failedLimits = failed;
+    this.#callLimit = new CallLimit(callTimeoutMs);
   }
 
   async add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
     // Other queue libraries use `add(name, data, options)`. Reject such a call, so that its options
     // are not silently ignored.
     if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
-    const call = checkOption(known.add, '', options);
+    const call = checkOption(optionsOf.add, '', options);
     const { id, replace, tx } = call;
     if (!replace) return this.#add(this.#newJobs([data], call, id), call).then(first);
     if (id === undefined)
       throw invalidOption('id', 'is missing beside replace', 'the id to replace');
     const job = this.#newJobs([data], call, id)[0] as NewJob;
-    await this.#limit.run((one) => this.#replacer.replace(id, job, tx, one), callLimitsOfAdd(call));
+    await this.#callLimit.run(
+      (one) => this.#replacer.replace(id, job, tx, one),
+      callLimitsOfAdd(call),
+    );
     return { id, added: true };
   }
 
   async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
     const all = checkOption(anyList<T>('the data of each job'), 'list', list);
-    const call = checkOption(known.addMany, '', options);
+    const call = checkOption(optionsOf.addMany, '', options);
     return (await this.#add(this.#newJobs(all, call), call)).map(({ id }) => id);
   }
 
@@ -113,7 +116,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     options?: api.WorkOptions,
   ): BalsaWorker<T> {
     checkOption(callback, 'handler', handler);
-    const { concurrency, leaseTtlMs } = checkOption(known.work, '', options);
+    const { concurrency, leaseTtlMs } = checkOption(optionsOf.work, '', options);
     return new QueueWorker<T>({
       jobStore: this.#jobStore,
       adder: this.#adder,
@@ -122,20 +125,22 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       // Only on etcd does the lease need renewals, and therefore a long TTL. Other stores let the
       // TTL run only while the worker is dead or cut off.
       leaseTtlMs: leaseTtlMs ?? (this.#jobStore.traits.isEtcd ? 10_000 : 1_000),
-      failed: this.#failed,
-      callTimeoutMs: this.#limit.timeoutMs,
+      failed: this.#failedLimits,
+      callTimeoutMs: this.#callLimit.timeoutMs,
     });
   }
 
   async schedule(name: string, cron: string, options?: api.ScheduleOptions<T>): Promise<void> {
     checkOption(nameOption, 'name', name);
-    const call = checkOption(known.schedule, '', options);
-    await this.#run(callLimitsOfAdd(call), (jobStore) => declare(jobStore, { name, cron }, call));
+    const call = checkOption(optionsOf.schedule, '', options);
+    await this.#run(callLimitsOfAdd(call), (jobStore) =>
+      saveSchedule(jobStore, { name, cron }, call),
+    );
   }
 
   async unschedule(name: string, options?: api.QueueCallOptions): Promise<boolean> {
     checkOption(nameOption, 'name', name);
-    return await this.#run(checkCallOptions(options), (jobStore) => undeclare(jobStore, name));
+    return await this.#run(checkCallOptions(options), (jobStore) => deleteSchedule(jobStore, name));
   }
 
   async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
@@ -162,7 +167,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     options?: api.PageOptions,
   ): Promise<api.JobPage<T, R>> {
     checkOption(tables.anyStateOption, 'state', state);
-    const { limit, after, reverse, ...bounds } = checkOption(known.page, '', options);
+    const { limit, after, reverse, ...bounds } = checkOption(optionsOf.page, '', options);
     checkCursor(state, after);
     const page = { limit, after, reverse };
     return await this.#run(bounds, (jobStore) => jobPage<T, R>(jobStore, state, page));
@@ -171,7 +176,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async result(id: string, options?: api.QueueCallOptions): Promise<R> {
     checkOption(tables.idOption, 'id', id);
     const watches = this.#jobStore;
-    const job = await noLimit.run(
+    const job = await noDefaultTimeout.run(
       (call) => waitForFinishedJob({ jobStore: watches.boundTo(call), watches }, id, call.signal),
       checkCallOptions(options),
     );
@@ -188,10 +193,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
-    const { state, ...call } = checkOption(known.remove, '', options);
+    const { state, ...call } = checkOption(optionsOf.remove, '', options);
     return await this.#edit(id, call, (jobStore) => async ({ job, successor }) => {
-      const shown = keepsId(job, successor) ? job : successor;
-      if (shown === undefined || (state ?? stateOf(shown)) !== stateOf(shown)) return undefined;
+      const visible = keepsId(job, successor) ? job : successor;
+      if (visible === undefined || (state ?? stateOf(visible)) !== stateOf(visible))
+        return undefined;
       return (await workerOf(jobStore, job)) ? undefined : { changes: removalsOf(successor, job) };
     });
   }
@@ -200,10 +206,10 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     return await this.#edit(id, changeOf(options), (jobStore) => async ({ job, successor }) => {
       if (!successor && !isPending(job)) return undefined;
       const worker = await workerOf(jobStore, job);
-      if (worker && isOld(worker)) throw ignoredBy(jobStore, worker, 'cancel');
+      if (worker && isLegacyWorker(worker)) throw legacyWorkerError(jobStore, worker, 'cancel');
       const isCancelled = worker !== undefined;
       const isOfGroup = isCancelled && job?.record.group !== undefined;
-      const hasGrace = isOfGroup && (await jobStore.workers()).every(isCurrent);
+      const hasGrace = isOfGroup && (await jobStore.workers()).every(isCurrentWorker);
       return {
         changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled, hasGrace })),
       };
@@ -248,11 +254,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   #run<V>(bounds: CallLimitOptions, work: (jobStore: JobStore) => Promise<V>): Promise<V> {
-    return this.#limit.run((call) => work(this.#jobStore.boundTo(call)), bounds);
+    return this.#callLimit.run((call) => work(this.#jobStore.boundTo(call)), bounds);
   }
 
   #add(jobs: readonly NewJob[], options: tables.CheckedAddMany): Promise<api.AddResult[]> {
-    return this.#limit.run(
+    return this.#callLimit.run(
       (call) => this.#adder.add(jobs, options.tx, call),
       callLimitsOfAdd(options),
     );
@@ -284,7 +290,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     decideIn: (jobStore: JobStore) => Decide,
   ): Promise<boolean> {
     checkOption(tables.idOption, 'id', id);
-    return this.#limit.run(async (call) => {
+    return this.#callLimit.run(async (call) => {
       const jobStore = this.#jobStore.boundTo(call);
       if (tx === undefined) return await edit(jobStore, id, decideIn(jobStore));
       return await editWithin({ tx, signal: call.signal }, jobStore, id, decideIn(jobStore));

@@ -2,7 +2,7 @@
  * The stored form of a job in the job queue, and its encoding.
  *
  * `JobRecord` is the value of a job's key. The job's state and priority are in the key itself
- * (`keys.ts`). `Records` converts records to and from store values under any of the store's codecs,
+ * (`keys.ts`). `RecordCodec` converts records to and from store values under any of the store's codecs,
  * and enforces their size limit. User values (data, progress and result) are encoded separately
  * inside the record, so the queue can move a job without decoding them. This file also converts
  * thrown values to the stored `JobError`.
@@ -77,7 +77,7 @@ export interface SizedBody {
 }
 
 /** The space allowed for a record's fields other than its data, assuming a shortened error. */
-export const headBytes = 1_024;
+export const recordOverheadBytes = 1_024;
 
 /**
  * etcd rejects requests of 1.5 MiB. A job just below that size could be added but never claimed, so
@@ -101,7 +101,7 @@ const thrownLimits = {
 };
 
 /** Encodes and decodes the queue's values for one store, according to its codec and size limits. */
-export class Records {
+export class RecordCodec {
   /** The maximum size of one record. It leaves space in a commit for the keys. */
   readonly bytesMax: number;
   /** The bytes left in a commit after a record of the maximum size and the keys. */
@@ -116,7 +116,7 @@ export class Records {
    * Whether the codec can store binary data inside an object. If not, user values are packed as
    * JSON text.
    */
-  readonly #hasBytes: boolean;
+  readonly #supportsBinary: boolean;
 
   constructor({ codec, valueBytesMax, writeBytesMax, isEtcd }: StoreTraits) {
     const commitBytes = writeBytesMax - Math.min(16_384, writeBytesMax / 4);
@@ -124,7 +124,7 @@ export class Records {
     this.spareBytes = commitBytes - this.bytesMax;
     this.#codec = codec;
     this.#isRaw = tryOrUndefined(() => codec.encode(0)) === undefined;
-    this.#hasBytes = tryOrUndefined(() => codec.encode(0n)) !== undefined;
+    this.#supportsBinary = tryOrUndefined(() => codec.encode(0n)) !== undefined;
   }
 
   /**
@@ -142,7 +142,7 @@ export class Records {
     };
     const groupBytes = group === undefined ? 0 : jsonToBytes(group).length;
     if (data === undefined) return { body: options, bytes: groupBytes };
-    const bytesMax = Math.floor(recordBytesMax - Math.min(headBytes, recordBytesMax / 4));
+    const bytesMax = Math.floor(recordBytesMax - Math.min(recordOverheadBytes, recordBytesMax / 4));
     const { packed, bytes } = this.pack('data', data, bytesMax - groupBytes);
     return { body: { data: packed, ...options }, bytes: bytes + groupBytes };
   }
@@ -153,7 +153,7 @@ export class Records {
    */
   pack(what: string, value: Value, bytesMax: number): { packed: Packed; bytes: number } {
     try {
-      if (this.#hasBytes) {
+      if (this.#supportsBinary) {
         const packed = this.#codec.encode(value, bytesMax);
         return { packed, bytes: packed.length };
       }
@@ -221,10 +221,10 @@ export function jobErrorOf(thrown: unknown): JobError {
   };
   const [code, stack] = [field('code'), field('stack')];
   return {
-    name: cut(field('name') ?? 'Error', 64),
-    message: cut(tryOrUndefined(() => messageOf(thrown, causesMax)) ?? '', messageLengthMax),
-    ...(code !== undefined && { code: cut(code, 64) }),
-    ...(stack !== undefined && { stack: cut(stack, 4_000) }),
+    name: truncate(field('name') ?? 'Error', 64),
+    message: truncate(tryOrUndefined(() => messageOf(thrown, causesMax)) ?? '', messageLengthMax),
+    ...(code !== undefined && { code: truncate(code, 64) }),
+    ...(stack !== undefined && { stack: truncate(stack, 4_000) }),
   };
 }
 
@@ -244,12 +244,12 @@ function messageOf(thrown: unknown, causes: number): string {
  * Drops an error's stack and truncates its message. Used for jobs that will run again, of which
  * there may be millions.
  */
-export function brief({ stack: _, message, ...rest }: JobError, lengthMax = 200): JobError {
-  return { ...rest, message: cut(message, lengthMax) };
+export function shortenError({ stack: _, message, ...rest }: JobError, lengthMax = 200): JobError {
+  return { ...rest, message: truncate(message, lengthMax) };
 }
 
 /** Creates the error for a job that its worker no longer owns. */
-export function lost(why: string): RaftError {
+export function jobLostError(why: string): RaftError {
   return new RaftError('RAFT_LEASE_ENDED', why, { details: { outcome: 'rejected' } });
 }
 
@@ -263,6 +263,6 @@ export function without(record: JobRecord, ...names: (keyof JobRecord)[]): JobRe
   return Object.fromEntries(kept) as unknown as JobRecord;
 }
 
-function cut(text: string, lengthMax: number): string {
+function truncate(text: string, lengthMax: number): string {
   return text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text;
 }

@@ -49,9 +49,9 @@ export class Replacer {
       const waitingCalls = this.#waitingById.get(id) ?? new Set();
       waitingCalls.add(waiting);
       if (!this.#waitingById.has(id)) void this.#sendAll(id, waitingCalls);
-      const giveUp = (): void =>
+      const abortCall = (): void =>
         reject(failureOf(signal?.reason, waitingCalls.delete(waiting) ? 'rejected' : 'unknown'));
-      listener = signal && onAbort(signal, giveUp);
+      listener = signal && onAbort(signal, abortCall);
     });
     await call.track(done).finally(() => listener?.[Symbol.dispose]());
   }
@@ -76,7 +76,7 @@ export class Replacer {
   #decide(next: NewJob, tx?: BalsaTransaction): Decide {
     return async ({ job, successor }) => {
       const position = await this.#adder.positionFor('replace');
-      await this.#adder.hint([next], tx);
+      await this.#adder.raisePriorityHint([next], tx);
       const replaces = job?.state === 'active' ? job.rank : undefined;
       return {
         changes: removalsOf(successor, replaces ? undefined : job),

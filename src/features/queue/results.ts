@@ -11,9 +11,9 @@ import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { keepAlive } from '../shared/ambient.js';
 import type { JobStore, StoredJob } from './job-store.js';
-import { isSuccessor, nextPath, workerPath } from './keys.js';
-import { presentRevision } from './observed.js';
-import { brief, type JobRecord, jobErrorOf, without } from './records.js';
+import { isSuccessor, successorPath, workerPath } from './keys.js';
+import { currentRevision } from './observed.js';
+import { type JobRecord, jobErrorOf, shortenError, without } from './records.js';
 import type { JobError } from './types.js';
 
 /** Space for the field names `result` and `worker`, and for a worker's name. */
@@ -40,7 +40,7 @@ export function withResult(
     );
     return { record: { ...record, result: packed } };
   } catch (rejection) {
-    return { record: { ...record, error: brief(jobErrorOf(rejection)) }, rejection };
+    return { record: { ...record, error: shortenError(jobErrorOf(rejection)) }, rejection };
   }
 }
 
@@ -64,7 +64,7 @@ export async function waitForFinishedJob(
   for (let changedAt: number | undefined; ; ) {
     let job: StoredJob | undefined;
     try {
-      const since = changedAt ?? (await presentRevision(jobStore));
+      const since = changedAt ?? (await currentRevision(jobStore));
       const view = changedAt === undefined ? jobStore : jobStore.asOf(changedAt);
       job = await view.current(id);
       const keys = job && (await keysToWatch(view, job));
@@ -77,7 +77,7 @@ export async function waitForFinishedJob(
       changedAt = undefined;
       continue;
     }
-    if (job === undefined) throw noJob(id);
+    if (job === undefined) throw noJobError(id);
     return job;
   }
 }
@@ -95,7 +95,7 @@ export function resultOf<R>({ records }: JobStore, { state, record, id }: Stored
 async function keysToWatch(jobStore: JobStore, job: StoredJob): Promise<string[]> {
   const { state, record, key, id } = job;
   if (state === 'failed') return [];
-  if (isSuccessor(job)) return [jobStore.prefix + nextPath + id];
+  if (isSuccessor(job)) return [jobStore.prefix + successorPath + id];
   if (state !== 'completed') return [record.id === undefined ? key : `${jobStore.prefix}id/${id}`];
   if (record.worker === undefined) return [];
   const worker = await jobStore.read(workerPath + record.worker);
@@ -122,7 +122,7 @@ async function firstChange(
   }
 }
 
-function noJob(id: string): RaftError {
+function noJobError(id: string): RaftError {
   const why = 'it was cancelled or removed, it was completed without keepMs, or its keepMs is over';
   const message = `there is no job ${JSON.stringify(id)}: ${why}`;
   return new RaftError('RAFT_NO_JOB', message, { details: { outcome: 'rejected' } });

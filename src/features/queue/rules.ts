@@ -14,7 +14,7 @@ import { RaftError } from '../../base/errors.js';
 import type { WorkLimits } from './balsa-queue.js';
 import { reserve } from './changes.js';
 import type { Check, JobStore, WorkerRecord } from './job-store.js';
-import { fencePath, rulesKeyOf, startsCopyOf } from './keys.js';
+import { fencePath, rulesKeyOf, startsCopyKeyOf } from './keys.js';
 
 export interface Rules extends WorkLimits {
   readonly isPaused?: true;
@@ -45,7 +45,7 @@ export async function changeRules(
       .atomic()
       .check(check)
       .set(prefix + fencePath, records.toValue(''));
-    if (rules.startsMax && !next.startsMax) write.delete(startsCopyOf(jobStore.name));
+    if (rules.startsMax && !next.startsMax) write.delete(startsCopyKeyOf(jobStore.name));
     if (Object.keys(next).length === 0) write.delete(check.key);
     else write.set(check.key, records.toValue(next));
     if ((await write.commit(reserve)).succeeded) return;
@@ -53,7 +53,7 @@ export async function changeRules(
 }
 
 /** Whether the worker runs balsa 0.4.0. */
-export function isOld({ version }: WorkerRecord): boolean {
+export function isLegacyWorker({ version }: WorkerRecord): boolean {
   return version === undefined;
 }
 
@@ -61,7 +61,7 @@ export function isOld({ version }: WorkerRecord): boolean {
  * Whether the worker understands key layout version 3. Such a worker uses tickets to claim jobs on
  * etcd, and frees a group after the grace period of a cancelled job.
  */
-export function isCurrent({ version = 1 }: WorkerRecord): boolean {
+export function isCurrentWorker({ version = 1 }: WorkerRecord): boolean {
   return version >= 3;
 }
 
@@ -69,22 +69,26 @@ export function isCurrent({ version = 1 }: WorkerRecord): boolean {
  * The total concurrency of the workers. A 0.5.0 worker does not report its concurrency, which then
  * counts as `Infinity`.
  */
-export function slotsOf(workers: readonly WorkerRecord[]): number {
+export function totalSlotsOf(workers: readonly WorkerRecord[]): number {
   return workers.reduce((sum, { concurrency = Infinity }) => sum + concurrency, 0);
 }
 
 /**
- * Throws `RAFT_OLD_WORKER` if a 0.4.0 worker is alive. `rule` names the feature that it would
+ * Throws `RAFT_OLD_WORKER` if a 0.4.0 worker is alive. `feature` names the feature that it would
  * ignore, as the user wrote it.
  */
-export async function rejectLegacyWorkers(jobStore: JobStore, rule: string): Promise<void> {
-  const worker = (await jobStore.workers()).find(isOld);
-  if (worker) throw ignoredBy(jobStore, worker, rule);
+export async function rejectLegacyWorkers(jobStore: JobStore, feature: string): Promise<void> {
+  const worker = (await jobStore.workers()).find(isLegacyWorker);
+  if (worker) throw legacyWorkerError(jobStore, worker, feature);
 }
 
-export function ignoredBy({ name }: JobStore, { pid }: WorkerRecord, rule: string): RaftError {
+export function legacyWorkerError(
+  { name }: JobStore,
+  { pid }: WorkerRecord,
+  feature: string,
+): RaftError {
   const worker = `a worker of balsa 0.4.0 (process ${pid}) runs the queue ${JSON.stringify(name)}`;
-  const message = `${worker}, and would ignore ${rule}; close or upgrade all such workers first`;
+  const message = `${worker}, and would ignore ${feature}; close or upgrade all such workers first`;
   return new RaftError('RAFT_OLD_WORKER', message, { details: { outcome: 'rejected' } });
 }
 

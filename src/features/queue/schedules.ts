@@ -2,7 +2,7 @@
  * The job queue's cron schedules: storing, listing and firing them.
  *
  * A schedule is one key, which holds its cron pattern, a template for its jobs, and its next due
- * time. When that time comes, any worker may call `fire`. The commit that adds the job also
+ * time. When that time comes, any worker may call `fireSchedules`. The commit that adds the job also
  * advances the due time, and is conditional on the schedule's revision, so a due time never adds
  * two jobs. Due times that were missed during downtime are merged into a single job.
  */
@@ -18,12 +18,12 @@ import {
   text,
 } from '../../base/options/options.js';
 import { nowMs } from '../shared/ambient.js';
-import { type Adder, ruleOf } from './adder.js';
+import { type Adder, newerFeatureOf } from './adder.js';
 import { CommitCapacity } from './changes.js';
 import type { JobStore } from './job-store.js';
 import { hasEnded, schedulePath } from './keys.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
-import { headBytes, type JobBody } from './records.js';
+import { type JobBody, recordOverheadBytes } from './records.js';
 import { rejectLegacyWorkers } from './rules.js';
 import type { ScheduleInfo } from './types.js';
 import { JobWriter } from './writer.js';
@@ -63,7 +63,7 @@ const lateMsMax = 60_000;
 const skewMsMax = 3_600_000;
 
 /** Creates or replaces a schedule. An unchanged pattern keeps its next due time. */
-export async function declare(
+export async function saveSchedule(
   jobStore: JobStore,
   { name, cron }: { readonly name: string; readonly cron: string },
   options: CheckedSchedule,
@@ -75,8 +75,8 @@ export async function declare(
   // Halve the size limit, because the commit that fires a schedule writes the data twice: in the
   // job and in the schedule.
   const { body } = records.bodyOf(data, options, records.bytesMax / 2);
-  const rule = overlap === 'skip' ? "overlap: 'skip'" : ruleOf({ body });
-  if (rule) await rejectLegacyWorkers(jobStore, rule);
+  const feature = overlap === 'skip' ? "overlap: 'skip'" : newerFeatureOf({ body });
+  if (feature) await rejectLegacyWorkers(jobStore, feature);
   const key = prefix + schedulePath + name;
   await store.transaction(async (tx) => {
     const value = await tx.get(key);
@@ -95,7 +95,7 @@ export async function declare(
   });
 }
 
-export async function undeclare({ store, prefix }: JobStore, name: string): Promise<boolean> {
+export async function deleteSchedule({ store, prefix }: JobStore, name: string): Promise<boolean> {
   return (await store.delete(prefix + schedulePath + name)).existed;
 }
 
@@ -127,7 +127,7 @@ export function scheduleInfoOf({ name, record }: StoredSchedule): ScheduleInfo {
  * during downtime, and are covered by the same job. Resolves to false if another writer changed one
  * of the schedules first.
  */
-export async function fire(
+export async function fireSchedules(
   parts: { readonly jobStore: JobStore; readonly adder: Adder },
   schedules: readonly StoredSchedule[],
   sinceMs: number,
@@ -147,7 +147,7 @@ export async function fire(
       const name = `${record.nextAt} ${record.timeZone} ${record.cron}`;
       const nextAt = known.get(name) ?? nextAfter(record, Math.max(record.nextAt, mergedMs));
       known.set(name, nextAt);
-      const bytes = 2 * jobStore.records.sizeOf(record) + headBytes;
+      const bytes = 2 * jobStore.records.sizeOf(record) + recordOverheadBytes;
       const operations = record.body.keepMs ? 3 : 2;
       if (!capacity?.take(operations, bytes)) {
         capacity = new CommitCapacity(jobStore);
@@ -177,7 +177,7 @@ interface Firing {
 }
 
 async function commit(
-  { jobStore, adder }: Parameters<typeof fire>[0],
+  { jobStore, adder }: Parameters<typeof fireSchedules>[0],
   batch: readonly Firing[],
   position: number,
 ): Promise<boolean> {

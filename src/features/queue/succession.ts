@@ -9,10 +9,10 @@
  * (docs/internals/queue.md). That job is not replaced: it runs first, with all its attempts, and
  * the successor waits for it.
  */
-import { isPending, type Place } from './keys.js';
+import { isPending, type JobLocation } from './keys.js';
 import type { JobRecord } from './records.js';
 
-type PlacedJob = Place & { readonly record: JobRecord };
+type LocatedJob = JobLocation & { readonly record: JobRecord };
 
 /**
  * Whether `successor` replaces this particular job. False for a job that took the id without seeing
@@ -21,12 +21,12 @@ type PlacedJob = Place & { readonly record: JobRecord };
  * The check compares ranks because revisions are unreliable here: a migration renumbers them, and a
  * 0.4.0 worker rewrites a replaced job to retry it.
  */
-export function isReplacedBy(job: PlacedJob, successor: PlacedJob | undefined): boolean {
+export function isReplacedBy(job: LocatedJob, successor: LocatedJob | undefined): boolean {
   return successor !== undefined && (successor.record.replaces ?? job.rank) === job.rank;
 }
 
 /** Whether the id still refers to `job`, so that a successor, if there is one, has to wait. */
-export function keepsId(job: PlacedJob | undefined, successor: PlacedJob | undefined): boolean {
+export function keepsId(job: LocatedJob | undefined, successor: LocatedJob | undefined): boolean {
   if (job === undefined) return false;
   if (successor === undefined || job.state === 'active') return true;
   return isPending(job) && !isReplacedBy(job, successor);

@@ -16,7 +16,7 @@
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { ExpiryOptions, Value } from '../../api/store.js';
 import { nowMs } from '../shared/ambient.js';
-import { type CountedState, departureOf } from './counters.js';
+import { type CountedState, departureCounterOf } from './counters.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import {
   blockedPathOf,
@@ -26,9 +26,9 @@ import {
   type MarkerCause,
   markerPath,
   markerSeparators,
-  nextPath,
-  nextSection,
   stoppingPath,
+  successorPath,
+  successorSection,
   timePart,
 } from './keys.js';
 import { hasBegun, isRetried, type JobRecord } from './records.js';
@@ -63,7 +63,7 @@ export interface Change {
   /** Whether an active job may have a progress key to delete. Default: true. */
   readonly hasProgress?: boolean;
   /** Leaves the job's `alone/…` key in place, for the caller to delete later. */
-  readonly keepsMark?: boolean;
+  readonly keepsAloneKey?: boolean;
   /**
    * The expected revision of `meta/next/ID`. Non-zero if that successor replaces a different job.
    */
@@ -83,13 +83,13 @@ interface Writes {
  * The smallest `attemptsMax` for which a crashed last attempt may be repeated. With a lower value,
  * the user asked for few runs, so the job never gets an extra one.
  */
-const sparedAttemptsMin = 3;
+const repeatableAttemptsMin = 3;
 
 /** The TTL of the `cancelled/…` key, in case the job's worker never deletes it. */
-const cancelledMs = 3_600_000;
+const cancelledKeyTtlMs = 3_600_000;
 
 /** The writers for each run of a transaction, by queue prefix. */
-const writersIn = new WeakMap<BalsaTransaction, Map<string, JobWriter>>();
+const writersByTransaction = new WeakMap<BalsaTransaction, Map<string, JobWriter>>();
 
 /**
  * Adds job changes to an atomic write or a transaction. Writes to keys that jobs share are
@@ -104,7 +104,7 @@ export class JobWriter {
    * Buffered writes, by path, to keys that several jobs in one commit may write. The last write
    * wins, and `undefined` deletes the key.
    */
-  readonly #shared = new Map<string, { value: string; expiry?: ExpiryOptions } | undefined>();
+  readonly #sharedWrites = new Map<string, { value: string; expiry?: ExpiryOptions } | undefined>();
   readonly #groups = new Set<string>();
   /** The unique name of this commit's counter deltas and change marker. */
   #token: string | undefined;
@@ -126,9 +126,9 @@ export class JobWriter {
    * so share the keys of their counters and change marker.
    */
   static within(tx: BalsaTransaction, jobStore: JobStore): JobWriter {
-    const writers = writersIn.get(tx) ?? new Map<string, JobWriter>();
+    const writers = writersByTransaction.get(tx) ?? new Map<string, JobWriter>();
     const writer = writers.get(jobStore.prefix) ?? new JobWriter(jobStore, tx, true);
-    writersIn.set(tx, writers.set(jobStore.prefix, writer));
+    writersByTransaction.set(tx, writers.set(jobStore.prefix, writer));
     return writer;
   }
 
@@ -171,7 +171,7 @@ export class JobWriter {
    * Frees a group, so that its next job can be admitted. With `isFollower`, that job is queued
    * behind one other waiting job (`groups/fairness.ts`).
    */
-  release(group: string, { isFollower }: { isFollower: boolean }): void {
+  releaseGroup(group: string, { isFollower }: { isFollower: boolean }): void {
     if (isFollower) this.#cause = 'ended';
     this.#erase(`busy/${group}`);
     this.markGroupChanged(group);
@@ -189,14 +189,14 @@ export class JobWriter {
   flush(): void {
     const { prefix, records, counters } = this.#jobStore;
     const writes = this.#writes;
-    for (const [path, write] of this.#shared) {
+    for (const [path, write] of this.#sharedWrites) {
       if (write === undefined) writes.delete(prefix + path);
       else if (write.expiry) writes.set(prefix + path, records.toValue(write.value), write.expiry);
       else writes.set(prefix + path, records.toValue(write.value));
     }
-    this.#shared.clear();
+    this.#sharedWrites.clear();
     for (const [counter, by] of this.#counts) {
-      if (this.#usesDeltas && counter !== departureOf('failed')) {
+      if (this.#usesDeltas && counter !== departureCounterOf('failed')) {
         writes.set(counters.keyOf(counter, this.#name), records.toValue(by));
       } else {
         writes.increment(counters.keyOf(counter), by);
@@ -217,10 +217,10 @@ export class JobWriter {
   #enter(rank: string, to: Target, hasId: boolean): string {
     const { state, record } = to;
     const path = pathOf(rank, to);
-    if (to.isSuccessor) this.#shared.set(nextPath + record.id, { value: path });
+    if (to.isSuccessor) this.#sharedWrites.set(successorPath + record.id, { value: path });
     else if (record.id !== undefined && hasId) {
       const expiry = state === 'completed' && { expiry: expiryOf(to) };
-      this.#shared.set(`id/${record.id}`, { value: path, ...expiry });
+      this.#sharedWrites.set(`id/${record.id}`, { value: path, ...expiry });
     }
     if (state === 'blocked' && !to.isSuccessor) this.#groups.add(groupIn(rank) as string);
     if (state !== 'completed') this.#count(`entered/${state}`);
@@ -228,31 +228,32 @@ export class JobWriter {
   }
 
   #depart(change: Change): void {
-    const { job, isCompleted, isCancelled, keepsMark, hasProgress = true } = change;
+    const { job, isCompleted, isCancelled, keepsAloneKey, hasProgress = true } = change;
     const { state } = job;
     if (state === 'completed') return;
-    this.#count(departureOf(state === 'active' ? 'waiting' : state, isCompleted));
+    this.#count(departureCounterOf(state === 'active' ? 'waiting' : state, isCompleted));
     if (state === 'active') {
       if (hasProgress) this.#writes.delete(this.#jobStore.companionKeyOf(job, 'progress'));
-      if (mayBeSpared(job.record) && !keepsMark)
+      if (isRepeatableLastAttempt(job.record) && !keepsAloneKey)
         this.#writes.delete(this.#jobStore.companionKeyOf(job, 'alone'));
       if (isCancelled) this.#notifyWorker(job);
     }
-    if (isSuccessor(job)) this.#erase(nextPath + job.id);
+    if (isSuccessor(job)) this.#erase(successorPath + job.id);
     const group = groupIn(job.rank);
     if (group !== undefined) this.#departInGroup(group, change);
   }
 
   #departInGroup(group: string, { job, to, hasGrace }: Change): void {
     const { state, section } = job;
-    if (state === 'active' && hasGrace) this.#shared.set(stoppingPath + group, { value: section });
-    else if (hasTurn(job) && !keepsTurn(to)) {
+    if (state === 'active' && hasGrace)
+      this.#sharedWrites.set(stoppingPath + group, { value: section });
+    else if (holdsGroup(job) && !keepsGroup(to)) {
       const path = this.#jobStore.pathOf(job.key);
-      this.release(group, { isFollower: state !== 'waiting' || path.includes('~') });
+      this.releaseGroup(group, { isFollower: state !== 'waiting' || path.includes('~') });
     } else if (isSuccessor(job)) this.markGroupChanged(group);
     else if (state === 'failed' && to) this.#cause = 'retried';
     else if (state === 'blocked' && to?.state === 'waiting') {
-      this.#shared.set(`busy/${group}`, { value: job.id });
+      this.#sharedWrites.set(`busy/${group}`, { value: job.id });
     }
   }
 
@@ -263,12 +264,12 @@ export class JobWriter {
   #notifyWorker(job: StoredJob): void {
     const jobStore = this.#jobStore;
     const path = jobStore.pathOf(jobStore.companionKeyOf(job, 'cancelled'));
-    this.#shared.set(fencePath, { value: '' });
-    this.#shared.set(path, { value: '', expiry: { ttlMs: cancelledMs } });
+    this.#sharedWrites.set(fencePath, { value: '' });
+    this.#sharedWrites.set(path, { value: '', expiry: { ttlMs: cancelledKeyTtlMs } });
   }
 
   #erase(path: string): void {
-    this.#shared.set(path, undefined);
+    this.#sharedWrites.set(path, undefined);
   }
 
   #count(counter: string): void {
@@ -280,13 +281,13 @@ export class JobWriter {
  * Whether the job holds its group, so that no other job of the group may start. A delayed job holds
  * it only if it has already run, that is, during a backoff or a snooze.
  */
-export function hasTurn({ state, record }: StoredJob): boolean {
+export function holdsGroup({ state, record }: StoredJob): boolean {
   if (state === 'delayed') return hasBegun(record);
   return state === 'waiting' || state === 'active';
 }
 
 /** Whether a job that holds its group still holds it after changing to `to`. */
-export function keepsTurn(to: Target | undefined): boolean {
+export function keepsGroup(to: Target | undefined): boolean {
   return to?.state === 'waiting' || to?.state === 'delayed';
 }
 
@@ -302,21 +303,23 @@ export function initialStateOf(rank: string): 'waiting' | 'blocked' {
  * Whether this is the job's last attempt, and would be repeated if the worker died while other jobs
  * were also running (`worker/isolation.ts`).
  */
-export function mayBeSpared({ attempts = 0, attemptsMax }: JobRecord): boolean {
-  return attemptsMax >= sparedAttemptsMin && attempts + 1 >= attemptsMax;
+export function isRepeatableLastAttempt({ attempts = 0, attemptsMax }: JobRecord): boolean {
+  return attemptsMax >= repeatableAttemptsMin && attempts + 1 >= attemptsMax;
 }
 
 /** The maximum number of writes for a change, excluding those that all jobs in a commit share. */
 export function operationsOf({ job, hasProgress = true }: Change): number {
   const companions =
-    job.state === 'active' ? Number(hasProgress) + Number(mayBeSpared(job.record)) : 0;
+    job.state === 'active' ? Number(hasProgress) + Number(isRepeatableLastAttempt(job.record)) : 0;
   return 3 + companions + Number(groupIn(job.rank) !== undefined) + Number(isSuccessor(job));
 }
 
 function pathOf(rank: string, { state, record, isSuccessor, order }: Target): string {
   if (state === 'waiting') return order ? `waiting/${order}/${rank}` : `waiting/${rank}`;
   if (state === 'blocked')
-    return isSuccessor ? `blocked/${nextSection}/${rank}` : blockedPathOf(rank, isRetried(record));
+    return isSuccessor
+      ? `blocked/${successorSection}/${rank}`
+      : blockedPathOf(rank, isRetried(record));
   const time = state === 'delayed' ? (record.dueAt ?? record.addedAt) : nowMs();
   return `${state}/${timePart(time)}/${rank}`;
 }

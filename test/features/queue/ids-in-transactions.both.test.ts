@@ -3,14 +3,14 @@
 import { commitAll } from '../../../src/features/queue/changes.js';
 import { openQueue } from '../../../src/features/queue/index.js';
 import { JobStore } from '../../../src/features/queue/job-store.js';
-import { nextPath, prefixOf } from '../../../src/features/queue/keys.js';
+import { prefixOf, successorPath } from '../../../src/features/queue/keys.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
 
 /** All that is left of an id between the end of its job and the succession. */
-const successorKey = `${prefixOf('q')}${nextPath}a`;
+const successorKey = `${prefixOf('q')}${successorPath}a`;
 
 /** Adds the id `a` after so many other reads. Resolves to `added` of each run. */
 async function addAfter(store, reads: number, inFirstRun = async () => {}): Promise<boolean[]> {

@@ -5,13 +5,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   groupIn,
-  placeOf,
+  locationOf,
   prefixOf,
   priorityIn,
   rulesKeyOf,
-  startsCopyOf,
+  startsCopyKeyOf,
 } from '../../../src/features/queue/keys.js';
-import { Records } from '../../../src/features/queue/records.js';
+import { RecordCodec } from '../../../src/features/queue/records.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
 import { nowMs } from '../agent.js';
 import type { Run } from '../rounds.js';
@@ -25,7 +25,7 @@ export class Commits {
   /** The first thing that was wrong. */
   fault: string | undefined;
   readonly #run: Run;
-  readonly #records: Records;
+  readonly #records: RecordCodec;
   readonly #entries = new Map();
   /** By group: the revision of the last change of its line or its turn. */
   readonly #changedAt = new Map<string, number>();
@@ -37,7 +37,7 @@ export class Commits {
 
   constructor(run: Run) {
     this.#run = run;
-    this.#records = new Records(traitsOf(run.clients.store));
+    this.#records = new RecordCodec(traitsOf(run.clients.store));
     void this.#follow();
   }
 
@@ -47,7 +47,7 @@ export class Commits {
 
   /** How many starts the queue has noted for later than this time of `Date`. */
   startsAfter(ms: number): number {
-    const starts = this.#valueOf(startsCopyOf(queueName)) ?? [];
+    const starts = this.#valueOf(startsCopyKeyOf(queueName)) ?? [];
     return starts.reduce((sum, [atMs, count]) => sum + (atMs > ms ? count : 0), 0);
   }
 
@@ -146,7 +146,7 @@ export class Commits {
   }
 
   #jobOf({ key, revision }) {
-    const { rank, section } = placeOf(key.slice(prefix.length));
+    const { rank, section } = locationOf(key.slice(prefix.length));
     const record = this.#valueOf(key);
     const { token } = identityOf({ ...record, data: this.#records.unpack(record.data) });
     // A delayed or retried job keeps its original place.

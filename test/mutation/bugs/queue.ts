@@ -71,7 +71,7 @@ const bugs: readonly Mutant[] = [
     title: '`finish` commits its effect, and a later commit ends the job',
     seen: 'every queue in a second store (dual write)',
     edits: [
-      finish('writer.change({ job, isCompleted: true, hasProgress, keepsMark });', ''),
+      finish('writer.change({ job, isCompleted: true, hasProgress, keepsAloneKey });', ''),
       attempt(
         'onEnd(this, undefined);\n',
         'onEnd(this, { job: this.stored, isCompleted: true });\n',
@@ -147,7 +147,7 @@ const bugs: readonly Mutant[] = [
     id: 'group-freed-by-retry',
     title: 'the next job of a group starts while the one before it is in its backoff',
     seen: danger,
-    edits: [writer('!keepsTurn(to)', "to?.state !== 'waiting'")],
+    edits: [writer('!keepsGroup(to)', "to?.state !== 'waiting'")],
   },
   {
     id: 'group-not-woken',

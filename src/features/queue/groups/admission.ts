@@ -33,8 +33,8 @@ import {
   commitAll,
   isStoreFull,
   moved,
+  movedAsIs,
   noReserve,
-  passed,
   reserve,
 } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
@@ -46,7 +46,7 @@ import { Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
 import { Fairness } from './fairness.js';
 import { raiseHints, topPriorityOf } from './hints.js';
-import { headsOf, isDisplaced, nextIn } from './line.js';
+import { firstBlockedPathOf, headsOf, isDisplaced } from './line.js';
 
 /**
  * How long a standby worker waits for the leader to make progress before taking over. A step can
@@ -89,7 +89,7 @@ type Role = 'listed' | 'leader' | 'standby';
  *
  * The change markers are deleted only with `won`.
  */
-type Outcome = 'won' | 'lost' | 'reserved' | 'full';
+type AdmissionResult = 'won' | 'lost' | 'reserved' | 'full';
 
 export class Admission {
   readonly task: Task;
@@ -101,7 +101,7 @@ export class Admission {
    * Whether a worker has deleted a change marker since the last step, which shows that it is making
    * progress.
    */
-  #isInHand = false;
+  #hasSeenProgress = false;
   /**
    * A backlog of markers is read alternately from both ends, so that it does not delay the groups
    * with recent changes.
@@ -123,7 +123,7 @@ export class Admission {
   }
 
   handleMarker(isDeleted: boolean): void {
-    if (isDeleted) this.#isInHand = true;
+    if (isDeleted) this.#hasSeenProgress = true;
     else this.task.wake(this.#waitMs);
   }
 
@@ -133,9 +133,9 @@ export class Admission {
   }
 
   get #waitMs(): number {
-    const { index, waitMs } = this.#scope.turns;
+    const { index, maintenanceDelayMs } = this.#scope.rotation;
     const leads = this.#role === 'listed' ? index === 0 : this.#role === 'leader';
-    return leads ? 0 : standbyTimeoutMs + waitMs;
+    return leads ? 0 : standbyTimeoutMs + maintenanceDelayMs;
   }
 
   /**
@@ -146,7 +146,7 @@ export class Admission {
    * list of workers.
    */
   async step(listing?: Promise<unknown>): Promise<void> {
-    const { jobStore, presence, turns } = this.#scope;
+    const { jobStore, presence, rotation } = this.#scope;
     if (this.#keepsWaiting()) return this.task.wake(this.#waitMs);
     if (await this.#hasEnoughAdmitted()) return this.task.wake(this.#waitMs + full.againMs);
     this.#fairness.beginStep();
@@ -161,12 +161,12 @@ export class Admission {
     }
     if (keys.length === 0) return;
     await Promise.all([...markers.retried].map((group) => this.#revokeAdmission(group)));
-    const free = await freeAmong(jobStore, [...markers.groups]);
+    const free = await freeGroupsAmong(jobStore, [...markers.groups]);
     const deleteMarkers = ({ write, operationsLeft }: Batch, isLast: boolean): void => {
       if (!isLast || keys.length > operationsLeft) return;
       for (const key of keys.splice(0)) write.delete(key);
     };
-    let outcome: Outcome = 'won';
+    let outcome: AdmissionResult = 'won';
     let hasTried = false;
     // Pipeline the work: read the next groups while the commit for the current ones is in flight.
     for (
@@ -194,7 +194,7 @@ export class Admission {
       await keys.reduce((write, key) => write.delete(key), jobStore.store.atomic()).commit(reserve);
     }
     // A sole worker can also lose a race, against `cancel` or `remove`, but it remains the leader.
-    if (hasTried) this.#role = hasWon || turns.count === 1 ? 'leader' : 'standby';
+    if (hasTried) this.#role = hasWon || rotation.count === 1 ? 'leader' : 'standby';
     if (!hasWon || hasMore) this.task.wake(this.#waitMs);
   }
 
@@ -207,13 +207,15 @@ export class Admission {
    * ahead of it in the list.
    */
   #keepsWaiting(): boolean {
-    const { jobStore, turns } = this.#scope;
-    const isInHand = this.#isInHand;
-    this.#isInHand = false;
+    const { jobStore, rotation } = this.#scope;
+    const hasSeenProgress = this.#hasSeenProgress;
+    this.#hasSeenProgress = false;
     if (this.#waitMs === 0) return false;
-    if (this.#backlogWaits === undefined) return isInHand;
-    this.#backlogWaits = isInHand ? 0 : this.#backlogWaits + 1;
-    return isInHand || this.#backlogWaits < Math.min(turns.index, jobStore.limits.turnsMax);
+    if (this.#backlogWaits === undefined) return hasSeenProgress;
+    this.#backlogWaits = hasSeenProgress ? 0 : this.#backlogWaits + 1;
+    return (
+      hasSeenProgress || this.#backlogWaits < Math.min(rotation.index, jobStore.limits.turnsMax)
+    );
   }
 
   /**
@@ -231,7 +233,7 @@ export class Admission {
   async #commitAdmissions(
     changes: Change[],
     complete: Parameters<typeof commitAll>[2],
-  ): Promise<Outcome> {
+  ): Promise<AdmissionResult> {
     const { jobStore } = this.#scope;
     let done = 0;
     const counted = changes.map((change) => ({ ...change, onCommit: () => void done++ }));
@@ -261,7 +263,7 @@ export class Admission {
     const follows = (job: StoredJob): boolean => ended.has(job.section) && !isRetried(job.record);
     const [followers, first] = [heads.filter(follows), heads.filter((job) => !follows(job))];
     const admissions = [
-      ...first.map((job) => passed(job, 'waiting')),
+      ...first.map((job) => movedAsIs(job, 'waiting')),
       ...(await this.#fairness.place(followers)),
     ];
     assert(admissions.length === heads.length, 'each free group with a first job gets one offer');
@@ -277,7 +279,7 @@ export class Admission {
     const { value: id } = await jobStore.read<string>(`busy/${group}`);
     const job = id === undefined ? undefined : await jobStore.find(id);
     if (job?.state !== 'waiting' || groupIn(job.rank) !== group) return;
-    if (isDisplaced(job, await nextIn(jobStore, group)))
+    if (isDisplaced(job, await firstBlockedPathOf(jobStore, group)))
       await commitAll(jobStore, [moved(job, 'blocked')]);
   }
 }
@@ -298,7 +300,10 @@ async function soonestAmong(jobStore: JobStore, admissions: readonly Change[]): 
 }
 
 /** Returns those of `groups` that no job currently holds. */
-export async function freeAmong(jobStore: JobStore, groups: readonly string[]): Promise<string[]> {
+export async function freeGroupsAmong(
+  jobStore: JobStore,
+  groups: readonly string[],
+): Promise<string[]> {
   if (groups.length === 0) return [];
   const busy = await jobStore.store.getMany(groups.map((one) => `${jobStore.prefix}busy/${one}`));
   return groups.filter((_, at) => busy[at] === undefined);

@@ -14,9 +14,9 @@
  *
  * A follower's path is `waiting/ORDER~/RANK`, which sorts just after the rank ORDER.
  */
-import { moved, passed } from '../changes.js';
+import { moved, movedAsIs } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
-import { placeOf, priorityIn, priorityPart, sortable } from '../keys.js';
+import { locationOf, priorityIn, priorityPart, sortable } from '../keys.js';
 import type { Change, Target } from '../writer.js';
 
 export class Fairness {
@@ -63,7 +63,7 @@ export class Fairness {
     const jobStore = this.#jobStore;
     const prefix = `waiting/${priority}`;
     const others = await jobStore.paths({ prefix, limit: 2 });
-    if (others.length === 0) return jobs.map((job) => passed(job, 'waiting'));
+    if (others.length === 0) return jobs.map((job) => movedAsIs(job, 'waiting'));
     // If no follower is near the front, scan from the start again. A delayed or retried job keeps
     // its rank, so it may have entered before the cursor.
     const rewinds = !this.#placed.has(prefix) && !others.some(isFollower);
@@ -96,7 +96,7 @@ export class Fairness {
       const paths = await this.#jobStore.paths({ prefix, gt: this.#cursors.get(prefix), limit });
       for (const [at, path] of paths.slice(0, limit - 1).entries()) {
         if (ranks.length === count) break;
-        if (!isFollower(path) && !isFollower(paths[at + 1])) ranks.push(placeOf(path).rank);
+        if (!isFollower(path) && !isFollower(paths[at + 1])) ranks.push(locationOf(path).rank);
         this.#cursors.set(prefix, path);
       }
       if (paths.length < limit) break;

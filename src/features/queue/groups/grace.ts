@@ -12,20 +12,20 @@ import { afterReal, type Cancel } from '../../shared/ambient.js';
 import type { Check, JobStore } from '../job-store.js';
 import { stoppingPath } from '../keys.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
-import { persist } from '../worker/task.js';
+import { retryUntilDone } from '../worker/task.js';
 import { freeGroupIfUnheld } from './repair.js';
 
 /** How long a group waits for a handler whose job was cancelled or timed out. */
-export const graceMs = 5_000;
+export const groupGraceMs = 5_000;
 
 /** A `meta/stopping/GROUP` key: the group is waiting for a cancelled handler on `worker`. */
-export interface Stopping extends Check {
+export interface StoppingGroup extends Check {
   readonly group: string;
   readonly worker: string;
 }
 
-export async function readStopping(jobStore: JobStore): Promise<Stopping[]> {
-  const marks: Stopping[] = [];
+export async function readStopping(jobStore: JobStore): Promise<StoppingGroup[]> {
+  const marks: StoppingGroup[] = [];
   for await (const { key, revision, value } of jobStore.entries({ prefix: stoppingPath })) {
     const worker = jobStore.records.fromValue<string>(value);
     marks.push({ key, revision, group: groupOf(key), worker });
@@ -62,14 +62,16 @@ export class GracePeriods {
   }
 
   #begin({ key, revision }: Check): void {
-    const { jobStore, presence, turns } = this.#scope;
+    const { jobStore, presence, rotation } = this.#scope;
     this.#forget(key);
     if (presence.signal.aborted) return;
     const end = (): void => {
       this.#forget(key);
-      void persist(presence, () => freeGroupIfUnheld(jobStore, groupOf(key), { key, revision }));
+      void retryUntilDone(presence, () =>
+        freeGroupIfUnheld(jobStore, groupOf(key), { key, revision }),
+      );
     };
-    this.#timers.set(key, afterReal(graceMs + turns.waitMs, end));
+    this.#timers.set(key, afterReal(groupGraceMs + rotation.maintenanceDelayMs, end));
   }
 
   #forget(key: string): void {

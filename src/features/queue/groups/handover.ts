@@ -6,27 +6,27 @@
  * next job of a group, which the admission step moves (`admission.ts`), and a successor, which
  * replaces a running job with the same id. A claim made in that gap would overtake them.
  *
- * The worker's claim loop therefore consults `Handover` first. It lets pending successors take
+ * The worker's claim loop therefore consults `PriorityGate` first. It lets pending successors take
  * over, and waits for the admission of _urgent_ groups, for about a second at most. A group is
  * urgent if its next job has a higher priority than a job that the upcoming claims could take.
- * `Handover` never admits a job itself. It finds the candidate groups in the change markers
+ * `PriorityGate` never admits a job itself. It finds the candidate groups in the change markers
  * (`meta/notice/…`), which list the groups that may have a job to admit.
  */
 
 import { pause } from '../../shared/ambient.js';
 import type { StoredJob } from '../job-store.js';
-import { groupIn, placeOf, priorityIn, priorityPart } from '../keys.js';
+import { groupIn, locationOf, priorityIn, priorityPart } from '../keys.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Successors } from '../maintenance/successors.js';
 import type { Slots } from '../worker/slots.js';
-import { type Change, keepsTurn } from '../writer.js';
-import { freeAmong, readMarkers } from './admission.js';
-import { readStopping, type Stopping } from './grace.js';
+import { type Change, keepsGroup } from '../writer.js';
+import { freeGroupsAmong, readMarkers } from './admission.js';
+import { readStopping, type StoppingGroup } from './grace.js';
 import { type Hints, noHints, readHints } from './hints.js';
-import { isDisplaced, isNewlyAdmitted, nextIn } from './line.js';
+import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './line.js';
 import { freeGroupIfUnheld } from './repair.js';
 
-export interface HandoverParts extends MaintenanceScope {
+export interface PriorityGateParts extends MaintenanceScope {
   readonly successors: Successors;
   readonly slots: Slots;
   readonly concurrency: number;
@@ -36,7 +36,7 @@ export interface HandoverParts extends MaintenanceScope {
  * How many times a claim checks whether the admission is done, and the longest wait after each
  * check.
  */
-const wait = { checks: 10, ms: 100 } as const;
+const admissionWait = { checks: 10, ms: 100 } as const;
 
 /**
  * When many groups are free, a worker waits this many times before it reads which of them are
@@ -44,8 +44,8 @@ const wait = { checks: 10, ms: 100 } as const;
  */
 const waitsBeforeReading = 2;
 
-export class Handover {
-  readonly #parts: HandoverParts;
+export class PriorityGate {
+  readonly #parts: PriorityGateParts;
   #hints: Hints = noHints;
   /** Whether a change marker was written since the last claim. */
   #hasUpdates = false;
@@ -53,27 +53,32 @@ export class Handover {
    * Whether the last claimed job had a negative priority. If so, a group with the default priority
    * is urgent, although no hint records that.
    */
-  #isLow = false;
+  #hasNegativePriority = false;
   /** The ids of this worker's jobs that finished since the last claim and have a successor. */
-  readonly #ids = new Set<string>();
+  readonly #replacedIds = new Set<string>();
   /** The groups that are waiting for a cancelled handler on this worker. */
-  #stopping: Stopping[] = [];
+  #stopping: StoppingGroup[] = [];
 
   #waiting: AbortController | undefined;
 
-  constructor(parts: HandoverParts) {
+  constructor(parts: PriorityGateParts) {
     this.#parts = parts;
   }
 
-  /** Whether `settle` must be called before the next claim. */
-  get isOpen(): boolean {
+  /** Whether `awaitUrgentJobs` must be called before the next claim. */
+  get mayHaveUrgentJobs(): boolean {
     // A priority hint is enough even without a marker, because the watch may report an urgent job
     // only after its `add` has resolved.
-    return this.#hasUpdates || this.#isLow || this.#hints.priority > 0 || this.#ids.size > 0;
+    return (
+      this.#hasUpdates ||
+      this.#hasNegativePriority ||
+      this.#hints.priority > 0 ||
+      this.#replacedIds.size > 0
+    );
   }
 
   /** The groups whose cancelled handler on this worker has exited, so that they can be freed. */
-  get stopped(): Stopping[] {
+  get stopped(): StoppingGroup[] {
     const { slots } = this.#parts;
     return this.#stopping.filter(({ group }) =>
       slots.attempts.every(({ stored }) => groupIn(stored.rank) !== group),
@@ -104,11 +109,13 @@ export class Handover {
    * For each claimed job, whether another job now comes before it in its group, so that it must be
    * put back. Returns an empty array if the hints rule that out.
    */
-  async passedAmong(jobs: readonly StoredJob[]): Promise<boolean[]> {
+  async displacedAmong(jobs: readonly StoredJob[]): Promise<boolean[]> {
     if (!this.#hints.hasLateJobs) return [];
     const reads = jobs.map(async (job) => {
       const group = groupIn(job.rank) as string;
-      const next = isNewlyAdmitted(job) ? await nextIn(this.#parts.jobStore, group) : undefined;
+      const next = isNewlyAdmitted(job)
+        ? await firstBlockedPathOf(this.#parts.jobStore, group)
+        : undefined;
       return isDisplaced(job, next);
     });
     return await Promise.all(reads);
@@ -116,14 +123,14 @@ export class Handover {
 
   recordClaim(jobs: readonly StoredJob[]): void {
     const last = jobs.at(-1);
-    if (last) this.#isLow = priorityIn(last.rank) < 0;
+    if (last) this.#hasNegativePriority = priorityIn(last.rank) < 0;
   }
 
   /** Records that one of this worker's jobs is no longer active. */
   recordJobEnd({ id, rank }: StoredJob): void {
     const { successors } = this.#parts;
     if (groupIn(rank) !== undefined) this.#hasUpdates = true;
-    if (successors.has(id)) this.#ids.add(id);
+    if (successors.has(id)) this.#replacedIds.add(id);
     successors.check(id);
   }
 
@@ -143,7 +150,9 @@ export class Handover {
    */
   mustCommitBeforeClaim(outcomes: readonly Change[]): boolean | Promise<boolean> {
     if (outcomes.some(({ job }) => this.#parts.successors.has(job.id))) return true;
-    const last = outcomes.filter(({ job, to }) => job.record.group !== undefined && !keepsTurn(to));
+    const last = outcomes.filter(
+      ({ job, to }) => job.record.group !== undefined && !keepsGroup(to),
+    );
     const groups = last.map(({ job }) => groupIn(job.rank) as string);
     return groups.length > 0 && this.#hasUrgent(groups);
   }
@@ -152,21 +161,21 @@ export class Handover {
    * Lets pending successors take over, and then waits until the urgent groups in the change markers
    * have had a job admitted.
    */
-  async settle(): Promise<void> {
+  async awaitUrgentJobs(): Promise<void> {
     const { jobStore, successors } = this.#parts;
-    const ids = [...this.#ids];
+    const ids = [...this.#replacedIds];
     const hadUpdates = this.#hasUpdates;
-    this.#ids.clear();
+    this.#replacedIds.clear();
     this.#hasUpdates = false;
     await Promise.all(ids.map((id) => successors.replace(id)));
     // Start with the read that is more likely to allow an early return. If no update was seen,
     // there is rarely a marker.
-    const mayPass = async (): Promise<boolean> =>
-      this.#isLow || (await this.#mayBePassed(this.#hints.priority));
-    if (hadUpdates && !(await mayPass())) return;
-    const noticed = [...(await readMarkers(jobStore, true)).groups];
-    if (noticed.length === 0 || (!hadUpdates && !(await mayPass()))) return;
-    await this.#awaitAdmissions(await freeAmong(jobStore, noticed));
+    const mayOvertake = async (): Promise<boolean> =>
+      this.#hasNegativePriority || (await this.#mayBeOvertaken(this.#hints.priority));
+    if (hadUpdates && !(await mayOvertake())) return;
+    const markedGroups = [...(await readMarkers(jobStore, true)).groups];
+    if (markedGroups.length === 0 || (!hadUpdates && !(await mayOvertake()))) return;
+    await this.#awaitAdmissions(await freeGroupsAmong(jobStore, markedGroups));
   }
 
   /**
@@ -177,22 +186,22 @@ export class Handover {
     const { jobStore, concurrency } = this.#parts;
     const areMany = candidates.length > 2 * concurrency;
     let groups = areMany ? candidates : await this.#urgentAmong(candidates);
-    for (let round = 0; groups.length > 0 && round < wait.checks; round += 1) {
+    for (let round = 0; groups.length > 0 && round < admissionWait.checks; round += 1) {
       this.#waiting = new AbortController();
       const [free, markers] = await Promise.all([
-        freeAmong(jobStore, groups),
+        freeGroupsAmong(jobStore, groups),
         readMarkers(jobStore, true),
       ]);
       groups = free.filter((group) => markers.hasMore || markers.groups.has(group));
       if (areMany && round === waitsBeforeReading) groups = await this.#urgentAmong(groups);
-      if (groups.length > 0) await pause(wait.ms, this.#waiting.signal);
+      if (groups.length > 0) await pause(admissionWait.ms, this.#waiting.signal);
     }
   }
 
   async #hasUrgent(groups: readonly string[]): Promise<boolean> {
-    // This check also covers the markers seen so far, so `settle` does not need to repeat it.
+    // This check also covers the markers seen so far, so `awaitUrgentJobs` does not need to repeat it.
     this.#hasUpdates = false;
-    if (!(await this.#mayBePassed(this.#hints.priority))) return false;
+    if (!(await this.#mayBeOvertaken(this.#hints.priority))) return false;
     this.#hasUpdates = true;
     return (await this.#urgentAmong(groups)).length > 0;
   }
@@ -204,10 +213,10 @@ export class Handover {
   async #urgentAmong(groups: readonly string[]): Promise<string[]> {
     const results = new Map<number, Promise<boolean>>();
     const reads = groups.map(async (group) => {
-      const next = await nextIn(this.#parts.jobStore, group);
+      const next = await firstBlockedPathOf(this.#parts.jobStore, group);
       if (next === undefined) return [];
-      const priority = priorityIn(placeOf(next).rank);
-      if (!results.has(priority)) results.set(priority, this.#mayBePassed(priority));
+      const priority = priorityIn(locationOf(next).rank);
+      if (!results.has(priority)) results.set(priority, this.#mayBeOvertaken(priority));
       return (await results.get(priority)) ? [group] : [];
     });
     return (await Promise.all(reads)).flat();
@@ -217,12 +226,12 @@ export class Handover {
    * Whether the next claims of all workers could reach a waiting job with a lower priority than
    * `priority`.
    */
-  async #mayBePassed(priority: number): Promise<boolean> {
-    const { jobStore, turns, concurrency } = this.#parts;
+  async #mayBeOvertaken(priority: number): Promise<boolean> {
+    const { jobStore, rotation, concurrency } = this.#parts;
     const prefix = 'waiting/';
     const end = `${prefix}${priorityPart(priority)}~`;
     if ((await jobStore.paths({ prefix, gt: end, limit: 1 })).length === 0) return false;
-    const limit = concurrency * turns.count;
+    const limit = concurrency * rotation.count;
     return (await jobStore.paths({ prefix, lt: end, limit })).length < limit;
   }
 }

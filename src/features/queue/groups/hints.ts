@@ -46,7 +46,7 @@ interface OptionalAccess {
  * The hints that each run of a transaction has written, by key. A transaction cannot read its
  * optional writes back.
  */
-const writtenIn = new WeakMap<BalsaTransaction, Map<string, Hints>>();
+const hintsByTransaction = new WeakMap<BalsaTransaction, Map<string, Hints>>();
 
 export async function readHints(jobStore: JobStore): Promise<Hints> {
   return (await jobStore.read<Hints>(hintsPath)).value ?? noHints;
@@ -59,10 +59,10 @@ export async function readHints(jobStore: JobStore): Promise<Hints> {
 export async function raiseHints(
   { unbound }: JobStore,
   wanted: Partial<Hints>,
-  share: typeof reserve = reserve,
+  commitOptions: typeof reserve = reserve,
 ): Promise<void> {
   try {
-    await raise(unbound, wanted, share);
+    await raise(unbound, wanted, commitOptions);
   } catch (error) {
     throw failureOf(error, 'rejected');
   }
@@ -71,7 +71,7 @@ export async function raiseHints(
 async function raise(
   jobStore: JobStore,
   wanted: Partial<Hints>,
-  share: typeof reserve,
+  commitOptions: typeof reserve,
 ): Promise<void> {
   const { store, prefix, records } = jobStore;
   for (let isDone = covers(noHints, wanted); !isDone; ) {
@@ -82,7 +82,7 @@ async function raise(
       .check(check)
       .set(check.key, records.toValue(raised(old, wanted)));
     write.set(prefix + fencePath, records.toValue(''));
-    isDone = (await write.commit(share)).succeeded;
+    isDone = (await write.commit(commitOptions)).succeeded;
   }
 }
 
@@ -101,11 +101,11 @@ export async function raiseHintsWithin(
   const access: OptionalAccess = tx;
   const key = prefix + hintsPath;
   const stored = await access.get(key, optionalRead);
-  const written = writtenIn.get(tx) ?? new Map<string, Hints>();
+  const written = hintsByTransaction.get(tx) ?? new Map<string, Hints>();
   const old = written.get(key) ?? (stored ? records.fromValue<Hints>(stored) : noHints);
   if (covers(old, wanted)) return;
   const hints = raised(old, wanted);
-  writtenIn.set(tx, written.set(key, hints));
+  hintsByTransaction.set(tx, written.set(key, hints));
   access.set(key, records.toValue(hints), undefined, optionalWrite);
   access.set(prefix + fencePath, records.toValue(''), undefined, optionalWrite);
 }
@@ -128,7 +128,7 @@ function raised(old: Hints, { priority = 0, hasLateJobs = false }: Partial<Hints
  * Raises the hints for changes that put existing jobs into their group's queue. Must be called
  * before those changes are committed.
  */
-export function hintAt(
+export function raiseHintsFor(
   jobStore: JobStore,
   changes: readonly Change[],
   tx?: BalsaTransaction,

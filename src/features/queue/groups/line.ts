@@ -16,7 +16,7 @@
  */
 import { nowMs } from '../../shared/ambient.js';
 import type { JobStore, StoredJob } from '../job-store.js';
-import { blockedPathOf, groupIn, nextSection, placeOf } from '../keys.js';
+import { blockedPathOf, groupIn, locationOf, successorSection } from '../keys.js';
 import type { Successors } from '../maintenance/successors.js';
 import { hasBegun, isRetried } from '../records.js';
 import { keepsId } from '../succession.js';
@@ -37,9 +37,9 @@ export async function headsOf(
   const heads = (await Promise.all(reads)).flat();
   if (!known.mayPrecede(heads)) return heads;
   const byGroup = new Map(heads.map((job) => [job.section, job]));
-  const successors = await jobStore.paths({ prefix: `blocked/${nextSection}/` });
+  const successors = await jobStore.paths({ prefix: `blocked/${successorSection}/` });
   const checks = successors.map(async (path) => {
-    const { rank } = placeOf(path);
+    const { rank } = locationOf(path);
     const head = byGroup.get(groupIn(rank) ?? '');
     const isAhead = head && blockedPathOf(rank) < jobStore.pathOf(head.key);
     if (isAhead && (await isInGroupQueue(jobStore, path))) byGroup.delete(head.section);
@@ -49,7 +49,10 @@ export async function headsOf(
 }
 
 /** Returns the path of the group's first blocked job. */
-export async function nextIn(jobStore: JobStore, group: string): Promise<string | undefined> {
+export async function firstBlockedPathOf(
+  jobStore: JobStore,
+  group: string,
+): Promise<string | undefined> {
   return (await jobStore.paths({ prefix: `blocked/${group}/`, limit: 1 }))[0];
 }
 

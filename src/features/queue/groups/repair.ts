@@ -8,13 +8,13 @@
  */
 import type { StoreEntry } from '../../../api/store.js';
 import { reserve } from '../changes.js';
-import { departureOf } from '../counters.js';
+import { departureCounterOf } from '../counters.js';
 import type { Check, JobStore } from '../job-store.js';
 import { groupIn } from '../keys.js';
-import { hasTurn, JobWriter } from '../writer.js';
+import { holdsGroup, JobWriter } from '../writer.js';
 
 /** The minimum interval between checks of the busy groups while a 0.4.0 worker is running. */
-export const repairMs = 250;
+export const repairIntervalMs = 250;
 
 /**
  * Frees the groups whose job was finished by a 0.4.0 worker.
@@ -39,7 +39,7 @@ export async function repairGroups(jobStore: JobStore): Promise<void> {
     gt = page.at(-1);
   }
   await jobStore.counters.sum(counters, (key) =>
-    departureOf(/waiting-\d$/.test(key) ? 'waiting' : 'delayed'),
+    departureCounterOf(/waiting-\d$/.test(key) ? 'waiting' : 'delayed'),
   );
 }
 
@@ -54,13 +54,13 @@ export async function freeGroupIfUnheld(
 ): Promise<void> {
   const busy = await jobStore.read<string>(`busy/${group}`);
   const job = busy.value === undefined ? undefined : await jobStore.find(busy.value);
-  const isTaken = job && groupIn(job.rank) === group && hasTurn(job);
+  const isTaken = job && groupIn(job.rank) === group && holdsGroup(job);
   if (isTaken && !mark) return;
   const write = jobStore.store.atomic();
   if (mark) write.check(mark).delete(mark.key);
   if (!isTaken) {
     const writer = new JobWriter(jobStore, write.check(busy));
-    writer.release(group, { isFollower: true });
+    writer.releaseGroup(group, { isFollower: true });
     writer.flush();
   }
   await write.commit(reserve);

@@ -9,7 +9,7 @@
  * - `Admission` lets the next job of a group start. `GracePeriods` and `repairGroups` free stuck
  *   groups.
  * - `Successors` puts a replacement job in the place of the job that it replaces.
- * - `Timetable` fires cron schedules.
+ * - `ScheduleTimer` fires cron schedules.
  * - `Trimming` removes old failed jobs.
  *
  * Any worker may run any task, because each write is conditional on what was read. To avoid wasted
@@ -21,29 +21,29 @@ import type { Change as KeyChange } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { allSettled } from '../../../base/runtime/promises.js';
 import { nowMs } from '../../shared/ambient.js';
-import { commitAll, dueStateOf, passed } from '../changes.js';
+import { commitAll, dueStateOf, movedAsIs } from '../changes.js';
 import { isDelta } from '../counters.js';
 import { Admission } from '../groups/admission.js';
 import { GracePeriods } from '../groups/grace.js';
-import type { Handover } from '../groups/handover.js';
-import { hintAt } from '../groups/hints.js';
-import { repairGroups, repairMs } from '../groups/repair.js';
+import type { PriorityGate } from '../groups/handover.js';
+import { raiseHintsFor } from '../groups/hints.js';
+import { repairGroups, repairIntervalMs } from '../groups/repair.js';
 import * as keys from '../keys.js';
-import { presentRevision } from '../observed.js';
-import { slotsOf } from '../rules.js';
+import { currentRevision } from '../observed.js';
+import { totalSlotsOf } from '../rules.js';
 import type { EmitEvent } from '../worker/attempt.js';
-import type { Claims } from '../worker/claims.js';
+import type { ClaimLoop } from '../worker/claims.js';
 import { Task } from '../worker/task.js';
-import { turnMs } from '../worker/turns.js';
+import { rotationStepMs } from '../worker/turns.js';
 import { Recovery } from './recovery.js';
 import type { MaintenanceScope } from './scope.js';
 import type { Successors } from './successors.js';
-import { Timetable } from './timetable.js';
+import { ScheduleTimer } from './timetable.js';
 import { type FailedJobLimits, Trimming } from './trimming.js';
 
 export interface MaintenanceParts extends MaintenanceScope {
-  readonly claims: Claims;
-  readonly handover: Handover;
+  readonly claimLoop: ClaimLoop;
+  readonly priorityGate: PriorityGate;
   readonly successors: Successors;
   readonly failed: FailedJobLimits;
   readonly emit: EmitEvent;
@@ -57,14 +57,14 @@ const streamMs = 20;
 
 export class Maintenance {
   readonly #parts: MaintenanceParts;
-  readonly #following: Task;
+  readonly #watchTask: Task;
   readonly #promotion: Task;
   readonly #recovery: Recovery;
   readonly #admission: Admission;
   readonly #repair: Task;
   readonly #gracePeriods: GracePeriods;
   readonly #successors: Successors;
-  readonly #timetable: Timetable;
+  readonly #scheduleTimer: ScheduleTimer;
   readonly #trimming: Trimming;
   /** The last value that the watch reported for each counter of jobs that entered `waiting`. */
   readonly #entered = new Map<string, number>();
@@ -74,19 +74,19 @@ export class Maintenance {
 
   constructor(parts: MaintenanceParts) {
     this.#parts = parts;
-    this.#following = new Task(parts.presence, () => this.#follow());
+    this.#watchTask = new Task(parts.presence, () => this.#watch());
     this.#promotion = new Task(parts.presence, () => this.#promote(1));
     this.#recovery = new Recovery(parts, parts.emit, (involvesOrphans) => {
       this.#successors.checkAll();
       // Orphans, the jobs of dead workers that a full store keeps active, do not count against
       // `activeMax`. But they throttle this worker until they are gone, so wake the claim loop.
-      if (involvesOrphans) parts.claims.wake();
+      if (involvesOrphans) parts.claimLoop.wake();
     });
     this.#admission = new Admission(parts, parts.successors);
     this.#repair = new Task(parts.presence, () => repairGroups(parts.jobStore));
     this.#gracePeriods = new GracePeriods(parts);
     this.#successors = parts.successors;
-    this.#timetable = new Timetable(parts, () => this.#recovery.sinceMs);
+    this.#scheduleTimer = new ScheduleTimer(parts, () => this.#recovery.sinceMs);
     this.#trimming = new Trimming(parts, parts.failed);
   }
 
@@ -107,7 +107,7 @@ export class Maintenance {
     if (failure && !signal.aborted) report(failure.reason);
     if (failure) for (const task of this.#firstTasks) task.wake();
     this.#firstRevision = revision;
-    this.#following.wake();
+    this.#watchTask.wake();
   }
 
   /** The tasks whose first step runs before the first claim. */
@@ -119,21 +119,25 @@ export class Maintenance {
    * Starts the watch: wakes every task once, and then dispatches each change. Runs again whenever
    * the watch fails.
    */
-  async #follow(): Promise<void> {
-    const { jobStore, claims, presence } = this.#parts;
+  async #watch(): Promise<void> {
+    const { jobStore, claimLoop, presence } = this.#parts;
     const { store, prefix } = jobStore;
     const { signal } = presence;
-    const since = this.#firstRevision ?? (await presentRevision(jobStore, signal));
+    const since = this.#firstRevision ?? (await currentRevision(jobStore, signal));
     const isFirst = this.#firstRevision !== undefined;
     this.#firstRevision = undefined;
     // A watch also stops if the store is restored, after which finished jobs may be active again.
     // After any restart of the watch, the worker therefore re-reads its jobs.
-    if (isFirst) claims.wake();
-    else claims.invalidate();
-    await Promise.all([this.#timetable.read(), this.#successors.read(), this.#gracePeriods.read()]);
+    if (isFirst) claimLoop.wake();
+    else claimLoop.invalidate();
+    await Promise.all([
+      this.#scheduleTimer.read(),
+      this.#successors.read(),
+      this.#gracePeriods.read(),
+    ]);
     this.#successors.revision = since;
     this.#successors.checkAll();
-    const others = [this.#repair, this.#timetable.task, this.#trimming.task];
+    const others = [this.#repair, this.#scheduleTimer.task, this.#trimming.task];
     for (const task of isFirst ? others : [...this.#firstTasks, ...others]) task.wake();
     const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
     try {
@@ -143,7 +147,7 @@ export class Maintenance {
       }
     } catch (error) {
       if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
-      this.#following.wake();
+      this.#watchTask.wake();
     }
   }
 
@@ -151,26 +155,27 @@ export class Maintenance {
    * Dispatches one changed key. `commit` contains all the changes that the watch delivered with it.
    */
   #handleChange(change: KeyChange, commit: readonly KeyChange[]): void {
-    const { jobStore, claims, presence, turns } = this.#parts;
+    const { jobStore, claimLoop, presence, rotation } = this.#parts;
     const path = jobStore.pathOf(change.key);
     const isDeleted = change.type === 'delete';
     if (path.startsWith('meta/entered/waiting')) this.#handleJobChange(change);
     else if (path.startsWith(keys.markerPath)) {
       this.#admission.handleMarker(isDeleted);
-      this.#parts.handover.handleMarker(isDeleted);
+      this.#parts.priorityGate.handleMarker(isDeleted);
     } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
-    else if (path === keys.refundPath) claims.handleRefund();
-    else if (path.startsWith(keys.parkedPath)) claims.handleParked();
-    else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
+    else if (path === keys.refundPath) claimLoop.handleRefund();
+    else if (path.startsWith(keys.parkedPath)) claimLoop.handleParked();
+    else if (path.startsWith('meta/entered/delayed'))
+      this.#promotion.wake(rotation.maintenanceDelayMs);
     else if (path.startsWith('meta/entered/failed')) this.#trimming.handleJobFailure();
-    else if (path.startsWith(keys.schedulePath)) this.#timetable.handleChange(change);
-    else if (path.startsWith(keys.nextPath)) {
-      this.#successors.handleChange(change, this.#noticedIn(commit));
-    } else if (path === keys.fencePath) claims.handleFence(change.revision);
+    else if (path.startsWith(keys.schedulePath)) this.#scheduleTimer.handleChange(change);
+    else if (path.startsWith(keys.successorPath)) {
+      this.#successors.handleChange(change, this.#markedGroupsIn(commit));
+    } else if (path === keys.fencePath) claimLoop.handleFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
     else if (path.startsWith(keys.workerPath)) this.#handleWorkerChange(change);
     else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
-      this.#repair.wake(turns.waitMs + repairMs);
+      this.#repair.wake(rotation.maintenanceDelayMs + repairIntervalMs);
       this.#successors.checkAll();
     }
   }
@@ -181,15 +186,15 @@ export class Maintenance {
    * again.
    */
   #handleWorkerChange(change: KeyChange): void {
-    const { jobStore, turns } = this.#parts;
+    const { jobStore, rotation } = this.#parts;
     if (change.type === 'delete') this.#admission.handleWorkerDeparture();
     else if (change.version === 1)
-      turns.slots += slotsOf([jobStore.records.fromValue(change.value)]);
-    this.#recovery.task.wake(turns.waitMs);
+      rotation.slots += totalSlotsOf([jobStore.records.fromValue(change.value)]);
+    this.#recovery.task.wake(rotation.maintenanceDelayMs);
   }
 
   /** Returns the groups in the change marker that this commit wrote, if any. */
-  #noticedIn(commit: readonly KeyChange[]): string[] {
+  #markedGroupsIn(commit: readonly KeyChange[]): string[] {
     const { prefix, records } = this.#parts.jobStore;
     const marker = commit.find(({ key }) => key.startsWith(prefix + keys.markerPath));
     return marker && marker.type !== 'delete' ? records.fromValue(marker.value) : [];
@@ -201,7 +206,7 @@ export class Maintenance {
    * tries for the rest after a delay.
    */
   #handleJobChange(change: KeyChange): void {
-    const { jobStore, claims, turns } = this.#parts;
+    const { jobStore, claimLoop, rotation } = this.#parts;
     if (change.type === 'delete') return;
     const { key, version } = change;
     const value = jobStore.records.fromValue<number>(change.value);
@@ -211,30 +216,30 @@ export class Maintenance {
     const offset = isDelta(key) ? Number.parseInt(key.slice(-6), 16) : 0;
     if (!isDelta(key)) this.#entered.set(key, value);
     const count = value - before;
-    const share = turns.shareOf(offset + before, offset + value);
-    const delayMs = turns.claimMs(offset + value);
+    const share = rotation.shareOf(offset + before, offset + value);
+    const delayMs = rotation.claimDelayMs(offset + value);
     const isInStream = nowMs() - this.#lastEventAtMs < streamMs;
     this.#lastEventAtMs = nowMs();
-    if (isInStream && count > 1) claims.wake(turns.claimMs(offset + version));
-    else if (share >= count) claims.wake();
-    else claims.wake(Math.max(delayMs, turnMs.claim), share);
+    if (isInStream && count > 1) claimLoop.wake(rotation.claimDelayMs(offset + version));
+    else if (share >= count) claimLoop.wake();
+    else claimLoop.wake(Math.max(delayMs, rotationStepMs.claim), share);
   }
 
   /** Moves up to `pages` pages of due jobs out of `delayed/`, and schedules the next run. */
   async #promote(pages: number): Promise<void> {
-    const { jobStore, presence, turns } = this.#parts;
+    const { jobStore, presence, rotation } = this.#parts;
     const task = this.#promotion;
     for (let page = 0; page < pages; page += 1) {
       const [first] = await jobStore.paths({ prefix: 'delayed/', limit: 1 });
-      const dueAt = first === undefined ? Infinity : keys.timeIn(keys.placeOf(first));
-      if (dueAt > nowMs()) return task.wakeAt(dueAt + turns.waitMs);
+      const dueAt = first === undefined ? Infinity : keys.timeIn(keys.locationOf(first));
+      if (dueAt > nowMs()) return task.wakeAt(dueAt + rotation.maintenanceDelayMs);
       const lt = `delayed/${keys.timePart(nowMs() + 1)}`;
       const jobs = await jobStore.jobs({ prefix: 'delayed/', lt, limit: jobStore.limits.pageJobs });
       presence.signal.throwIfAborted();
-      const changes = jobs.map((job) => passed(job, dueStateOf(job)));
-      await hintAt(jobStore, changes);
+      const changes = jobs.map((job) => movedAsIs(job, dueStateOf(job)));
+      await raiseHintsFor(jobStore, changes);
       const hasWon = await commitAll(jobStore, changes);
-      if (!hasWon) return task.wake(turns.retryDelayMs(false));
+      if (!hasWon) return task.wake(rotation.retryDelayMs(false));
     }
     task.wake();
   }

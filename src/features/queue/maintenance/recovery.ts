@@ -3,7 +3,7 @@
  *
  * A worker is alive as long as its key exists, which is attached to its lease. Each step compares
  * the active jobs with the list of workers. The jobs of a missing worker normally lose an attempt,
- * and are requeued or failed (`afterLoss`). Every worker runs this step, and conditional writes
+ * and are requeued or failed (`afterWorkerLoss`). Every worker runs this step, and conditional writes
  * ensure that only one takeover succeeds. If a full store rejects the takeover, the jobs stay
  * active as _orphans_, and the step is retried.
  *
@@ -12,12 +12,19 @@
  */
 
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
-import { afterLoss, commitAll, grows, isStoreFull, readReplaced, workerLost } from '../changes.js';
+import {
+  afterWorkerLoss,
+  checkSuccessors,
+  commitAll,
+  growsPermanently,
+  isStoreFull,
+  workerLostError,
+} from '../changes.js';
 import { stateOf } from '../infos.js';
 import type { StoredJob } from '../job-store.js';
-import { placeOf } from '../keys.js';
-import { lost } from '../records.js';
-import { isCurrent, slotsOf } from '../rules.js';
+import { locationOf } from '../keys.js';
+import { jobLostError } from '../records.js';
+import { isCurrentWorker, totalSlotsOf } from '../rules.js';
 import type { EmitEvent } from '../worker/attempt.js';
 import { fullStoreError } from '../worker/full-store.js';
 import { lostJob } from '../worker/job.js';
@@ -60,20 +67,20 @@ export class Recovery {
    * never regains a lost key, so in this order a live worker is never mistaken for a dead one.
    */
   async step(): Promise<void> {
-    const { jobStore, presence, turns } = this.#scope;
+    const { jobStore, presence, rotation } = this.#scope;
     const active = await jobStore.paths({ prefix: 'active/' });
     const workers = await jobStore.workers();
     const index = workers.findIndex(({ name }) => name === presence.name);
     if (index < 0) return presence.lose();
-    [turns.index, turns.count] = [index, workers.length];
-    turns.slots = slotsOf(workers);
-    turns.hasPeers = workers.filter(isCurrent).length > 1;
+    [rotation.index, rotation.count] = [index, workers.length];
+    rotation.slots = totalSlotsOf(workers);
+    rotation.hasPeers = workers.filter(isCurrentWorker).length > 1;
     this.sinceMs = workers.reduce((first, { startedAt }) => Math.min(first, startedAt), Infinity);
     for (const change of this.#inDoubt) {
       this.#inDoubt.delete(change);
       if (!active.includes(jobStore.pathOf(change.job.key))) change.onCommit?.();
     }
-    const dead = new Set(active.map((path) => placeOf(path).section));
+    const dead = new Set(active.map((path) => locationOf(path).section));
     for (const { name: worker } of workers) dead.delete(worker);
     let rejection: unknown;
     let orphans = 0;
@@ -81,46 +88,49 @@ export class Recovery {
       await this.#takeOver(worker).catch((error: unknown) => {
         if (!isStoreFull(error)) throw error;
         rejection = error;
-        orphans += active.filter((path) => placeOf(path).section === worker).length;
+        orphans += active.filter((path) => locationOf(path).section === worker).length;
       });
     }
-    if (rejection && turns.orphans === 0)
+    if (rejection && rotation.orphans === 0)
       presence.report(fullStoreError(jobStore, 'takeover', rejection));
-    const involvesOrphans = orphans > 0 || turns.orphans > 0;
-    turns.orphans = orphans;
-    if (rejection) this.task.wake(turns.waitMs + fullStoreRetryMs);
+    const involvesOrphans = orphans > 0 || rotation.orphans > 0;
+    rotation.orphans = orphans;
+    if (rejection) this.task.wake(rotation.maintenanceDelayMs + fullStoreRetryMs);
     this.#onStep(involvesOrphans);
   }
 
   async #takeOver(worker: string): Promise<void> {
-    const { jobStore, presence, turns } = this.#scope;
+    const { jobStore, presence, rotation } = this.#scope;
     const { pageJobs } = jobStore.limits;
-    const [jobs, marks] = await Promise.all([
+    const [jobs, aloneKeys] = await Promise.all([
       jobStore.jobs({ prefix: `active/${worker}/`, limit: pageJobs }),
       jobStore.paths({ prefix: `alone/${worker}/` }),
     ]);
     const alone = jobs.find((job) =>
-      marks.includes(jobStore.pathOf(jobStore.companionKeyOf(job, 'alone'))),
+      aloneKeys.includes(jobStore.pathOf(jobStore.companionKeyOf(job, 'alone'))),
     );
-    const open = new Set<Change>();
+    const uncommitted = new Set<Change>();
     // Put the changes that need space last, so that in a full store they do not hold up those that
     // fit.
-    const changes = afterLoss(jobs, alone).sort((a, b) => Number(grows(a)) - Number(grows(b)));
-    const dropReplaced = await readReplaced(jobStore, changes);
+    const changes = afterWorkerLoss(jobs, alone).sort(
+      (a, b) => Number(growsPermanently(a)) - Number(growsPermanently(b)),
+    );
+    const dropReplaced = await checkSuccessors(jobStore, changes);
     for (const change of changes) {
       const onCommit = (): void => {
-        open.delete(tracked);
+        uncommitted.delete(tracked);
         this.#emitFailure(change);
       };
       const tracked = { ...dropReplaced(change), onCommit };
-      open.add(tracked);
+      uncommitted.add(tracked);
     }
     presence.signal.throwIfAborted();
     try {
-      const hasWon = await commitAll(jobStore, [...open]);
-      if (!hasWon || jobs.length === pageJobs) this.task.wake(turns.retryDelayMs(hasWon));
+      const hasWon = await commitAll(jobStore, [...uncommitted]);
+      if (!hasWon || jobs.length === pageJobs) this.task.wake(rotation.retryDelayMs(hasWon));
     } catch (error) {
-      if (outcomeClaimedBy(error) !== 'rejected') for (const one of open) this.#inDoubt.add(one);
+      if (outcomeClaimedBy(error) !== 'rejected')
+        for (const one of uncommitted) this.#inDoubt.add(one);
       throw error;
     }
   }
@@ -128,7 +138,7 @@ export class Recovery {
   /** Emits `failed` for a lost attempt, unless the attempt is repeated without being counted. */
   #emitFailure({ job, to }: Change): void {
     if (to === undefined || attemptsOf(to) === attemptsOf(job)) return;
-    const error = lost(workerLost.message);
+    const error = jobLostError(workerLostError.message);
     this.#emit('failed', lostJob(this.#scope.jobStore, job, error), error, stateOf(to));
   }
 }

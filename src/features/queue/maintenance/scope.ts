@@ -5,7 +5,7 @@
 import type { Adder } from '../adder.js';
 import type { JobStore } from '../job-store.js';
 import type { Presence } from '../worker/presence.js';
-import type { Turns } from '../worker/turns.js';
+import type { Rotation } from '../worker/turns.js';
 
 export interface MaintenanceScope {
   /** Reads the queue's keys. */
@@ -20,5 +20,5 @@ export interface MaintenanceScope {
   /**
    * The worker's position among the live workers, which determines how long it delays each task.
    */
-  readonly turns: Turns;
+  readonly rotation: Rotation;
 }

@@ -14,12 +14,12 @@ import type { Change as KeyChange } from '../../../api/store.js';
 import { allSettled } from '../../../base/runtime/promises.js';
 import { nowMs } from '../../shared/ambient.js';
 import { moved, reserve } from '../changes.js';
-import { type Edit, edit, type Found, removalsOf } from '../edits.js';
+import { type Edit, edit, type JobsWithId, removalsOf } from '../edits.js';
 import type { StoredJob } from '../job-store.js';
-import { groupIn, nextPath } from '../keys.js';
+import { groupIn, successorPath } from '../keys.js';
 import { without } from '../records.js';
 import { keepsId } from '../succession.js';
-import { persist, Task } from '../worker/task.js';
+import { retryUntilDone, Task } from '../worker/task.js';
 import { initialStateOf, JobWriter } from '../writer.js';
 import type { MaintenanceScope } from './scope.js';
 
@@ -29,7 +29,7 @@ export class Successors {
   readonly #scope: MaintenanceScope;
   readonly #task: Task;
   /** The ids that have a successor, each with the successor's group, if any. */
-  #ids = new Map<string, string | undefined>();
+  #groupsById = new Map<string, string | undefined>();
   /** The successions in progress, by id. */
   readonly #running = new Map<string, Promise<unknown>>();
   /** The ids to check in the next step, because their job may have finished. */
@@ -44,14 +44,14 @@ export class Successors {
   async read(): Promise<void> {
     const { jobStore } = this.#scope;
     const ids = new Map<string, string | undefined>();
-    for await (const { key, value } of jobStore.entries({ prefix: nextPath })) {
+    for await (const { key, value } of jobStore.entries({ prefix: successorPath })) {
       ids.set(this.#idIn(key), groupIn(jobStore.records.fromValue<string>(value)));
     }
-    this.#ids = ids;
+    this.#groupsById = ids;
   }
 
   has(id: string): boolean {
-    return this.#ids.size > 0 && this.#ids.has(id);
+    return this.#groupsById.size > 0 && this.#groupsById.has(id);
   }
 
   /**
@@ -59,26 +59,26 @@ export class Successors {
    * job that is newer than the watch, because an earlier successor may not have been reported yet.
    */
   mayPrecede(jobs: readonly StoredJob[]): boolean {
-    const groups = new Set(this.#ids.values());
+    const groups = new Set(this.#groupsById.values());
     return jobs.some(({ revision, rank }) => revision > this.revision || groups.has(groupIn(rank)));
   }
 
   /**
-   * Handles a change to a `meta/next/ID` key. `noticed` lists the groups in the change marker of
+   * Handles a change to a `meta/next/ID` key. `markedGroups` lists the groups in the change marker of
    * the same commit.
    *
    * When a successor leaves a group, the admission step has to check that group again. Release
    * 0.5.0 writes no marker for that, so a missing one is written here.
    */
-  handleChange(change: KeyChange, noticed: readonly string[]): void {
-    const { jobStore, presence, turns } = this.#scope;
+  handleChange(change: KeyChange, markedGroups: readonly string[]): void {
+    const { jobStore, presence, rotation } = this.#scope;
     const id = this.#idIn(change.key);
-    const group = this.#ids.get(id);
-    if (change.type === 'delete') this.#ids.delete(id);
-    else this.#ids.set(id, groupIn(jobStore.records.fromValue<string>(change.value)));
-    this.check(id, turns.waitMs);
-    if (group !== undefined && !noticed.includes(group))
-      void persist(presence, () => this.#writeMarker(group));
+    const group = this.#groupsById.get(id);
+    if (change.type === 'delete') this.#groupsById.delete(id);
+    else this.#groupsById.set(id, groupIn(jobStore.records.fromValue<string>(change.value)));
+    this.check(id, rotation.maintenanceDelayMs);
+    if (group !== undefined && !markedGroups.includes(group))
+      void retryUntilDone(presence, () => this.#writeMarker(group));
   }
 
   /**
@@ -95,13 +95,14 @@ export class Successors {
   }
 
   check(id: string, delayMs = 0): void {
-    if (!this.#ids.has(id)) return;
+    if (!this.#groupsById.has(id)) return;
     this.#toCheck.add(id);
     this.#task.wake(delayMs);
   }
 
   checkAll(): void {
-    for (const id of this.#ids.keys()) this.check(id, this.#scope.turns.waitMs);
+    for (const id of this.#groupsById.keys())
+      this.check(id, this.#scope.rotation.maintenanceDelayMs);
   }
 
   /**
@@ -114,7 +115,7 @@ export class Successors {
   }
 
   #idIn(key: string): string {
-    return this.#scope.jobStore.pathOf(key).slice(nextPath.length);
+    return this.#scope.jobStore.pathOf(key).slice(successorPath.length);
   }
 
   async #writeMarker(group: string): Promise<void> {
@@ -144,7 +145,7 @@ export class Successors {
  * Returns the edit that removes the old job and queues its successor, or `undefined` if the
  * successor still has to wait.
  */
-function succession({ job, successor }: Found): Edit | undefined {
+function succession({ job, successor }: JobsWithId): Edit | undefined {
   if (successor === undefined || keepsId(job, successor)) return undefined;
   const isDelayed = (successor.record.dueAt ?? 0) > nowMs();
   const record = without(successor.record, 'replaces');

@@ -2,18 +2,18 @@
  * The job queue's maintenance task that fires cron schedules when they are due.
  *
  * Each worker keeps the next due time of every schedule in memory, and updates it from its watch. A
- * step therefore reads only the schedules that are due, adds their jobs with `fire`, and sets a
+ * step therefore reads only the schedules that are due, adds their jobs with `fireSchedules`, and sets a
  * timer for the next due time. If several workers fire the same schedule, only one commit succeeds.
  */
 
 import type { Change as KeyChange } from '../../../api/store.js';
 import { nowMs } from '../../shared/ambient.js';
-import { fire, readSchedules, scheduleOf } from '../schedules.js';
+import { fireSchedules, readSchedules, scheduleOf } from '../schedules.js';
 import { Task } from '../worker/task.js';
-import { turnMs } from '../worker/turns.js';
+import { rotationStepMs } from '../worker/turns.js';
 import type { MaintenanceScope } from './scope.js';
 
-export class Timetable {
+export class ScheduleTimer {
   readonly task: Task;
   readonly #scope: MaintenanceScope;
   readonly #sinceMs: () => number;
@@ -37,11 +37,11 @@ export class Timetable {
   }
 
   handleChange(change: KeyChange): void {
-    const { jobStore, turns } = this.#scope;
+    const { jobStore, rotation } = this.#scope;
     if (change.type === 'delete') this.#times.delete(change.key);
     else this.#times.set(change.key, scheduleOf(jobStore, change).record.nextAt);
     // Delay the step, so that many schedule changes share one.
-    this.task.wake(turns.waitMs + turnMs.maintenance);
+    this.task.wake(rotation.maintenanceDelayMs + rotationStepMs.maintenance);
   }
 
   /**
@@ -49,7 +49,7 @@ export class Timetable {
    * for their next due times.
    */
   async #step(): Promise<void> {
-    const { jobStore, presence, turns } = this.#scope;
+    const { jobStore, presence, rotation } = this.#scope;
     const atMs = nowMs();
     const keys: string[] = [];
     let nextAt = Infinity;
@@ -57,7 +57,7 @@ export class Timetable {
       if (time <= atMs) keys.push(key);
       else nextAt = Math.min(nextAt, time);
     }
-    this.task.wakeAt(nextAt + turns.waitMs);
+    this.task.wakeAt(nextAt + rotation.maintenanceDelayMs);
     const due = [];
     for (let at = 0; at < keys.length; at += jobStore.limits.pageJobs) {
       const page = keys.slice(at, at + jobStore.limits.pageJobs);
@@ -67,8 +67,8 @@ export class Timetable {
       }
     }
     presence.signal.throwIfAborted();
-    if (due.length > 0 && !(await fire(this.#scope, due, this.#sinceMs()))) {
-      this.task.wake(turns.retryDelayMs(false));
+    if (due.length > 0 && !(await fireSchedules(this.#scope, due, this.#sinceMs()))) {
+      this.task.wake(rotation.retryDelayMs(false));
     }
   }
 }

@@ -7,7 +7,7 @@
 
 import { nowMs } from '../../shared/ambient.js';
 import { trimFailed } from '../changes.js';
-import { placeOf, timeIn } from '../keys.js';
+import { locationOf, timeIn } from '../keys.js';
 import { Task } from '../worker/task.js';
 import type { MaintenanceScope } from './scope.js';
 
@@ -21,10 +21,10 @@ export interface FailedJobLimits {
  * The overhead that the store counts for each key, in addition to the bytes of the key and its
  * value.
  */
-const keyBytes = 32;
+const keyOverheadBytes = 32;
 
 /** Checking the size limit lists all failed jobs, so failures within this time share one step. */
-const listMs = 100;
+const listDelayMs = 100;
 
 export class Trimming {
   readonly task: Task;
@@ -43,8 +43,8 @@ export class Trimming {
   }
 
   handleJobFailure(): void {
-    const delayMs = this.#failedLimits.failedBytesMax === undefined ? 0 : listMs;
-    this.task.wake(this.#scope.turns.waitMs + delayMs);
+    const delayMs = this.#failedLimits.failedBytesMax === undefined ? 0 : listDelayMs;
+    this.task.wake(this.#scope.rotation.maintenanceDelayMs + delayMs);
   }
 
   /**
@@ -52,17 +52,19 @@ export class Trimming {
    * this step never removes a job that a faster worker has kept.
    */
   async #step(): Promise<void> {
-    const { jobStore, presence, turns } = this.#scope;
+    const { jobStore, presence, rotation } = this.#scope;
     const limit = Math.min(await this.#excess(), jobStore.limits.pageJobs);
     if (limit <= 0) return;
     const [oldest, departures] = await Promise.all([
       jobStore.jobs({ prefix: 'failed/', limit }),
-      Promise.all(jobStore.counters.keysOfFailed.map((key) => jobStore.read(jobStore.pathOf(key)))),
+      Promise.all(
+        jobStore.counters.failedDepartureKeys.map((key) => jobStore.read(jobStore.pathOf(key))),
+      ),
     ]);
     const jobs = oldest.slice(0, await this.#excess());
     if (jobs.length === 0) return;
     presence.signal.throwIfAborted();
-    this.task.wake(turns.retryDelayMs(await trimFailed(jobStore, jobs, departures)));
+    this.task.wake(rotation.retryDelayMs(await trimFailed(jobStore, jobs, departures)));
   }
 
   /** How many of the oldest failed jobs must be removed to meet all three limits. */
@@ -80,13 +82,13 @@ export class Trimming {
    * expire.
    */
   async #tooOld(): Promise<number> {
-    const { jobStore, turns } = this.#scope;
+    const { jobStore, rotation } = this.#scope;
     const { failedKeepMs } = this.#failedLimits;
     if (failedKeepMs === undefined) return 0;
     const paths = await jobStore.paths({ prefix: 'failed/', limit: jobStore.limits.pageJobs });
-    const ends = paths.map((path) => timeIn(placeOf(path)) + failedKeepMs);
+    const ends = paths.map((path) => timeIn(locationOf(path)) + failedKeepMs);
     const atMs = nowMs();
-    this.task.wakeAt((ends.find((end) => end > atMs) ?? Infinity) + turns.waitMs);
+    this.task.wakeAt((ends.find((end) => end > atMs) ?? Infinity) + rotation.maintenanceDelayMs);
     return ends.filter((end) => end <= atMs).length;
   }
 
@@ -101,7 +103,7 @@ export class Trimming {
     for await (const entry of gte ? jobStore.entries({ prefix: 'failed/', gte }) : []) {
       const { key, id, record } = jobStore.jobOf(entry);
       // Count the key twice, because the job's `id/` key stores its path as the value.
-      const keys = 2 * (Buffer.byteLength(key) + keyBytes) + Buffer.byteLength(id);
+      const keys = 2 * (Buffer.byteLength(key) + keyOverheadBytes) + Buffer.byteLength(id);
       sizes.set(jobStore.pathOf(key), keys + jobStore.records.sizeOf(record));
     }
     this.#sizes = new Map(paths.map((path) => [path, sizes.get(path) ?? 0]));

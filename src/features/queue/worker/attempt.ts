@@ -23,23 +23,23 @@ import { assert } from '../../../raft/assert.js';
 import { after, afterReal, type Cancel } from '../../shared/ambient.js';
 import { checkCallOptions } from '../../shared/arguments.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
-import { afterFailure, afterSnooze, backoffOf, moved, passed, reserve } from '../changes.js';
-import { graceMs } from '../groups/grace.js';
+import { afterFailure, afterSnooze, backoffOf, moved, movedAsIs, reserve } from '../changes.js';
+import { groupGraceMs } from '../groups/grace.js';
 import { stateOf } from '../infos.js';
 import type { JobStore, StoredJob } from '../job-store.js';
-import { type Ending, recordAttemptEnd, recordAttemptStart } from '../observed.js';
+import { type AttemptEnding, recordAttemptEnd, recordAttemptStart } from '../observed.js';
 import { snoozeOption } from '../options.js';
 import { isPermanent } from '../permanent-error.js';
 import { type JobRecord, jobErrorOf, without } from '../records.js';
 import { withResult } from '../results.js';
 import type { WorkerEvents } from '../types.js';
 import type { Change } from '../writer.js';
-import { Finish, type FinishOwner } from './finish.js';
-import type { Entrant } from './isolation.js';
+import { type FinishOwner, FinishTransaction } from './finish.js';
+import type { IsolatedAttempt } from './isolation.js';
 import { type FinishCode, type JobControls, RunningJob } from './job.js';
 import type { Presence } from './presence.js';
 import { Progress } from './progress.js';
-import { persist } from './task.js';
+import { retryUntilDone } from './task.js';
 
 /** Emits an event on the worker. */
 export type EmitEvent = (event: 'completed' | 'failed', ...args: unknown[]) => void;
@@ -75,7 +75,7 @@ type Exit = { readonly value: unknown } | { readonly error: unknown };
 
 const ignore = (): void => {};
 
-export class Attempt implements Entrant, JobControls, FinishOwner {
+export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   readonly stored: StoredJob;
   #state: 'claimed' | 'running' | 'stopping' | 'over' = 'claimed';
   /** Cuts the grace period short. Set exactly while the state is `stopping`. */
@@ -83,11 +83,11 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   readonly #parts: AttemptParts;
   readonly #job: RunningJob;
   /**
-   * The controller, `Finish` and `Progress` are created on first use. The controller alone costs
+   * The controller, `FinishTransaction` and `Progress` are created on first use. The controller alone costs
    * more than all the rest.
    */
   #controller: AbortController | undefined;
-  #finish: Finish | undefined;
+  #finish: FinishTransaction | undefined;
   #progress: Progress | undefined;
   #cancelTimeout: Cancel | undefined;
   #snoozeMs: number | undefined;
@@ -95,7 +95,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
    * Whether the job's key was found missing. If `finish` was committing at the time, the loss is
    * handled again should that commit fail.
    */
-  #isMissed = false;
+  #isKeyMissing = false;
   /**
    * Whether the job returns to the queue when its handler exits, without the attempt being counted.
    */
@@ -147,14 +147,14 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
    * Retries until it succeeds, because a leftover key could get this job blamed for a crash that
    * another job causes.
    */
-  mark(isAlone: boolean): Promise<void> {
+  setAloneKey(isAlone: boolean): Promise<void> {
     const { jobStore, presence } = this.#parts;
     const key = jobStore.companionKeyOf(this.stored, 'alone');
-    return persist(presence, async () => {
+    return retryUntilDone(presence, async () => {
       const write = jobStore.store.atomic();
       if (isAlone) write.check(this.stored).set(key, jobStore.records.toValue(''));
       else write.delete(key);
-      if (!(await write.commit(reserve)).succeeded) await this.missing();
+      if (!(await write.commit(reserve)).succeeded) await this.handleMissingKey();
     });
   }
 
@@ -174,16 +174,16 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
    * Handles the discovery that the job's key is gone. The job is lost, unless this attempt's own
    * `finish` may have deleted the key.
    */
-  async missing(): Promise<void> {
-    this.#isMissed = true;
+  async handleMissingKey(): Promise<void> {
+    this.#isKeyMissing = true;
     if (this.#isOver || this.#finish?.mayBeDone) return;
-    const reason = await this.#parts.presence.whyMissing(this.stored);
+    const reason = await this.#parts.presence.explainMissing(this.stored);
     this.#isCancelled ||= reason.code === 'RAFT_JOB_CANCELLED';
     this.lose(reason);
   }
 
   /** Returns the job to the queue. Only for an attempt whose handler has not started. */
-  giveBack(): void {
+  requeue(): void {
     this.#state = 'over';
     this.#parts.onEnd(this, moved(this.stored, 'waiting'));
   }
@@ -200,7 +200,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   interrupt(reason: Error): void {
     this.#endGrace?.();
     if (this.#isOver) return;
-    if (this.#finish?.isDone) this.#finished(undefined);
+    if (this.#finish?.isDone) this.#endFinished(undefined);
     else this.#fail(reason, { pauseMs: 0 });
     this.#abort(reason);
   }
@@ -213,12 +213,12 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       throw invalidOption('finish', 'is called twice', 'one call with all the writes of the job');
     }
     this.checkOwned();
-    if (this.#snoozeMs !== undefined) throw bothCalled('finish');
-    this.#finish ??= new Finish(this.#parts, this);
+    if (this.#snoozeMs !== undefined) throw finishAndSnoozeError('finish');
+    this.#finish ??= new FinishTransaction(this.#parts, this);
     try {
       return await this.#finish.run(code, bounds);
     } catch (error) {
-      if (this.#isMissed) await this.missing().catch(ignore);
+      if (this.#isKeyMissing) await this.handleMissingKey().catch(ignore);
       throw error;
     }
   }
@@ -244,7 +244,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   snooze(ms: number): void {
     checkOption(snoozeOption, 'snooze', ms);
     this.checkOwned('snooze');
-    if (this.#finish?.running || this.#finish?.isDone) throw bothCalled('snooze');
+    if (this.#finish?.running || this.#finish?.isDone) throw finishAndSnoozeError('snooze');
     this.#snoozeMs = Math.ceil(ms);
   }
 
@@ -301,7 +301,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       presence,
       job: this.stored,
       mayWrite: () => !this.#isOver && !this.#finish?.running && !this.#finish?.isDone,
-      onMissing: () => this.missing(),
+      onMissing: () => this.handleMissingKey(),
     });
     return this.#progress;
   }
@@ -317,7 +317,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     if (this.#isOver) return;
     const { stored: job, record } = this;
     const { jobStore, report, emit } = this.#parts;
-    if (this.#finish?.isDone) this.#finished({ value });
+    if (this.#finish?.isDone) this.#endFinished({ value });
     else if (this.#isWithdrawn) this.#endWithdrawn({ value });
     else if (this.#snoozeMs !== undefined) {
       const change = afterSnooze(job, record, this.#snoozeMs);
@@ -341,7 +341,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     if (this.#isOver) return;
     const { emit, report } = this.#parts;
     if (this.#finish?.isDone) {
-      this.#finished(undefined);
+      this.#endFinished(undefined);
       // The job stays completed and stores no error, so the worker has to report this one.
       report(error);
       return;
@@ -358,13 +358,13 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   }
 
   #endWithdrawn(exit: Exit): void {
-    this.#end('withdrawn', this.#outcomeOf(passed(this.stored, 'waiting'), ignore, exit));
+    this.#end('withdrawn', this.#outcomeOf(movedAsIs(this.stored, 'waiting'), ignore, exit));
   }
 
   #outcomeOf({ job, to, isCompleted = false }: Change, onCommit: () => void, exit: Exit): Outcome {
     const isOwned = this.#finish === undefined;
     const onGone = (wasSent: boolean): Promise<void> =>
-      persist(this.#parts.presence, () => this.#gone(wasSent && onCommit, exit));
+      retryUntilDone(this.#parts.presence, () => this.#handleGone(wasSent && onCommit, exit));
     return { job, to, isCompleted, isOwned, hasProgress: this.hasProgress, onCommit, onGone };
   }
 
@@ -373,12 +373,12 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
    * things can have removed the job: `cancel`, the attempt's `finish`, or the worker's own commit
    * of the outcome.
    */
-  async #gone(onCommit: (() => void) | false, exit: Exit): Promise<void> {
+  async #handleGone(onCommit: (() => void) | false, exit: Exit): Promise<void> {
     const { jobStore, presence, report } = this.#parts;
     const mayBeFinished = this.#finish?.mayBeDone;
     const returned = 'value' in exit ? exit : undefined;
     const job = mayBeFinished ? await jobStore.find(this.stored.id) : undefined;
-    const { code } = await presence.whyMissing(this.stored);
+    const { code } = await presence.explainMissing(this.stored);
     if (this.#isCancelled || code === 'RAFT_JOB_CANCELLED') return;
     const own = job?.rank === this.stored.rank ? job : undefined;
     if (mayBeFinished && (!own || own.state === 'completed')) {
@@ -391,7 +391,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
    * Ends an attempt whose job `finish` has completed. For a job with `keepMs`, the slot stays
    * occupied until the result is stored, so that `close` waits for it.
    */
-  #finished(returned: { readonly value: unknown } | undefined): void {
+  #endFinished(returned: { readonly value: unknown } | undefined): void {
     this.#stop('completed');
     const { onEnd } = this.#parts;
     if (this.stored.record.keepMs) {
@@ -403,13 +403,13 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   }
 
   async #emitFinished(returned: { readonly value: unknown } | undefined): Promise<void> {
-    const finish = this.#finish as Finish;
+    const finish = this.#finish as FinishTransaction;
     const { value } = returned ?? finish;
     if (this.stored.record.keepMs) await finish.storeResult(value);
     this.#parts.emit('completed', this.#job, value);
   }
 
-  #end(how: Ending, outcome?: Outcome, hasGrace = false): void {
+  #end(how: AttemptEnding, outcome?: Outcome, hasGrace = false): void {
     const waits = hasGrace && this.#state === 'running' && this.stored.record.group !== undefined;
     this.#stop(how, outcome);
     if (waits) this.#becomeStopping(outcome);
@@ -424,12 +424,12 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       // The job may have been cancelled in the meantime, so the commit has to check its key.
       this.#parts.onEnd(this, outcome && { ...outcome, isOwned: false });
     };
-    const timers = [after(graceMs, end), afterReal(graceMs, end)];
+    const timers = [after(groupGraceMs, end), afterReal(groupGraceMs, end)];
     this.#state = 'stopping';
     this.#endGrace = end;
   }
 
-  #stop(how: Ending, outcome?: Outcome): void {
+  #stop(how: AttemptEnding, outcome?: Outcome): void {
     assert(!this.#isOver, 'an attempt ends once');
     if (this.hasBegun) recordAttemptEnd(this.#parts.jobStore, this.stored, how, outcome);
     this.#state = 'over';
@@ -443,7 +443,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   }
 }
 
-function bothCalled(method: string): RaftError {
+function finishAndSnoozeError(method: string): RaftError {
   const other = method === 'finish' ? 'snooze' : 'finish';
   return invalidOption(method, `is called after ${other}`, 'only one of the two in an attempt');
 }

@@ -5,7 +5,7 @@
  * To claim a job is to move its key from `waiting/` to `active/WORKER/`. The loop has one commit in
  * flight at a time. Each commit stores the outcomes of finished attempts and claims as many jobs as
  * there are free slots. Nothing is prefetched, and jobs that finish together share a commit. This
- * class decides when to commit and how many jobs to request, and `Exchange` builds the commit.
+ * class decides when to commit and how many jobs to request, and `ClaimCommitter` builds the commit.
  *
  * The loop is level-triggered. Events only update its state, and after each step `#stepInMs`
  * derives from that state when the next one is needed. A step therefore does not have to finish
@@ -16,54 +16,54 @@
  * or watch, the loop re-reads its jobs from the store (`#reconcile`).
  */
 
-import { moved, readReplaced } from '../changes.js';
-import type { Handover } from '../groups/handover.js';
+import { checkSuccessors, moved } from '../changes.js';
+import type { PriorityGate } from '../groups/handover.js';
 import { isNewlyAdmitted } from '../groups/line.js';
 import type { Check, JobStore, StoredJob } from '../job-store.js';
 import { fencePath } from '../keys.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { PendingOutcomes } from './endings.js';
-import { Exchange } from './exchange.js';
+import { ClaimCommitter } from './exchange.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { Limiter } from './limits/limiter.js';
-import { Parked } from './limits/parked.js';
+import { ParkedAnnouncements } from './limits/parked.js';
 import type { Listeners } from './listeners.js';
 import type { Presence } from './presence.js';
 import type { Slots } from './slots.js';
 import { fullStoreRetryMs, Task } from './task.js';
 import { Throttle } from './throttle.js';
-import type { Turns } from './turns.js';
+import type { Rotation } from './turns.js';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly concurrency: number;
   readonly listeners: Listeners;
   readonly slots: Slots;
-  readonly turns: Turns;
-  readonly handover: Handover;
+  readonly rotation: Rotation;
+  readonly priorityGate: PriorityGate;
 }
 
 /**
  * On etcd, how long to wait before checking again when the tickets of other workers cover all
  * waiting jobs (`tickets.ts`).
  */
-const promisedMs = 100;
+const ticketRecheckMs = 100;
 
 /** `drain` gives up after this many consecutive failed steps. */
 const drainFailuresMax = 3;
 
-export class Claims {
+export class ClaimLoop {
   readonly #parts: AttemptParts & ClaimParts;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #task: Task;
   readonly #unparking: Task;
   readonly #limiter: Limiter;
-  readonly #parked: Parked;
+  readonly #parked: ParkedAnnouncements;
   readonly #isolation: Isolation;
   readonly #slots: Slots;
   readonly #outcomes: PendingOutcomes;
-  readonly #exchange: Exchange;
+  readonly #committer: ClaimCommitter;
   readonly #throttle: Throttle;
   /**
    * How long to wait before claiming jobs for a free slot. A value above 0 means that another
@@ -86,7 +86,7 @@ export class Claims {
   /**
    * Whether a commit or the watch failed, so that the state in memory may differ from the store.
    */
-  #isUnsure = false;
+  #needsReconcile = false;
   /**
    * The revision of the fence key that commits must check. `undefined` until the rules are read.
    */
@@ -110,7 +110,7 @@ export class Claims {
       this.#task.wake();
     });
     this.#outcomes = new PendingOutcomes(jobStore, presence, {
-      onLeave: (job) => parts.handover.recordJobEnd(job),
+      onLeave: (job) => parts.priorityGate.recordJobEnd(job),
       onSpace: () => this.wake(),
     });
     this.#throttle = new Throttle({
@@ -118,15 +118,19 @@ export class Claims {
       signal: presence.signal,
       onDue: () => this.wake(),
     });
-    this.#parked = new Parked(jobStore, presence, this.#outcomes);
+    this.#parked = new ParkedAnnouncements(jobStore, presence, this.#outcomes);
     this.#limiter = new Limiter(
       { ...parts, parked: this.#parked },
       {
-        onCapacity: () => this.#wakeInTurn(),
+        onCapacity: () => this.#wakeInRotation(),
         onDue: () => this.#task.wake(),
       },
     );
-    this.#exchange = new Exchange({ ...parts, limiter: this.#limiter, outcomes: this.#outcomes });
+    this.#committer = new ClaimCommitter({
+      ...parts,
+      limiter: this.#limiter,
+      outcomes: this.#outcomes,
+    });
     this.#isolation = isolationOf(jobStore);
     const onFree = (): void => this.#task.wake();
     slots.onFree = onFree;
@@ -149,7 +153,7 @@ export class Claims {
    * re-reads them.
    */
   invalidate(): void {
-    this.#isUnsure = true;
+    this.#needsReconcile = true;
     this.#parked.mustRead = true;
     this.wake();
   }
@@ -161,7 +165,7 @@ export class Claims {
 
   /** Handles another worker returning unused starts to the rate limit. */
   handleRefund(): void {
-    if (this.#limiter.isThrottled) this.#wakeInTurn();
+    if (this.#limiter.isThrottled) this.#wakeInRotation();
   }
 
   /**
@@ -169,7 +173,7 @@ export class Claims {
    */
   handleParked(): void {
     this.#parked.mustRead = true;
-    if (this.#limiter.isScarce) this.#wakeInTurn();
+    if (this.#limiter.isScarce) this.#wakeInRotation();
   }
 
   /**
@@ -177,8 +181,8 @@ export class Claims {
    * except for those that a full store has no space for.
    */
   drain(): Promise<void> {
-    this.#outcomes.becomeClosing();
-    for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.giveBack();
+    this.#outcomes.beginClosing();
+    for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.requeue();
     return new Promise((resolve) => {
       this.#onDrained = resolve;
       this.#task.wake();
@@ -194,18 +198,18 @@ export class Claims {
     await this.#outcomes.abandon();
   }
 
-  #wakeInTurn(): void {
-    this.wake(this.#parts.turns.claimMs(this.#exchange.serial));
+  #wakeInRotation(): void {
+    this.wake(this.#parts.rotation.claimDelayMs(this.#committer.serial));
   }
 
   async #step(): Promise<void> {
-    const { handover, closing } = this.#parts;
+    const { priorityGate, closing } = this.#parts;
     try {
-      if (this.#isUnsure) await this.#reconcile();
+      if (this.#needsReconcile) await this.#reconcile();
       else if (this.#fence === undefined) await this.#readRules();
-      if (handover.stopped.length > 0) await handover.freeStopped();
+      if (priorityGate.stopped.length > 0) await priorityGate.freeStopped();
       await this.#claimWhatFits();
-      if (this.#outcomes.parked.length > 0) await this.#stayParked();
+      if (this.#outcomes.parked.length > 0) await this.#handleParkedOutcomes();
       if (this.#limiter.mustSettle(closing.aborted)) {
         await this.#limiter.settle(!closing.aborted && !this.#isPaused);
       }
@@ -225,11 +229,11 @@ export class Claims {
    * Handles outcomes that a full store has no space for: schedules a retry and, under `activeMax`,
    * tells the other workers that those jobs are not running.
    */
-  async #stayParked(): Promise<void> {
+  async #handleParkedOutcomes(): Promise<void> {
     this.#unparking.wake(fullStoreRetryMs);
-    if (this.#isUnsure || !(this.#limiter.isScarce || this.#limiter.isAmple)) return;
+    if (this.#needsReconcile || !(this.#limiter.isScarce || this.#limiter.isAmple)) return;
     const running = this.#slots.attempts.flatMap((one) => (one.hasFinished ? [] : one.stored));
-    await this.#parked.announce(this.#exchange.serial, running);
+    await this.#parked.announce(this.#committer.serial, running);
   }
 
   /**
@@ -237,13 +241,13 @@ export class Claims {
    * finishes or the watch reports a job.
    */
   get #stepInMs(): number {
-    if (this.#isUnsure || this.#outcomes.pending.length > 0) return 0;
-    if (this.#parts.handover.stopped.length > 0) return 0;
-    if (this.#free <= 0) return Infinity;
+    if (this.#needsReconcile || this.#outcomes.pending.length > 0) return 0;
+    if (this.#parts.priorityGate.stopped.length > 0) return 0;
+    if (this.#freeSlots <= 0) return Infinity;
     return this.#share > 0 ? 0 : this.#claimInMs;
   }
 
-  get #free(): number {
+  get #freeSlots(): number {
     const { closing, concurrency } = this.#parts;
     const isStopped = closing.aborted || this.#isPaused || this.#isolation.isHeld;
     return isStopped ? 0 : concurrency - this.#slots.taken;
@@ -257,7 +261,7 @@ export class Claims {
     for (;;) {
       const { rejections } = this.#outcomes;
       await this.#claim();
-      const isOver = this.#stepInMs > 0 || this.#isUnsure || this.#presence.signal.aborted;
+      const isOver = this.#stepInMs > 0 || this.#needsReconcile || this.#presence.signal.aborted;
       if (isOver || rejections === this.#outcomes.rejections) return;
     }
   }
@@ -270,28 +274,28 @@ export class Claims {
     if (delayMs > 0 && delayMs !== Infinity) await this.#checkForJobs();
     // An attempt that finishes after this point frees a slot that `wanted` does not include.
     const outcomes = this.#outcomes.next();
-    const free = this.#free;
+    const free = this.#freeSlots;
     let wanted = this.#wanted;
     this.#hasLostRace = false;
-    const commitsFirst = wanted > 0 && this.#parts.handover.mustCommitBeforeClaim(outcomes);
+    const commitsFirst = wanted > 0 && this.#parts.priorityGate.mustCommitBeforeClaim(outcomes);
     if (commitsFirst && (await commitsFirst)) wanted = 0;
     // If this worker claims only its share, the other workers get first pick of the remaining jobs.
     const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
-    const waitingForSpace = this.#outcomes.waitingForSpace + this.#parts.turns.orphans;
+    const waitingForSpace = this.#outcomes.waitingForSpace + this.#parts.rotation.orphans;
     wanted = Math.min(wanted, this.#throttle.allowance(waitingForSpace));
-    const result = await this.#exchange.run({
+    const result = await this.#committer.run({
       outcomes,
       wanted,
       fence: this.#fence as Check,
-      take: (jobs, isUncounted) => this.#take(jobs, isUncounted),
+      startJobs: (jobs, isUncounted) => this.#startClaimed(jobs, isUncounted),
     });
     if (result === 'more') this.#claimInMs = Math.min(this.#claimInMs, restMs);
-    else if (result === 'promised') this.#claimInMs = Math.min(this.#claimInMs, promisedMs);
+    else if (result === 'promised') this.#claimInMs = Math.min(this.#claimInMs, ticketRecheckMs);
     else if (result === 'outdated') this.invalidate();
     else if (result === 'overtaken') {
       this.#hasLostRace = true;
-      this.#wakeInTurn();
+      this.#wakeInRotation();
     }
   }
 
@@ -302,7 +306,9 @@ export class Claims {
   get #wanted(): number {
     const hasEndings = this.#outcomes.pending.length > 0;
     if (this.#claimInMs === Infinity || (hasEndings && this.#hasLostRace)) return 0;
-    return this.#claimInMs === 0 || hasEndings ? this.#free : Math.min(this.#free, this.#share);
+    return this.#claimInMs === 0 || hasEndings
+      ? this.#freeSlots
+      : Math.min(this.#freeSlots, this.#share);
   }
 
   /**
@@ -318,7 +324,7 @@ export class Claims {
     const { length } = await this.#jobStore.paths({ prefix: 'waiting/', limit: 2 });
     this.#hasLeftJob = length === 1 && this.#claimInMs !== Infinity && !this.#hasLeftJob;
     if (length === 0 || this.#hasLeftJob) return;
-    const delayMs = (await this.#exchange.isAllPromised(length)) ? promisedMs : 0;
+    const delayMs = (await this.#committer.isAllPromised(length)) ? ticketRecheckMs : 0;
     this.#claimInMs = Math.min(this.#claimInMs, delayMs);
   }
 
@@ -330,7 +336,7 @@ export class Claims {
     const { key, revision } = await this.#jobStore.read(fencePath);
     const [rules] = await Promise.all([
       readRules(this.#jobStore),
-      this.#parts.handover.readHints(),
+      this.#parts.priorityGate.readHints(),
     ]);
     this.#fence = { key, revision };
     this.#isPaused = rules.isPaused === true;
@@ -343,26 +349,26 @@ export class Claims {
    * that it did not know about.
    */
   async #reconcile(): Promise<void> {
-    this.#isUnsure = false;
+    this.#needsReconcile = false;
     // A step that was in progress may have consumed the wake-up while it still used the old rules.
     this.#claimInMs = 0;
     this.#outcomes.unpark();
     await this.#presence.renew();
     await this.#readRules();
-    const dropReplaced = await readReplaced(this.#jobStore, this.#outcomes.pending);
+    const dropReplaced = await checkSuccessors(this.#jobStore, this.#outcomes.pending);
     // Collect the known jobs before the read. A job that finishes during the read is still in its
     // result, and must not be started again.
     const known = new Set(this.#slots.attempts.map(({ stored }) => stored.key));
     for (const { job } of this.#outcomes.pending) known.add(job.key);
-    const jobs = await this.#jobStore.jobs({ prefix: this.#exchange.path });
+    const jobs = await this.#jobStore.jobs({ prefix: this.#committer.path });
     const owned = new Set(jobs.map(({ key }) => key));
     const missing = this.#slots.attempts.filter(({ stored }) => !owned.has(stored.key));
-    await Promise.all(missing.map((attempt) => attempt.missing()));
+    await Promise.all(missing.map((attempt) => attempt.handleMissingKey()));
     await this.#outcomes.keepOnly(owned, dropReplaced);
-    await this.#parts.handover.readStopping();
-    await this.#take(
+    await this.#parts.priorityGate.readStopping();
+    await this.#startClaimed(
       jobs.filter(({ key }) => !known.has(key)),
-      this.#exchange.wasUncounted,
+      this.#committer.wasUncounted,
     );
   }
 
@@ -373,16 +379,19 @@ export class Claims {
    * `isUncounted` means that the claim did not count the active jobs, because the slots of all
    * workers appeared to fit within `activeMax`.
    */
-  async #take(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
+  async #startClaimed(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
     const { listeners, closing } = this.#parts;
-    this.#parts.handover.recordClaim(jobs);
-    const hasCapacity = !isUncounted || jobs.length === 0 || (await this.#limiter.mayBegin());
-    const isPassed = jobs.some(isNewlyAdmitted) ? await this.#parts.handover.passedAmong(jobs) : [];
+    this.#parts.priorityGate.recordClaim(jobs);
+    const hasCapacity =
+      !isUncounted || jobs.length === 0 || (await this.#limiter.mayStartUncounted());
+    const isDisplacedAt = jobs.some(isNewlyAdmitted)
+      ? await this.#parts.priorityGate.displacedAmong(jobs)
+      : [];
     if (listeners.reacting) await listeners.reacting;
     let count = 0;
     for (const [at, job] of jobs.entries()) {
-      if (isPassed[at] || !hasCapacity || closing.aborted || this.#presence.signal.aborted) {
-        this.#outcomes.pending.push(moved(job, isPassed[at] ? 'blocked' : 'waiting'));
+      if (isDisplacedAt[at] || !hasCapacity || closing.aborted || this.#presence.signal.aborted) {
+        this.#outcomes.pending.push(moved(job, isDisplacedAt[at] ? 'blocked' : 'waiting'));
         continue;
       }
       count += 1;
@@ -397,7 +406,7 @@ export class Claims {
   #handleAttemptEnd(attempt: Attempt, outcome: Outcome | undefined): void {
     this.#isolation.leave(attempt);
     if (outcome) this.#outcomes.pending.push(outcome);
-    else this.#parts.handover.recordJobEnd(attempt.stored);
+    else this.#parts.priorityGate.recordJobEnd(attempt.stored);
     // When workers compete for `activeMax`, claim immediately, so that the commit that frees
     // capacity also uses it.
     if (this.#limiter.isScarce) this.#claimInMs = 0;

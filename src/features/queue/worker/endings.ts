@@ -15,21 +15,21 @@ import type { MoveResult } from '../../../api/balsa-store.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import {
   type Batch,
+  checkSuccessors,
   commitAll,
-  grows,
+  growsPermanently,
   isFailure,
   isStoreFull,
-  lastingReserve,
+  movedAsIs,
   noReserve,
-  passed,
-  readReplaced,
+  permanentReserve,
   reserve,
   reserveFor,
 } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { observedCommit } from '../observed.js';
 import type { Outcome } from './attempt.js';
-import { type Detail, fullStoreError, losesResult, reduced } from './full-store.js';
+import { type Detail, fullStoreError, losesResult, withDetail } from './full-store.js';
 import type { Presence } from './presence.js';
 
 interface OutcomeCallbacks {
@@ -95,8 +95,8 @@ export class PendingOutcomes {
   /** Returns the first pending outcomes, reduced to the level of detail for the next commit. */
   next(): Outcome[] {
     // Outcomes that free space must not wait behind one that needs space.
-    if (this.#detail === 'bare') this.pending.sort((a, b) => needOf(a) - needOf(b));
-    return this.pending.slice(0, this.limit).map((one) => reduced(one, this.#detail));
+    if (this.#detail === 'bare') this.pending.sort((a, b) => commitOrderOf(a) - commitOrderOf(b));
+    return this.pending.slice(0, this.limit).map((one) => withDetail(one, this.#detail));
   }
 
   /**
@@ -141,7 +141,7 @@ export class PendingOutcomes {
     this.pending.push(...this.parked.splice(0, count));
   }
 
-  becomeClosing(): void {
+  beginClosing(): void {
     this.#isClosing = true;
     this.unpark();
   }
@@ -167,13 +167,13 @@ export class PendingOutcomes {
   async abandon(): Promise<void> {
     this.unpark();
     const outcomes = this.pending.splice(0);
-    await commitAll(this.#jobStore, outcomes.map(await readReplaced(this.#jobStore, outcomes)));
+    await commitAll(this.#jobStore, outcomes.map(await checkSuccessors(this.#jobStore, outcomes)));
   }
 
   #reserveFor(batch: Batch, changes: readonly Outcome[]): typeof reserve {
     if (batch.bytes === 0) return reserve;
     if (this.#detail === 'whole') return noReserve;
-    if (this.#detail === 'short') return lastingReserve;
+    if (this.#detail === 'short') return permanentReserve;
     return reserveFor(batch, changes);
   }
 
@@ -213,7 +213,7 @@ export class PendingOutcomes {
 
 /** Whether an outcome grows the store even in its shortest form. */
 function needsSpace(outcome: Outcome): boolean {
-  return grows(reduced(outcome, 'bare'));
+  return growsPermanently(withDetail(outcome, 'bare'));
 }
 
 /**
@@ -222,12 +222,12 @@ function needsSpace(outcome: Outcome): boolean {
  */
 function withoutSnooze(outcome: Outcome): Outcome {
   const isSnooze = needsSpace(outcome) && !isFailure(outcome) && !outcome.isCompleted;
-  return isSnooze ? { ...outcome, ...passed(outcome.job, 'waiting') } : outcome;
+  return isSnooze ? { ...outcome, ...movedAsIs(outcome.job, 'waiting') } : outcome;
 }
 
 /**
  * A sort key that puts outcomes that need no space first, and completions first within each kind.
  */
-function needOf(outcome: Outcome): number {
+function commitOrderOf(outcome: Outcome): number {
   return 2 * Number(needsSpace(outcome)) + Number(!outcome.isCompleted);
 }

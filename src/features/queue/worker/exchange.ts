@@ -3,7 +3,7 @@
  * attempts and claims waiting jobs in the same atomic write. `claims.ts` decides when to commit and
  * how many jobs it wants.
  *
- * `Exchange.run` reduces that number to what the queue's limits allow and what fits into the
+ * `ClaimCommitter.run` reduces that number to what the queue's limits allow and what fits into the
  * commit. It normally claims with the store's `move`, which renames the first keys under `waiting/`
  * to `active/WORKER/CLAIM/`. When several workers compete on etcd, they divide the jobs with
  * tickets instead (`tickets.ts`).
@@ -13,7 +13,7 @@
  */
 import type { MoveResult } from '../../../api/balsa-store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';
-import type { Handover } from '../groups/handover.js';
+import type { PriorityGate } from '../groups/handover.js';
 import type { Check, StoredJob } from '../job-store.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Outcome } from './attempt.js';
@@ -24,17 +24,17 @@ import { type Share, Tickets } from './tickets.js';
 
 interface ExchangeParts extends Omit<MaintenanceScope, 'adder'> {
   readonly outcomes: PendingOutcomes;
-  readonly handover: Handover;
+  readonly priorityGate: PriorityGate;
   readonly limiter: Limiter;
   readonly listeners: Listeners;
 }
 
-interface Request {
+interface ClaimRequest {
   readonly outcomes: readonly Outcome[];
   readonly wanted: number;
   readonly fence: Check;
   /** Starts the claimed jobs, and resolves to the number started. */
-  readonly take: (jobs: readonly StoredJob[], isUncounted: boolean) => Promise<number>;
+  readonly startJobs: (jobs: readonly StoredJob[], isUncounted: boolean) => Promise<number>;
 }
 
 /**
@@ -44,18 +44,18 @@ interface Request {
  * - `overtaken`: another worker's claim came first.
  * - `outdated`: the queue's rules or this worker's jobs have changed.
  */
-type Result = Share['rest'] | 'overtaken' | 'outdated';
+type ClaimResult = Share['rest'] | 'overtaken' | 'outdated';
 
 /** The number of writes that claiming one job takes on etcd. */
-const operationsOfClaim = 2;
+const operationsPerClaim = 2;
 
 /**
  * After this many consecutive ticket claims lose their jobs to other workers, the outcomes are
  * committed without waiting for a claim.
  */
-const guesses = 3;
+const wrongGuessLimit = 3;
 
-export class Exchange {
+export class ClaimCommitter {
   /**
    * The number of the next claim. Each claim has its own key prefix, so the key of an active job is
    * never reused.
@@ -93,20 +93,21 @@ export class Exchange {
    * Commits as many outcomes as fit, claims up to `wanted` jobs in the same commit, and starts
    * them.
    */
-  async run(request: Request): Promise<Result> {
-    const { jobStore, presence, limiter, handover } = this.#parts;
+  async run(request: ClaimRequest): Promise<ClaimResult> {
+    const { jobStore, presence, limiter, priorityGate } = this.#parts;
     const { outcomes, wanted, fence } = request;
     if (wanted === 0 && outcomes.length === 0 && !this.#tickets.isHeld) return 'none';
     const { length: pending } = this.#parts.outcomes.pending;
     // Parked jobs, whose outcome is waiting for space, count as active in the store but are not
     // running.
     const { length: parked } = this.#parts.outcomes.parked;
-    if (wanted > 0 && handover.isOpen) await handover.settle();
+    if (wanted > 0 && priorityGate.mayHaveUrgentJobs) await priorityGate.awaitUrgentJobs();
     const allowance =
       wanted > 0 && limiter.hasLimits
         ? await limiter.allowance({ wanted, ending: pending })
         : undefined;
-    if (allowance?.starts && limiter.isScarce && allowance.slots > 0) await handover.settle();
+    if (allowance?.starts && limiter.isScarce && allowance.slots > 0)
+      await priorityGate.awaitUrgentJobs();
     const fences = [presence, fence];
     const batch = batchOf(jobStore, outcomes, { fences, isConcurrent: this.#isContended });
     const allowed = allowance
@@ -122,7 +123,7 @@ export class Exchange {
       return await this.#claim(request, { batch, limit, booking });
     }
     const isEmpty = batch.count === 0 && !this.#tickets.isHeld;
-    this.#tickets.becomeVoid();
+    this.#tickets.invalidate();
     if (!isEmpty && (await this.#commit(batch, outcomes))?.succeeded === false) return 'outdated';
     // Jobs that this commit parked free up capacity under `activeMax`, and no watch reports that.
     const hasParked = wanted > 0 && this.#parts.outcomes.parked.length > parked;
@@ -130,7 +131,7 @@ export class Exchange {
   }
 
   get #isContended(): boolean {
-    return this.#parts.jobStore.traits.isEtcd && this.#parts.turns.hasPeers;
+    return this.#parts.jobStore.traits.isEtcd && this.#parts.rotation.hasPeers;
   }
 
   /**
@@ -147,13 +148,13 @@ export class Exchange {
       const isWaiting = outcomes.some(({ to }) => to?.state === 'waiting');
       if (isWaiting || bytes > Math.min(records.spareBytes, limits.commitBytesMax / 2)) return 0;
     }
-    return Math.min(Math.floor(operationsLeft / operationsOfClaim), this.#parts.outcomes.limit);
+    return Math.min(Math.floor(operationsLeft / operationsPerClaim), this.#parts.outcomes.limit);
   }
 
   async #claim(
-    { outcomes, take }: Request,
+    { outcomes, startJobs }: ClaimRequest,
     { batch, limit, booking }: { batch: Batch; limit: number; booking: Booking | undefined },
-  ): Promise<Result> {
+  ): Promise<ClaimResult> {
     const { jobStore, limiter } = this.#parts;
     const to = `${jobStore.prefix}${this.path}${(this.serial++).toString(36)}/`;
     this.wasUncounted = limiter.isAmple && limit > batch.count;
@@ -170,12 +171,12 @@ export class Exchange {
 
       const { revision = 0, moved = [] } = result;
       const entries = share?.entries.map((entry) => ({ ...entry, revision })) ?? moved;
-      count = await take(
+      count = await startJobs(
         entries.map((entry) => jobStore.jobOf(entry)),
         this.wasUncounted,
       );
     } catch (error) {
-      this.#tickets.becomeVoid();
+      this.#tickets.invalidate();
       // The claim may have committed despite the error. Its jobs then start once the worker finds
       // them, so count them against the rate limit.
       if (booking?.isPrepaid) await limiter.correct(booking, limit);
@@ -189,10 +190,10 @@ export class Exchange {
     batch: Batch,
     outcomes: readonly Outcome[],
   ): Promise<Partial<MoveResult> | undefined> {
-    this.#tickets.handIn(batch);
+    this.#tickets.deleteWith(batch);
     const result = await this.#parts.outcomes.commit(batch, outcomes);
     if (result?.succeeded) {
-      this.#tickets.becomeNone();
+      this.#tickets.markDeleted();
       this.#wrongGuesses = 0;
     }
     return result;
@@ -202,17 +203,17 @@ export class Exchange {
    * Classifies a claim that did not commit. The checks of the guard key or of the ticket's jobs are
    * added last, so the last entries of the result belong to them.
    */
-  #failureOf(result: Partial<MoveResult> | undefined, share?: Share, guard?: Check): Result {
+  #failureOf(result: Partial<MoveResult> | undefined, share?: Share, guard?: Check): ClaimResult {
     const { entries = [], revision = 0 } = result ?? {};
     const checks = guard ? [guard] : (share?.entries ?? []);
     const isOvertaken = checks.some(
       (check, at) => (entries.at(at - checks.length)?.revision ?? 0) !== check.revision,
     );
-    if (result && share && isOvertaken && ++this.#wrongGuesses < guesses) {
+    if (result && share && isOvertaken && ++this.#wrongGuesses < wrongGuessLimit) {
       this.#tickets.readAgainAt(revision);
       return 'more';
     }
-    this.#tickets.becomeVoid();
+    this.#tickets.invalidate();
     if (result === undefined) return 'more';
     return isOvertaken ? 'overtaken' : 'outdated';
   }

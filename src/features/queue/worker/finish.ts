@@ -1,6 +1,6 @@
 /**
  * Implements the job queue's `job.finish`, which runs the user's code in a transaction that also
- * completes the job. An attempt creates one `Finish` on first use.
+ * completes the job. An attempt creates one `FinishTransaction` on first use.
  *
  * The transaction reads and deletes the job's active key. That key is unique to one claim, so the
  * transaction can commit only while this attempt still owns the job. The user's writes therefore
@@ -18,17 +18,23 @@ import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';
 import { isRejectedForSize, outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { afterReal, type Cancel, nowMs } from '../../shared/ambient.js';
-import { fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
+import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { timeIn } from '../keys.js';
 import { observedCall } from '../observed.js';
-import { brief, headBytes, type JobRecord, jobErrorOf, lost } from '../records.js';
+import {
+  type JobRecord,
+  jobErrorOf,
+  jobLostError,
+  recordOverheadBytes,
+  shortenError,
+} from '../records.js';
 import { withResult } from '../results.js';
-import { JobWriter, mayBeSpared, type Target } from '../writer.js';
-import { fullStoreError, hasReserve, untilReserve, withoutResult } from './full-store.js';
+import { isRepeatableLastAttempt, JobWriter, type Target } from '../writer.js';
+import { fullStoreError, probeReserve, waitForReserve, withoutResult } from './full-store.js';
 import type { FinishCode } from './job.js';
-import { type Presence, takenOver } from './presence.js';
-import { persist } from './task.js';
+import { type Presence, takenOverError } from './presence.js';
+import { retryUntilDone } from './task.js';
 
 interface FinishParts {
   readonly jobStore: JobStore;
@@ -39,7 +45,7 @@ interface FinishParts {
 
 type CopiedResult = ReturnType<typeof withResult> & { readonly hasValue: boolean };
 
-/** The part of an `Attempt` that `Finish` needs. */
+/** The part of an `Attempt` that `FinishTransaction` needs. */
 export interface FinishOwner {
   readonly stored: StoredJob;
   /** The job's record, including the attempt's progress. */
@@ -49,13 +55,13 @@ export interface FinishOwner {
   /** Throws if the attempt is over. */
   checkOwned(): void;
   /** Reports that the job's key is gone. */
-  missing(): Promise<void>;
+  handleMissingKey(): Promise<void>;
   /** Stops the attempt's timeout during `wait`, and then restarts it from the beginning. */
   withoutTimeout(wait: Promise<void>): Promise<void>;
   /** Aborts the handler. When it exits, the job returns to the queue without losing an attempt. */
   withdraw(reason: Error): void;
   /** Writes or deletes the key that records that the job is running alone (`isolation.ts`). */
-  mark(isAlone: boolean): Promise<void>;
+  setAloneKey(isAlone: boolean): Promise<void>;
 }
 
 /**
@@ -64,7 +70,7 @@ export interface FinishOwner {
  */
 const provisional = { resultBytes: 1_024, ttlMs: 60_000 } as const;
 
-export class Finish {
+export class FinishTransaction {
   /** The transaction in progress, if any. */
   running: Promise<unknown> | undefined;
   isDone = false;
@@ -127,7 +133,8 @@ export class Finish {
       ...withResult(this.#jobStore, this.#owner.record, value),
       hasValue: value !== undefined,
     };
-    for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, result));
+    for (const key of this.#keys)
+      await retryUntilDone(this.#presence, () => this.#storeAt(key, result));
   }
 
   /**
@@ -139,7 +146,10 @@ export class Finish {
     const { record } = this.#owner.stored;
     const timeoutMs = bounds.timeoutMs ?? this.#callTimeoutMs ?? Infinity;
     let endMs = nowMs() + timeoutMs;
-    let [keepsMark, rest] = [false, { ...bounds, ...(timeoutMs !== Infinity && { timeoutMs }) }];
+    let [keepsAloneKey, rest] = [
+      false,
+      { ...bounds, ...(timeoutMs !== Infinity && { timeoutMs }) },
+    ];
     const hasOwnWrites = Boolean(record.keepMs) || record.group !== undefined;
     this.#detail = 'whole';
     for (;;) {
@@ -147,16 +157,16 @@ export class Finish {
       // is allowed only after a probe has found space in the first part of the store's reserved
       // space.
       const mayGrow = this.#detail === 'short';
-      const options = { reserveBytes: mayGrow ? 2 * headBytes : 0, ...rest } as object;
+      const options = { reserveBytes: mayGrow ? 2 * recordOverheadBytes : 0, ...rest } as object;
       try {
-        const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsMark);
+        const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsAloneKey);
         const result = await this.#jobStore.store.transaction(run, options);
-        if (keepsMark) void this.#owner.mark(false);
+        if (keepsAloneKey) void this.#owner.setAloneKey(false);
         return result;
       } catch (error) {
         if (isStoreFull(error) && hasOwnWrites) {
           this.#isCommitting = false;
-          if (await hasReserve(this.#jobStore, this.#presence)) {
+          if (await probeReserve(this.#jobStore, this.#presence)) {
             if (mayGrow) throw error;
             this.#detail = 'short';
           } else if (record.keepMs) {
@@ -166,7 +176,8 @@ export class Finish {
             if (!bounds.timeoutMs) endMs = nowMs() + timeoutMs;
             this.#detail = 'whole';
           } else throw error;
-        } else if (isRejectedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
+        } else if (isRejectedForSize(error) && isRepeatableLastAttempt(record) && !keepsAloneKey)
+          keepsAloneKey = true;
         else throw error;
       }
       if (endMs !== Infinity) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
@@ -181,7 +192,7 @@ export class Finish {
     const listeners: Disposable[] = [];
     let cancelTimeout: Cancel | undefined;
     const wait = new Promise<void>((resolve, reject) => {
-      void untilReserve(this.#jobStore, this.#presence, rejection).then(resolve);
+      void waitForReserve(this.#jobStore, this.#presence, rejection).then(resolve);
       for (const one of [this.#closing, this.#owner.signal, signal])
         if (one) listeners.push(onAbort(one, resolve));
       if (endMs !== Infinity)
@@ -201,19 +212,19 @@ export class Finish {
    * The body of the transaction: completes the job and runs the user's code. No later claim reuses
    * the job's key, so the transaction commits only if nobody has taken the job away.
    */
-  async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>, keepsMark = false): Promise<R> {
+  async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>, keepsAloneKey = false): Promise<R> {
     const [jobStore, owner] = [this.#jobStore, this.#owner];
     const { stored: job, hasProgress } = owner;
     this.#isCommitting = false;
     const isGone = (await tx.get(job.key)) === undefined;
     // The transaction's snapshot may predate the claim, so confirm against the current state. If
     // the key does exist, this run throws below and the transaction is retried.
-    if (isGone && !(await jobStore.store.has(job.key))) await owner.missing();
+    if (isGone && !(await jobStore.store.has(job.key))) await owner.handleMissingKey();
     owner.checkOwned();
     // An earlier `finish` call, whose outcome was unknown, may have completed the job.
-    if (isGone) throw takenOver(job);
+    if (isGone) throw takenOverError(job);
     const writer = JobWriter.within(tx, jobStore);
-    writer.change({ job, isCompleted: true, hasProgress, keepsMark });
+    writer.change({ job, isCompleted: true, hasProgress, keepsAloneKey });
     writer.flush();
     const value = await code(tx);
     if (job.record.keepMs) {
@@ -226,7 +237,9 @@ export class Finish {
         provisional.resultBytes,
       );
       const why = 'the worker has died after finish, before it had stored the result';
-      const first = rejection ? { ...record, error: brief(jobErrorOf(lost(why))) } : record;
+      const first = rejection
+        ? { ...record, error: shortenError(jobErrorOf(jobLostError(why))) }
+        : record;
       const kept = this.#detail === 'whole' ? first : withoutResult(first);
       const to = this.#fitted(job, { ...kept, worker: this.#presence.name });
       const ttlMs = Math.max(job.record.keepMs, provisional.ttlMs);
@@ -273,6 +286,6 @@ export class Finish {
   }
 
   #fitted(job: StoredJob, record: JobRecord): Target {
-    return fitted(this.#jobStore, moved(job, 'completed', record)).change.to as Target;
+    return shrinkToFit(this.#jobStore, moved(job, 'completed', record)).change.to as Target;
   }
 }

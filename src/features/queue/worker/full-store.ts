@@ -18,7 +18,7 @@ import { RaftError } from '../../../base/errors.js';
 import { pause } from '../../shared/ambient.js';
 import { isStoreFull, reserve } from '../changes.js';
 import type { JobStore } from '../job-store.js';
-import { brief, hasRun, type JobRecord, without } from '../records.js';
+import { hasRun, type JobRecord, shortenError, without } from '../records.js';
 import type { JobError } from '../types.js';
 import type { Change } from '../writer.js';
 import type { Presence } from './presence.js';
@@ -74,7 +74,7 @@ export function fullStoreError(
  * Whether the first part of the reserved space has any left. Only a write can find that out, so
  * this writes a probe key and deletes it again.
  */
-export async function hasReserve(
+export async function probeReserve(
   { store, prefix, records, counters }: JobStore,
   { leaseId }: Presence,
 ): Promise<boolean> {
@@ -94,7 +94,7 @@ export async function hasReserve(
  * Reports the `rejection`, and resolves when the first part of the reserved space may be available
  * again or the worker has stopped. All callers in a worker share one poll and one report.
  */
-export function untilReserve(
+export function waitForReserve(
   jobStore: JobStore,
   presence: Presence,
   rejection: unknown,
@@ -105,7 +105,7 @@ export function untilReserve(
     while (
       // If the store fails in another way, the callers see that error when they retry their writes.
       !presence.signal.aborted &&
-      !(await hasReserve(jobStore, presence).catch(() => true))
+      !(await probeReserve(jobStore, presence).catch(() => true))
     );
   };
   const running = polls.get(presence) ?? poll().finally(() => polls.delete(presence));
@@ -123,7 +123,7 @@ export function withoutResult(record: JobRecord): JobRecord {
 }
 
 /** Returns `change` with its record reduced to the given level of detail. */
-export function reduced<C extends Change>(change: C, detail: Detail): C {
+export function withDetail<C extends Change>(change: C, detail: Detail): C {
   const { to } = change;
   if (to === undefined || detail === 'whole') return change;
   if (to.state === 'completed')
@@ -131,7 +131,7 @@ export function reduced<C extends Change>(change: C, detail: Detail): C {
   const isCapped = detail === 'bare' && to.state !== 'failed' && hasRun(change.job.record);
   const before = isCapped ? (change.job.record.error?.message.length ?? 0) : Infinity;
   const error =
-    before > 0 && to.record.error && brief(to.record.error, Math.min(before, messageLength));
+    before > 0 && to.record.error && shortenError(to.record.error, Math.min(before, messageLength));
   const record = { ...without(to.record, 'progress', 'error'), ...(error && { error }) };
   return { ...change, to: { ...to, record } };
 }

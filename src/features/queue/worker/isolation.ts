@@ -17,14 +17,14 @@
 import { afterReal, type Cancel } from '../../shared/ambient.js';
 import type { JobStore } from '../job-store.js';
 import type { JobRecord } from '../records.js';
-import { mayBeSpared } from '../writer.js';
+import { isRepeatableLastAttempt } from '../writer.js';
 
 /** An attempt that is waiting to start. */
-export interface Entrant {
+export interface IsolatedAttempt {
   readonly stored: { readonly record: JobRecord };
   begin(): void;
   /** Writes or deletes the key that records that the job is running alone. Never rejects. */
-  mark(isAlone: boolean): Promise<void>;
+  setAloneKey(isAlone: boolean): Promise<void>;
 }
 
 /**
@@ -44,13 +44,13 @@ export function isolationOf({ traits: { client } }: JobStore): Isolation {
 export class Isolation {
   /** Callbacks to run when jobs are no longer held back. */
   readonly listeners: Set<() => void> = new Set();
-  readonly #running = new Set<Entrant>();
-  #waiting: Entrant[] = [];
+  readonly #running = new Set<IsolatedAttempt>();
+  #waiting: IsolatedAttempt[] = [];
   /** The attempt whose `alone/…` key may exist, even if the attempt has finished. */
-  #marked: Entrant | undefined;
+  #marked: IsolatedAttempt | undefined;
   /** Cancels the timer of the hold. Set while the marked attempt is holding the others back. */
   #hold: Cancel | undefined;
-  #isAdmitting = false;
+  #isStarting = false;
   #onChange: (() => void) | undefined;
 
   /**
@@ -65,23 +65,23 @@ export class Isolation {
    * Starts an attempt. An ordinary attempt starts immediately. A last attempt, or one that has to
    * wait for a job that runs alone, is queued first.
    */
-  enter(entrant: Entrant): void {
-    if (this.#isAdmitting || this.#marked || mayBeSpared(entrant.stored.record)) {
-      this.#waiting.push(entrant);
-      if (!this.#isAdmitting) void this.#admitAll();
-    } else this.#begin(entrant);
+  enter(attempt: IsolatedAttempt): void {
+    if (this.#isStarting || this.#marked || isRepeatableLastAttempt(attempt.stored.record)) {
+      this.#waiting.push(attempt);
+      if (!this.#isStarting) void this.#startWaiting();
+    } else this.#begin(attempt);
   }
 
   /** Removes an attempt that has finished, or that will never start. */
-  leave(entrant: Entrant): void {
-    if (!this.#running.delete(entrant)) this.#dequeue(entrant);
-    if (entrant === this.#marked) this.#endHold();
+  leave(attempt: IsolatedAttempt): void {
+    if (!this.#running.delete(attempt)) this.#dequeue(attempt);
+    if (attempt === this.#marked) this.#endHold();
     this.#onChange?.();
   }
 
   /** Starts the queued attempts one by one, writing and deleting the `alone/…` key as needed. */
-  async #admitAll(): Promise<void> {
-    this.#isAdmitting = true;
+  async #startWaiting(): Promise<void> {
+    this.#isStarting = true;
     // Yield once, so that all jobs of one claim have entered before deciding whether one is alone.
     await undefined;
     for (let hasGivenUp = false; this.#waiting.length > 0; ) {
@@ -95,41 +95,42 @@ export class Isolation {
       const isOver = (): boolean => this.#running.size === 0 || !this.#waiting.includes(next);
       if (holdMs > 0 && !hasGivenUp) hasGivenUp = !(await this.#until(isOver, holdMs));
       const isAlone = this.#running.size === 0 && (holdMs > 0 || this.#waiting.length === 1);
-      if (isAlone && this.#waiting.includes(next) && mayBeSpared(next.stored.record)) {
+      if (isAlone && this.#waiting.includes(next) && isRepeatableLastAttempt(next.stored.record)) {
         this.#marked = next;
-        await next.mark(true);
+        await next.setAloneKey(true);
       }
       if (!this.#waiting.includes(next)) continue;
       if (this.#marked && holdMs > 0) this.#hold = afterReal(holdMs, () => this.#endHold());
       this.#dequeue(next);
       this.#begin(next);
     }
-    this.#isAdmitting = false;
+    this.#isStarting = false;
   }
 
   /**
    * Picks the next attempt to start. Suspects go first, beginning with the likeliest culprit: the
    * one that became due last before the crash.
    */
-  #next(): Entrant {
-    const timeOf = ({ stored: { record } }: Entrant): number => record.dueAt ?? record.addedAt;
+  #next(): IsolatedAttempt {
+    const timeOf = ({ stored: { record } }: IsolatedAttempt): number =>
+      record.dueAt ?? record.addedAt;
     const suspects = this.#waiting.filter(holdMsOf).sort((a, b) => timeOf(b) - timeOf(a));
-    return (suspects[0] ?? this.#waiting[0]) as Entrant;
+    return (suspects[0] ?? this.#waiting[0]) as IsolatedAttempt;
   }
 
-  async #unmark(entrant: Entrant): Promise<void> {
-    await entrant.mark(false);
+  async #unmark(attempt: IsolatedAttempt): Promise<void> {
+    await attempt.setAloneKey(false);
     this.#marked = undefined;
   }
 
-  #begin(entrant: Entrant): void {
-    this.#running.add(entrant);
-    entrant.begin();
+  #begin(attempt: IsolatedAttempt): void {
+    this.#running.add(attempt);
+    attempt.begin();
   }
 
-  #dequeue(entrant: Entrant): void {
-    this.#waiting = this.#waiting.filter((one) => one !== entrant);
-    if (holdMsOf(entrant) > 0) this.#notifyListeners();
+  #dequeue(attempt: IsolatedAttempt): void {
+    this.#waiting = this.#waiting.filter((one) => one !== attempt);
+    if (holdMsOf(attempt) > 0) this.#notifyListeners();
   }
 
   #endHold(): void {
@@ -162,7 +163,7 @@ export class Isolation {
 /**
  * How long a job may wait to be alone, and then hold others back. 0 if the job is not a suspect.
  */
-function holdMsOf({ stored: { record } }: Entrant): number {
+function holdMsOf({ stored: { record } }: IsolatedAttempt): number {
   const further = (record.losses ?? 0) - suspicion.losses;
   return record.isSpared && further >= 0 ? suspicion.holdMs * 2 ** Math.min(further, 16) : 0;
 }

@@ -18,16 +18,16 @@ import { newToken } from '../../shared/ambient.js';
 import { reserve } from '../changes.js';
 import type { JobStore, StoredJob, WorkerRecord } from '../job-store.js';
 import { keysVersion, workerPath } from '../keys.js';
-import { lost } from '../records.js';
-import type { Scope } from './task.js';
+import { jobLostError } from '../records.js';
+import type { TaskScope } from './task.js';
 
-export class Presence implements Scope {
+export class Presence implements TaskScope {
   readonly name: string = newToken();
   readonly key: string;
   /** The key's current revision. A claim that checks an earlier revision can no longer commit. */
   revision = 0;
   readonly signal: AbortSignal;
-  readonly report: Scope['report'];
+  readonly report: TaskScope['report'];
   readonly #jobStore: JobStore;
   readonly #lease: Lease;
   readonly #fields: Pick<WorkerRecord, 'startedAt' | 'concurrency'>;
@@ -36,7 +36,7 @@ export class Presence implements Scope {
   constructor(
     jobStore: JobStore,
     lease: Lease,
-    { report, ...fields }: Pick<Scope, 'report'> & { startedAt: number; concurrency: number },
+    { report, ...fields }: Pick<TaskScope, 'report'> & { startedAt: number; concurrency: number },
   ) {
     this.key = jobStore.prefix + workerPath + this.name;
     this.signal = this.#controller.signal;
@@ -83,10 +83,10 @@ export class Presence implements Scope {
    * Returns the error that explains why a job's key is gone: the job was cancelled or taken over.
    * This deletes the `cancelled/…` key, so only the first call can detect a cancellation.
    */
-  async whyMissing(job: StoredJob): Promise<RaftError> {
+  async explainMissing(job: StoredJob): Promise<RaftError> {
     const { store } = this.#jobStore;
     const key = this.#jobStore.companionKeyOf(job, 'cancelled');
-    if ((await store.get(key)) === undefined) return takenOver(job);
+    if ((await store.get(key)) === undefined) return takenOverError(job);
     // A failure can be ignored, because the key also has a TTL.
     store
       .atomic()
@@ -100,7 +100,9 @@ export class Presence implements Scope {
   /** Ends the registration because the lease expired or the key was deleted. */
   lose(): void {
     const queue = JSON.stringify(this.#jobStore.name);
-    this.end(lost(`a worker of the queue ${queue} has lost its lease, and with it its jobs`));
+    this.end(
+      jobLostError(`a worker of the queue ${queue} has lost its lease, and with it its jobs`),
+    );
   }
 
   /** Aborts `signal`, which stops all tasks. Only the first reason is kept. */
@@ -113,12 +115,12 @@ export class Presence implements Scope {
    * dropped as soon as the store is reachable.
    */
   async close(): Promise<void> {
-    this.end(lost('the worker is closed'));
+    this.end(jobLostError('the worker is closed'));
     await this.#lease.close().catch(() => {});
   }
 }
 
 /** Creates the error for a job that this worker no longer owns. */
-export function takenOver({ id }: StoredJob): RaftError {
-  return lost(`this worker no longer has the job ${id}`);
+export function takenOverError({ id }: StoredJob): RaftError {
+  return jobLostError(`this worker no longer has the job ${id}`);
 }

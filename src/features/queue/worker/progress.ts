@@ -54,7 +54,7 @@ export class Progress {
   /** When the handler last called `report`, or finished waiting for it. */
   #idleAt = nowMs();
   #flushedAt = 0;
-  #later: Cancel | undefined;
+  #cancelFlush: Cancel | undefined;
   #lastWrite: Promise<void> = Promise.resolve();
   #nextWrite: Promise<void> | undefined;
 
@@ -83,13 +83,13 @@ export class Progress {
       void this.#flush().then(() => written.abort());
       return this.#awaited(pause(yieldMs, written.signal));
     }
-    this.#later ??= afterReal(bucket.intervalMs, () => void this.#flush());
+    this.#cancelFlush ??= afterReal(bucket.intervalMs, () => void this.#flush());
     return undefined;
   }
 
   stop(): void {
-    this.#later?.();
-    this.#later = undefined;
+    this.#cancelFlush?.();
+    this.#cancelFlush = undefined;
   }
 
   async #awaited(wait: Promise<void>): Promise<void> {
@@ -129,7 +129,7 @@ export class Progress {
       if (isRaftError(error, 'RAFT_LEASE_ENDED')) presence.lose();
       else if (mayWrite()) {
         presence.report(error);
-        this.#later ??= afterReal(retryMs, () => void this.#flush());
+        this.#cancelFlush ??= afterReal(retryMs, () => void this.#flush());
       }
     }
   }

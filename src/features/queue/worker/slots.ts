@@ -36,7 +36,7 @@ export class Slots {
    * Resolves when all slots are free. Replaces `onFree`, so it is only for a worker that has
    * stopped claiming.
    */
-  emptied(): Promise<void> {
+  whenEmpty(): Promise<void> {
     return new Promise((resolve) => {
       this.onFree = () => this.taken === 0 && resolve();
       this.onFree();

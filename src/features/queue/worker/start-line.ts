@@ -12,7 +12,7 @@ const semaphores = new WeakMap<object, Semaphore>();
  * Waits for permission to start. Resolves to a function that the worker must call when its startup
  * is over, to release the permit.
  */
-export function turnToStart(
+export function acquireStartPermit(
   { traits, limits }: JobStore,
   signal: AbortSignal,
 ): Promise<() => void> {

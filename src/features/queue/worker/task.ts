@@ -3,8 +3,8 @@
  *
  * A `Task` wraps an async step, and runs it when woken, either immediately or on a timer. Runs
  * never overlap, and any wake-ups during a run cause exactly one more. If the step throws, the
- * error is reported and the step is retried with backoff. `persist` gives a one-off operation the
- * same retries. Both stop when the signal of their `Scope` aborts.
+ * error is reported and the step is retried with backoff. `retryUntilDone` gives a one-off operation the
+ * same retries. Both stop when the signal of their `TaskScope` aborts.
  */
 
 import { ExponentialBackoff } from '../../../base/time/backoff.js';
@@ -15,7 +15,7 @@ import { isStoreFull } from '../changes.js';
  * A long wait re-reads the wall clock at this interval, because the clock may jump. The check does
  * not call the store.
  */
-const glanceMs = 60_000;
+const clockCheckMs = 60_000;
 const dayMs = 86_400_000;
 
 const pauses = { min: 50, max: 5_000 } as const;
@@ -24,7 +24,7 @@ const pauses = { min: 50, max: 5_000 } as const;
 export const fullStoreRetryMs = 500;
 
 /** The lifetime and error reporting that the tasks of a worker share. */
-export interface Scope {
+export interface TaskScope {
   /** Stops all the tasks when aborted. */
   readonly signal: AbortSignal;
   readonly report: (error: unknown) => void;
@@ -58,19 +58,19 @@ export class Retries {
 
 export class Task {
   readonly #step: () => Promise<void>;
-  readonly #scope: Scope;
+  readonly #scope: TaskScope;
   readonly #retries = new Retries();
   #isWanted = false;
   #isRunning = false;
-  #soon: Cancel | undefined;
+  #cancelDelayedWake: Cancel | undefined;
   #deadline: Cancel | undefined;
   #alarms: Cancel[] = [];
 
-  constructor(scope: Scope, step: () => Promise<void>) {
+  constructor(scope: TaskScope, step: () => Promise<void>) {
     this.#step = step;
     this.#scope = scope;
     scope.signal.addEventListener('abort', () => {
-      this.#soon?.();
+      this.#cancelDelayedWake?.();
       this.#deadline?.();
       for (const cancel of this.#alarms) cancel();
     });
@@ -83,7 +83,7 @@ export class Task {
   wake(delayMs = 0): void {
     if (this.#scope.signal.aborted) return;
     if (delayMs > 0) {
-      this.#soon ??= afterReal(delayMs, () => this.wake());
+      this.#cancelDelayedWake ??= afterReal(delayMs, () => this.wake());
       return;
     }
     this.#isWanted = true;
@@ -102,7 +102,7 @@ export class Task {
     // The first timer follows fake timers in a user's tests. The real one still fires if those are
     // removed.
     if (leftMs > 0)
-      this.#alarms = [after(leftMs, recheck), afterReal(Math.min(leftMs, glanceMs), recheck)];
+      this.#alarms = [after(leftMs, recheck), afterReal(Math.min(leftMs, clockCheckMs), recheck)];
     else this.wake();
   }
 
@@ -124,8 +124,8 @@ export class Task {
     await undefined;
     while (this.#isWanted && !signal.aborted) {
       this.#isWanted = false;
-      this.#soon?.();
-      this.#soon = undefined;
+      this.#cancelDelayedWake?.();
+      this.#cancelDelayedWake = undefined;
       try {
         await this.#step();
         this.#retries.reset();
@@ -140,8 +140,8 @@ export class Task {
 }
 
 /** Retries `step` with backoff until it succeeds or the scope's signal aborts. Never rejects. */
-export async function persist(
-  { signal, report }: Scope,
+export async function retryUntilDone(
+  { signal, report }: TaskScope,
   step: () => Promise<unknown>,
 ): Promise<void> {
   const retries = new Retries();

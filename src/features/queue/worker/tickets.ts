@@ -71,7 +71,7 @@ export class Tickets {
   #reads = new Map<number, number>();
   #range: { end?: string | undefined; readsLeft: number } = { readsLeft: 0 };
   /** How many jobs fit into one commit, estimated from the size of the most recent ones. */
-  #fitting = Infinity;
+  #jobsPerCommit = Infinity;
 
   constructor(jobStore: JobStore, presence: Presence) {
     this.#jobStore = jobStore;
@@ -94,7 +94,7 @@ export class Tickets {
    * the `waiting/` prefix of the jobs' keys.
    */
   async claim({ write }: Batch, limit: number, to: string): Promise<Share> {
-    if (this.#state.kind !== 'drawn') await this.#draw(Math.min(limit, this.#fitting));
+    if (this.#state.kind !== 'drawn') await this.#writeTicket(Math.min(limit, this.#jobsPerCommit));
     const { entries, rest } = await this.#share(limit).catch((error: unknown): Share => {
       if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
       return { entries: [], rest: 'more' };
@@ -108,15 +108,15 @@ export class Tickets {
   }
 
   /** Adds the deletion of the ticket, if there is one, to a batch. */
-  handIn({ write }: Batch): void {
+  deleteWith({ write }: Batch): void {
     if (this.isHeld) write.delete(this.#key);
   }
 
-  becomeNone(): void {
+  markDeleted(): void {
     this.#state = { kind: 'none' };
   }
 
-  becomeVoid(): void {
+  invalidate(): void {
     if (this.isHeld) this.#state = { kind: 'void' };
   }
 
@@ -129,7 +129,7 @@ export class Tickets {
     this.#state = { ...this.#state, readAt };
   }
 
-  async #draw(count: number): Promise<void> {
+  async #writeTicket(count: number): Promise<void> {
     const { store, records } = this.#jobStore;
     const [key, { leaseId }] = [this.#key, this.#presence];
     this.#state = { kind: 'void' };
@@ -146,7 +146,7 @@ export class Tickets {
     const earlier = (await this.#others(view)).filter((one) => one.revision < ticket.revision);
     const head = await this.#head(view, sumOf(earlier) + ticket.count + 1);
     const free = earlier.reduce(withoutShare, head);
-    const entries = this.#thatFit(free.slice(0, Math.min(limit, ticket.count)));
+    const entries = this.#takeFitting(free.slice(0, Math.min(limit, ticket.count)));
     // After a wrong guess, the read is older than the events that triggered this claim, so more
     // jobs may be waiting.
     if (free.length > entries.length || readAt > ticket.revision) return { entries, rest: 'more' };
@@ -187,7 +187,7 @@ export class Tickets {
   }
 
   /** Returns the leading entries that fit into one commit. The first one always does. */
-  #thatFit(entries: readonly StoreEntry[]): StoreEntry[] {
+  #takeFitting(entries: readonly StoreEntry[]): StoreEntry[] {
     const { records, limits } = this.#jobStore;
     const capacity = Math.min(limits.commitBytesMax, records.bytesMax);
     let bytes = 0;
@@ -195,7 +195,8 @@ export class Tickets {
       bytes += records.sizeOf(records.fromValue(value)) + 4 * Buffer.byteLength(key);
       return at === 0 || bytes <= capacity;
     });
-    if (bytes > 0) this.#fitting = Math.max(1, Math.floor((entries.length * capacity) / bytes));
+    if (bytes > 0)
+      this.#jobsPerCommit = Math.max(1, Math.floor((entries.length * capacity) / bytes));
     return fitting;
   }
 }

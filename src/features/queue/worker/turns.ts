@@ -8,9 +8,9 @@
  */
 
 /** The delay between one worker and the next, which is long enough for a few commits. */
-export const turnMs = { claim: 5, maintenance: 25 } as const;
+export const rotationStepMs = { claim: 5, maintenance: 25 } as const;
 
-export class Turns {
+export class Rotation {
   /** This worker's position in the list of `count` live workers, which is sorted by name. */
   index = 0;
   count = 1;
@@ -30,23 +30,23 @@ export class Turns {
   }
 
   /** How long this worker waits before a maintenance step. */
-  get waitMs(): number {
-    return Math.min(this.index, this.#turnsMax) * turnMs.maintenance;
+  get maintenanceDelayMs(): number {
+    return Math.min(this.index, this.#turnsMax) * rotationStepMs.maintenance;
   }
 
   /**
    * How long to wait before repeating a step. A worker that lost a race gives the winner some time.
    */
   retryDelayMs(hasWon: boolean): number {
-    return hasWon ? 0 : 4 * this.waitMs;
+    return hasWon ? 0 : 4 * this.maintenanceDelayMs;
   }
 
   /**
    * How long to wait before claiming the job with this serial number. The first pick rotates with
    * the number, so single jobs are spread evenly across the workers.
    */
-  claimMs(serial: number): number {
-    return Math.min((this.index + serial) % this.count, this.#turnsMax) * turnMs.claim;
+  claimDelayMs(serial: number): number {
+    return Math.min((this.index + serial) % this.count, this.#turnsMax) * rotationStepMs.claim;
   }
 
   /** For how many of the jobs numbered `from + 1` to `to` this worker has first pick. */

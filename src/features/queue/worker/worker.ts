@@ -6,7 +6,7 @@
  * name. For each lease, `#serve` assembles these parts:
  *
  * - `Maintenance` watches the queue, wakes the claim loop, and runs the background tasks.
- * - `Claims` is the claim loop. It claims jobs for the free `Slots`, and runs the handler in one
+ * - `ClaimLoop` is the claim loop. It claims jobs for the free `Slots`, and runs the handler in one
  *   `Attempt` per job.
  * - `Endings` buffers the outcomes of attempts, and `Exchange` commits them together with the next
  *   claim.
@@ -28,7 +28,7 @@ import { callOptions } from '../../shared/arguments.js';
 import type { Adder } from '../adder.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { reserve } from '../changes.js';
-import { Handover } from '../groups/handover.js';
+import { PriorityGate } from '../groups/handover.js';
 import type { JobStore } from '../job-store.js';
 import { Maintenance } from '../maintenance/maintenance.js';
 import { Successors } from '../maintenance/successors.js';
@@ -36,13 +36,13 @@ import type { FailedJobLimits } from '../maintenance/trimming.js';
 import { observer, unobserved } from '../observed.js';
 import type { CloseOptions, Worker } from '../types.js';
 import type { EmitEvent } from './attempt.js';
-import { Claims } from './claims.js';
+import { ClaimLoop } from './claims.js';
 import { Listeners } from './listeners.js';
 import { Presence } from './presence.js';
 import { Slots } from './slots.js';
-import { turnToStart } from './start-line.js';
+import { acquireStartPermit } from './start-line.js';
 import { Retries } from './task.js';
-import { Turns } from './turns.js';
+import { Rotation } from './turns.js';
 import { Warnings } from './warnings.js';
 
 export interface WorkerParts {
@@ -63,7 +63,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   /** Aborted by `close`, or because the store is closed. */
   readonly #closing = new AbortController();
   /** Aborted when `close` stops waiting for the handlers. */
-  readonly #hurry = new AbortController();
+  readonly #stopWaiting = new AbortController();
   readonly #warnings: Warnings;
   readonly #slots = new Slots();
   readonly #listeners = new Listeners(this);
@@ -88,7 +88,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       signals: [signal],
       timeoutMs,
       late: () => timedOut('the running jobs', timeoutMs ?? 0),
-      onReach: (reason) => this.#hurry.abort(reason),
+      onReach: (reason) => this.#stopWaiting.abort(reason),
     });
     await this.#ended;
   }
@@ -101,7 +101,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const { jobStore, concurrency, leaseTtlMs: ttlMs } = this.#parts;
     const { signal } = this.#closing;
     const retries = new Retries();
-    const report = (error: unknown): void => this.#storeFailed(error);
+    const report = (error: unknown): void => this.#handleStoreError(error);
     const startedAt = nowMs();
     // Yield once, so that the application can add its listeners first.
     await undefined;
@@ -109,7 +109,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       this.#presence = undefined;
       let releasePermit: (() => void) | undefined;
       try {
-        releasePermit = await turnToStart(jobStore, signal);
+        releasePermit = await acquireStartPermit(jobStore, signal);
         const lease = await unobserved(() => jobStore.store.lease({ ...reserve, ttlMs, signal }));
         const presence = new Presence(jobStore, lease, { report, startedAt, concurrency });
         this.#presence = presence;
@@ -117,16 +117,16 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
         retries.reset();
         if (!signal.aborted) await this.#serve(presence, releasePermit);
       } catch (error) {
-        if (retries.recordFailure(error) && !signal.aborted) this.#storeFailed(error);
+        if (retries.recordFailure(error) && !signal.aborted) this.#handleStoreError(error);
       }
       releasePermit?.();
-      if (this.#presence) await briefly(this.#presence.close());
+      if (this.#presence) await waitBriefly(this.#presence.close());
       await retries.pause(signal);
     }
     if (this.#slots.taken > 0 && !this.#isStoreClosed && !this.#hasInterrupted) {
       // These handlers called `finish`, and are still running after the last lease was lost.
-      const emptied = this.#slots.emptied();
-      await Promise.race([emptied, aborted(this.#hurry.signal)]);
+      const emptied = this.#slots.whenEmpty();
+      await Promise.race([emptied, aborted(this.#stopWaiting.signal)]);
       await this.#interrupt(emptied);
     }
     this.#listeners.emit('close');
@@ -139,28 +139,31 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const listeners = this.#listeners;
     const emit: EmitEvent = (event, ...args) => listeners.emit(event, ...args);
     const closing = this.#closing.signal;
-    const turns = new Turns(jobStore.limits.turnsMax);
-    const parts = { ...this.#parts, presence, emit, listeners, turns, slots: this.#slots };
+    const rotation = new Rotation(jobStore.limits.turnsMax);
+    const parts = { ...this.#parts, presence, emit, listeners, rotation, slots: this.#slots };
     const successors = new Successors(parts);
-    const handover = new Handover({ ...parts, successors });
-    const claims = new Claims({ ...parts, closing, report, handover });
-    const maintenance = new Maintenance({ ...parts, claims, handover, successors });
+    const priorityGate = new PriorityGate({ ...parts, successors });
+    const claimLoop = new ClaimLoop({ ...parts, closing, report, priorityGate });
+    const maintenance = new Maintenance({ ...parts, claimLoop, priorityGate, successors });
     void maintenance.start().then(onStart);
     const isLost = aborted(presence.signal);
     await aborted(presence.signal, closing);
-    const drained = Promise.race([claims.drain().then(() => briefly(successors.finish())), isLost]);
-    await Promise.race([drained, aborted(presence.signal, this.#hurry.signal)]);
+    const drained = Promise.race([
+      claimLoop.drain().then(() => waitBriefly(successors.finish())),
+      isLost,
+    ]);
+    await Promise.race([drained, aborted(presence.signal, this.#stopWaiting.signal)]);
     if (presence.signal.aborted) {
       const { reason } = presence.signal;
-      const written = claims.abandon(reason).catch(() => {});
+      const written = claimLoop.abandon(reason).catch(() => {});
       // Closing the store also ends the lease. To tell the two apart, make a call, which a closed
       // store rejects immediately.
       const probeResult = await jobStore.store
         .has(presence.key, { timeoutMs: 50 })
         .catch((error) => error);
-      this.#storeFailed(isRaftError(probeResult, 'RAFT_STOPPED') ? probeResult : reason);
-      await briefly(written);
-    } else if (this.#hurry.signal.aborted) await this.#interrupt(drained);
+      this.#handleStoreError(isRaftError(probeResult, 'RAFT_STOPPED') ? probeResult : reason);
+      await waitBriefly(written);
+    } else if (this.#stopWaiting.signal.aborted) await this.#interrupt(drained);
   }
 
   /**
@@ -170,16 +173,16 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   #interrupt(written: Promise<void>): Promise<void> {
     this.#hasInterrupted = true;
     const why = 'the worker was closed before the job had ended';
-    const reason = new RaftError('RAFT_STOPPED', why, { cause: this.#hurry.signal.reason });
+    const reason = new RaftError('RAFT_STOPPED', why, { cause: this.#stopWaiting.signal.reason });
     for (const attempt of this.#slots.attempts) attempt.interrupt(reason);
-    return briefly(written);
+    return waitBriefly(written);
   }
 
   /**
    * Handles an error from the store. A closed store never reopens, so that stops the worker. Any
    * other error may be transient, so the worker reports it and retries.
    */
-  #storeFailed(error: unknown): void {
+  #handleStoreError(error: unknown): void {
     if (this.#isStoreClosed) return;
     if (isRaftError(error, 'RAFT_STOPPED')) this.#stop(error);
     else this.#report(error);
@@ -229,7 +232,7 @@ function aborted(...signals: AbortSignal[]): Promise<void> {
 }
 
 /** Waits up to `graceMs` for `step`, which must never reject. The step itself is not cancelled. */
-async function briefly(step: Promise<unknown>): Promise<void> {
+async function waitBriefly(step: Promise<unknown>): Promise<void> {
   const done = new AbortController();
   void step.then(() => done.abort());
   await pause(graceMs, done.signal);

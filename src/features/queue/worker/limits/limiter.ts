@@ -23,20 +23,20 @@ import { assert } from '../../../../raft/assert.js';
 import { nowMs } from '../../../shared/ambient.js';
 import { type Batch, reserve } from '../../changes.js';
 import type { Check, JobStore } from '../../job-store.js';
-import { joinedPath, placeOf } from '../../keys.js';
+import { joinedPath, locationOf } from '../../keys.js';
 import type { MaintenanceScope } from '../../maintenance/scope.js';
-import { presentRevision } from '../../observed.js';
-import { isCurrent, type Rules, slotsOf } from '../../rules.js';
+import { currentRevision } from '../../observed.js';
+import { isCurrentWorker, type Rules, totalSlotsOf } from '../../rules.js';
 import type { Presence } from '../presence.js';
 import { Task } from '../task.js';
-import type { Turns } from '../turns.js';
-import type { Parked } from './parked.js';
-import { Prepaid } from './prepaid.js';
+import type { Rotation } from '../turns.js';
+import type { ParkedAnnouncements } from './parked.js';
+import { PrepaidStarts } from './prepaid.js';
 import {
   type Rate,
-  type Reading,
-  type Start,
+  type StartEntry,
   StartLog,
+  type StartLogSnapshot,
   slackMsOf,
   sumOf,
   withoutEntry,
@@ -56,7 +56,7 @@ export interface Allowance {
    * The `starts` key as it was read. Absent if the claim needs no guard, however many jobs it
    * takes.
    */
-  readonly reading?: Reading;
+  readonly reading?: StartLogSnapshot;
 }
 
 /**
@@ -66,7 +66,7 @@ export interface Allowance {
 export interface Booking {
   readonly isPrepaid: boolean;
   readonly guard?: Check;
-  readonly logged?: Start;
+  readonly logged?: StartEntry;
 }
 
 interface Callbacks {
@@ -81,13 +81,13 @@ export class Limiter {
   isThrottled = false;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
-  readonly #turns: Turns;
-  readonly #parked: Parked;
+  readonly #rotation: Rotation;
+  readonly #parked: ParkedAnnouncements;
   readonly #wake: () => void;
   readonly #alarm: Task;
   readonly #watcher: Task;
   readonly #log: StartLog;
-  readonly #prepaid: Prepaid;
+  readonly #prepaid: PrepaidStarts;
   #rules: Rules = {};
   #rate: Rate | undefined;
   /**
@@ -101,27 +101,27 @@ export class Limiter {
    * Whether this worker has yet to write `meta/joined`. Until it does, other workers may rely on a
    * slot total that does not include it.
    */
-  #isNewcomer = true;
+  #mustAnnounceJoin = true;
   #watching: AbortController | undefined;
 
   constructor(
     {
       jobStore,
       presence,
-      turns,
+      rotation,
       parked,
-    }: Omit<MaintenanceScope, 'adder'> & { readonly parked: Parked },
+    }: Omit<MaintenanceScope, 'adder'> & { readonly parked: ParkedAnnouncements },
     { onCapacity, onDue }: Callbacks,
   ) {
     this.#jobStore = jobStore;
     this.#presence = presence;
-    this.#turns = turns;
+    this.#rotation = rotation;
     this.#parked = parked;
     this.#wake = onCapacity;
     this.#alarm = new Task(presence, async () => onCapacity());
     this.#watcher = new Task(presence, () => this.#watch());
     this.#log = new StartLog(jobStore);
-    this.#prepaid = new Prepaid(this.#log, turns, onDue);
+    this.#prepaid = new PrepaidStarts(this.#log, rotation, onDue);
     presence.signal.addEventListener('abort', () => this.#watching?.abort());
   }
 
@@ -149,11 +149,12 @@ export class Limiter {
   }
 
   /**
-   * Returns unused prepaid starts. If the worker continues (`goesOn`) and has been busy, the same
+   * Returns unused prepaid starts. If the worker continues (`continues`) and has been busy, the same
    * commit reserves new ones.
    */
-  async settle(goesOn: boolean): Promise<void> {
-    if (this.#rate) await this.#prepaid.renew(this.#rate, goesOn && this.#prepaid.isBusy ? 1 : 0);
+  async settle(continues: boolean): Promise<void> {
+    if (this.#rate)
+      await this.#prepaid.renew(this.#rate, continues && this.#prepaid.isBusy ? 1 : 0);
   }
 
   /**
@@ -168,7 +169,7 @@ export class Limiter {
     const { wanted, ending } = claim;
     // More slots have joined than the limit covers. A fast-path claim would fail, or would have to
     // be undone if the new worker runs 0.5.0.
-    if (this.isAmple && this.#turns.slots > (this.#rules.activeMax ?? 0))
+    if (this.isAmple && this.#rotation.slots > (this.#rules.activeMax ?? 0))
       this.#setCapacity('scarce');
     if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle(true);
     const { left: own } = prepaid;
@@ -218,8 +219,8 @@ export class Limiter {
    * worker has joined: it does not write `meta/joined`, and may have counted the active jobs
    * without them.
    */
-  async mayBegin(): Promise<boolean> {
-    if (this.#capacity === 'unlimited' || (await this.#jobStore.workers()).every(isCurrent))
+  async mayStartUncounted(): Promise<boolean> {
+    if (this.#capacity === 'unlimited' || (await this.#jobStore.workers()).every(isCurrentWorker))
       return true;
     this.#setCapacity('scarce');
     return false;
@@ -227,7 +228,7 @@ export class Limiter {
 
   /**
    * Whether `activeMax` covers the slots of all workers. If so, a claim that adds active jobs needs
-   * no guard, but must call `mayBegin`.
+   * no guard, but must call `mayStartUncounted`.
    */
   get isAmple(): boolean {
     return this.#capacity === 'ample';
@@ -258,32 +259,32 @@ export class Limiter {
     const jobStore = this.#jobStore;
     const { activeMax = Infinity } = this.#rules;
     // Staying scarce is always safe, so a possibly stale slot total is enough to skip this check.
-    if (this.#turns.slots <= activeMax) {
+    if (this.#rotation.slots <= activeMax) {
       const { key, revision } = await jobStore.read(joinedPath);
       const [active, workers] = await Promise.all([this.#countActive(), jobStore.workers()]);
-      const slots = slotsOf(workers);
+      const slots = totalSlotsOf(workers);
       this.#joined = { key, revision };
       if (slots <= activeMax && active <= slots) this.#setCapacity('ample');
-      if (!this.#isNewcomer) return activeMax - active;
+      if (!this.#mustAnnounceJoin) return activeMax - active;
     }
-    if (this.#isNewcomer) {
+    if (this.#mustAnnounceJoin) {
       const { store, prefix, records } = jobStore;
       const write = store.atomic().set(prefix + joinedPath, records.toValue(''));
       await write.check(this.#presence).commit({ ...reserve, signal: this.#presence.signal });
-      this.#isNewcomer = false;
+      this.#mustAnnounceJoin = false;
     }
     return activeMax - (await this.#countActive());
   }
 
   async #countActive(): Promise<number> {
-    if (!this.#parked.mustRead && this.#turns.orphans === 0)
+    if (!this.#parked.mustRead && this.#rotation.orphans === 0)
       return await this.#jobStore.activeCount();
-    return await this.#parked.countRunning(() => readOwned(this.#jobStore));
+    return await this.#parked.countRunning(() => readActiveOfLiveWorkers(this.#jobStore));
   }
 
   #setCapacity(capacity: 'unlimited' | 'ample' | 'scarce'): void {
     this.#capacity = capacity;
-    this.#isNewcomer &&= capacity === 'scarce';
+    this.#mustAnnounceJoin &&= capacity === 'scarce';
     if (capacity !== 'scarce') this.#watching?.abort();
     else if (!this.#watching || this.#watching.signal.aborted) this.#watcher.wake();
   }
@@ -298,7 +299,7 @@ export class Limiter {
     this.#watching = new AbortController();
     const { signal } = this.#watching;
     try {
-      const since = await presentRevision(this.#jobStore, signal);
+      const since = await currentRevision(this.#jobStore, signal);
       this.#wake();
       const departures = { prefix: `${prefix}meta/`, lt: `${prefix}meta/entered/` };
       for await (const _ of store.watch(departures, { since, signal })) this.#wake();
@@ -313,8 +314,8 @@ export class Limiter {
  * Lists the paths of the active jobs of live workers. The jobs are read first, because a worker
  * writes its key before it claims any job.
  */
-async function readOwned(jobStore: JobStore): Promise<string[]> {
+async function readActiveOfLiveWorkers(jobStore: JobStore): Promise<string[]> {
   const active = await jobStore.paths({ prefix: 'active/' });
   const living = new Set((await jobStore.workers()).map(({ name }) => name));
-  return active.filter((path) => living.has(placeOf(path).section));
+  return active.filter((path) => living.has(locationOf(path).section));
 }

@@ -21,7 +21,7 @@ import type { Presence } from '../presence.js';
  */
 type Announcement = readonly [nextClaim: number, running: number];
 
-export class Parked {
+export class ParkedAnnouncements {
   /**
    * Whether an announcement may cover some active jobs, so that a count has to read them. Must be
    * set for each new announcement, and after a failed step.

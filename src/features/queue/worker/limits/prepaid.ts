@@ -10,13 +10,13 @@
 
 import { assert } from '../../../../raft/assert.js';
 import { afterInBackground, type Cancel, nowMs } from '../../../shared/ambient.js';
-import type { Turns } from '../turns.js';
+import type { Rotation } from '../turns.js';
 import {
   aheadMs,
   type Rate,
-  type Reading,
-  type Start,
+  type StartEntry,
   type StartLog,
+  type StartLogSnapshot,
   slackMsOf,
   sumOf,
   withoutEntry,
@@ -30,7 +30,7 @@ interface Grant {
   /** An `ended` grant allows no more starts, and has to be settled. */
   state: 'open' | 'ended';
   rate: Rate;
-  readonly logged: Start;
+  readonly logged: StartEntry;
   /** The number of starts made, by timestamp. */
   readonly used: Map<number, number>;
   readonly cancel: Cancel;
@@ -45,15 +45,15 @@ const countMin = 4;
  */
 const growth = 4;
 
-export class Prepaid {
+export class PrepaidStarts {
   readonly #log: StartLog;
-  readonly #turns: Turns;
+  readonly #rotation: Rotation;
   readonly #onEnd: () => void;
   #grant: Grant | undefined;
 
-  constructor(log: StartLog, turns: Turns, onEnd: () => void) {
+  constructor(log: StartLog, rotation: Rotation, onEnd: () => void) {
     this.#log = log;
-    this.#turns = turns;
+    this.#rotation = rotation;
     this.#onEnd = onEnd;
   }
 
@@ -102,8 +102,8 @@ export class Prepaid {
    * How many starts the worker would reserve, given the recent `starts`. 0 if too little of the
    * quota is left.
    */
-  countFor(starts: readonly Start[], { startsMax }: Rate, demand: number): number {
-    const part = Math.floor((startsMax - sumOf(starts)) / (this.#turns.count + 1));
+  countFor(starts: readonly StartEntry[], { startsMax }: Rate, demand: number): number {
+    const part = Math.floor((startsMax - sumOf(starts)) / (this.#rotation.count + 1));
     return part < countMin ? 0 : Math.min(part, growth * demand);
   }
 
@@ -111,14 +111,14 @@ export class Prepaid {
    * Settles the current grant and reserves the next one, in a single commit. Reserves nothing if
    * `wanted` is 0.
    */
-  async renew(rate: Rate, wanted: number, known?: Reading): Promise<void> {
+  async renew(rate: Rate, wanted: number, known?: StartLogSnapshot): Promise<void> {
     // Drop the grant before the commit. If the outcome were unknown and it were refunded again,
     // that would remove the starts of other workers.
     const old = this.#drop();
     const used = [...(old?.used ?? [])];
     const demand = wanted && Math.max(wanted, sumOf(used));
-    let logged: Start = [0, 0];
-    const change = (before: readonly Start[]) => {
+    let logged: StartEntry = [0, 0];
+    const change = (before: readonly StartEntry[]) => {
       const starts = old ? [...withoutEntry(before, old.logged, rate), ...used] : before;
       const recent = starts.filter(([time]) => time + rate.windowMs > nowMs());
       logged = [nowMs() + aheadMs, this.countFor(recent, rate, demand)];

@@ -14,15 +14,15 @@ import type { BalsaAtomic } from '../../../../api/balsa-store.js';
 import { nowMs } from '../../../shared/ambient.js';
 import { reserve } from '../../changes.js';
 import type { Check, JobStore } from '../../job-store.js';
-import { refundPath, startsCopyOf } from '../../keys.js';
+import { refundPath, startsCopyKeyOf } from '../../keys.js';
 import { type RulesEntry, rulesEntryOf } from '../../rules.js';
 
 /** A log entry: `count` jobs started, or may start, no later than `atMs`. */
-export type Start = readonly [atMs: number, count: number];
+export type StartEntry = readonly [atMs: number, count: number];
 
 /** The log as it was read: its revision, and the entries within the window, oldest first. */
-export interface Reading extends Check {
-  readonly starts: readonly Start[];
+export interface StartLogSnapshot extends Check {
+  readonly starts: readonly StartEntry[];
 }
 
 export interface Rate {
@@ -56,10 +56,10 @@ export class StartLog {
     this.#jobStore = jobStore;
   }
 
-  async read(rate: Rate | undefined): Promise<Reading> {
+  async read(rate: Rate | undefined): Promise<StartLogSnapshot> {
     const { store, records, name } = this.#jobStore;
-    const { value, ...check } = await this.#jobStore.read<Start[]>('starts');
-    const copy = rate && !value ? await store.get(startsCopyOf(name)) : undefined;
+    const { value, ...check } = await this.#jobStore.read<StartEntry[]>('starts');
+    const copy = rate && !value ? await store.get(startsCopyKeyOf(name)) : undefined;
     return { ...check, starts: this.#inWindow(copy ? records.fromValue(copy) : value, rate) };
   }
 
@@ -70,13 +70,13 @@ export class StartLog {
   set(
     write: BalsaAtomic,
     { key, revision }: Check,
-    starts: readonly Start[],
+    starts: readonly StartEntry[],
     { hasCopy }: { hasCopy: boolean },
   ): void {
     const { records, name } = this.#jobStore;
     const value = records.toValue(this.#merged(starts));
     write.check({ key, revision }).set(key, value);
-    if (hasCopy) write.set(startsCopyOf(name), value);
+    if (hasCopy) write.set(startsCopyKeyOf(name), value);
   }
 
   /**
@@ -86,8 +86,10 @@ export class StartLog {
    */
   async update(
     rate: Rate,
-    change: (starts: readonly Start[]) => { starts: Start[]; isRefund: boolean } | undefined,
-    known?: Reading,
+    change: (
+      starts: readonly StartEntry[],
+    ) => { starts: StartEntry[]; isRefund: boolean } | undefined,
+    known?: StartLogSnapshot,
   ): Promise<void> {
     const { store, records, prefix } = this.#jobStore;
     for (let reading = known ?? (await this.read(rate)); ; ) {
@@ -114,9 +116,9 @@ export class StartLog {
   }
 
   /** Returns the time at which enough starts will have left the window to allow one more. */
-  nextStartAt(starts: readonly Start[], { startsMax, windowMs }: Rate): number {
+  nextStartAt(starts: readonly StartEntry[], { startsMax, windowMs }: Rate): number {
     let left = startsMax - sumOf(starts);
-    const ends = starts.map(([time, n]): Start => [this.#timeOf(time) + windowMs, n]);
+    const ends = starts.map(([time, n]): StartEntry => [this.#timeOf(time) + windowMs, n]);
     for (const [end, count] of ends.sort(byTime)) {
       left += count;
       if (left > 0) return end;
@@ -128,23 +130,23 @@ export class StartLog {
    * Sorts the entries, and merges neighbours until at most `startTimesMax` are left. A merged entry
    * gets the later time, which errs on the side of allowing fewer starts.
    */
-  #merged(starts: readonly Start[]): Start[] {
+  #merged(starts: readonly StartEntry[]): StartEntry[] {
     const next = starts.filter(([, count]) => count > 0).sort(byTime);
     while (next.length > this.#jobStore.limits.startTimesMax) {
       // Weighting the gap by the count keeps a large entry from being moved later again and again.
       const costs = next.slice(1).map(([time], at) => {
-        const [before, count] = next[at] as Start;
+        const [before, count] = next[at] as StartEntry;
         return (time - before) * count;
       });
       const at = costs.indexOf(Math.min(...costs));
       const pair = next.slice(at, at + 2);
-      next.splice(at, 2, [(pair[1] as Start)[0], sumOf(pair)]);
+      next.splice(at, 2, [(pair[1] as StartEntry)[0], sumOf(pair)]);
     }
     return next;
   }
 
   /** Returns the entries that are still within the window, correcting for clocks that are ahead. */
-  #inWindow(starts: readonly Start[] = [], rate: Rate | undefined): Start[] {
+  #inWindow(starts: readonly StartEntry[] = [], rate: Rate | undefined): StartEntry[] {
     if (rate === undefined) return [];
     const { windowMs } = rate;
     const atMs = nowMs();
@@ -163,7 +165,7 @@ export class StartLog {
   }
 }
 
-export function sumOf(starts: readonly Start[]): number {
+export function sumOf(starts: readonly StartEntry[]): number {
   return starts.reduce((sum, [, count]) => sum + count, 0);
 }
 
@@ -171,7 +173,11 @@ export function sumOf(starts: readonly Start[]): number {
  * Subtracts an entry that a worker added earlier, unless it has left the window. A merge may have
  * moved its count to a later entry.
  */
-export function withoutEntry(starts: readonly Start[], [atMs, count]: Start, rate: Rate): Start[] {
+export function withoutEntry(
+  starts: readonly StartEntry[],
+  [atMs, count]: StartEntry,
+  rate: Rate,
+): StartEntry[] {
   let left = atMs + rate.windowMs > nowMs() ? count : 0;
   return starts.map(([time, own]) => {
     const taken = time >= atMs ? Math.min(own, left) : 0;
@@ -188,6 +194,6 @@ export function slackMsOf({ windowMs }: Rate): number {
   return Math.min(25, Math.ceil(windowMs / 50));
 }
 
-function byTime([a]: Start, [b]: Start): number {
+function byTime([a]: StartEntry, [b]: StartEntry): number {
   return a - b;
 }
