@@ -5,7 +5,7 @@
  *
  * A node grants at most one vote per term, and only to a candidate whose log is at least as
  * up-to-date as its own (§5.2, §5.4.1). Two more checks keep a healthy leader from being disrupted
- * (dissertation 4.2.3): `isLeaderProtected` and `isDisturbance`. They run before the request's term
+ * (dissertation 4.2.3): `isLeaderProtected` and `isDisruptiveNonVoter`. They run before the request's term
  * is adopted. The last few rejections are recorded with their reasons, for diagnostics only.
  */
 import { isVoter } from './configuration.js';
@@ -49,7 +49,10 @@ export function isLeaderProtected(
  * handled normally if its log is up-to-date. While this node is in contact with a leader, the
  * request must also be a leadership transfer, and the sender's log must be strictly ahead.
  */
-export function isDisturbance(state: RaftState, message: MessageOf<'request-vote'>): boolean {
+export function isDisruptiveNonVoter(
+  state: RaftState,
+  message: MessageOf<'request-vote'>,
+): boolean {
   if (isVoter(state.configuration, message.from)) return false;
   if (!isUpToDate(state, message)) return true;
   const { log } = state;
@@ -60,8 +63,8 @@ export function isDisturbance(state: RaftState, message: MessageOf<'request-vote
 /** Handles a RequestVote for the current term. The response is sent once the vote is durable. */
 export function handleRequestVote(state: RaftState, message: MessageOf<'request-vote'>): void {
   const { votedFor, leaderId } = state;
-  const isFree = votedFor === undefined && leaderId === undefined;
-  const granted = (isFree || votedFor === message.from) && isUpToDate(state, message);
+  const canVote = votedFor === undefined && leaderId === undefined;
+  const granted = (canVote || votedFor === message.from) && isUpToDate(state, message);
   if (granted) {
     state.votedFor = message.from;
     // §5.2: only a granted vote resets the election timer. Otherwise a candidate that cannot win
@@ -94,14 +97,14 @@ export function handlePreVoteRequest(state: RaftState, message: MessageOf<'pre-v
 function recordRejection(state: RaftState, message: MessageOf<'request-vote' | 'pre-vote'>): void {
   const { from: candidate, term, kind } = message;
   const count = (state.refusals.at(-1)?.count ?? 0) + 1;
-  const refusal = { count, candidate, term, kind, reason: reasonOf(state, message) };
+  const refusal = { count, candidate, term, kind, reason: rejectionReason(state, message) };
   state.refusals = [...state.refusals, refusal].slice(-refusalsMax);
 }
 
 /**
  * Explains a rejection for diagnostics, by finding the first voting rule that the request fails.
  */
-function reasonOf(
+function rejectionReason(
   state: RaftState,
   message: MessageOf<'request-vote' | 'pre-vote'>,
 ): VoteRefusal['reason'] {

@@ -10,13 +10,13 @@
  * a write has completed, it counts the node's own vote and its own copy of the entries.
  */
 
-import { takeUntaken, termAt } from './log.js';
+import { takeNewEntries, termAt } from './log.js';
 import { advanceChange, isChangeDue } from './membership/reconfiguration.js';
 import { isReadRequestDue, sendReadRequest } from './reads/read-index.js';
 import type { Leadership, Ready } from './ready.js';
 import { advanceCommit, areAppendsDue, sendAppends } from './replication.js';
 import { recordOwnVote } from './roles/candidate.js';
-import { forgetOvertaken } from './snapshot.js';
+import { dropObsoleteSnapshotParts } from './snapshot.js';
 import { createOutbox, hardStateOf, type RaftState } from './state.js';
 
 /** Whether there is pending work, that is, whether `takeReady` would return a non-empty batch. */
@@ -51,12 +51,12 @@ export function takeReady(state: RaftState): Ready {
   }
   sendReadRequest(state);
   if (state.leadership !== undefined) sendAppends(state, state.leadership);
-  forgetOvertaken(state);
+  dropObsoleteSnapshotParts(state);
   const { outbox, handed } = state;
   const hardState = isHardStateNew(state) ? hardStateOf(state) : undefined;
   const leadership = isLeadershipNew(state) ? leadershipOf(state) : undefined;
   const membership = state.membership === handed.membership ? undefined : state.membership;
-  const entries = takeUntaken(state.log);
+  const entries = takeNewEntries(state.log);
   state.outbox = createOutbox();
   handed.batch += 1;
   handed.commitIndex = state.commitIndex;

@@ -44,7 +44,7 @@ export interface Log {
   /** The terms of the retained entries, oldest first. */
   runs: TermRun[];
   /** The headers of the retained entries that are not commands, oldest first. */
-  others: EntryHeader[];
+  nonCommands: EntryHeader[];
   /**
    * The configurations in the log, oldest first. Never empty: the first is committed, and each of
    * the others belongs to a retained entry.
@@ -86,7 +86,7 @@ export function createLog(recovered: RecoveredLog, membership: RaftMembership = 
     dropped: 0,
     baseBytes: 0,
     runs: [],
-    others: [],
+    nonCommands: [],
     memberships: [membership],
     untaken: [],
     untakenIndex: base.index + 1,
@@ -132,7 +132,7 @@ export function membershipAt(log: Log, index: number): RaftMembership | undefine
 function headerAt(log: Log, index: number): EntryHeader | undefined {
   const term = index > log.baseIndex ? termAt(log, index) : undefined;
   if (term === undefined) return undefined;
-  const other = log.others.findLast((header) => header.index <= index);
+  const other = log.nonCommands.findLast((header) => header.index <= index);
   if (other?.index === index) return other;
   return { index, term, kind: 'command', byteLength: bytesBetween(log, index - 1, index) | 0 };
 }
@@ -159,7 +159,7 @@ export function headersFrom(log: Log, from: number, to: number): EntryHeader[] {
   return headers;
 }
 
-/** Appends an entry, and keeps its payload until `takeUntaken` hands it out. */
+/** Appends an entry, and keeps its payload until `takeNewEntries` hands it out. */
 export function append(log: Log, header: EntryHeader, payload: Uint8Array): void {
   assert(header.index === lastIndex(log) + 1, 'an entry is appended right after the last one');
   pushHeader(log, header);
@@ -171,7 +171,7 @@ export function truncateFrom(log: Log, index: number): void {
   assert(index > log.baseIndex, 'what was compacted is committed and never removed');
   log.bytesThrough.length = slot(log, index);
   while ((log.runs.at(-1)?.firstIndex ?? 0) >= index) log.runs.pop();
-  while ((log.others.at(-1)?.index ?? 0) >= index) log.others.pop();
+  while ((log.nonCommands.at(-1)?.index ?? 0) >= index) log.nonCommands.pop();
   while (newestMembership(log).index >= index) log.memberships.pop();
   log.untaken.length = Math.max(0, index - log.untakenIndex);
   log.untakenIndex = Math.min(log.untakenIndex, index);
@@ -180,7 +180,7 @@ export function truncateFrom(log: Log, index: number): void {
 }
 
 /** Returns the entries that no `Ready` has included yet, and releases their payloads. */
-export function takeUntaken(log: Log): Entry[] {
+export function takeNewEntries(log: Log): Entry[] {
   const { untaken, untakenIndex } = log;
   if (untaken.length === 0) return [];
   log.untaken = [];
@@ -202,7 +202,7 @@ export function takeUntaken(log: Log): Entry[] {
  * another node's log, the two logs are certain to differ at every index after the result, up to
  * that position.
  */
-export function lastNotAbove(log: Log, { index, term }: Position): Position {
+export function lastPossibleMatch(log: Log, { index, term }: Position): Position {
   let limit = Math.min(index, lastIndex(log));
   for (let i = log.runs.length - 1; i >= 0 && limit > log.baseIndex; i -= 1) {
     const run = log.runs[i];
@@ -227,7 +227,7 @@ export function compactThrough(log: Log, index: number): void {
     log.bytesThrough = log.bytesThrough.slice(log.dropped);
     log.dropped = 0;
   }
-  log.others = log.others.filter((other) => other.index > index);
+  log.nonCommands = log.nonCommands.filter((other) => other.index > index);
   while ((log.memberships[1]?.index ?? Number.POSITIVE_INFINITY) <= index) log.memberships.shift();
   const keep = log.runs.findLastIndex((run) => run.firstIndex <= index + 1);
   log.runs.splice(0, index === lastIndex(log) ? log.runs.length : Math.max(0, keep));
@@ -254,7 +254,7 @@ export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMemb
   log.bytesThrough = [];
   log.dropped = 0;
   log.runs = [];
-  log.others = [];
+  log.nonCommands = [];
   log.untakenIndex = index + 1;
   log.stableIndex = index;
 }
@@ -295,6 +295,6 @@ function pushHeader(log: Log, header: EntryHeader): void {
     // the snapshot does.
     if (index > newestMembership(log).index) log.memberships.push({ index, configuration });
   }
-  if (header.kind !== 'command') log.others.push(header);
+  if (header.kind !== 'command') log.nonCommands.push(header);
   log.bytesThrough.push(bytes);
 }

@@ -144,7 +144,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
   const log = options.log ?? { snapshotIndex: 0, snapshotTerm: 0, entries: [] };
   const resolved: ResolvedRaftOptions = {
     ...options,
-    membership: firstMembership(options, log),
+    membership: baseMembership(options, log),
     hardState: options.hardState ?? { currentTerm: 0 },
     log,
     applied: options.applied ?? log.snapshotIndex,
@@ -174,7 +174,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
 }
 
 /** Returns the membership that the log starts from: the snapshot's, or else the initial one. */
-function firstMembership({ configuration }: RaftOptions, log: RecoveredLog): RaftMembership {
+function baseMembership({ configuration }: RaftOptions, log: RecoveredLog): RaftMembership {
   const given =
     configuration === undefined
       ? noMembership

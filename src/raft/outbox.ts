@@ -12,7 +12,7 @@ import type { RaftState } from './state.js';
 
 /** Queues a message that may be sent immediately, because it does not depend on a disk write. */
 export function send(state: RaftState, to: NodeId, body: MessageBody, term?: number): void {
-  state.outbox.messages.push(addressed(state, to, body, term));
+  state.outbox.messages.push(withEnvelope(state, to, body, term));
 }
 
 /**
@@ -21,7 +21,7 @@ export function send(state: RaftState, to: NodeId, body: MessageBody, term?: num
  * way, because the candidate has voted for itself.
  */
 export function sendAfterDurable(state: RaftState, to: NodeId, body: MessageBody): void {
-  state.outbox.messagesAfterDurable.push(addressed(state, to, body));
+  state.outbox.messagesAfterDurable.push(withEnvelope(state, to, body));
 }
 
 /**
@@ -60,7 +60,7 @@ export function acknowledge(
 }
 
 /** Adds the envelope to a message. Only a PreVote and a response that grants it override `term`. */
-function addressed(
+function withEnvelope(
   { id, currentTerm }: RaftState,
   to: NodeId,
   body: MessageBody,

@@ -58,7 +58,7 @@ export interface Progress {
   /** The highest commit index sent to the peer, capped at what the peer was able to adopt. */
   commitSent: number;
   /** The snapshot transfer in progress. Set exactly while `state` is `snapshot`. */
-  transfer: Transfer | undefined;
+  transfer: SnapshotTransfer | undefined;
   /** The leader's tick at which the peer last responded. CheckQuorum relies on it. */
   lastContactAt: number;
   /** The id of the newest ReadIndex request that the peer has acknowledged. */
@@ -70,7 +70,7 @@ export interface Progress {
 }
 
 /** The state of a snapshot transfer to a peer. */
-interface Transfer {
+interface SnapshotTransfer {
   readonly index: number;
   readonly term: number;
   readonly membership: RaftMembership;
@@ -84,7 +84,7 @@ interface Transfer {
 }
 
 /** The flow control limits for one peer. `RaftOptions` documents them. */
-export interface Window {
+export interface InflightLimits {
   readonly inflightEntriesMax: number;
   readonly inflightBytesMax: number;
   readonly appendBytesMax: number;
@@ -140,24 +140,31 @@ export function becomeReplicate(progress: Progress): void {
 }
 
 /** Whether there is something to send to the peer, and flow control allows sending it now. */
-export function isSendDue(progress: Progress, log: Log, window: Window): boolean {
+export function isSendDue(progress: Progress, log: Log, window: InflightLimits): boolean {
   if (progress.retry !== 'none') return true;
   if (progress.state === 'probe') return !progress.probeSent;
   if (progress.state === 'snapshot') return progress.transfer?.isSent === false;
-  return progress.nextIndex <= lastIndex(log) && fits(progress, log, window, progress.nextIndex);
+  return (
+    progress.nextIndex <= lastIndex(log) && fitsWindow(progress, log, window, progress.nextIndex)
+  );
 }
 
 /**
  * Returns the last index to include in an AppendEntries whose `prevLogIndex` is `before`, given the
  * message size limit and the in-flight window. Returns `before` if no entry can be sent.
  */
-export function lastToSend(progress: Progress, log: Log, window: Window, before: number): number {
+export function lastToSend(
+  progress: Progress,
+  log: Log,
+  window: InflightLimits,
+  before: number,
+): number {
   const end = lastIndex(log);
   let last = before;
   while (last < end) {
     const index = last + 1;
     if (last > before && bytesBetween(log, before, index) > window.appendBytesMax) break;
-    if (!fits(progress, log, window, index)) break;
+    if (!fitsWindow(progress, log, window, index)) break;
     last = index;
   }
   return last;
@@ -177,7 +184,7 @@ export function inflight(progress: Progress, log: Log): { entries: number; bytes
  * Whether the window allows all entries up to `index` to be in flight. The first entry always fits,
  * however large it is.
  */
-function fits(progress: Progress, log: Log, window: Window, index: number): boolean {
+function fitsWindow(progress: Progress, log: Log, window: InflightLimits, index: number): boolean {
   // A probe is the only message in flight, so its window starts at its own first entry.
   const from = progress.state === 'probe' ? progress.nextIndex - 1 : progress.matchIndex;
   if (index === from + 1) return true;

@@ -41,7 +41,7 @@ export function elapse(state: RaftState, ticks: number): void {
 export function dueTicks(state: RaftState): number {
   const { timers, options, leadership, commitIndex } = state;
   if (isQuiescent(state)) return Number.POSITIVE_INFINITY;
-  if (leadership !== undefined && isAnnouncementDue(state, leadership)) return 1;
+  if (leadership !== undefined && shouldAnnounceQuiescence(state, leadership)) return 1;
   const { now, heartbeatSentAt, electionResetAt, electionTicks } = timers;
   for (const { commitSent, matchIndex } of leadership?.progress.values() ?? []) {
     // The next tick sends this follower the new commit index, unless an AppendEntries does so
@@ -63,19 +63,19 @@ export function dueTicks(state: RaftState): number {
 export function endQuiescence({ timers, leadership, options }: RaftState): void {
   timers.isLeaderQuiescent = false;
   if (leadership === undefined) return;
-  leadership.busyAt = timers.leaseNow;
-  if (leadership.announcedAt === undefined) return;
-  leadership.announcedAt = undefined;
+  leadership.lastBusyAt = timers.leaseNow;
+  if (leadership.quiescenceAnnouncedAt === undefined) return;
+  leadership.quiescenceAnnouncedAt = undefined;
   timers.heartbeatSentAt = timers.now - options.heartbeatTicks;
 }
 
 /**
  * Whether the leader has been idle long enough to become quiescent, but has not announced it yet.
  */
-export function isAnnouncementDue(state: RaftState, leadership: LeaderState): boolean {
-  if (leadership.announcedAt !== undefined) return false;
-  const isCalm = state.timers.leaseNow - leadership.busyAt >= state.options.electionTicksMax;
-  return isCalm && hasNothingToDo(state, leadership);
+export function shouldAnnounceQuiescence(state: RaftState, leadership: LeaderState): boolean {
+  if (leadership.quiescenceAnnouncedAt !== undefined) return false;
+  const isIdle = state.timers.leaseNow - leadership.lastBusyAt >= state.options.electionTicksMax;
+  return isIdle && hasNothingToDo(state, leadership);
 }
 
 /** Whether every entry is committed and stored on all nodes, with no read or transfer pending. */
@@ -93,8 +93,9 @@ function hasNothingToDo({ log, commitIndex, reads }: RaftState, leadership: Lead
 function isQuiescent(state: RaftState): boolean {
   const { leadership, leaderId, timers } = state;
   if (leadership === undefined) return timers.isLeaderQuiescent && leaderId !== undefined;
-  const { announcedAt, progress } = leadership;
-  if (announcedAt === undefined) return false;
-  for (const { ackedSentAt } of progress.values()) if (ackedSentAt < announcedAt) return false;
+  const { quiescenceAnnouncedAt, progress } = leadership;
+  if (quiescenceAnnouncedAt === undefined) return false;
+  for (const { ackedSentAt } of progress.values())
+    if (ackedSentAt < quiescenceAnnouncedAt) return false;
   return hasNothingToDo(state, leadership);
 }

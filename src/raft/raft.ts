@@ -32,7 +32,7 @@ import type {
   TransferResult,
 } from './ready.js';
 import { handleUnreachable } from './replication.js';
-import { campaign, succeed } from './roles/candidate.js';
+import { campaign, campaignAsSuccessor } from './roles/candidate.js';
 import { tickElection } from './roles/follower.js';
 import { hasRecentQuorumContact, propose, tickLeader, transferLeadership } from './roles/leader.js';
 import { becomeFollower } from './roles/transition.js';
@@ -181,7 +181,7 @@ export class Raft {
     if (state.currentTerm > term) return;
     becomeFollower(state, term);
     state.timers.leaderContactAt = undefined;
-    if (campaigns) succeed(state);
+    if (campaigns) campaignAsSuccessor(state);
   }
 
   /**

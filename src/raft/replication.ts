@@ -12,13 +12,24 @@
  * headers, and the caller adds the payloads.
  */
 import { assert } from './assert.js';
-import { headersFrom, type Log, lastIndex, lastNotAbove, type Position, termAt } from './log.js';
+import {
+  headersFrom,
+  type Log,
+  lastIndex,
+  lastPossibleMatch,
+  type Position,
+  termAt,
+} from './log.js';
 import type { MessageOf, NodeId } from './message.js';
 import { send } from './outbox.js';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
 import { quorumValue } from './quorum.js';
 import { recordAcknowledgement, recordLoss } from './retransmission.js';
-import { handleMissingSnapshot, sendSnapshotPart, startSnapshotTransfer } from './snapshot.js';
+import {
+  handleRejectionDuringTransfer,
+  sendSnapshotPart,
+  startSnapshotTransfer,
+} from './snapshot.js';
 import { type LeaderState, type RaftState, recordPeerContact } from './state.js';
 
 /** Whether `sendAppends` has anything to send to any peer. */
@@ -36,10 +47,10 @@ export function areAppendsDue(state: RaftState, { progress }: LeaderState): bool
 export function sendAppends(state: RaftState, leadership: LeaderState): void {
   const { log, options } = state;
   for (const peer of leadership.progress.values()) {
-    startWithinLog(state, peer);
+    switchToSnapshotIfCompacted(state, peer);
     while (isSendDue(peer, log, options)) {
       // These messages restart the follower's election timer, which ends quiescence.
-      leadership.announcedAt = undefined;
+      leadership.quiescenceAnnouncedAt = undefined;
       if (peer.state === 'snapshot') sendSnapshotPart(state, peer);
       else sendAppend(state, peer);
     }
@@ -89,7 +100,7 @@ export function sendHeartbeat(state: RaftState, peer: Progress): void {
     replicatedByAll: state.replicatedByAll,
     readId: state.reads.pendingReadId,
     sentAt: state.timers.leaseNow,
-    isResting: state.leadership?.announcedAt !== undefined,
+    isResting: state.leadership?.quiescenceAnnouncedAt !== undefined,
   });
 }
 
@@ -104,9 +115,9 @@ export function handleAppendResponse(
   if (peer === undefined || state.leadership === undefined) return;
   // Any AppendEntries, even a delayed or duplicated one, has restarted the follower's election
   // timer, so quiescence has to be announced again.
-  state.leadership.announcedAt = undefined;
-  if (message.success) accept(state, peer, message);
-  else backtrack(state, peer, message);
+  state.leadership.quiescenceAnnouncedAt = undefined;
+  if (message.success) handleAppendSuccess(state, peer, message);
+  else handleAppendRejection(state, peer, message);
 }
 
 /** Resumes replication to a peer that was marked unreachable. */
@@ -150,7 +161,7 @@ export function advanceCommit(state: RaftState): void {
 }
 
 /** Handles a successful response: advances the peer's `matchIndex`, and then the commit index. */
-function accept(
+function handleAppendSuccess(
   state: RaftState,
   peer: Progress,
   message: MessageOf<'append-entries-response'>,
@@ -169,21 +180,21 @@ function accept(
   if (peer.state === 'probe' || isInstalled) becomeReplicate(peer);
   if (!hasAdvanced) return;
   advanceCommit(state);
-  orderTakeover(state, peer);
+  sendTimeoutNowIfCaughtUp(state, peer);
 }
 
 /**
  * Handles a rejection, which means that the peer lacks the entry at `prevLogIndex` or has a
  * different one. Moves `nextIndex` back, skipping whole terms where possible (§5.3).
  */
-function backtrack(
+function handleAppendRejection(
   state: RaftState,
   peer: Progress,
   message: MessageOf<'append-entries-response'>,
 ): void {
   const { log } = state;
   if (peer.state === 'snapshot') {
-    handleMissingSnapshot(state, peer);
+    handleRejectionDuringTransfer(state, peer);
     return;
   }
   if (peer.state === 'replicate') {
@@ -196,23 +207,23 @@ function backtrack(
   // Ignore a rejection of anything but the current probe.
   if (message.prevLogIndex !== peer.nextIndex - 1) return;
   const { conflictIndex, conflictTerm = Number.POSITIVE_INFINITY, prevLogIndex } = message;
-  const hint = agreementHint(log, { index: conflictIndex ?? prevLogIndex - 1, term: conflictTerm });
+  const hint = matchHint(log, { index: conflictIndex ?? prevLogIndex - 1, term: conflictTerm });
   // Regardless of the hint, move back by at least one entry, but never to `matchIndex` or below.
   peer.nextIndex = Math.max(Math.min(hint + 1, prevLogIndex), peer.matchIndex + 1);
   peer.probeSent = false;
-  startWithinLog(state, peer);
+  switchToSnapshotIfCompacted(state, peer);
 }
 
 /**
  * Returns the last index at which the logs may match, refining the follower's hint with the
  * leader's log. A hint below `baseIndex` cannot be checked here, so it is used as it is.
  */
-function agreementHint(log: Log, conflict: Position): number {
-  return conflict.index < log.baseIndex ? conflict.index : lastNotAbove(log, conflict).index;
+function matchHint(log: Log, conflict: Position): number {
+  return conflict.index < log.baseIndex ? conflict.index : lastPossibleMatch(log, conflict).index;
 }
 
 /** Switches the peer to a snapshot transfer if the entries that it needs were compacted (§7). */
-function startWithinLog({ log, snapshot }: RaftState, peer: Progress): void {
+function switchToSnapshotIfCompacted({ log, snapshot }: RaftState, peer: Progress): void {
   if (peer.state === 'snapshot' || peer.nextIndex > log.baseIndex) return;
   startSnapshotTransfer(peer, snapshot);
 }
@@ -221,7 +232,7 @@ function startWithinLog({ log, snapshot }: RaftState, peer: Progress): void {
  * Sends TimeoutNow if the peer is the target of a leadership transfer and has the leader's whole
  * log (dissertation 3.10).
  */
-export function orderTakeover(state: RaftState, peer: Progress): void {
+export function sendTimeoutNowIfCaughtUp(state: RaftState, peer: Progress): void {
   const { leadership, log } = state;
   if (leadership?.transferee !== peer.id || peer.matchIndex !== lastIndex(log)) return;
   // A leader that has lost its vote in a membership change sends TimeoutNow when it steps down.

@@ -92,7 +92,7 @@ export function checkOverduePart(state: RaftState, { id, transfer }: Progress): 
  * considered lost and is sent again. Otherwise the rejected message was sent before the part, which
  * has yet to arrive.
  */
-export function handleMissingSnapshot(state: RaftState, { transfer }: Progress): void {
+export function handleRejectionDuringTransfer(state: RaftState, { transfer }: Progress): void {
   if (transfer === undefined) return;
   if (isOverdue(state, transfer.sentAt)) transfer.isSent = false;
   else transfer.sentAt = state.timers.now;
@@ -175,7 +175,7 @@ export function handleInstallSnapshot(
  * Follower: drops the queued parts of a snapshot if the commit index has reached the snapshot's
  * index in the meantime. Installing it would roll the state machine back.
  */
-export function forgetOvertaken(state: RaftState): void {
+export function dropObsoleteSnapshotParts(state: RaftState): void {
   const { incoming, outbox, commitIndex } = state;
   if (outbox.snapshotParts.length === 0) return;
   outbox.snapshotParts = outbox.snapshotParts.filter((part) => part.snapshotIndex > commitIndex);

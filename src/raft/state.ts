@@ -66,7 +66,7 @@ export interface RaftState {
   nextReadId: number;
 
   outbox: Outbox;
-  readonly handed: Handed;
+  readonly handed: HandedOut;
 }
 
 /** The last log entry that a snapshot covers. */
@@ -104,7 +104,7 @@ interface WaitingRead {
   /** The follower that requested the read, or undefined for a read by a local client. */
   readonly from: NodeId | undefined;
   /** The read is covered by any ReadIndex request whose id is at least this value. */
-  readonly since: number;
+  readonly minRequestId: number;
 }
 
 interface IncomingSnapshot extends SnapshotPosition {
@@ -159,12 +159,12 @@ export interface LeaderState {
   transferee: NodeId | undefined;
   transferStartedAt: number;
   /** When a client last waited for the cluster or a node campaigned, on the lease clock. */
-  busyAt: number;
+  lastBusyAt: number;
   /**
    * When the leader's heartbeats began to announce quiescence, on the lease clock. Sending an
    * AppendEntries resets this to undefined.
    */
-  announcedAt: number | undefined;
+  quiescenceAnnouncedAt: number | undefined;
   /**
    * Whether TimeoutNow was sent in this term. That message may arrive at any later time and lets
    * its recipient win an election immediately, so the leader cannot hold a read lease for the rest
@@ -197,7 +197,7 @@ export interface Outbox {
  * What earlier `Ready` batches handed to the caller, so that the next one reports only changes.
  * Also tracks which of those batches are not yet durable.
  */
-interface Handed {
+interface HandedOut {
   batch: number;
   hardState: HardState;
   commitIndex: number;

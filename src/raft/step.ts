@@ -13,7 +13,7 @@ import { isMember } from './configuration.js';
 import {
   handlePreVoteRequest,
   handleRequestVote,
-  isDisturbance,
+  isDisruptiveNonVoter,
   isLeaderProtected,
   rejectVote,
 } from './election.js';
@@ -21,7 +21,11 @@ import { isResponse, type Message, type MessageKind, type MessageOf } from './me
 import { endQuiescence } from './quiescence.js';
 import { handleReadIndex, handleReadIndexResponse, rejectRead } from './reads/read-index.js';
 import { handleAppendResponse } from './replication.js';
-import { handlePreVote, handleVote, succeed } from './roles/candidate.js';
+import {
+  campaignAsSuccessor,
+  handlePreVoteResponse,
+  handleVoteResponse,
+} from './roles/candidate.js';
 import {
   handleAppendEntries,
   handleHeartbeat,
@@ -54,12 +58,12 @@ export function step(state: RaftState, message: Message): void {
   }
   if (
     message.kind === 'request-vote' &&
-    (isLeaderProtected(state, message) || isDisturbance(state, message))
+    (isLeaderProtected(state, message) || isDisruptiveNonVoter(state, message))
   ) {
     rejectVote(state, message);
     return;
   }
-  if (message.term > state.currentTerm && !isConsentToPreVote(message)) {
+  if (message.term > state.currentTerm && !isGrantedPreVote(message)) {
     // §5.1: a node that sees a higher term adopts it and becomes a follower.
     becomeFollower(state, message.term);
   }
@@ -94,10 +98,10 @@ const handlers: { readonly [K in MessageKind]: Handler<K> } = {
   heartbeat: fromLeader(handleHeartbeat),
   'heartbeat-response': handleHeartbeatResponse,
   'request-vote': handleRequestVote,
-  'request-vote-response': handleVote,
+  'request-vote-response': handleVoteResponse,
   'pre-vote': handlePreVoteRequest,
-  'pre-vote-response': handlePreVote,
-  'timeout-now': fromLeader(succeed),
+  'pre-vote-response': handlePreVoteResponse,
+  'timeout-now': fromLeader(campaignAsSuccessor),
   'read-index': handleReadIndex,
   'read-index-response': handleReadIndexResponse,
   'install-snapshot': fromLeader(handleInstallSnapshot),
@@ -120,7 +124,7 @@ function fromLeader<K extends MessageKind>(handle: Handler<K>): Handler<K> {
  * Whether the message grants a PreVote. Such a response carries the term of a future election,
  * which no node has entered yet, so its term must not be adopted.
  */
-function isConsentToPreVote(message: Message): boolean {
+function isGrantedPreVote(message: Message): boolean {
   return message.kind === 'pre-vote-response' && message.granted;
 }
 

@@ -33,8 +33,8 @@ export function queueRead(state: RaftState): ReadIndexResult {
   const { reads, options, leaderId } = state;
   if (leaderId === undefined) return { accepted: false, reason: 'no-leader' };
   if (reads.waiting.length >= options.readsMax) return { accepted: false, reason: 'reads-limit' };
-  const readId = drawReadId(state);
-  reads.waiting.push({ readId, since: readId, from: undefined });
+  const readId = allocateReadId(state);
+  reads.waiting.push({ readId, minRequestId: readId, from: undefined });
   return { accepted: true, readId };
 }
 
@@ -46,13 +46,13 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
   // A follower's new request also covers the reads of its earlier one. Drop the earlier request,
   // unless the leader's pending request is already confirming it.
   const older = reads.waiting.findIndex(
-    (read) => read.from === from && read.since > reads.pendingReadId,
+    (read) => read.from === from && read.minRequestId > reads.pendingReadId,
   );
   if (older >= 0) reads.waiting.splice(older, 1);
   if (leadership === undefined || reads.waiting.length >= options.readsMax) {
     rejectRead(state, { from, readId });
   } else {
-    reads.waiting.push({ readId, since: state.nextReadId, from });
+    reads.waiting.push({ readId, minRequestId: state.nextReadId, from });
   }
 }
 
@@ -76,7 +76,7 @@ export function isReadRequestDue({ reads, leadership, leaderId, commitIndex }: R
 export function sendReadRequest(state: RaftState): void {
   if (!isReadRequestDue(state)) return;
   const { reads, leadership, leaderId, timers, configuration } = state;
-  reads.pendingReadId = drawReadId(state);
+  reads.pendingReadId = allocateReadId(state);
   reads.requestedAt = timers.now;
   reads.index = state.commitIndex;
   if (leadership !== undefined) {
@@ -134,7 +134,7 @@ export function abortReads(state: RaftState): void {
  */
 function completeReads(state: RaftState, pendingReadId: number, index: number | undefined): void {
   const { reads, outbox } = state;
-  const left = reads.waiting.findIndex(({ since }) => since > pendingReadId);
+  const left = reads.waiting.findIndex(({ minRequestId }) => minRequestId > pendingReadId);
   const completed = reads.waiting.splice(0, left < 0 ? reads.waiting.length : left);
   if (completed.length > 0) reads.pendingReadId = 0;
   for (const { readId, from } of completed) {
@@ -162,7 +162,7 @@ function respond(
   send(state, from, { kind, readId, readIndex: index ?? 0, leaderCommit, refused });
 }
 
-function drawReadId(state: RaftState): number {
+function allocateReadId(state: RaftState): number {
   const readId = state.nextReadId;
   state.nextReadId += 1;
   return readId;

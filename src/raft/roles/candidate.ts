@@ -23,39 +23,39 @@ import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } fro
 export function campaign(state: RaftState): void {
   if (!mayCampaign(state)) return;
   if (state.options.preVote) startPreVote(state);
-  else startVote(state, { isTransfer: false });
+  else startElection(state, { isTransfer: false });
 }
 
 /**
  * Starts an election to succeed a leader that has sent TimeoutNow or is known to have stopped. It
  * skips PreVote, and voters may grant their vote even if they recently heard from that leader.
  */
-export function succeed(state: RaftState): void {
-  if (isVoter(state.configuration, state.id)) startVote(state, { isTransfer: true });
+export function campaignAsSuccessor(state: RaftState): void {
+  if (isVoter(state.configuration, state.id)) startElection(state, { isTransfer: true });
 }
 
 /** Counts the candidate's vote for itself. Called once its term and vote are on stable storage. */
 export function recordOwnVote(state: RaftState): void {
-  handleVote(state, { from: state.id, granted: true });
+  handleVoteResponse(state, { from: state.id, granted: true });
 }
 
 function startPreVote(state: RaftState): void {
   becomePreCandidate(state);
   const term = state.currentTerm + 1;
-  for (const to of othersOf(state))
+  for (const to of otherVoters(state))
     send(state, to, { kind: 'pre-vote', ...lastLogPosition(state) }, term);
   // A pre-vote is not binding, so the node's own counts immediately, without a disk write.
-  handlePreVote(state, { from: state.id, granted: true, term });
+  handlePreVoteResponse(state, { from: state.id, granted: true, term });
 }
 
-function startVote(state: RaftState, { isTransfer }: { isTransfer: boolean }): void {
+function startElection(state: RaftState, { isTransfer }: { isTransfer: boolean }): void {
   becomeCandidate(state);
-  for (const to of othersOf(state)) {
+  for (const to of otherVoters(state)) {
     sendAfterDurable(state, to, { kind: 'request-vote', ...lastLogPosition(state), isTransfer });
   }
 }
 
-function othersOf({ configuration, id }: RaftState): NodeId[] {
+function otherVoters({ configuration, id }: RaftState): NodeId[] {
   return votersOf(configuration).filter((voter) => voter !== id);
 }
 
@@ -73,21 +73,21 @@ interface VoteResponse {
  * Counts a PreVote response, and starts the real election once a quorum has granted it. A grant
  * counts only if it is for the term that this node is about to campaign in.
  */
-export function handlePreVote(
+export function handlePreVoteResponse(
   state: RaftState,
   response: VoteResponse & { readonly term: number },
 ): void {
   if (state.role !== 'pre-candidate') return;
   if (response.granted && response.term !== state.currentTerm + 1) return;
   const result = tally(state, response);
-  if (result === 'won') startVote(state, { isTransfer: false });
+  if (result === 'won') startElection(state, { isTransfer: false });
   else if (result === 'lost') becomeFollower(state, state.currentTerm);
 }
 
 /**
  * Counts a vote. The node becomes the leader if it has won, or a follower if it can no longer win.
  */
-export function handleVote(state: RaftState, response: VoteResponse): void {
+export function handleVoteResponse(state: RaftState, response: VoteResponse): void {
   if (state.role !== 'candidate') return;
   const result = tally(state, response);
   if (result === 'won') becomeLeader(state);

@@ -8,14 +8,14 @@
  * durable, whereas responses to heartbeats are sent immediately.
  */
 import { assert } from '../assert.js';
-import { append, headerOf, lastIndex, lastNotAbove, termAt, truncateFrom } from '../log.js';
+import { append, headerOf, lastIndex, lastPossibleMatch, termAt, truncateFrom } from '../log.js';
 import { adoptConfiguration, learnReplicatedByAll, mayCampaign } from '../membership/adoption.js';
 import type { MessageOf } from '../message.js';
 import { acknowledge, send, sendAfterDurable } from '../outbox.js';
 import { retryOverdueReadRequest } from '../reads/read-index.js';
 import { advanceCommitTo, type RaftState, verifiedThrough } from '../state.js';
 import { campaign } from './candidate.js';
-import { loseLeader, resetElectionTimer } from './transition.js';
+import { forgetLeader, resetElectionTimer } from './transition.js';
 
 /**
  * Handles a tick on any node but the leader: campaigns if the election timeout has expired, and
@@ -30,7 +30,7 @@ export function tickElection(state: RaftState): void {
   } else {
     // A node that may not campaign, such as a learner, still records that it has lost its leader.
     resetElectionTimer(state);
-    loseLeader(state);
+    forgetLeader(state);
   }
 }
 
@@ -89,7 +89,7 @@ export function rejectAppend(
   { from, prevLogIndex, prevLogTerm }: MessageOf<'append-entries'>,
 ): void {
   const { log, commitIndex } = state;
-  const hint = lastNotAbove(log, { index: prevLogIndex, term: prevLogTerm });
+  const hint = lastPossibleMatch(log, { index: prevLogIndex, term: prevLogTerm });
   // Committed entries match the leader's, so the leader need not search below the commit index.
   const conflictIndex = Math.max(hint.index, commitIndex);
   sendAfterDurable(state, from, {

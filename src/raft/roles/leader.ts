@@ -9,11 +9,11 @@
 import { isMember, isVoter } from '../configuration.js';
 import { append, bytesBetween, lastIndex } from '../log.js';
 import type { MessageOf, NodeId } from '../message.js';
-import { endQuiescence, isAnnouncementDue } from '../quiescence.js';
+import { endQuiescence, shouldAnnounceQuiescence } from '../quiescence.js';
 import { quorumValue } from '../quorum.js';
 import { confirmReads } from '../reads/read-index.js';
 import type { ProposeResult, TransferResult } from '../ready.js';
-import { handleReachable, orderTakeover, sendHeartbeat } from '../replication.js';
+import { handleReachable, sendHeartbeat, sendTimeoutNowIfCaughtUp } from '../replication.js';
 import { scheduleRetry } from '../retransmission.js';
 import { type LeaderState, type RaftState, recordPeerContact } from '../state.js';
 import { becomeFollower } from './transition.js';
@@ -34,8 +34,8 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
   if (timers.now - leadership.transferStartedAt >= options.electionTicksMin) {
     leadership.transferee = undefined;
   }
-  const announces = isAnnouncementDue(state, leadership);
-  if (announces) leadership.announcedAt = timers.leaseNow;
+  const announces = shouldAnnounceQuiescence(state, leadership);
+  if (announces) leadership.quiescenceAnnouncedAt = timers.leaseNow;
   const isHeartbeatDue = announces || timers.now - timers.heartbeatSentAt >= options.heartbeatTicks;
   if (isHeartbeatDue) {
     timers.heartbeatSentAt = timers.now;
@@ -98,7 +98,7 @@ export function transferLeadership(state: RaftState, to: NodeId): TransferResult
   if (peer !== undefined) {
     handleReachable(peer);
     scheduleRetry(state, peer);
-    orderTakeover(state, peer);
+    sendTimeoutNowIfCaughtUp(state, peer);
   }
   return { accepted: true };
 }

@@ -59,7 +59,7 @@ export function followLeader(state: RaftState, leaderId: NodeId): void {
 /** Enters the PreVote phase, which leaves the term and vote unchanged (dissertation 9.6). */
 export function becomePreCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
-  loseLeader(state);
+  forgetLeader(state);
   state.role = 'pre-candidate';
   state.votes.clear();
   resetElectionTimer(state);
@@ -68,7 +68,7 @@ export function becomePreCandidate(state: RaftState): void {
 /** Increments the term and votes for this node. The vote is counted only once it is durable. */
 export function becomeCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
-  loseLeader(state);
+  forgetLeader(state);
   raiseTerm(state, state.currentTerm + 1);
   state.votedFor = state.id;
   state.role = 'candidate';
@@ -97,8 +97,8 @@ export function becomeLeader(state: RaftState): void {
     termStartIndex,
     transferee: undefined,
     transferStartedAt: 0,
-    busyAt: timers.leaseNow,
-    announcedAt: undefined,
+    lastBusyAt: timers.leaseNow,
+    quiescenceAnnouncedAt: undefined,
     isLeaseForfeited: false,
     // Continue a membership change that an earlier leader left unfinished. A joint configuration at
     // index 0 is not in any entry: the caller supplied it, and is also responsible for ending it.
@@ -114,7 +114,7 @@ export function becomeLeader(state: RaftState): void {
 }
 
 /** Forgets the current leader, and aborts the reads that were waiting for it. */
-export function loseLeader(state: RaftState): void {
+export function forgetLeader(state: RaftState): void {
   state.leaderId = undefined;
   abortReads(state);
 }

@@ -170,7 +170,7 @@ export const elections: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/step.js',
-        find: 'message.term > state.currentTerm && !isConsentToPreVote(message)',
+        find: 'message.term > state.currentTerm && !isGrantedPreVote(message)',
         replace: 'message.term > state.currentTerm',
       },
     ],
@@ -224,10 +224,10 @@ export const elections: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/election.js',
-        find: '(isFree || votedFor === message.from) && isUpToDate(state, message)',
+        find: '(canVote || votedFor === message.from) && isUpToDate(state, message)',
         replace:
-          '(isFree || votedFor === message.from) && ' +
-          '(message.isTransfer || isUpToDate(state, message))',
+          '(canVote || votedFor === message.from) && (message.isTransfer || isUpToDate(state, ' +
+          'message))',
       },
     ],
   },

@@ -11,9 +11,9 @@ import {
   headersFrom,
   type Log,
   lastIndex,
-  lastNotAbove,
+  lastPossibleMatch,
   lastTerm,
-  takeUntaken,
+  takeNewEntries,
   termAt,
   truncateFrom,
 } from '../../../src/raft/log.js';
@@ -34,7 +34,7 @@ test('the last position not above another: same as a search from the end', (t) =
     fc.property(someTerms, index, fc.integer({ min: 0, max: 40 }), (terms, limit, term) => {
       let expected = Math.min(limit, terms.length);
       while (expected > 0 && (terms[expected - 1] ?? 0) > term) expected -= 1;
-      const found = lastNotAbove(logOf(terms), { index: limit, term });
+      const found = lastPossibleMatch(logOf(terms), { index: limit, term });
       return found.index === expected && found.term === (terms[expected - 1] ?? 0);
     }),
     { numRuns: 500 },
@@ -95,7 +95,7 @@ function apply(log: Log, model: Model, change: Change): void {
       return;
     }
     case 'take': {
-      const taken = takeUntaken(log);
+      const taken = takeNewEntries(log);
       if (taken.length !== last - model.taken) throw new Error('wrong number of entries taken');
       if (taken.some(({ index }, i) => index !== model.taken + 1 + i))
         throw new Error('wrong index');
