@@ -7,11 +7,11 @@
 import { systemClock } from '../base/time/clock.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { PageLeader } from '../lab/check/page/history-page.js';
-import { Reigns } from '../lab/recording/reigns.js';
+import { LeaderTerms } from '../lab/recording/reigns.js';
 import type { ClusterEvent } from '../status/event.js';
 
 export class LeaderWatch implements Disposable {
-  readonly #leaderTerms = new Reigns();
+  readonly #leaderTerms = new LeaderTerms();
   readonly #listener: Disposable;
 
   constructor(cluster: Cluster) {

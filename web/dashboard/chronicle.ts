@@ -14,7 +14,7 @@ import type {
   RecordedEvent,
   VerdictEvent,
 } from '../../src/lab/recording/recording.js';
-import { type Reign, Reigns } from '../../src/lab/recording/reigns.js';
+import { type LeaderTerm, LeaderTerms } from '../../src/lab/recording/reigns.js';
 import { counted } from '../shared/words.js';
 
 /** A time interval. */
@@ -43,8 +43,8 @@ export const callsBinMs = 20;
 const badness = { ok: 0, fail: 1, info: 2 };
 
 export class Chronicle {
-  readonly #reigns = new Reigns();
-  readonly reigns: readonly Reign[] = this.#reigns.all;
+  readonly #reigns = new LeaderTerms();
+  readonly reigns: readonly LeaderTerm[] = this.#reigns.all;
   readonly faults: FaultSpan[] = [];
   readonly jointPhases: Span[] = [];
   readonly happenings: Happening[] = [];

@@ -4,7 +4,7 @@
  * a column. `LogPainter` draws the logs; this class manages the table and the hover text.
  */
 
-import { conditionOf, standingOf } from '../../src/lab/recording/members.js';
+import { conditionOf, membershipStatusOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
@@ -114,6 +114,6 @@ function showNode(
   const [roleCell, termCell] = cells;
   if (roleCell) roleCell.title = failure ?? '';
   if (roleCell) roleCell.dataset['condition'] = condition;
-  if (roleCell) roleCell.dataset['standing'] = standingOf(node.id, members);
+  if (roleCell) roleCell.dataset['standing'] = membershipStatusOf(node.id, members);
   if (termCell) termCell.dataset['term'] = String(term % 6);
 }

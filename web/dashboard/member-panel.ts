@@ -5,7 +5,7 @@
  */
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
-import { jointExplained, standingOf } from '../../src/lab/recording/members.js';
+import { jointExplained, membershipStatusOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent } from '../../src/lab/recording/recording.js';
 import { majorityOf } from '../../src/raft/quorum.js';
 import { element, make, put } from './elements.js';
@@ -67,7 +67,11 @@ export class MemberPanel {
       element(order).hidden = node === undefined;
       put(element(order), `${verb} ${node}`);
     }
-    element('promote').hidden = !(node && members && standingOf(node, members) === 'learner');
+    element('promote').hidden = !(
+      node &&
+      members &&
+      membershipStatusOf(node, members) === 'learner'
+    );
   }
 
   #change(order: NodeChange): void {
@@ -101,7 +105,7 @@ function lineOf(title: string, names: readonly string[], members: MembersEvent):
   line.append(make('b', title));
   for (const name of names) {
     const chip = make('span', name, 'chip');
-    chip.dataset['standing'] = standingOf(name, members);
+    chip.dataset['standing'] = membershipStatusOf(name, members);
     line.append(' ', chip);
   }
   if (names !== members.learners) {

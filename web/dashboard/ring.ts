@@ -5,7 +5,11 @@
  */
 
 import { rolesExplained } from '../../src/lab/recording/headline.js';
-import { conditionOf, learnerExplained, standingOf } from '../../src/lab/recording/members.js';
+import {
+  conditionOf,
+  learnerExplained,
+  membershipStatusOf,
+} from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
@@ -134,7 +138,7 @@ export class Ring {
     if (term) put(term, `term ${node.term}`);
     const meaning = meanings.get(condition);
     button.title = meaning === undefined ? '' : `A ${condition} ${meaning}.`;
-    button.dataset['standing'] = standingOf(name, members);
+    button.dataset['standing'] = membershipStatusOf(name, members);
     button.dataset['condition'] = condition;
     button.dataset['term'] = String(node.term % 6);
   }

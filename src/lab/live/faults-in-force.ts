@@ -14,7 +14,7 @@ import type { FaultEffect } from '../../status/network-status.js';
 import type { NodeStatus } from '../../status/status.js';
 import type { FaultSpec } from '../faults/fault.js';
 import { faultSentence, linksOf } from '../faults/sentence.js';
-import { standingOf } from '../recording/members.js';
+import { membershipStatusOf } from '../recording/members.js';
 import type { FaultEvent } from '../recording/recording.js';
 import type { LiveFault, ObservedStatus } from './live-cluster.js';
 
@@ -40,7 +40,7 @@ export function faultsOf(
 ): ReadonlyMap<string, ActiveFault> {
   const ids = nodes.map(({ id }) => id);
   // A removed node is down briefly before it disappears, which is not a fault.
-  const members = nodes.filter(({ id }) => standingOf(id, configuration) !== 'no member');
+  const members = nodes.filter(({ id }) => membershipStatusOf(id, configuration) !== 'no member');
   return new Map([
     ...faults.map((fault) => [nameOfFault(fault), networkFault(fault.effect, ids)] as const),
     ...members.flatMap(faultsOfNode),

@@ -19,7 +19,7 @@ export class RecordingBuffer {
    * The sampling interval: one event per node, link and client is kept in this many milliseconds.
    */
   #stepMs = 0;
-  readonly #lost = { messages: 0, calls: 0 };
+  readonly #dropped = { messages: 0, calls: 0 };
 
   constructor(max: number = eventsMax) {
     this.#max = max;
@@ -27,17 +27,17 @@ export class RecordingBuffer {
 
   /** Adds an event. Events may arrive out of time order. */
   add(event: RecordedEvent): void {
-    this.#events.push(inMicros(event));
-    if (this.#events.length >= 2 * this.#max) this.#thin();
+    this.#events.push(roundToMicros(event));
+    if (this.#events.length >= 2 * this.#max) this.#downsample();
   }
 
   /**
    * Returns the recording, sorted by time, with a note on how many messages and calls were dropped.
    */
   finish(title: string, nodes: readonly string[]): Recording {
-    if (this.#events.length > this.#max) this.#thin();
+    if (this.#events.length > this.#max) this.#downsample();
     const events = this.#events.sort(byTime);
-    const { messages, calls } = this.#lost;
+    const { messages, calls } = this.#dropped;
     const lost = [
       messages > 0 ? [`${messages.toLocaleString('en')} messages`] : [],
       calls > 0 ? [`${calls.toLocaleString('en')} calls`] : [],
@@ -46,14 +46,14 @@ export class RecordingBuffer {
     return { title, nodes, events, leftOut: `${lost.join(' and ')} are left out.` };
   }
 
-  #thin(): void {
+  #downsample(): void {
     this.#events.sort(byTime);
     // Apply the current step first, because events added since the last pass are still at full
     // density.
-    this.#keepOneInStep();
+    this.#keepOnePerStep();
     while (this.#events.length > this.#max && this.#stepMs < stepMsMax) {
       this.#stepMs = Math.max(1, 2 * this.#stepMs);
-      this.#keepOneInStep();
+      this.#keepOnePerStep();
     }
   }
 
@@ -61,15 +61,15 @@ export class RecordingBuffer {
    * Drops each event that is within `#stepMs` of the next kept event on the same subject. Walks
    * backwards, so that every node's final state is kept.
    */
-  #keepOneInStep(): void {
+  #keepOnePerStep(): void {
     const next = new Map<string, RecordedEvent>();
     const kept = this.#events.toReversed().filter((event) => {
       const subject = subjectOf(event);
       if (subject === undefined) return true;
       const after = next.get(subject);
-      if (after && after.at - event.at < this.#stepMs && !isTurningPoint(event, after)) {
-        if (event.kind === 'message') this.#lost.messages += 1;
-        if (event.kind === 'call') this.#lost.calls += 1;
+      if (after && after.at - event.at < this.#stepMs && !isStateChange(event, after)) {
+        if (event.kind === 'message') this.#dropped.messages += 1;
+        if (event.kind === 'call') this.#dropped.calls += 1;
         return false;
       }
       next.set(subject, event);
@@ -80,7 +80,7 @@ export class RecordingBuffer {
 }
 
 /** Rounds an event's times to whole microseconds, since finer digits are never displayed. */
-function inMicros(event: RecordedEvent): RecordedEvent {
+function roundToMicros(event: RecordedEvent): RecordedEvent {
   const round = (ms: number): number => Math.round(ms * 1_000) / 1_000;
   const at = round(event.at);
   if (event.kind === 'call') return { ...event, at, begunAt: round(event.begunAt) };
@@ -122,7 +122,7 @@ function subjectOf(event: RecordedEvent): string | undefined {
 }
 
 /** Whether the node's role, term or state differs between `event` and the later event `after`. */
-function isTurningPoint(event: RecordedEvent, after: RecordedEvent): boolean {
+function isStateChange(event: RecordedEvent, after: RecordedEvent): boolean {
   if (event.kind !== 'node') return false;
   const { role, term, state } = after as NodeEvent;
   return event.role !== role || event.term !== term || event.state !== state;

@@ -33,12 +33,12 @@ export function headline({ nodes, members }: Scene): string {
  */
 export function subline(scene: Scene): string {
   const { nodes, faults } = scene;
-  const wrong = [...faults.values()].map(({ text }) => text);
-  const sentences = [remarksOf(scene), ...wrong.slice(0, 2).map((text) => `${text}.`)].filter(
+  const faultTexts = [...faults.values()].map(({ text }) => text);
+  const sentences = [remarksOf(scene), ...faultTexts.slice(0, 2).map((text) => `${text}.`)].filter(
     (text) => text !== '',
   );
-  if (wrong.length === 3) sentences.push('1 more fault.');
-  if (wrong.length > 3) sentences.push(`${wrong.length - 2} more faults.`);
+  if (faultTexts.length === 3) sentences.push('1 more fault.');
+  if (faultTexts.length > 3) sentences.push(`${faultTexts.length - 2} more faults.`);
   const committed = Math.max(0, ...[...nodes.values()].map(({ commitIndex }) => commitIndex));
   const isOne = committed === 1;
   const progress = `${entriesText(committed)} ${isOne ? 'is' : 'are'} committed.`;

@@ -47,18 +47,18 @@ export function lanesOf(events: readonly RecordedEvent[]): Lanes | undefined {
   const own = clients.slice(0, clientLanesMax);
   const others = clients.length > own.length ? [`${clients.length - own.length} more`] : [];
   const names = [...own, ...others, 'the nodes'];
-  const inForce = new Map<string, number>();
+  const activeFaults = new Map<string, number>();
   const rows: LaneRow[] = [];
   for (const [position, mark] of marks.entries()) {
     const { at, client, event } = mark;
     const known = client === undefined ? names.length - 1 : own.indexOf(client);
     const lane = known === -1 ? own.length : known;
-    if (event.kind === 'fault' && event.isOver) inForce.delete(event.fault);
-    else if (event.kind === 'fault') inForce.set(event.fault, lane);
-    const words = wordsOf(mark, marks[position - 1], marks[position + 1]);
+    if (event.kind === 'fault' && event.isOver) activeFaults.delete(event.fault);
+    else if (event.kind === 'fault') activeFaults.set(event.fault, lane);
+    const words = rowContentOf(mark, marks[position - 1], marks[position + 1]);
     if (words === undefined) continue;
     const text = known === -1 ? `${client}: ${words.text}` : words.text;
-    rows.push({ at, lane, ...words, text, hurt: [...new Set(inForce.values())] });
+    rows.push({ at, lane, ...words, text, hurt: [...new Set(activeFaults.values())] });
   }
   return { names, rows, failure: failure.text };
 }
@@ -85,23 +85,23 @@ function marksOf(events: readonly RecordedEvent[]): Mark[] {
       { at, client, isEnd: true, event },
     ];
   });
-  const begun = new Set(marks.filter(({ isEnd }) => !isEnd).map(nameOf));
+  const begun = new Set(marks.filter(({ isEnd }) => !isEnd).map(markKeyOf));
   // Order simultaneous marks by cause: ends of earlier calls and faults, then new calls, then
   // faults.
   const rankOf = (mark: Mark): number => {
-    if (mark.isEnd && !begun.has(nameOf(mark))) return 0;
+    if (mark.isEnd && !begun.has(markKeyOf(mark))) return 0;
     return mark.event.kind === 'call' ? 1 : 2;
   };
   return marks.sort((one, other) => one.at - other.at || rankOf(one) - rankOf(other));
 }
 
 /** Returns a key that the start and end marks share only if the call or fault took no time. */
-function nameOf({ at, client, event }: Mark): string {
+function markKeyOf({ at, client, event }: Mark): string {
   return `${at} ${event.kind === 'call' ? `${client} ${event.begunAt}` : Object(event).fault}`;
 }
 
 /** Returns the content of a mark's row, or `undefined` if the previous row already covers it. */
-function wordsOf(
+function rowContentOf(
   { at, event, isEnd }: Mark,
   before: Mark | undefined,
   after: Mark | undefined,

@@ -10,7 +10,7 @@ import type { MembersEvent, NodeEvent } from './recording.js';
  * configuration and a `new voter` only to the new one. A node is `no member` before it joins and
  * after it leaves.
  */
-export type NodeStanding = 'voter' | 'old voter' | 'new voter' | 'learner' | 'no member';
+export type MembershipStatus = 'voter' | 'old voter' | 'new voter' | 'learner' | 'no member';
 
 export type MemberLists = Omit<MembersEvent, 'kind' | 'nodes'>;
 
@@ -24,7 +24,7 @@ export function membersEvent(nodes: readonly string[], configuration: MemberList
   return { kind: 'members', nodes, voters, learners, ...(outgoing && { outgoing }) };
 }
 
-export function standingOf(id: string, configuration: MemberLists): NodeStanding {
+export function membershipStatusOf(id: string, configuration: MemberLists): MembershipStatus {
   const { voters, outgoing = voters, learners } = configuration;
   if (voters.includes(id)) return outgoing.includes(id) ? 'voter' : 'new voter';
   if (outgoing.includes(id)) return 'old voter';
@@ -37,7 +37,7 @@ export function standingOf(id: string, configuration: MemberLists): NodeStanding
  */
 export function conditionOf({ id, state, role }: NodeEvent, members: MemberLists): string {
   if (state !== 'running') return state;
-  const standing = standingOf(id, members);
+  const standing = membershipStatusOf(id, members);
   const isApart = standing === 'learner' || standing === 'no member';
   return role === 'follower' && isApart ? standing : role;
 }
@@ -58,7 +58,7 @@ export class MemberNarrator {
     this.#before = after;
     if (before === undefined) return [];
     const started = without(after.nodes, before.nodes).filter((id) => {
-      return standingOf(id, after) === 'no member';
+      return membershipStatusOf(id, after) === 'no member';
     });
     const joined = without(after.learners, before.learners);
     return [

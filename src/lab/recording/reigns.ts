@@ -5,7 +5,7 @@
  */
 
 /** The period during which one node was leader in one term. */
-export interface Reign {
+export interface LeaderTerm {
   readonly id: string;
   readonly term: number;
   readonly from: number;
@@ -13,10 +13,10 @@ export interface Reign {
   to: number;
 }
 
-export class Reigns {
+export class LeaderTerms {
   /** All periods, in the order in which they began. */
-  readonly all: Reign[] = [];
-  readonly #current = new Map<string, Reign>();
+  readonly all: LeaderTerm[] = [];
+  readonly #current = new Map<string, LeaderTerm>();
 
   /**
    * Records that a node is leader in `term`. Repeated observations of the same term are ignored.
@@ -24,15 +24,15 @@ export class Reigns {
   lead(id: string, term: number, at: number): void {
     if (this.#current.get(id)?.term === term) return;
     this.end(id, at);
-    const reign = { id, term, from: at, to: Number.POSITIVE_INFINITY };
-    this.#current.set(id, reign);
-    this.all.push(reign);
+    const leaderTerm = { id, term, from: at, to: Number.POSITIVE_INFINITY };
+    this.#current.set(id, leaderTerm);
+    this.all.push(leaderTerm);
   }
 
   /** Records that a node is not leader, which closes its current period if it has one. */
   end(id: string, at: number): void {
-    const reign = this.#current.get(id);
-    if (reign !== undefined) reign.to = at;
+    const leaderTerm = this.#current.get(id);
+    if (leaderTerm !== undefined) leaderTerm.to = at;
     this.#current.delete(id);
   }
 }

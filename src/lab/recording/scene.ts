@@ -2,7 +2,7 @@
  * Reconstructs a cluster's state at any moment from its recording, a time-ordered list of events.
  * The web dashboard and `balsa top` draw the result, which is called a `Scene`.
  *
- * `Projector` folds events into scenes. It keeps a checkpoint scene every `eventsPerScene` events,
+ * `Projector` folds events into scenes. It keeps a checkpoint scene every `eventsPerCheckpoint` events,
  * so a seek is a binary search plus a short replay.
  */
 import { allVoting } from './members.js';
@@ -49,7 +49,7 @@ type Mutable = {
     : Scene[Name];
 };
 
-const beginning: Scene = {
+const emptyScene: Scene = {
   at: 0,
   members: allVoting([]),
   nodes: new Map(),
@@ -66,20 +66,20 @@ const beginning: Scene = {
 };
 
 /** The number of events between two checkpoint scenes. */
-const eventsPerScene = 1_024;
+const eventsPerCheckpoint = 1_024;
 
 /** Computes the scene at any moment of a recording. More events can be appended at any time. */
 export class Projector {
   readonly #events: RecordedEvent[] = [];
   /**
-   * Checkpoints: element n is the scene after `n * eventsPerScene` events. They make seeking
+   * Checkpoints: element n is the scene after `n * eventsPerCheckpoint` events. They make seeking
    * backwards as cheap as playing forwards.
    */
-  readonly #scenes: Scene[];
+  readonly #checkpoints: Scene[];
 
   /** `nodes` are the initial nodes, as in `Recording`. */
   constructor(events: readonly RecordedEvent[] = [], nodes: readonly string[] = []) {
-    this.#scenes = [{ ...beginning, members: allVoting(nodes) }];
+    this.#checkpoints = [{ ...emptyScene, members: allVoting(nodes) }];
     this.add(events);
   }
 
@@ -96,18 +96,18 @@ export class Projector {
   add(events: readonly RecordedEvent[]): void {
     for (const event of events) {
       this.#events.push(event);
-      if (this.#events.length % eventsPerScene !== 0) continue;
-      const before = this.#scenes.at(-1) ?? beginning;
-      this.#scenes.push(play(before, this.#events.slice(-eventsPerScene), event.at));
+      if (this.#events.length % eventsPerCheckpoint !== 0) continue;
+      const before = this.#checkpoints.at(-1) ?? emptyScene;
+      this.#checkpoints.push(play(before, this.#events.slice(-eventsPerCheckpoint), event.at));
     }
   }
 
   /** Returns the scene that results from all events up to and including time `at`. */
   sceneAt(at: number): Scene {
     const end = this.#countUntil(at);
-    const kept = Math.floor(end / eventsPerScene);
-    const scene = this.#scenes[kept] ?? beginning;
-    return play(scene, this.#events.slice(kept * eventsPerScene, end), at);
+    const kept = Math.floor(end / eventsPerCheckpoint);
+    const scene = this.#checkpoints[kept] ?? emptyScene;
+    return play(scene, this.#events.slice(kept * eventsPerCheckpoint, end), at);
   }
 
   /**

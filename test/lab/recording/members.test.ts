@@ -1,6 +1,6 @@
 import test from 'ava';
 import { headline, subline } from '../../../src/lab/recording/headline.js';
-import { MemberNarrator, standingOf } from '../../../src/lab/recording/members.js';
+import { MemberNarrator, membershipStatusOf } from '../../../src/lab/recording/members.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
 import { joint, membersAt, nodeAt, replacement } from './replacement.js';
 
@@ -28,7 +28,7 @@ test('in a recording without events of members, all of its nodes vote', (t) => {
 
 test('a joint phase has old voters, new voters, and voters that are both', (t) => {
   const standings = ['n1', 'n2', 'n4', 'n5', 'n6'].map((id) => {
-    return standingOf(id, { ...joint, learners: ['n5'] });
+    return membershipStatusOf(id, { ...joint, learners: ['n5'] });
   });
 
   t.deepEqual(standings, ['voter', 'old voter', 'new voter', 'learner', 'no member']);

@@ -21,7 +21,7 @@ import {
   learnerExplained,
   listed,
   MemberNarrator,
-  standingOf,
+  membershipStatusOf,
 } from '../../../lab/recording/members.js';
 import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
 import { Projector, type Scene } from '../../../lab/recording/scene.js';
@@ -159,7 +159,7 @@ export class TopView {
       if (node === undefined) return [[row([id, '', '', '', '', ''])]];
       const { term, lastLogIndex, commitIndex, lastApplied } = node;
       const condition = conditionOf(node, members);
-      const side = sides[standingOf(id, members)] ?? '';
+      const side = sides[membershipStatusOf(id, members)] ?? '';
       const role = `${marks[condition] ?? ' '} ${condition}${side}`;
       const numbers = [term, lastLogIndex, commitIndex, lastApplied].map(String);
       return [

@@ -12,7 +12,7 @@ import { tailOf } from '../../../replica/log-tail.js';
 import { decodeMessage, frameName } from '../../../replica/wire.js';
 import type { StoredLog } from '../../../storage/storage.js';
 import { RecordingBuffer } from '../../recording/buffer.js';
-import { type MemberLists, membersEvent, standingOf } from '../../recording/members.js';
+import { type MemberLists, membersEvent, membershipStatusOf } from '../../recording/members.js';
 import type {
   MembersEvent,
   MessageEvent,
@@ -147,7 +147,10 @@ export class Probe {
     const before = this.#members?.nodes ?? [];
     const known = new Set([...before, ...outgoing, ...voters, ...learners, ...this.#seen.keys()]);
     const nodes = [...known].filter((id) => {
-      return standingOf(id, configuration) !== 'no member' || this.#seen.get(id)?.state !== 'down';
+      return (
+        membershipStatusOf(id, configuration) !== 'no member' ||
+        this.#seen.get(id)?.state !== 'down'
+      );
     });
     const members = membersEvent(nodes, configuration);
     if (JSON.stringify(members) === JSON.stringify(this.#members)) return;
