@@ -67,7 +67,7 @@ class Solo implements Behavior {
     if (frame.kind === clientFrame.write) {
       this.#lastApplied += 1;
       const place = { index: this.#lastApplied, term: 1 };
-      this.#machine.apply(frame, place, this.#replies.forBatches([origin], entryBytesMax));
+      this.#machine.apply(frame, place, this.#replies.batchResponder([origin], entryBytesMax));
     } else if (frame.kind === clientFrame.read) {
       const batch = { bytes: frame.bytes, start: frame.start + readHeaderBytes, end: frame.end };
       const options = { index: this.#lastApplied, entryBytesMax };

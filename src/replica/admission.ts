@@ -5,7 +5,7 @@
  *
  * Each kind of shortage is handled differently:
  *
- * - The store is at its size limit. The leader writes that limit to the log (`takeLimit`), and the
+ * - The store is at its size limit. The leader writes that limit to the log (`takeLimitBatch`), and the
  *   state machine enforces it (`quota.ts`).
  * - A disk or a node's memory is full. The leader rejects commands that add data, because there is
  *   no space even for the command itself.
@@ -34,18 +34,22 @@ import type { ReplicaOptions } from './parts.js';
 import type { LogSpace } from './snapshots/log-space.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
 
-const usualQuota: Quota = { bytesMax: storeBytesDefault, keyBytes: 0, bytesMin: storeBytesDefault };
+const defaultQuota: Quota = {
+  bytesMax: storeBytesDefault,
+  keyBytes: 0,
+  bytesMin: storeBytesDefault,
+};
 /**
  * The minimum number of ticks between two attempts to transfer leadership to a node with disk
  * space.
  */
-const handoverTicks = 100;
+const transferIntervalTicks = 100;
 
 /**
  * The commands that may use the last free space in the log. A range delete can empty the store, and
  * the client has to register a session before it can send one.
  */
-const lastResorts: readonly number[] = [op.deleteSpan, op.register];
+const lastResortOps: readonly number[] = [op.deleteSpan, op.register];
 
 export class Admission {
   readonly #options: ReplicaOptions;
@@ -53,8 +57,8 @@ export class Admission {
   readonly #space: LogSpace;
   readonly #reader = new BatchReader();
   /** The store size limit that is in effect at the end of the log. */
-  #logged: Quota = usualQuota;
-  #handoverTick = 0;
+  #logged: Quota = defaultQuota;
+  #nextTransferTick = 0;
 
   constructor(options: ReplicaOptions, usage: UsageMonitor, space: LogSpace) {
     this.#options = options;
@@ -70,17 +74,17 @@ export class Admission {
    */
   admit(batch: ByteRange, unstoredBytes: number): ByteRange | RejectionReason {
     this.#usage.measure();
-    const lack = this.#usage.isAmple ? shortage.none : this.#lack();
+    const currentShortage = this.#usage.hasNoShortage ? shortage.none : this.#clusterShortage();
     const wanted = unstoredBytes + batch.end - batch.start;
-    if (lack === shortage.none && this.#space.hasSpaceFor(wanted, 'add')) return batch;
-    return this.#sift(batch, lack, unstoredBytes);
+    if (currentShortage === shortage.none && this.#space.hasSpaceFor(wanted, 'add')) return batch;
+    return this.#filterBatch(batch, currentShortage, unstoredBytes);
   }
 
   /**
    * Returns a batch with an `op.limit` command if the store size limit has changed since it was
    * last logged, which is rare. The caller must append it before the admitted batch.
    */
-  takeLimit(): ByteRange | undefined {
+  takeLimitBatch(): ByteRange | undefined {
     const { quota } = this.#usage.limit;
     const { bytesMax, keyBytes, bytesMin, isOverdrawn } = quota;
     const isSame = bytesMax === this.#logged.bytesMax && bytesMin === this.#logged.bytesMin;
@@ -98,8 +102,8 @@ export class Admission {
   /**
    * Records that the leader is logging an `op.clock` command, which resets the store size limit.
    */
-  forgetLimit(): void {
-    this.#logged = usualQuota;
+  resetLimit(): void {
+    this.#logged = defaultQuota;
   }
 
   /**
@@ -110,32 +114,36 @@ export class Admission {
    * one node that is out of memory is enough, because every running node must apply committed
    * entries.
    */
-  #lack(): Shortage {
+  #clusterShortage(): Shortage {
     const { raft, self } = this.#options;
     const ids = [self.id, ...raft.heardPeers];
-    const lacks = ids.map((id) => this.#usage.shortageOf(id));
-    const [own = shortage.none] = lacks;
-    if (lacks.includes(shortage.memory)) return shortage.memory;
-    const able = ids.filter((_, at) => lacks[at] === shortage.none);
-    if (hasQuorum(raft.configuration, (id) => able.includes(id))) {
+    const shortages = ids.map((id) => this.#usage.shortageOf(id));
+    const [own = shortage.none] = shortages;
+    if (shortages.includes(shortage.memory)) return shortage.memory;
+    const healthyIds = ids.filter((_, at) => shortages[at] === shortage.none);
+    if (hasQuorum(raft.configuration, (id) => healthyIds.includes(id))) {
       if (own === shortage.disk)
-        this.#handOver(able.filter((id) => raft.configuration.voters.includes(id)));
+        this.#transferLeadership(healthyIds.filter((id) => raft.configuration.voters.includes(id)));
       return own === shortage.none ? own : shortage.relief;
     }
-    if (lacks.includes(shortage.relief)) return shortage.relief;
-    if (!lacks.includes(shortage.disk)) return shortage.none;
+    if (shortages.includes(shortage.relief)) return shortage.relief;
+    if (!shortages.includes(shortage.disk)) return shortage.none;
     return this.#usage.hasJustRecovered ? shortage.relief : shortage.disk;
   }
 
-  #handOver([successor = '']: readonly string[]): void {
+  #transferLeadership([successor = '']: readonly string[]): void {
     const { raft } = this.#options;
-    if (raft.ticks < this.#handoverTick) return;
-    this.#handoverTick = raft.ticks + handoverTicks;
+    if (raft.ticks < this.#nextTransferTick) return;
+    this.#nextTransferTick = raft.ticks + transferIntervalTicks;
     raft.transferLeadership(successor);
   }
 
   /** Admits only those commands of a batch that add no data or may use reserved space. */
-  #sift(original: ByteRange, lack: Shortage, unstoredBytes: number): ByteRange | RejectionReason {
+  #filterBatch(
+    original: ByteRange,
+    currentShortage: Shortage,
+    unstoredBytes: number,
+  ): ByteRange | RejectionReason {
     // Work on a copy, because the sender could still modify the original in the shared ring buffer.
     const bytes = Buffer.from(copyOf(original));
     if (!isOneBatch(viewOf(bytes), 0, bytes.length)) return 'malformed';
@@ -144,15 +152,20 @@ export class Admission {
     reader.reset(batch);
     reader.nextBatch();
     const hasReserves =
-      lack === shortage.disk && this.#space.hasSpaceFor(unstoredBytes + batch.end, 'free');
-    const { calls, adding, isLastResort } = surveyOf(reader, { hasReserves });
-    const isFull = lack === shortage.disk || lack === shortage.memory;
-    const rejection = !isFull ? 'log-full' : lack === shortage.disk ? 'disk-full' : 'memory-full';
+      currentShortage === shortage.disk &&
+      this.#space.hasSpaceFor(unstoredBytes + batch.end, 'free');
+    const { calls, adding, isLastResort } = countCalls(reader, { hasReserves });
+    const isFull = currentShortage === shortage.disk || currentShortage === shortage.memory;
+    const rejection = !isFull
+      ? 'log-full'
+      : currentShortage === shortage.disk
+        ? 'disk-full'
+        : 'memory-full';
     if (adding > 0 && (!isFull || adding === calls)) return rejection;
     reader.rewind();
-    const sifted = adding === 0 ? batch : withoutAdditions(reader, { hasReserves });
-    const hasSpace = isLastResort || this.#space.hasSpaceFor(unstoredBytes + sifted.end, 'free');
-    return hasSpace ? sifted : rejection;
+    const filtered = adding === 0 ? batch : withoutAdditions(reader, { hasReserves });
+    const hasSpace = isLastResort || this.#space.hasSpaceFor(unstoredBytes + filtered.end, 'free');
+    return hasSpace ? filtered : rejection;
   }
 }
 
@@ -161,11 +174,11 @@ export class Admission {
  * admitted. That applies only to a full disk: the log's reserved space limits what they can add to
  * a disk, but nothing would limit what they add to memory.
  */
-interface Sieve {
+interface FilterOptions {
   readonly hasReserves: boolean;
 }
 
-function usesReserve(call: BatchReader, { hasReserves }: Sieve): boolean {
+function usesReserve(call: BatchReader, { hasReserves }: FilterOptions): boolean {
   return hasReserves && call.op === op.atomic && call.reserveBytes !== undefined;
 }
 
@@ -173,7 +186,7 @@ function usesReserve(call: BatchReader, { hasReserves }: Sieve): boolean {
  * Whether this is a short command for a custom state machine, followed by its idempotency record
  * (`op.once`). The command may free space, so its record is allowed to use reserved space.
  */
-function bringsRecord(command: BatchReader, { hasReserves }: Sieve): boolean {
+function hasIdempotencyRecord(command: BatchReader, { hasReserves }: FilterOptions): boolean {
   return hasReserves && command.op === op.command && command.nextOp === op.once && !mayAdd(command);
 }
 
@@ -182,19 +195,19 @@ function bringsRecord(command: BatchReader, { hasReserves }: Sieve): boolean {
  * data. As a side effect, sets `commandFlag.isFull` on commits that are admitted into reserved
  * space.
  */
-function surveyOf(
+function countCalls(
   reader: BatchReader,
-  sieve: Sieve,
+  filterOptions: FilterOptions,
 ): { calls: number; adding: number; isLastResort: boolean } {
   const survey = { calls: 0, adding: 0, isLastResort: false };
   while (reader.nextCommand()) {
     let partsLeft = reader.op === op.atomic ? reader.partCount : 0;
     let adds = false;
-    let isReserved = usesReserve(reader, sieve);
+    let isReserved = usesReserve(reader, filterOptions);
     if (isReserved) reader.addFlag(commandFlag.isFull);
     do {
-      survey.isLastResort ||= lastResorts.includes(reader.op);
-      isReserved ||= bringsRecord(reader, sieve);
+      survey.isLastResort ||= lastResortOps.includes(reader.op);
+      isReserved ||= hasIdempotencyRecord(reader, filterOptions);
       adds ||= mayAdd(reader);
       partsLeft -= 1;
     } while (partsLeft >= 0 && reader.nextCommand());
@@ -208,14 +221,15 @@ function surveyOf(
  * Returns a copy of the reader's batch in which each command that may add data is replaced by
  * `op.full`, a placeholder that fails when applied. Commands that may use reserved space are kept.
  */
-function withoutAdditions(reader: BatchReader, sieve: Sieve): ByteRange {
+function withoutAdditions(reader: BatchReader, filterOptions: FilterOptions): ByteRange {
   const bytes = Buffer.alloc(reader.batchEnd);
   let from = reader.bytes.copy(bytes, 0, 0, batchHeaderBytes);
   let at = from;
   let reservedLeft = 0;
   while (reader.nextCommand()) {
-    if (reservedLeft <= 0 && usesReserve(reader, sieve)) reservedLeft = 1 + reader.partCount;
-    if (reservedLeft <= 0 && bringsRecord(reader, sieve)) reservedLeft = 2;
+    if (reservedLeft <= 0 && usesReserve(reader, filterOptions))
+      reservedLeft = 1 + reader.partCount;
+    if (reservedLeft <= 0 && hasIdempotencyRecord(reader, filterOptions)) reservedLeft = 2;
     const next = roundUp(reader.argumentsEnd, 4);
     if (reservedLeft <= 0 && mayAdd(reader)) at = bytes.writeBigUInt64LE(BigInt(op.full), at);
     else at += reader.bytes.copy(bytes, at, from, next);

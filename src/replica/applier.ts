@@ -38,7 +38,7 @@ const headStartTicks = 40;
 const longReplay = { entries: 256, bytes: 2 ** 18 } as const;
 
 /** A snapshot that is being received from the leader. Its parts are written to `sink`. */
-interface Coming {
+interface IncomingSnapshot {
   readonly sink: SnapshotSink;
   /**
    * Loads each part into the state machine on arrival. If absent, the snapshot is loaded after all
@@ -65,8 +65,8 @@ export class Applier {
   readonly #proposals: Proposals;
   readonly #replies: Replies;
   readonly #pace: Pace;
-  readonly #check: DigestCheck;
-  #coming: Coming | undefined;
+  readonly #digestCheck: DigestCheck;
+  #incoming: IncomingSnapshot | undefined;
   /** The remaining work of loading a fully received snapshot into the state machine. */
   #loading: Work | undefined;
   #lastApplied: number;
@@ -97,7 +97,7 @@ export class Applier {
     this.#proposals = parts.proposals;
     this.#replies = parts.replies;
     this.#pace = parts.pace;
-    this.#check = new DigestCheck(parts, parts.pace);
+    this.#digestCheck = new DigestCheck(parts, parts.pace);
     const { log, usage, disk } = parts.storage;
     this.#lastApplied = log.snapshotIndex;
     const entries = log.lastIndex - log.snapshotIndex;
@@ -111,7 +111,7 @@ export class Applier {
 
   /** Whether the applier has throttled work, and so needs the node to keep ticking. */
   get isPaced(): boolean {
-    return this.#check.isRunning || this.#isCatchingUp || this.#isYieldingToLeader;
+    return this.#digestCheck.isRunning || this.#isCatchingUp || this.#isYieldingToLeader;
   }
 
   /**
@@ -151,11 +151,14 @@ export class Applier {
     }
     const { raft, machine, limits, bounds } = this.#parts;
     const before = this.#lastApplied;
-    const coming = this.#coming;
+    const incoming = this.#incoming;
     // The rest of the snapshot will not arrive if the leader has changed, or if normal replication
     // has already delivered its entries.
-    if (coming && ((raft.leaderId ?? coming.from) !== coming.from || before >= coming.index)) {
-      this.#dropParts();
+    if (
+      incoming &&
+      ((raft.leaderId ?? incoming.from) !== incoming.from || before >= incoming.index)
+    ) {
+      this.#abandonIncoming();
     }
     const last = this.#isYieldingToLeader ? before : raft.commitIndex;
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
@@ -164,14 +167,15 @@ export class Applier {
     // After resuming a long entry, do not start the next one in the same call. Reads and snapshots
     // had to wait for the long entry, so they go first.
     if (machine.isBusy) this.#finishEntry(machine.resume());
-    else if (!this.#checkpoint.isBehind && !this.#check.isBehind)
+    else if (!this.#checkpoint.isBehind && !this.#digestCheck.isBehind)
       this.#applyEntries(last, bytesMax);
     if (this.#lastApplied > before) raft.applied(this.#lastApplied);
     if (machine.isBusy) return true;
-    const isChecking = this.#check.step();
-    const isUntidy = machine.tidy();
-    const hasEntries = this.#lastApplied < last && bytesMax > 0 && !this.#checkpoint.isHeld;
-    return isChecking || isUntidy || hasEntries;
+    const isChecking = this.#digestCheck.step();
+    const hasCleanup = machine.tidy();
+    const hasEntries =
+      this.#lastApplied < last && bytesMax > 0 && !this.#checkpoint.isWaitingForReader;
+    return isChecking || hasCleanup || hasEntries;
   }
 
   #applyEntries(last: number, bytesMax: number): void {
@@ -186,8 +190,8 @@ export class Applier {
       const payload = storage.log.payload(index);
       this.#entryBytes = payload.end - payload.start;
       this.#isAwaited = waiting !== undefined;
-      if (this.#takeConfiguration(index)) continue;
-      const send = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
+      if (this.#applyConfiguration(index)) continue;
+      const send = waiting && this.#replies.batchResponder(waiting, limits.entryBytesMax);
       const onResponse =
         send &&
         ((response: Uint8Array): void => {
@@ -224,7 +228,7 @@ export class Applier {
    * Applies the entry if it is a configuration, and returns whether it was. The membership becomes
    * part of the state, and therefore of every snapshot.
    */
-  #takeConfiguration(index: number): boolean {
+  #applyConfiguration(index: number): boolean {
     const { raft, machine } = this.#parts;
     const membership = index <= raft.membership.index ? raft.configurationAt(index) : undefined;
     if (membership?.index !== index) return false;
@@ -248,7 +252,7 @@ export class Applier {
       this.#entryBytes + Math.floor(copiedBytes / copiesPerLogByte),
       commands,
     );
-    this.#check.applied(this.#lastApplied);
+    this.#digestCheck.handleApplied(this.#lastApplied);
   }
 
   /**
@@ -263,8 +267,8 @@ export class Applier {
     const { snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast } = part;
     const { raft, storage, machine, bounds } = this.#parts;
     if (offset === 0 && this.#loading === undefined) {
-      this.#dropParts();
-      this.#coming = {
+      this.#abandonIncoming();
+      this.#incoming = {
         sink: storage.beginSnapshot({ index, term }),
         reader: machine.size === 0 ? machine.restore() : undefined,
         sinceTick: raft.ticks,
@@ -272,36 +276,36 @@ export class Applier {
         from: part.from,
       };
     }
-    const coming = this.#coming;
-    if (coming?.sink.write(bytes) !== 'ok') {
+    const incoming = this.#incoming;
+    if (incoming?.sink.write(bytes) !== 'ok') {
       this.#rejectInstall();
       return;
     }
-    coming.reader?.write(bytes);
+    incoming.reader?.write(bytes);
     if (!isLast) return;
-    if (coming.sink.finish() !== 'ok') {
+    if (incoming.sink.finish() !== 'ok') {
       this.#rejectInstall();
       return;
     }
-    this.#coming = undefined;
-    this.#checkpoint.forget();
+    this.#incoming = undefined;
+    this.#checkpoint.reset();
     const stepBytes = loadedPerStep * bounds.applyStepsMax;
-    if (coming.reader !== undefined) coming.reader.finish();
+    if (incoming.reader !== undefined) incoming.reader.finish();
     else this.#loading = replaceState(storage, machine, stepBytes);
     this.#lastApplied = index;
-    this.#pacedUntil = raft.ticks + (raft.ticks - coming.sinceTick);
+    this.#pacedUntil = raft.ticks + (raft.ticks - incoming.sinceTick);
     raft.installed(index, term, machine.membership);
   }
 
   #rejectInstall(): void {
-    this.#dropParts();
+    this.#abandonIncoming();
     this.#parts.raft.installRefused();
   }
 
   /** Frees the disk space and memory of a partly received snapshot. */
-  #dropParts(): void {
-    this.#coming?.sink.abandon();
-    if (this.#coming?.reader !== undefined) this.#parts.machine.abandonRestore();
-    this.#coming = undefined;
+  #abandonIncoming(): void {
+    this.#incoming?.sink.abandon();
+    if (this.#incoming?.reader !== undefined) this.#parts.machine.abandonRestore();
+    this.#incoming = undefined;
   }
 }

@@ -19,7 +19,7 @@ import { StateMachine, type StoreParts } from '../state-machine/state-machine.js
 import type { Storage } from '../storage/storage.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
-import { checkReplay, ownSettings, trimEarlierVersions } from './own-settings.js';
+import { checkReplay, leaderSettings, trimEarlierVersions } from './own-settings.js';
 import type { ReplicaLimits, ReplicaOptions } from './parts.js';
 import { Replica } from './replica.js';
 import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.js';
@@ -117,10 +117,10 @@ export interface BootedReplica {
 /**
  * Restores the state machine and the Raft core from storage, and creates the `Replica` for them.
  */
-export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedReplica {
+export function bootReplica(record: ReplicaRecord, resources: Incarnation): BootedReplica {
   const { self, limits, gateway, initialLimits, replayFormat, bounds = nodeBounds } = record;
-  const { members, storage, exchange, onLeadership, onDurable } = own;
-  const { machines = new Map(), memory } = own;
+  const { members, storage, exchange, onLeadership, onDurable } = resources;
+  const { machines = new Map(), memory } = resources;
   // A partial snapshot refers to the keys that the previous incarnation left in memory. Complete it
   // first, because the new state machine overwrites that memory.
   completeSnapshot(storage, memory);
@@ -128,11 +128,11 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
   const parts = { memory, machines, history, replayFormat, bounds };
   const machine = new StateMachine(initialLimits, parts);
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine, bounds.restoreBytes);
-  for (const slot of checkReplay(storage.log, machine)) own.onUnversioned?.(slot);
-  if (own.incarnation === 1) trimEarlierVersions(storage, machines);
+  for (const slot of checkReplay(storage.log, machine)) resources.onUnversioned?.(slot);
+  if (resources.incarnation === 1) trimEarlierVersions(storage, machines);
   machine.promisedTerm = storage.log.hardState.currentTerm;
-  const raft = createCore(record, own, machine.membership);
-  const startedAtMs = own.nowMs?.() ?? record.startedAtMs;
+  const raft = createCore(record, resources, machine.membership);
+  const startedAtMs = resources.nowMs?.() ?? record.startedAtMs;
   const replica = new Replica({
     self,
     members,
@@ -142,20 +142,20 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     exchange,
     limits,
     bounds,
-    settings: ownSettings(record.store, machines, limits.entryBytesMax),
+    settings: leaderSettings(record.store, machines, limits.entryBytesMax),
     gateway: gateway?.actor,
     clock: { ...record, startedAtMs },
-    usage: { shortages: record.shortages, onWarning: own.onWarning },
+    usage: { shortages: record.shortages, onWarning: resources.onWarning },
     onLeadership,
     onDurable,
-    onMembership: own.onMembership,
-    onDigest: own.onDigest,
-    onSpaceFreed: own.onSpaceFreed,
+    onMembership: resources.onMembership,
+    onDigest: resources.onDigest,
+    onSpaceFreed: resources.onSpaceFreed,
   });
   // Clients may have begun to read before this node restarted or joined, so the node has to ask
   // them which old revisions they still need.
-  const isLate = own.incarnation > 1 || record.founders?.includes(self.id) === false;
-  for (const [actor, incarnation] of own.clients) {
+  const isLate = resources.incarnation > 1 || record.founders?.includes(self.id) === false;
+  for (const [actor, incarnation] of resources.clients) {
     replica.attachClient(actor, incarnation);
     const isClient = members.withActor(actor) === undefined;
     if (isClient && isLate) replica.watches.requestHolds(actor);

@@ -85,19 +85,19 @@ export class Forwards {
   }
 
   /** Responds with `in-doubt` to all batches that were forwarded to a node other than `leader`. */
-  giveUpOthers(leader: ActorId | undefined): void {
-    this.#giveUp((forward) => forward.leader !== leader);
+  failUnlessSentTo(leader: ActorId | undefined): void {
+    this.#failInDoubt((forward) => forward.leader !== leader);
   }
 
   /**
    * Responds with `in-doubt` to batches waiting since before `tick`, whose request or response is
    * presumed lost.
    */
-  giveUpOlderThan(tick: number): void {
-    this.#giveUp((forward) => forward.sinceTick < tick);
+  failOlderThan(tick: number): void {
+    this.#failInDoubt((forward) => forward.sinceTick < tick);
   }
 
-  #giveUp(isLost: (forward: Forward) => boolean): void {
+  #failInDoubt(isLost: (forward: Forward) => boolean): void {
     for (const [id, forward] of this.#pending) {
       if (!isLost(forward)) continue;
       this.#pending.delete(id);

@@ -22,13 +22,13 @@ import type { StateMachine } from '../state-machine/state-machine.js';
 import type { Storage, StoredLog } from '../storage/storage.js';
 
 /** The space that an entry needs for the rest of the batch that contains the settings. */
-const headBytes = 256;
+const batchOverheadBytes = 256;
 
 /**
  * Returns the settings for this node to log. Throws `RAFT_INVALID_OPTION` if they do not fit into
  * one entry.
  */
-export function ownSettings(
+export function leaderSettings(
   limits: Partial<StoreLimits>,
   hosts: Machines,
   entryBytesMax: number,
@@ -38,7 +38,7 @@ export function ownSettings(
     ([slot, host]): MachineStamp => [slot, host.name, host.version],
   );
   const settings = { ...storeLimitsOf(limits), rules: presentRules, machines };
-  const byteLength = headBytes + valueByteLength(settings);
+  const byteLength = batchOverheadBytes + valueByteLength(settings);
   if (byteLength <= entryBytesMax) return settings;
   const expected = `at least ${byteLength}, for the names and versions of the state machines`;
   throw invalidOption('entryBytesMax', `is ${entryBytesMax}`, expected);

@@ -67,7 +67,7 @@ export class PeerSender {
       if (this.#pace.leftBytes <= 0) return;
       this.#partBytes = 0;
       const isSent = this.#send(message);
-      if (!isSent && this.#mayWait(message)) continue;
+      if (!isSent && this.#shouldKeepQueued(message)) continue;
       this.waitingParts.delete(to);
       if (isSent) this.#pace.spend(this.#partBytes, costOf.snapshot);
       else this.#reportLoss(message);
@@ -79,7 +79,7 @@ export class PeerSender {
    * and its data still exists. The Raft core would resend a dropped part only after an election
    * timeout, during which the log could outrun the snapshot.
    */
-  #mayWait({ snapshotIndex }: Outbound<'install-snapshot'>): boolean {
+  #shouldKeepQueued({ snapshotIndex }: Outbound<'install-snapshot'>): boolean {
     const { raft, storage } = this.#options;
     if (raft.transfer?.index !== snapshotIndex) return false;
     return this.#partBytes > 0 || storage.snapshots.partial !== undefined;
@@ -89,7 +89,7 @@ export class PeerSender {
     const { members, exchange } = this.#options;
     const actor = members.withId(message.to)?.actor;
     const channel = actor === undefined ? undefined : exchange.channel(actor);
-    if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
+    if (channel && actor !== undefined) channel.isQuiet = this.#wakes.deferWake(message, actor);
     const isSent = channel !== undefined && encodeMessage(channel, message, this.#source, unstored);
     // Responses to forwarded writes use the same channel, and they must wake the follower.
     if (channel) channel.isQuiet = false;

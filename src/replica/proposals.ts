@@ -26,7 +26,7 @@ interface Proposed {
 }
 
 /** The initial buffer size, which is enough for a follower or a lightly loaded leader. */
-const firstBytes = 2 ** 12;
+const initialBufferBytes = 2 ** 12;
 
 export class Proposals {
   readonly #entryBytesMax: number;
@@ -43,12 +43,12 @@ export class Proposals {
   #origins: Origin[] = [];
   readonly #proposed = new Map<number, Proposed>();
   /** The total number of origins in `#proposed`. */
-  #expected = 0;
+  #proposedOriginCount = 0;
 
   constructor(entryBytesMax: number, entryBytesWanted: number = nodeBounds.entryBytesWanted) {
     this.#entryBytesWanted = entryBytesWanted;
     this.#entryBytesMax = entryBytesMax;
-    this.#payload = Buffer.alloc(Math.min(firstBytes, entryBytesMax));
+    this.#payload = Buffer.alloc(Math.min(initialBufferBytes, entryBytesMax));
     this.#view = viewOf(this.#payload);
   }
 
@@ -58,7 +58,7 @@ export class Proposals {
 
   /** The number of batches that are still waiting for a response. */
   get pending(): number {
-    return this.#origins.length + this.#expected;
+    return this.#origins.length + this.#proposedOriginCount;
   }
 
   /** Whether the buffered batches should be proposed as an entry before another one is added. */
@@ -127,9 +127,9 @@ export class Proposals {
   }
 
   /** Records who is waiting for the entry that was proposed at `index` in `term`. */
-  expect(index: number, term: number, origins: readonly Origin[]): void {
+  trackProposed(index: number, term: number, origins: readonly Origin[]): void {
     this.#proposed.set(index, { term, origins });
-    this.#expected += origins.length;
+    this.#proposedOriginCount += origins.length;
   }
 
   /**
@@ -144,7 +144,7 @@ export class Proposals {
     const proposed = this.#proposed.get(index);
     if (proposed === undefined) return {};
     this.#proposed.delete(index);
-    this.#expected -= proposed.origins.length;
+    this.#proposedOriginCount -= proposed.origins.length;
     return proposed.term === term ? { waiting: proposed.origins } : { lost: proposed.origins };
   }
 
@@ -165,7 +165,7 @@ export class Proposals {
     this.#origins = [];
     this.#used = this.#start;
     this.#proposed.clear();
-    this.#expected = 0;
+    this.#proposedOriginCount = 0;
     return all;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The leader's write path: turns batches of commands into Raft log entries.
  *
- * `gather` checks a client's batch for space (`Admission`) and order (`WriteOrder`), and buffers it
+ * `addClientBatch` checks a client's batch for space (`Admission`) and order (`WriteOrder`), and buffers it
  * in `Proposals`. `propose` passes the buffered batches to the Raft core as one entry. A batch that
  * cannot be proposed is rejected with a reason.
  *
@@ -30,7 +30,7 @@ export interface ProposerParts extends ReplicaParts {
   readonly expiry: LeaseExpiry;
   readonly admission: Admission;
   /** Stores and sends the entries that have been proposed. */
-  readonly pump: () => void;
+  readonly processReady: () => void;
 }
 
 export class Proposer {
@@ -53,7 +53,7 @@ export class Proposer {
    * Whether the clock batch (`LeaseExpiry.clockBatch`), which must precede all others, has been
    * added.
    */
-  #hasClock = false;
+  #hasClockBatch = false;
 
   constructor(parts: ProposerParts) {
     this.#parts = parts;
@@ -65,20 +65,21 @@ export class Proposer {
    * rejected.
    */
   reset(): void {
-    this.#hasClock = false;
+    this.#hasClockBatch = false;
     this.wasRejected = false;
-    this.#order.forget();
+    this.#order.clear();
     this.#parts.expiry.reset();
     this.#parts.machine.deferrals.putBack();
   }
 
   /** Adds a client's batch to the next entry, or sends the client a rejection. */
-  gather(batch: ByteRange, origin: Origin): void {
+  addClientBatch(batch: ByteRange, origin: Origin): void {
     const { proposals, replies, admission, limits } = this.#parts;
     // Validate early if the clock batch is still to come, so that malformed input adds nothing to
     // the log.
-    const isSound = this.#hasClock || isOneBatch(viewOf(batch.bytes), batch.start, batch.end);
-    if (!isSound || batch.end - batch.start > limits.entryBytesMax) {
+    const isWellFormed =
+      this.#hasClockBatch || isOneBatch(viewOf(batch.bytes), batch.start, batch.end);
+    if (!isWellFormed || batch.end - batch.start > limits.entryBytesMax) {
       replies.reject(origin, 'malformed');
       return;
     }
@@ -87,18 +88,18 @@ export class Proposer {
       replies.reject(origin, admitted);
       return;
     }
-    if (!this.#hasClock) this.#addClock();
-    const limit = admission.takeLimit();
+    if (!this.#hasClockBatch) this.#addClockBatch();
+    const limit = admission.takeLimitBatch();
     if (limit !== undefined) this.#add(limit, nobody);
     this.#add(admitted, origin);
   }
 
   #add(batch: ByteRange, origin: Origin): void {
     const { proposals, replies, expiry } = this.#parts;
-    if (!this.#hasClock) this.#addClock();
+    if (!this.#hasClockBatch) this.#addClockBatch();
     const rejection = this.#makeSpace(batch.end - batch.start);
-    if (rejection !== undefined && !this.#hasClock) this.#reject([origin], rejection);
-    else if (!this.#order.take(batch)) replies.reject(origin, 'out-of-order');
+    if (rejection !== undefined && !this.#hasClockBatch) this.#reject([origin], rejection);
+    else if (!this.#order.accept(batch)) replies.reject(origin, 'out-of-order');
     else if (!proposals.add(batch, origin, expiry.timeMs)) {
       replies.reject(origin, 'malformed');
     }
@@ -115,7 +116,7 @@ export class Proposer {
       this.#add(releases, nobody);
       // The clock batch is reset by a rejection. Stop then, or the same leases would be found again
       // immediately.
-      if (!this.#hasClock) return;
+      if (!this.#hasClockBatch) return;
     }
   }
 
@@ -149,7 +150,7 @@ export class Proposer {
       return this.#reject(origins, reason === 'uncommitted-limit' ? 'overloaded' : reason);
     }
     this.proposed += 1;
-    proposals.expect(result.index, result.term, origins);
+    proposals.trackProposed(result.index, result.term, origins);
     return undefined;
   }
 
@@ -157,12 +158,12 @@ export class Proposer {
    * Adds the clock batch. The buffer is empty at this point, because the term is new or the last
    * entry was rejected.
    */
-  #addClock(): void {
+  #addClockBatch(): void {
     const { proposals, expiry, settings } = this.#parts;
     const batch = expiry.clockBatch(settings);
     this.#makeSpace(batch.end - batch.start);
-    this.#hasClock = proposals.add(batch, nobody, 0);
-    this.#parts.admission.forgetLimit();
+    this.#hasClockBatch = proposals.add(batch, nobody, 0);
+    this.#parts.admission.resetLimit();
   }
 
   #makeSpace(byteLength: number): RejectionReason | undefined {
@@ -173,16 +174,16 @@ export class Proposer {
 
   /** Proposes and stores the buffered batches, so that the buffer can be reused. */
   #flush(): RejectionReason | undefined {
-    const { proposals, pump } = this.#parts;
+    const { proposals, processReady } = this.#parts;
     const rejection = this.propose();
-    pump();
+    processReady();
     proposals.release();
     return rejection;
   }
 
   #reject(origins: readonly Origin[], reason: RejectionReason): RejectionReason {
     this.#parts.replies.rejectAll(origins, reason);
-    this.#order.forget();
+    this.#order.clear();
     if (origins.includes(nobody)) {
       // No client will retry the leader's own batches, so reset the state that generates them.
       this.reset();

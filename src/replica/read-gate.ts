@@ -41,20 +41,20 @@ export class ReadGate {
    * Whether all reads must wait, even those that ReadIndex has confirmed, because an expiry is
    * pending.
    */
-  get isHeld(): boolean {
+  get isBlocked(): boolean {
     const { expiry } = this.#parts;
     if (this.stage === 'caught-up' || expiry.isLate) return true;
     // A follower cannot know whether the leader has log space for the expiry, so it waits only
     // briefly.
     const mayWait = this.stage === 'following' && this.#isWithinWaitLimit;
-    return mayWait && (expiry.isBehind || expiry.hasDoubtfulPeers);
+    return mayWait && (expiry.isBehind || expiry.hasUnconfirmedPeers);
   }
 
   /**
    * Whether the state may contain data that expired while the store was closed, and this node is
    * not a caught-up leader, which alone could decide whether to serve it.
    */
-  get isUnsure(): boolean {
+  get mayHaveExpiredData(): boolean {
     return !this.hasCaughtUp && this.#parts.expiry.isBehind;
   }
 
@@ -62,7 +62,7 @@ export class ReadGate {
    * Whether a read may wait for an expired key to be deleted. False if the leader's log has been
    * full for too long, because a full log must not block reads.
    */
-  get canExpire(): boolean {
+  get canWaitForExpiry(): boolean {
     const { raft, proposer, limits } = this.#parts;
     return this.stage === 'following' || raft.ticks - proposer.fullSinceTick < limits.patienceTicks;
   }
@@ -88,7 +88,7 @@ export class ReadGate {
     if (isNew) this.stage = 'caught-up';
     if (this.stage !== 'caught-up') return false;
     if (expiry.isBehind && !proposer.wasRejected) return isNew;
-    if (this.#isWithinWaitLimit && expiry.hasDoubtfulPeers) return isNew;
+    if (this.#isWithinWaitLimit && expiry.hasUnconfirmedPeers) return isNew;
     this.stage = 'readable';
     onReadable();
     machine.readableTerm = raft.currentTerm;

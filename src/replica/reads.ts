@@ -28,7 +28,7 @@ interface Read extends ReadRequest {
    * Whether the client may retry at the leader. False for stale reads and reads pinned to this
    * node.
    */
-  readonly mayMove: boolean;
+  readonly mayRetryAtLeader: boolean;
   /** When the read arrived, on the node's monotonic clock. */
   readonly receivedMs: number;
 }
@@ -77,9 +77,10 @@ export class Reads {
     const copy = Buffer.from(bytes.subarray(from, end));
     const batch = { bytes: copy, start: 0, end: copy.length };
     const consistency = bytes.readUInt32LE(start);
-    const mayMove = consistency !== consistencyCode.stale && bytes.readUInt32LE(start + 4) === 0;
+    const mayRetryAtLeader =
+      consistency !== consistencyCode.stale && bytes.readUInt32LE(start + 4) === 0;
     const askedMs = this.#clock.nowMs;
-    this.#received.push({ ...origin, consistency, mayMove, receivedMs: askedMs, batch });
+    this.#received.push({ ...origin, consistency, mayRetryAtLeader, receivedMs: askedMs, batch });
   }
 
   /**
@@ -113,7 +114,7 @@ export class Reads {
   }
 
   /** Aborts ReadIndex requests made before `tick`. The request or its response is presumed lost. */
-  giveUpOlderThan(tick: number): void {
+  abortOlderThan(tick: number): void {
     for (const [readId, { sinceTick }] of this.#unconfirmed) {
       if (sinceTick < tick) this.abort([readId]);
     }
@@ -123,7 +124,10 @@ export class Reads {
    * Serves the reads whose index has been applied, up to the limits for one loop iteration. Returns
    * true if more are ready.
    */
-  serve(lastApplied: number, gate: Pick<ReadGate, 'isUnsure' | 'canExpire'>): boolean {
+  serve(
+    lastApplied: number,
+    gate: Pick<ReadGate, 'mayHaveExpiredData' | 'canWaitForExpiry'>,
+  ): boolean {
     if (this.#confirmed.length === 0) return false;
     const { machine, limits, bounds, clock } = this.#parts;
     const { entryBytesMax, patienceTicks } = limits;
@@ -136,11 +140,11 @@ export class Reads {
     let hasMore = false;
     for (const one of this.#confirmed.splice(0)) {
       const { read } = one;
-      const askedMs = hasClock && gate.canExpire ? read.receivedMs : undefined;
+      const askedMs = hasClock && gate.canWaitForExpiry ? read.receivedMs : undefined;
       if (one.index > lastApplied || bytesLeft <= 0 || scannedKeyCount() >= scanLimit) {
         this.#confirmed.push(one);
         hasMore ||= one.index <= lastApplied;
-      } else if (gate.isUnsure && read.mayMove) {
+      } else if (gate.mayHaveExpiredData && read.mayRetryAtLeader) {
         this.#replies.reject(read, 'read-aborted');
       } else if (askedMs !== undefined && this.#mustWait(read, askedMs)) {
         // Wait for the expired key to be deleted, but not forever. This node may be partitioned,

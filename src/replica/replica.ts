@@ -71,7 +71,7 @@ import { Watches } from './watches/watches.js';
 import { decodeMessage, messageCode } from './wire.js';
 
 /** The kinds of frames on the normal write path. Receiving them does not trigger maintenance. */
-const plainKinds: ReadonlySet<number> = new Set([
+const writePathKinds: ReadonlySet<number> = new Set([
   clientFrame.write,
   messageCode['append-entries'],
   messageCode['append-entries-response'],
@@ -88,7 +88,7 @@ export class Replica {
   readonly #proposals: Proposals;
   readonly #notices: PendingNotices;
   readonly #forwards: Forwards;
-  readonly #requests: DuplicateFilter;
+  readonly #duplicateFilter: DuplicateFilter;
   readonly #replies: Replies;
   readonly #reads: Reads;
   readonly clock: NodeClock;
@@ -113,13 +113,13 @@ export class Replica {
    */
   #lateTicks = 0;
   /** The options of the last `tick`, or `undefined` if there was no tick since the last `flush`. */
-  #passed: TickOptions | undefined;
+  #pendingTick: TickOptions | undefined;
   /**
    * Whether the next `flush` must do maintenance. An iteration without any frame does it
    * regardless.
    */
   #needsMaintenance = true;
-  #hasMail = false;
+  #hasReceivedFrames = false;
   #leaderId: NodeId | undefined;
   #isLeader = false;
   /** The index up to which all members have stored the log. Set by `shrinkAtClose`. */
@@ -133,7 +133,7 @@ export class Replica {
     this.#storage = storage;
     this.#members = members;
     this.#proposals = new Proposals(limits.entryBytesMax, bounds.entryBytesWanted);
-    this.#requests = new DuplicateFilter(bounds.windowIds);
+    this.#duplicateFilter = new DuplicateFilter(bounds.windowIds);
     const isClient = (actor: ActorId): boolean => members.withActor(actor) === undefined;
     this.#replies = new Replies(exchange, isClient, () => this.#leaderActor, bounds);
     this.#hints = new LeaderHints(this.#replies, () => {
@@ -165,7 +165,13 @@ export class Replica {
     this.#peers = peers;
     this.#leases = new LeaseExpiry({ ...options.clock, clock, machine, peers, bounds });
     const [expiry, admission] = [this.#leases, new Admission(options, this.usage, space)];
-    this.#proposer = new Proposer({ ...parts, space, expiry, admission, pump: () => this.#pump() });
+    this.#proposer = new Proposer({
+      ...parts,
+      space,
+      expiry,
+      admission,
+      processReady: () => this.#processReady(),
+    });
     const onReadable = (): void => this.changes.publish();
     this.#gate = new ReadGate({ ...options, expiry, proposer: this.#proposer, onReadable });
     this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run, gateway, bounds);
@@ -188,8 +194,8 @@ export class Replica {
       this.#raft.elapse(lateTicks - this.#lateTicks);
       this.#lateTicks = lateTicks;
     }
-    this.#hasMail = true;
-    if (!plainKinds.has(frame.kind)) this.#needsMaintenance = true;
+    this.#hasReceivedFrames = true;
+    if (!writePathKinds.has(frame.kind)) this.#needsMaintenance = true;
     const from = this.#members.withActor(frame.source)?.id;
     if (from !== undefined) this.#receiveFromNode(frame, from);
     else this.#receiveFromClient(frame);
@@ -201,7 +207,7 @@ export class Replica {
    */
   attachClient(actor: ActorId, incarnation: number): void {
     if (this.#members.withActor(actor) !== undefined) return;
-    this.#leases.clientCame(actor, incarnation);
+    this.#leases.handleClientConnected(actor, incarnation);
     this.#hints.notify(actor);
   }
 
@@ -212,12 +218,12 @@ export class Replica {
   detachClient(actor: ActorId): void {
     this.#hints.forget(actor);
     this.#replies.forget(actor);
-    this.#requests.forget(actor);
+    this.#duplicateFilter.forget(actor);
     // The gateway represents clients in other processes, which outlive it. Their history holds are
     // kept until the restarted gateway reports which revisions they need.
     if (actor === this.#options.gateway) this.watches.closeChannels(actor, 0);
     else this.watches.forget(actor);
-    this.#leases.clientLeft(actor);
+    this.#leases.handleClientDisconnected(actor);
     this.#needsMaintenance = true;
   }
 
@@ -229,7 +235,7 @@ export class Replica {
     this.#raft.elapse(elapsedTicks - this.#lateTicks);
     this.#lateTicks = 0;
     this.#wakes.beginTick();
-    this.#passed = options;
+    this.#pendingTick = options;
     this.#needsMaintenance = true;
   }
 
@@ -240,9 +246,10 @@ export class Replica {
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
     const isPaced = this.#waitsForBudget;
-    if (this.#storageMaintenance.isDue || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
-    const { ticks, dueTicks: ofCore } = this.#raft;
-    const dueTicks = Number.isFinite(ofCore) ? ofCore : this.#checkpoint.dueTicks;
+    if (this.#storageMaintenance.isDue || waiting > 0 || this.#wakes.hasPendingWakes || isPaced)
+      return 1;
+    const { ticks, dueTicks: raftDueTicks } = this.#raft;
+    const dueTicks = Number.isFinite(raftDueTicks) ? raftDueTicks : this.#checkpoint.dueTicks;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
 
@@ -261,29 +268,32 @@ export class Replica {
    */
   flush(silences?: readonly ClientSilence[]): boolean {
     const { machine } = this.#options;
-    const needsMaintenance = this.#needsMaintenance || !this.#hasMail || silences !== undefined;
+    const needsMaintenance =
+      this.#needsMaintenance || !this.#hasReceivedFrames || silences !== undefined;
     this.#needsMaintenance = false;
-    this.#hasMail = false;
+    this.#hasReceivedFrames = false;
     const needsStorageMaintenance =
-      this.#passed !== undefined || (needsMaintenance && this.#storageMaintenance.isLastChance);
+      this.#pendingTick !== undefined ||
+      (needsMaintenance && this.#storageMaintenance.isDueBeforeQuiescence);
     if (needsMaintenance) this.#beginMaintenance(silences);
     if (needsStorageMaintenance) this.#checkpoint.tick();
     if (this.#isLeader || needsMaintenance) this.#proposer.propose();
     if (needsMaintenance) this.#reads.requestReadIndex(this.#raft.ticks);
-    this.#pump();
+    this.#processReady();
     this.#proposals.release();
     this.#space.recordStored();
     const hasEntries = this.#applier.apply();
     const { isBusy } = machine;
-    const hasStateWork = !isBusy && this.#useState(needsMaintenance || this.#needsMaintenance);
+    const hasStateWork =
+      !isBusy && this.#serveFromState(needsMaintenance || this.#needsMaintenance);
     const hasDeferralMarkers =
       machine.deferrals.areDue && this.#gate.hasCaughtUp && this.#proposer.proposeDeferralMarkers();
     const hasChanges = this.watches.serve(isBusy);
-    if (needsMaintenance) this.#pump();
+    if (needsMaintenance) this.#processReady();
     if (this.#replies.size > 0) this.#replies.flush();
     this.#wakes.endTurn();
     if (needsStorageMaintenance) this.#storageMaintenance.run(this.#applier.lastApplied);
-    this.#passed = undefined;
+    this.#pendingTick = undefined;
     const { stage } = this.#gate;
     const isUnfinished = hasEntries || hasDeferralMarkers || hasStateWork || hasChanges;
     const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
@@ -323,7 +333,7 @@ export class Replica {
    * Whether a snapshot is being written (one piece per loop iteration), and how many have been
    * started.
    */
-  get saves(): Readonly<Pick<Checkpoint, 'isSaving' | 'begun'>> {
+  get saves(): Readonly<Pick<Checkpoint, 'isSaving' | 'startedCount'>> {
     return this.#checkpoint;
   }
 
@@ -362,8 +372,8 @@ export class Replica {
    * The progress of the snapshot that `prepareClose` writes, from 0 to 1, or `undefined` if none is
    * needed.
    */
-  get closingShare(): number | undefined {
-    return this.#checkpoint.closingShare;
+  get closingProgress(): number | undefined {
+    return this.#checkpoint.closingProgress;
   }
 
   /**
@@ -393,7 +403,7 @@ export class Replica {
    */
   close(): void {
     this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
-    this.#forwards.giveUpOthers(undefined);
+    this.#forwards.failUnlessSentTo(undefined);
     this.#reads.close();
     const message = `${this.#options.self.id} stopped while it exported a snapshot`;
     this.#checkpoint.cancelExports(new RaftError('RAFT_NODE_DOWN', message));
@@ -414,7 +424,7 @@ export class Replica {
 
   #beginMaintenance(silences: readonly ClientSilence[] | undefined): void {
     this.#leases.silent.clients = silences;
-    if (this.#passed !== undefined) this.#keepTime(this.#passed);
+    if (this.#pendingTick !== undefined) this.#runTimers(this.#pendingTick);
     if (this.#gate.hasCaughtUp && !this.#options.machine.isBusy) this.#proposer.expireLeases();
   }
 
@@ -422,22 +432,22 @@ export class Replica {
    * Does the work that needs a consistent state, with no entry partly applied: snapshots, reads and
    * lock notifications. Returns true if more work is ready immediately.
    */
-  #useState(needsMaintenance: boolean): boolean {
+  #serveFromState(needsMaintenance: boolean): boolean {
     const { lastApplied } = this.#applier;
     const gate = this.#gate;
     const hasCaughtUp = needsMaintenance && gate.advance(lastApplied);
     const isSaving = this.#checkpoint.hasWork && this.#checkpoint.step(lastApplied);
-    const hasReads = needsMaintenance && !gate.isHeld && this.#reads.serve(lastApplied, gate);
+    const hasReads = needsMaintenance && !gate.isBlocked && this.#reads.serve(lastApplied, gate);
     this.#lockNotifier.send();
     return isSaving || hasReads || hasCaughtUp;
   }
 
   /** Runs the Raft core's timers, times out old requests, and resumes throttled background work. */
-  #keepTime(options: TickOptions): void {
+  #runTimers(options: TickOptions): void {
     this.#raft.tick(0, options);
     const oldest = this.#raft.ticks - this.#options.limits.patienceTicks;
-    this.#forwards.giveUpOlderThan(oldest);
-    this.#reads.giveUpOlderThan(oldest);
+    this.#forwards.failOlderThan(oldest);
+    this.#reads.abortOlderThan(oldest);
     this.#notices.tick(this.clock.tickedMs);
     this.watches.retryHoldRequests(this.#raft.ticks);
     const { pace } = this;
@@ -450,8 +460,8 @@ export class Replica {
     const origin = originOf(frame);
     switch (frame.kind) {
       case clientFrame.redirectWrite:
-        if (!this.#requests.isFirst(frame)) return;
-        if (this.#isLeader) this.#proposer.gather(frame, origin);
+        if (!this.#duplicateFilter.isFirst(frame)) return;
+        if (this.#isLeader) this.#proposer.addClientBatch(frame, origin);
         else this.#replies.reject(origin, 'not-leader');
         return;
       case clientFrame.writeReply:
@@ -480,8 +490,8 @@ export class Replica {
   #receiveFromClient(frame: Frame): void {
     const origin = originOf(frame);
     if (frame.kind === clientFrame.write) {
-      if (!this.#requests.isFirst(frame)) return;
-      if (this.#isLeader) this.#proposer.gather(frame, origin);
+      if (!this.#duplicateFilter.isFirst(frame)) return;
+      if (this.#isLeader) this.#proposer.addClientBatch(frame, origin);
       else this.#forward(frame, origin);
     } else if (frame.kind === clientFrame.read) {
       this.#reads.receive(frame, origin);
@@ -501,7 +511,7 @@ export class Replica {
     if (kind === gatewayFrame.owner) this.#peers?.handleOwnerFrame(frame);
     if (kind === gatewayFrame.started) {
       this.watches.closeChannels(source);
-      this.#peers?.forget();
+      this.#peers?.clear();
       this.#hints.notify(source);
     }
     this.#leases.peersChanged();
@@ -518,12 +528,12 @@ export class Replica {
    * Processes the Raft core's `Ready` batches (state to store, messages to send) until none is
    * left.
    */
-  #pump(): void {
+  #processReady(): void {
     while (this.#raft.hasReady()) {
       const ready = this.#raft.ready();
       if (ready.membership) {
         this.changes.publish();
-        this.#wakes.forgetQuick();
+        this.#wakes.resetFastest();
       }
       this.#sendAndStore(ready);
       for (const part of ready.snapshotParts) this.#applier.install(part);
@@ -582,7 +592,7 @@ export class Replica {
     this.#proposer.reset();
     if (leaderId !== this.#leaderId) {
       this.#leaderId = leaderId;
-      this.#forwards.giveUpOthers(this.#leaderActor);
+      this.#forwards.failUnlessSentTo(this.#leaderActor);
       this.#hints.notifyAll();
     }
     this.#options.onLeadership(leadership);

@@ -32,7 +32,7 @@ export interface Origin {
   readonly requestId: number;
 }
 
-interface Waiting {
+interface QueuedResponse {
   readonly lane: Lane;
   readonly kind: number;
   readonly origin: Origin;
@@ -56,21 +56,21 @@ export class Replies {
    * Whether backpressure may be applied to an actor. True for clients; frames from nodes must
    * always be read.
    */
-  readonly #mayHold: (actor: ActorId) => boolean;
+  readonly #allowsBackpressure: (actor: ActorId) => boolean;
   readonly #leader: () => ActorId | undefined;
   readonly #bounds: NodeBounds;
-  readonly #waiting = new Map<ActorId, Waiting[]>();
+  readonly #waiting = new Map<ActorId, QueuedResponse[]>();
 
   /** `leader` returns the current leader, which every rejection includes as a hint. */
   constructor(
     exchange: Exchange,
-    mayHold: (actor: ActorId) => boolean,
+    allowsBackpressure: (actor: ActorId) => boolean,
     leader: () => ActorId | undefined = () => undefined,
     bounds: NodeBounds = nodeBounds,
   ) {
     this.#bounds = bounds;
     this.#exchange = exchange;
-    this.#mayHold = mayHold;
+    this.#allowsBackpressure = allowsBackpressure;
     this.#leader = leader;
   }
 
@@ -100,7 +100,7 @@ export class Replies {
     const waiting = { lane, kind, origin, body: new Uint8Array(body) };
     if (queue) queue.push(waiting);
     else this.#waiting.set(actor, [waiting]);
-    if (this.#mayHold(actor)) this.#exchange.hold(actor);
+    if (this.#allowsBackpressure(actor)) this.#exchange.hold(actor);
   }
 
   /** Sends an empty frame, or drops it if the link has no space. */
@@ -121,7 +121,10 @@ export class Replies {
    * `origins`. Responses of up to `entryBytesMax` bytes fit into every ring buffer. Larger ones are
    * sent in parts.
    */
-  forBatches(origins: readonly Origin[], entryBytesMax: number): (response: Uint8Array) => void {
+  batchResponder(
+    origins: readonly Origin[],
+    entryBytesMax: number,
+  ): (response: Uint8Array) => void {
     let next = 0;
     return (response) => {
       const origin = origins[next];
@@ -185,7 +188,7 @@ export class Replies {
    * Returns true if the frame was sent or its receiver is gone, and false if it must be retried
    * later.
    */
-  #trySend({ lane, kind, origin, body }: Waiting): boolean {
+  #trySend({ lane, kind, origin, body }: QueuedResponse): boolean {
     const { actor, incarnation, requestId } = origin;
     const channel = this.#exchange.channel(actor);
     if (channel === undefined) return true;

@@ -26,7 +26,7 @@ export class StorageMaintenance {
    * Whether this is a follower that has become quiescent (stopped its timers) between two ticks. It
    * must run maintenance immediately, because no tick will follow.
    */
-  get isLastChance(): boolean {
+  get isDueBeforeQuiescence(): boolean {
     const { raft } = this.#parts;
     return raft.role === 'follower' && raft.dueTicks === Number.POSITIVE_INFINITY;
   }

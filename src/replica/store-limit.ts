@@ -37,7 +37,7 @@ const heapFactor = 3;
  * `usualFactor` times its size in memory. Only large values of varying sizes need more. Each excess
  * byte then lowers the limit by `costFactor` bytes, until memory stops growing.
  */
-const gaps = { usualFactor: 1.25, costFactor: 3 } as const;
+const fragmentation = { usualFactor: 1.25, costFactor: 3 } as const;
 
 export class StoreLimit {
   /** The limit that the state machine should enforce, as of the last `measure`. */
@@ -89,10 +89,12 @@ export class StoreLimit {
     this.#peakBytes = Math.max(this.#peakBytes, keysBytes + commandBytes);
     const otherBytes = machine.byteLength - records.byteLength;
     const costBytes =
-      excessBytes + heapFactor * otherBytes + gaps.costFactor * this.#lostBytes(bytesMax);
-    const least = lowered(bytesMin, excessBytes + otherBytes);
-    const most = keyBytes === 0 ? least : Math.max(least, lowered(bytesMax, costBytes));
-    this.quota = { bytesMax: most, keyBytes, bytesMin: least };
+      excessBytes +
+      heapFactor * otherBytes +
+      fragmentation.costFactor * this.#fragmentedBytes(bytesMax);
+    const minBytes = lowered(bytesMin, excessBytes + otherBytes);
+    const maxBytes = keyBytes === 0 ? minBytes : Math.max(minBytes, lowered(bytesMax, costBytes));
+    this.quota = { bytesMax: maxBytes, keyBytes, bytesMin: minBytes };
     const availableBytes = (bytesMax - keysBytes - costBytes) / heapFactor;
     this.fullBytes = keyBytes === 0 ? bytesMin : Math.max(bytesMin, byteLength + availableBytes);
     const leastShare = byteLength / bytesMin;
@@ -127,9 +129,9 @@ export class StoreLimit {
   }
 
   /** Returns the memory lost to fragmentation, beyond what a full store normally takes. */
-  #lostBytes(bytesMax: number): number {
+  #fragmentedBytes(bytesMax: number): number {
     const { memory, history } = this.#options.machine.records;
-    const usualBytes = gaps.usualFactor * Math.max(bytesMax, this.#peakBytes);
+    const usualBytes = fragmentation.usualFactor * Math.max(bytesMax, this.#peakBytes);
     return Math.max(
       0,
       pageBytes * memory.touchedCount - usualBytes - history.limits.historyBytesMax,

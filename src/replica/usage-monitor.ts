@@ -41,7 +41,7 @@ export type NodeUsage = Readonly<Partial<Record<Resource, ResourceUse>>>;
 
 const warningRatio = 0.8;
 /** After a warning, usage must fall below this ratio before the same resource can warn again. */
-const calmRatio = 0.7;
+const rearmRatio = 0.7;
 const mebi = 2 ** 20;
 /**
  * The disk space that a node needs in addition to its next snapshot: a short log segment plus a
@@ -52,7 +52,7 @@ const diskMarginBytes = 3 * mebi;
  * If less than this would remain after the next snapshot, the storage saves space by using short
  * log segments and not keeping an older snapshot.
  */
-const diskComfortBytes = 64 * mebi;
+const diskScarceBytes = 64 * mebi;
 /**
  * The ticks for which a disk must stay short of space, with no snapshot in progress, to count as
  * full.
@@ -78,7 +78,7 @@ export class UsageMonitor {
   /** The tick from which the disk counts as full if it is still short of space. */
   #fullAtTick: number | undefined;
   #recoveredAtTick = 0;
-  #diskShare = 0;
+  #lastDiskRatio = 0;
   #hasReportedOnceRecords = false;
 
   constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
@@ -105,7 +105,7 @@ export class UsageMonitor {
   }
 
   /** Whether no node reports a shortage. */
-  get isAmple(): boolean {
+  get hasNoShortage(): boolean {
     const shortages = this.#shortages;
     const { slotCount } = this.#options.members;
     for (let at = 0; at < slotCount; at += 1) {
@@ -120,7 +120,7 @@ export class UsageMonitor {
     const { byteLength, size, settings } = machine;
     const { usedBytes, shared } = machine.records.memory;
     const { neededBytes = 0, freeBytes = Infinity } = storage.disk ?? {};
-    const disk = { used: neededBytes, max: neededBytes + freeBytes, ratio: this.#diskShare };
+    const disk = { used: neededBytes, max: neededBytes + freeBytes, ratio: this.#lastDiskRatio };
     return {
       bytes: {
         used: Math.max(0, byteLength - this.limit.exemptBytes),
@@ -141,13 +141,13 @@ export class UsageMonitor {
     const { machine, storage, raft } = this.#options;
     const memory = this.#memoryRatio();
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
-    this.#diskShare = disk;
+    this.#lastDiskRatio = disk;
     const bytes = this.#measureStore();
     const keys = machine.size / machine.settings.keysMax;
     this.usedRatio = Math.max(memory, disk, bytes, keys);
     this.#checkpoint.isShortOfDisk = disk >= 1;
-    const ofDisk = this.#diskShortage(disk);
-    Atomics.store(this.#shortages, this.#slot, memory >= 1 ? shortage.memory : ofDisk);
+    const diskShortage = this.#diskShortage(disk);
+    Atomics.store(this.#shortages, this.#slot, memory >= 1 ? shortage.memory : diskShortage);
     if (this.usedRatio >= warningRatio || this.#warned.size > 0) {
       this.#warn('memory', memory);
       this.#warn('disk', disk);
@@ -155,7 +155,9 @@ export class UsageMonitor {
       this.#warn('bytes', raft.role === 'leader' ? bytes : 0);
       this.#warn('keys', raft.role === 'leader' ? keys : 0);
     }
-    const isMeasuring = this.#checkpoint.measure(this.limit.fullBytes + this.limit.exemptBytes);
+    const isMeasuring = this.#checkpoint.requestMeasurement(
+      this.limit.fullBytes + this.limit.exemptBytes,
+    );
     const isReportDelayed = this.onceRecords > 0 && this.#reportOnceRecords();
     return disk >= 1 || memory >= 1 || isMeasuring || isReportDelayed;
   }
@@ -234,7 +236,7 @@ export class UsageMonitor {
    */
   #diskRatio(disk: DiskUsage): number {
     const { snapshotBytes, savedBytes } = this.#checkpoint;
-    disk.isScarce = disk.isExhausted || disk.freeBytes < snapshotBytes + diskComfortBytes;
+    disk.isScarce = disk.isExhausted || disk.freeBytes < snapshotBytes + diskScarceBytes;
     const { replacedBytes } = disk;
     const spaceBytes = savedBytes + disk.freeBytes;
     const isOut = spaceBytes <= snapshotBytes + diskMarginBytes || disk.isExhausted;
@@ -252,14 +254,14 @@ export class UsageMonitor {
       return shortage.none;
     }
     this.#recoveredAtTick = ticks + 5 * reliefTicks;
-    if (this.#fullAtTick === undefined || this.#checkpoint.isRelieving) {
+    if (this.#fullAtTick === undefined || this.#checkpoint.isFreeingSpace) {
       this.#fullAtTick = ticks + reliefTicks;
     }
     return ticks < this.#fullAtTick ? shortage.relief : shortage.disk;
   }
 
   #warn(resource: Resource, usedRatio: number): void {
-    if (usedRatio < calmRatio) this.#warned.delete(resource);
+    if (usedRatio < rearmRatio) this.#warned.delete(resource);
     if (usedRatio < warningRatio || this.#warned.has(resource)) return;
     this.#warned.add(resource);
     const { usage, self } = this.#options;

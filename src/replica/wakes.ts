@@ -34,9 +34,9 @@ export class Wakes {
   readonly #wake: Exchange['wake'];
   readonly #parts: WakeParts;
   /** The followers that responded first. They are always woken. */
-  #quick: readonly ActorId[] = [];
-  /** Whether the followers in `#quick` and the leader together form a majority. */
-  #areEnough = false;
+  #fastest: readonly ActorId[] = [];
+  /** Whether the followers in `#fastest` and the leader together form a majority. */
+  #hasQuorum = false;
   /** When the remaining followers will be woken. */
   #due: 'next-tick' | 'commit' | 'this-turn' = 'next-tick';
   readonly #unwoken = new Set<ActorId>();
@@ -47,23 +47,23 @@ export class Wakes {
   }
 
   /** Whether any follower has been sent a message without being woken. */
-  get areDue(): boolean {
+  get hasPendingWakes(): boolean {
     return this.#unwoken.size > 0;
   }
 
   /** Records a follower's response. Responders count as fast until they complete a majority. */
   recordResponse(actor: ActorId): void {
-    if (this.#areEnough || this.#quick.includes(actor)) return;
-    this.#setQuick([...this.#quick, actor]);
+    if (this.#hasQuorum || this.#fastest.includes(actor)) return;
+    this.#setFastest([...this.#fastest, actor]);
   }
 
   /**
    * Whether this message can be sent without waking the follower. If so, a later wake-up is
    * scheduled.
    */
-  mayWait(message: OutboundMessage, actor: ActorId): boolean {
-    if (this.#wake === undefined || !this.#areEnough) return false;
-    if (this.#quick.includes(actor) || !isSmall(message)) return false;
+  deferWake(message: OutboundMessage, actor: ActorId): boolean {
+    if (this.#wake === undefined || !this.#hasQuorum) return false;
+    if (this.#fastest.includes(actor) || !isSmall(message)) return false;
     if (this.#parts.exchange.hasFaults?.()) return false;
     this.#unwoken.add(actor);
     return true;
@@ -72,8 +72,8 @@ export class Wakes {
   /**
    * Resets the set of fast followers. Called when the membership, and so the majority, has changed.
    */
-  forgetQuick(): void {
-    this.#setQuick([]);
+  resetFastest(): void {
+    this.#setFastest([]);
   }
 
   /**
@@ -81,8 +81,8 @@ export class Wakes {
    * set of fast followers is reset.
    */
   beginTick(): void {
-    this.#due = this.areDue ? 'this-turn' : 'commit';
-    if (this.#isCommitting) this.#setQuick([]);
+    this.#due = this.hasPendingWakes ? 'this-turn' : 'commit';
+    if (this.#isCommitting) this.#setFastest([]);
   }
 
   /**
@@ -102,11 +102,11 @@ export class Wakes {
     return raft.commitIndex < raft.lastLogIndex;
   }
 
-  #setQuick(quick: readonly ActorId[]): void {
+  #setFastest(fastest: readonly ActorId[]): void {
     const { raft, members, self } = this.#parts;
-    const ids = [self.id, ...quick.map((actor) => members.withActor(actor)?.id)];
-    this.#quick = quick;
-    this.#areEnough = hasQuorum(raft.configuration, (id) => ids.includes(id));
+    const ids = [self.id, ...fastest.map((actor) => members.withActor(actor)?.id)];
+    this.#fastest = fastest;
+    this.#hasQuorum = hasQuorum(raft.configuration, (id) => ids.includes(id));
   }
 }
 

@@ -15,7 +15,7 @@ import { nodeBounds } from './bounds.js';
 
 export class WriteOrder {
   /** The serial number of the last batch that was accepted in order, by client id. */
-  readonly #taken = new Map<number, number>();
+  readonly #lastAccepted = new Map<number, number>();
   readonly #clientsMax: number;
 
   constructor(clientsMax: number = nodeBounds.orderedClientsMax) {
@@ -23,22 +23,25 @@ export class WriteOrder {
   }
 
   /** Returns whether the batch may be appended next, and if so, records it as accepted. */
-  take({ bytes, start, end }: ByteRange): boolean {
+  accept({ bytes, start, end }: ByteRange): boolean {
     // Until the leader stamps the batch, its time field holds the predecessor's serial number. 0
     // means that the batch is not ordered.
     const follows =
       end - start < batchHeaderBytes ? 0 : bytes.readDoubleLE(start + batchField.timeMs);
     if (!follows) return true;
     const clientId = bytes.readDoubleLE(start + batchField.clientId);
-    const taken = this.#taken.get(clientId) ?? 0;
-    if (follows > taken) return false;
-    if (taken === 0 && this.#taken.size >= this.#clientsMax) this.forget();
-    this.#taken.set(clientId, Math.max(taken, bytes.readDoubleLE(start + batchField.firstSerial)));
+    const lastAccepted = this.#lastAccepted.get(clientId) ?? 0;
+    if (follows > lastAccepted) return false;
+    if (lastAccepted === 0 && this.#lastAccepted.size >= this.#clientsMax) this.clear();
+    this.#lastAccepted.set(
+      clientId,
+      Math.max(lastAccepted, bytes.readDoubleLE(start + batchField.firstSerial)),
+    );
     return true;
   }
 
   /** Clears the state. Called when an accepted batch may never reach the log. */
-  forget(): void {
-    this.#taken.clear();
+  clear(): void {
+    this.#lastAccepted.clear();
   }
 }

@@ -38,7 +38,7 @@ function reportsOf(present: number[], { pieces }) {
   );
   for (const [at, term] of present.entries()) {
     raft.currentTerm = term;
-    check.applied(at + 1);
+    check.handleApplied(at + 1);
   }
   for (raft.ticks = 1; check.isRunning; raft.ticks += 1) {
     pace.tick({ ...raft, commitIndex: 0 }, true);
@@ -67,7 +67,7 @@ test('writes wait for a check that lets the history grow by more than an eighth 
     time: { run: 'the last run' },
   };
   const check = new DigestCheck({ ...surroundings, machine, raft: { currentTerm: 3 } }, pace);
-  check.applied(4);
+  check.handleApplied(4);
 
   while (check.isRunning) {
     if (!check.isBehind) history.bytesWritten += 2 ** 20;
@@ -111,7 +111,7 @@ function piecesPerTick({
   const check = new DigestCheck({ ...surroundings, limits, machine, raft }, pace);
   const tick = (ticks) => pace.tick({ ticks, commitIndex: entriesPerTick * ticks }, true);
   tick(10);
-  check.applied(4);
+  check.handleApplied(4);
   for (let ticks = 11; check.isRunning && ticks < 1_000; ticks += 1) {
     counts.push(0);
     tick(ticks);

@@ -38,11 +38,11 @@ function open(): { readonly expiry: LeaseExpiry; readonly revoked: (ticks: numbe
 
 test('a lease survives if the leader learns of its client after it learns of the lease', (t) => {
   const { expiry, revoked } = open();
-  expiry.clientCame(actor, 1);
-  expiry.clientLeft(actor);
+  expiry.handleClientConnected(actor, 1);
+  expiry.handleClientDisconnected(actor);
   t.deepEqual(revoked(0), []);
 
-  expiry.clientCame(actor, 2);
+  expiry.handleClientConnected(actor, 2);
 
   t.deepEqual(revoked(noticeTicks), []);
   t.is(expiry.dueTicks(noticeTicks), Number.POSITIVE_INFINITY);
@@ -50,10 +50,10 @@ test('a lease survives if the leader learns of its client after it learns of the
 
 test('a lease is revoked as soon as its client has left', (t) => {
   const { expiry, revoked } = open();
-  expiry.clientCame(actor, 2);
+  expiry.handleClientConnected(actor, 2);
   t.deepEqual(revoked(0), []);
 
-  expiry.clientLeft(actor);
+  expiry.handleClientDisconnected(actor);
 
   t.deepEqual(revoked(1), [owner]);
 });

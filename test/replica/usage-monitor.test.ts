@@ -29,7 +29,7 @@ function reportOf({ writes = 0, commands = 0, otherKeys = 0, otherBytes = 0, mac
     machine: { ...machine, settings: { keysMax } },
     usage: { onWarning: (notice) => notices.push(notice) },
   };
-  new UsageMonitor(options, { measure: () => false }).measure();
+  new UsageMonitor(options, { requestMeasurement: () => false }).measure();
   return notices.find(({ kind }) => kind === 'once-records')?.countMax;
 }
 

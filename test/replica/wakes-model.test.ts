@@ -81,7 +81,7 @@ class Run {
     if (prng.chance(0.1)) {
       raft.configuration = configurationOf(prng);
       this.#answers = [];
-      this.#wakes.forgetQuick();
+      this.#wakes.resetFastest();
     }
     if (prng.chance(0.6)) for (const actor of followers) this.#send(actor);
     this.#end();
@@ -92,7 +92,7 @@ class Run {
     const message = this.#prng.pick(isSmall ? small : urgent) as OutboundMessage;
     const isSpare = !neededOf(this.#answers, this.#raft.configuration).includes(actor);
     const sleeps = isSmall && isSpare && this.#canWake && !this.#hasFaults;
-    equal(this.#wakes.mayWait(message, actor), sleeps, `whether ${message.kind} may wait`);
+    equal(this.#wakes.deferWake(message, actor), sleeps, `whether ${message.kind} may wait`);
     if (sleeps && !this.#sleepers.has(actor)) this.#sleepers.set(actor, this.#tick);
   }
 
@@ -109,7 +109,7 @@ class Run {
     this.#wakes.endTurn();
 
     equal(`${this.#woken.splice(0).sort()}`, `${expected.sort()}`, 'who is woken');
-    equal(this.#wakes.areDue, sleepers.size > 0, 'whether the leader needs its next tick');
+    equal(this.#wakes.hasPendingWakes, sleepers.size > 0, 'whether the leader needs its next tick');
   }
 }
 

@@ -25,19 +25,19 @@ function wakesOf(nodes: number, hasFaults = () => false) {
 
 test('a small message wakes the followers that make a majority, and the next tick the others', (t) => {
   const { wakes, woken } = wakesOf(5);
-  for (const actor of [2, 3, 4, 5]) t.false(wakes.mayWait(append(100), actor), 'nobody is quick');
+  for (const actor of [2, 3, 4, 5]) t.false(wakes.deferWake(append(100), actor), 'nobody is quick');
   for (const actor of [4, 2, 3, 5]) wakes.recordResponse(actor);
 
-  const waiting = [2, 3, 4, 5].filter((actor) => wakes.mayWait(append(100), actor));
+  const waiting = [2, 3, 4, 5].filter((actor) => wakes.deferWake(append(100), actor));
 
   t.deepEqual(waiting, [3, 5]);
-  t.true(wakes.areDue);
+  t.true(wakes.hasPendingWakes);
   wakes.endTurn();
   t.deepEqual(woken, []);
   wakes.beginTick();
   wakes.endTurn();
   t.deepEqual(woken, [3, 5]);
-  t.false(wakes.areDue);
+  t.false(wakes.hasPendingWakes);
 });
 
 test('a write after a pause wakes the others when it is committed, and not before', (t) => {
@@ -46,7 +46,7 @@ test('a write after a pause wakes the others when it is committed, and not befor
 
   wakes.beginTick();
   raft.lastLogIndex = 1;
-  t.true(wakes.mayWait(append(100), 3));
+  t.true(wakes.deferWake(append(100), 3));
   wakes.endTurn();
   t.deepEqual(woken, []);
 
@@ -58,24 +58,24 @@ test('a write after a pause wakes the others when it is committed, and not befor
 test('if a majority is late at a tick, all followers are woken until some have responded', (t) => {
   const { wakes, raft } = wakesOf(3);
   wakes.recordResponse(2);
-  t.true(wakes.mayWait(heartbeat, 3));
+  t.true(wakes.deferWake(heartbeat, 3));
 
   raft.lastLogIndex = 1;
   wakes.beginTick();
   wakes.endTurn();
 
-  t.false(wakes.mayWait(heartbeat, 2));
-  t.false(wakes.mayWait(heartbeat, 3));
+  t.false(wakes.deferWake(heartbeat, 2));
+  t.false(wakes.deferWake(heartbeat, 3));
   wakes.recordResponse(3);
-  t.true(wakes.mayWait(heartbeat, 2));
+  t.true(wakes.deferWake(heartbeat, 2));
 });
 
 test('votes, snapshots and long entries wake everybody', (t) => {
   const { wakes } = wakesOf(3);
   wakes.recordResponse(2);
 
-  t.false(wakes.mayWait(append(100_000), 3));
-  t.false(wakes.mayWait({ kind: 'request-vote' } as OutboundMessage, 3));
+  t.false(wakes.deferWake(append(100_000), 3));
+  t.false(wakes.deferWake({ kind: 'request-vote' } as OutboundMessage, 3));
 });
 
 test('on a network with faults everybody is woken, so a distant follower hides no near one', (t) => {
@@ -83,9 +83,9 @@ test('on a network with faults everybody is woken, so a distant follower hides n
   const { wakes } = wakesOf(3, () => hasFaults);
   wakes.recordResponse(2);
 
-  t.false(wakes.mayWait(append(100), 3));
+  t.false(wakes.deferWake(append(100), 3));
   hasFaults = false;
-  t.true(wakes.mayWait(append(100), 3));
+  t.true(wakes.deferWake(append(100), 3));
 });
 
 test('if the quick follower stalls in a lone write, the next tick wakes the other', (t) => {
@@ -93,7 +93,7 @@ test('if the quick follower stalls in a lone write, the next tick wakes the othe
   wakes.recordResponse(2);
   wakes.beginTick();
   raft.lastLogIndex = 1;
-  wakes.mayWait(append(100), 3);
+  wakes.deferWake(append(100), 3);
   wakes.endTurn();
 
   wakes.beginTick();

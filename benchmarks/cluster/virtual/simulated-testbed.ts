@@ -11,7 +11,7 @@ import { RaftError } from '../../../src/base/errors.js';
 import { type Clock, nextTurn, sleep, systemClock } from '../../../src/base/time/clock.js';
 import { clientsInVirtualTime } from '../../../src/lab/load/clients.js';
 import { importWorkload } from '../../../src/lab/load/custom-workload.js';
-import { loadMachineMaker } from '../../../src/replica/node/machine-module.js';
+import { loadMachineFactory } from '../../../src/replica/node/machine-module.js';
 import type { Context } from '../../harness/benchmark.js';
 import type { Modules } from '../modules.js';
 import { heartbeatOf, type Point } from '../point.js';
@@ -29,7 +29,7 @@ export async function openSimulatedTestbed(
 ): Promise<Testbed> {
   const { urls } = context;
   const workload = urls.workload ? await importWorkload(urls.workload) : undefined;
-  const makeMachine = urls.machine ? await loadMachineMaker(urls.machine) : undefined;
+  const makeMachine = urls.machine ? await loadMachineFactory(urls.machine) : undefined;
   const userCode = workload && (await import('./user-code.js'));
   const world = new BenchWorld(point, context.seed, makeMachine);
   const clock = clockOf(world);

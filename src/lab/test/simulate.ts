@@ -11,7 +11,7 @@ import { callback, checkOption, invalidOption } from '../../base/options/options
 import { assertNodeJs } from '../../base/runtime/engine.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
 import { mainProcess } from '../../base/time/clock.js';
-import { loadMachineMaker } from '../../replica/node/machine-module.js';
+import { loadMachineFactory } from '../../replica/node/machine-module.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
 import { assertTimersAreVirtual } from './ambient/self-check.js';
@@ -102,7 +102,7 @@ async function machineChecksOf(settings: SimulateSettings): Promise<Map<string, 
   const urls = stateMachine === undefined ? machines : { ...machines, '': stateMachine };
   const checks = new Map<string, MachineCheck>();
   for (const [name, url] of Object.entries(urls)) {
-    const check = new MachineCheck(name, url, await loadMachineMaker(url));
+    const check = new MachineCheck(name, url, await loadMachineFactory(url));
     // Create one instance now, so that a broken module is not reported as the failure of a seed.
     check.make();
     checks.set(name, check);

@@ -28,7 +28,7 @@ const smallStateBytes = 2 ** 21;
  * every overwritten version of a key. Writes may add `bytes` to the history, plus the fraction
  * `share` of what the check has read.
  */
-const lead = { bytes: 2 ** 22, share: 1 / 8 } as const;
+const writeLead = { bytes: 2 ** 22, share: 1 / 8 } as const;
 
 /**
  * All nodes begin a check at the same entry. If each read its state as fast as the budget allows,
@@ -36,10 +36,10 @@ const lead = { bytes: 2 ** 22, share: 1 / 8 } as const;
  * reading evenly over this time, or over this many bytes of writes if they come sooner. The time is
  * at most half an interval, so that spreading never makes a node miss the next check.
  */
-const spread = { ms: 500, bytes: 0.875 * lead.bytes } as const;
+const spread = { ms: 500, bytes: 0.875 * writeLead.bytes } as const;
 
 /** A check in progress, which digests the state as of the entry at `index`. */
-interface Running {
+interface RunningCheck {
   readonly index: number;
   readonly work: Work<string | undefined>;
   readonly pieceBytes: number;
@@ -55,7 +55,7 @@ interface Running {
 export class DigestCheck {
   readonly #options: ReplicaOptions;
   readonly #pace: Pace;
-  #running: Running | undefined;
+  #running: RunningCheck | undefined;
   /** The number of the interval that the last applied entry belongs to. */
   #interval: number;
   /** The last term from which this node applied an entry while that term was still current. */
@@ -64,7 +64,7 @@ export class DigestCheck {
   constructor(options: ReplicaOptions, pace: Pace) {
     this.#pace = pace;
     this.#options = options;
-    this.#interval = this.#presentInterval();
+    this.#interval = this.#currentInterval();
   }
 
   get isRunning(): boolean {
@@ -80,13 +80,13 @@ export class DigestCheck {
   }
 
   /** Called after the entry at `index` was applied. Starts a check if that entry is due for one. */
-  applied(index: number): void {
+  handleApplied(index: number): void {
     const { machine, limits, bounds, members } = this.#options;
     if (limits.corruptionCheck === undefined) return;
     const before = this.#interval;
-    this.#interval = this.#presentInterval();
+    this.#interval = this.#currentInterval();
     const isFirst =
-      (this.#begunTerm === 0 || this.#interval === 0) && this.#beginsPresentTerm(index);
+      (this.#begunTerm === 0 || this.#interval === 0) && this.#beginsCurrentTerm(index);
     if (!isFirst && !this.#hasCrossed(before)) return;
     if ((this.isRunning && !isFirst) || index === 1 || members.all.length === 1) return;
     this.#running?.work.return(undefined);
@@ -96,7 +96,7 @@ export class DigestCheck {
     // Start with one piece of credit, so that the writes that were waiting for a new leader do not
     // rush the check.
     const doneBytes = this.#pace.earnedBytes + pieceBytes;
-    const writtenBytesMax = this.#writtenBytes + lead.bytes;
+    const writtenBytesMax = this.#writtenBytes + writeLead.bytes;
     const start = {
       ms: this.#pace.nowMs,
       written: this.#writtenBytes,
@@ -133,7 +133,7 @@ export class DigestCheck {
   }
 
   /** Whether the check is ahead of the even schedule that `spread` defines. */
-  #isAhead({ start, readBytes }: Running): boolean {
+  #isAhead({ start, readBytes }: RunningCheck): boolean {
     // A snapshot cancels the checksum of a custom state machine, so such a check has to finish
     // quickly.
     if (!this.#pace.isBusy || this.#options.machine.machines.size > 0) return false;
@@ -151,18 +151,18 @@ export class DigestCheck {
   }
 
   /** Reads one piece, and returns its length. */
-  #read(running: Running): number {
+  #read(running: RunningCheck): number {
     const { done, value: digest } = running.work.next();
     running.doneBytes += running.pieceBytes;
     running.readBytes += running.pieceBytes;
-    running.writtenBytesMax += lead.share * running.pieceBytes;
+    running.writtenBytesMax += writeLead.share * running.pieceBytes;
     this.#pace.spend(running.pieceBytes, costOf.digest);
     if (done) this.#running = undefined;
     if (digest !== undefined) this.#options.onDigest?.({ index: running.index, digest });
     return running.pieceBytes;
   }
 
-  #beginsPresentTerm(index: number): boolean {
+  #beginsCurrentTerm(index: number): boolean {
     const { storage, raft } = this.#options;
     const term = raft.currentTerm;
     if (term === this.#begunTerm || storage.log.termAt(index) !== term) return false;
@@ -185,7 +185,7 @@ export class DigestCheck {
    * Returns the number of the interval that the store's time is in. Entries from before the cluster
    * was last opened count as interval 0, so replaying them starts no checks.
    */
-  #presentInterval(): number {
+  #currentInterval(): number {
     const { machine, limits, clock } = this.#options;
     const { time } = machine;
     if (limits.corruptionCheck === undefined || time.run !== clock.run) return 0;

@@ -42,13 +42,15 @@ export class DigestTally {
     if (this.#digests.size > indexesMax) this.#digests.delete(Math.min(...this.#digests.keys()));
     const nodes = [...digests.keys()];
     const states = [...new Set(digests.values())];
-    const right = states.find((one) => hasQuorum(configuration, (id) => digests.get(id) === one));
-    if (right === undefined) {
+    const majorityDigest = states.find((one) =>
+      hasQuorum(configuration, (id) => digests.get(id) === one),
+    );
+    if (majorityDigest === undefined) {
       return { agreeing: [], outvoted: [], disputed: states.length > 1 ? nodes : [] };
     }
     return {
-      agreeing: nodes.filter((id) => digests.get(id) === right),
-      outvoted: nodes.filter((id) => digests.get(id) !== right),
+      agreeing: nodes.filter((id) => digests.get(id) === majorityDigest),
+      outvoted: nodes.filter((id) => digests.get(id) !== majorityDigest),
       disputed: [],
     };
   }

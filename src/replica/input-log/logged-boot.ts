@@ -30,7 +30,7 @@ export interface LoggedReplica extends BootedReplica {
  */
 export function bootWithInputLog(
   record: ReplicaRecord,
-  own: Incarnation,
+  resources: Incarnation,
   { directory, run }: InputLogDestination,
 ): LoggedReplica {
   const {
@@ -42,16 +42,16 @@ export function bootWithInputLog(
     tickMs,
     calendarOffsetMs: wallClockOffsetMs = 0,
   } = record;
-  const { incarnation, storage } = own;
+  const { incarnation, storage } = resources;
   const write = openInputLogFile(directory, inputLogName(self.id, incarnation));
   const inputLog = new InputLog(write, () => systemClock.nowMs());
-  const clients = [...own.clients];
+  const clients = [...resources.clients];
   const image = contentsOf(storage);
   const { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax } = storage.usage;
   const sizes = { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax };
-  const exchange = inputLog.exchange(own.exchange);
-  const booted = bootReplica(record, { ...own, clients, exchange });
-  const members = own.members.all.map(({ id, actor }) => ({ id, actor }));
+  const exchange = inputLog.exchange(resources.exchange);
+  const booted = bootReplica(record, { ...resources, clients, exchange });
+  const members = resources.members.all.map(({ id, actor }) => ({ id, actor }));
   const time = {
     tickMs,
     calendarOffsetMs: wallClockOffsetMs,

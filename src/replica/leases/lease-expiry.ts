@@ -60,7 +60,7 @@ export class LeaseExpiry {
    * The store time at which the last expiry batch was proposed. It covers all expiry times up to
    * then.
    */
-  #calledMs = Number.NEGATIVE_INFINITY;
+  #proposedThroughMs = Number.NEGATIVE_INFINITY;
   /** Reads wait until the store's time has reached this value. See `isLate`. */
   #awaitedMs = Number.NEGATIVE_INFINITY;
   /** Whether an owner may have exited since the owners were last checked. */
@@ -105,7 +105,7 @@ export class LeaseExpiry {
   }
 
   /** Whether any lease belongs to a peer that is not known to be alive. */
-  get hasDoubtfulPeers(): boolean {
+  get hasUnconfirmedPeers(): boolean {
     if (this.#options.peers === undefined) return false;
     for (const owner of this.#options.machine.leases.owners) {
       if (isPeerOwner(owner) && this.#stateOf(owner) !== ownerState.alive) return true;
@@ -130,11 +130,11 @@ export class LeaseExpiry {
     return this.#finish(bytes);
   }
 
-  clientCame(actor: ActorId, incarnation: number): void {
+  handleClientConnected(actor: ActorId, incarnation: number): void {
     this.#clients.set(actor, { incarnation, isOver: false });
   }
 
-  clientLeft(actor: ActorId): void {
+  handleClientDisconnected(actor: ActorId): void {
     const incarnation = this.#clients.get(actor)?.incarnation ?? 0;
     this.#clients.set(actor, { incarnation, isOver: true });
     this.#mayBeOrphaned = true;
@@ -163,7 +163,7 @@ export class LeaseExpiry {
     this.#released.clear();
     this.silent.forget();
     this.#awaitedMs = Number.NEGATIVE_INFINITY;
-    this.#calledMs = Number.NEGATIVE_INFINITY;
+    this.#proposedThroughMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Returns the number of ticks until the next expiry or owner check is due, or `Infinity`. */
@@ -172,7 +172,7 @@ export class LeaseExpiry {
     const silentTicks = Math.max(1, Math.ceil(this.silent.dueMs / this.#options.tickMs));
     const checkTicks = Math.min(this.#nextCheckTick - ticks, silentTicks);
     const { nextExpiryMs, time } = this.#options.machine;
-    if (nextExpiryMs <= this.#calledMs || this.isBehind) return checkTicks;
+    if (nextExpiryMs <= this.#proposedThroughMs || this.isBehind) return checkTicks;
     const { clock, tickMs } = this.#options;
     const endTicks = Math.ceil((nextExpiryMs - time.at(clock.tickedMs)) / tickMs);
     return Math.max(1, Math.min(endTicks, checkTicks));
@@ -191,8 +191,8 @@ export class LeaseExpiry {
       return isFirst ? this.#batchOf(op.leave, []) : undefined;
     }
     const nowMs = nextExpiryMs === Infinity ? 0 : time.at(this.timeMs);
-    const isOver = nextExpiryMs > this.#calledMs && nextExpiryMs <= nowMs;
-    if (isOver) this.#calledMs = nowMs;
+    const isOver = nextExpiryMs > this.#proposedThroughMs && nextExpiryMs <= nowMs;
+    if (isOver) this.#proposedThroughMs = nowMs;
     if (isOver && nextExpiryMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;
     const orphans = this.#mustCheckOwners(ticks) ? this.#orphans(ticks) : undefined;
     if (!isOver && !orphans?.length) return undefined;

@@ -51,7 +51,7 @@ export class PeerOwners {
   }
 
   /** Clears the cache when the gateway has started, because it knows nothing of earlier queries. */
-  forget(): void {
+  clear(): void {
     this.#known.clear();
   }
 }

@@ -19,7 +19,7 @@ export interface ClosingNode {
 }
 
 /** The options for the final snapshot. */
-export interface ClosingOrder {
+export interface ClosingSaveOptions {
   /**
    * The log index that the node should apply before it saves. Default: it does not wait for any
    * entry.
@@ -40,16 +40,16 @@ const stallMs = { must: 3_000, should: 100 } as const;
 const pollIntervalMs = 5;
 
 /** Saves a snapshot if the checkpoint policy considers it worthwhile and there is enough time. */
-export async function saveAtClose(node: ClosingNode, order: ClosingOrder): Promise<void> {
+export async function saveAtClose(node: ClosingNode, options: ClosingSaveOptions): Promise<void> {
   const { replica } = node;
-  const { index = 0, limitMs = Number.POSITIVE_INFINITY } = order;
-  const must = order.limitMs === undefined;
+  const { index = 0, limitMs = Number.POSITIVE_INFINITY } = options;
+  const isMandatory = options.limitMs === undefined;
   const limit = new SavingLimit(systemClock.nowMs(), limitMs);
-  if (must || replica.closingShare !== undefined) {
-    await waitForEntry(node, index, must ? stallMs.must : stallMs.should);
+  if (isMandatory || replica.closingProgress !== undefined) {
+    await waitForEntry(node, index, isMandatory ? stallMs.must : stallMs.should);
   }
   while (!node.hasEnded()) {
-    const share = replica.closingShare;
+    const share = replica.closingProgress;
     if (share === undefined || !limit.allows({ nowMs: systemClock.nowMs(), share })) return;
     replica.prepareClose();
     // Let the node's loop run between pieces, so that it stays responsive to the other nodes.

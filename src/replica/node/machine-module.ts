@@ -33,14 +33,14 @@ export const machineMethods = ['apply', 'query', 'snapshot', 'restore'] as const
  */
 export async function loadMachine(url: string): Promise<Machine> {
   if (isAbsentMachine(url)) return absentMachineOf(url);
-  return (await loadMachineMaker(url))();
+  return (await loadMachineFactory(url))();
 }
 
 /**
  * Imports the module once, and returns a function that creates any number of state machines. Both
  * steps fail in the same way as `loadMachine`.
  */
-export async function loadMachineMaker(url: string): Promise<() => Machine> {
+export async function loadMachineFactory(url: string): Promise<() => Machine> {
   const factory = await factoryOf(url);
   return () => checkMachine(url, make(url, factory));
 }
@@ -52,8 +52,9 @@ export async function loadMachineMaker(url: string): Promise<() => Machine> {
 export function checkMachine(url: string, made: unknown): Machine {
   if (discardIfPromise(made)) throw failed(`In ${url}, ${mustBeSynchronous('createStateMachine')}`);
   const machine = made as Partial<Machine> | null | undefined;
-  const lacking = machineMethods.find((method) => typeof machine?.[method] !== 'function');
-  if (lacking !== undefined) throw failed(`the machine of ${url} has no method ${lacking}`);
+  const missingMethod = machineMethods.find((method) => typeof machine?.[method] !== 'function');
+  if (missingMethod !== undefined)
+    throw failed(`the machine of ${url} has no method ${missingMethod}`);
   const asynchronous = machineMethods.find((method) => isAsyncFunction(machine?.[method]));
   if (asynchronous !== undefined) {
     throw failed(`In ${url}, ${mustBeSynchronous(asynchronous, "is declared 'async'")}`);

@@ -16,7 +16,7 @@ import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { LogTail } from '../log-tail.js';
 import type { ChangeCondition, ChangeResult, LeaderView } from '../membership/leader-changes.js';
 import type { ExportOptions, ExportPart } from '../snapshots/export-stream.js';
-import type { ClosingOrder } from './closing-save.js';
+import type { ClosingSaveOptions } from './closing-save.js';
 import type { ReportQuery, Reports } from './node-reports.js';
 import type { TurnReport } from './turn-meter.js';
 
@@ -62,7 +62,7 @@ export interface NodeCalls {
    */
   seal(): number | undefined;
   /** Saves a snapshot, if that is worthwhile, because the cluster is about to close. */
-  saveAtClose(order: ClosingOrder): Promise<void>;
+  saveAtClose(order: ClosingSaveOptions): Promise<void>;
   /**
    * Reports that all members have stored the log up to `index`, so the node can shrink its files on
    * close.

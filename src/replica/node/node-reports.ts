@@ -47,7 +47,7 @@ export interface ReportQuery {
 }
 
 /** The parts of a node that reports are built from. */
-export interface Reporter {
+export interface ReportSources {
   readonly machine: StateMachine;
   readonly replica: Replica;
   readonly raft: Raft;
@@ -67,7 +67,7 @@ const headBytes = 1_536;
  * during long scans, so that the node can keep running.
  */
 export function* reportOf(
-  { machine, replica, raft, msUntil, latency, bytesMax }: Reporter,
+  { machine, replica, raft, msUntil, latency, bytesMax }: ReportSources,
   name: keyof Reports,
   { prefix = '', from = '', deeper = '' }: ReportQuery,
 ): Work<Reports[keyof Reports]> {

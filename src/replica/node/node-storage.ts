@@ -60,13 +60,13 @@ export interface OpenedStorage {
 }
 
 /**
- * Opens the storage. `inTurn` must schedule a callback for the node's next loop iteration, and is
+ * Opens the storage. `scheduleInTurn` must schedule a callback for the node's next loop iteration, and is
  * used when queued disk operations finish.
  */
 export function openNodeStorage(
   { storage, isShared }: StorageRecord,
   machines: MachineNames,
-  inTurn: (work: () => void) => void,
+  scheduleInTurn: (work: () => void) => void,
 ): OpenedStorage {
   switch (storage.kind) {
     case 'memory':
@@ -87,7 +87,7 @@ export function openNodeStorage(
         removal: new GradualRemoval(),
         whenDone: (done) => {
           if (queue === undefined) done(fence?.loss);
-          else queue.whenDone((error) => inTurn(() => done(error ?? fence?.loss)));
+          else queue.whenDone((error) => scheduleInTurn(() => done(error ?? fence?.loss)));
         },
       });
       return { storage: opened, disk, queue };

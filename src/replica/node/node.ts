@@ -48,7 +48,7 @@ import type { ChangeCondition } from '../membership/leader-changes.js';
 import { costOf } from '../snapshots/pace.js';
 import type { OnceNotice, UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
-import { type ClosingOrder, saveAtClose } from './closing-save.js';
+import { type ClosingSaveOptions, saveAtClose } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
 import { handleCall, type NodeCalls } from './node-calls.js';
 import { NodeExports } from './node-exports.js';
@@ -61,7 +61,7 @@ import {
 } from './node-storage.js';
 import { FailedNode, packFailure, type StorageNotice } from './refused-node.js';
 import { RevisionTimeline } from './revision-timeline.js';
-import { filesFreed, stoppingMsMax } from './saving-limit.js';
+import { stoppingMsMax, waitForFilesFreed } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter } from './turn-meter.js';
 import { WriteLatency } from './write-latency.js';
@@ -180,8 +180,8 @@ class Node implements Behavior {
   readonly #context: ActorContext<NodeRecord>;
   readonly #names: MachineNames;
   readonly #booted: LoggedReplica;
-  readonly #board: GaugeBoard;
-  readonly #size: SizeBoard;
+  readonly #gaugeBoard: GaugeBoard;
+  readonly #sizeBoard: SizeBoard;
   readonly #time: Timekeeper;
   readonly #timeline: RevisionTimeline | undefined;
   readonly #opened: OpenedStorage;
@@ -190,7 +190,7 @@ class Node implements Behavior {
    * Callbacks to run at the start of the next loop iteration, such as completions of disk
    * operations.
    */
-  readonly #late: (() => void)[] = [];
+  readonly #pendingCallbacks: (() => void)[] = [];
   readonly #latency = new WriteLatency();
   #isAbandoned = false;
   #meter: TurnMeter | undefined;
@@ -204,7 +204,7 @@ class Node implements Behavior {
     this.#timeline = timeline && new RevisionTimeline(timeline);
     this.#names = Object.fromEntries(Array.from(machines, ([at, { name }]) => [at, name ?? '']));
     const opened = openNodeStorage(context.data, this.#names, (work) => {
-      this.#late.push(work);
+      this.#pendingCallbacks.push(work);
       context.wake();
     });
     this.#opened = opened;
@@ -215,10 +215,10 @@ class Node implements Behavior {
       opened.storage.abandon?.();
       throw error;
     }
-    this.#board = new GaugeBoard(gauges, members);
-    this.#size = new SizeBoard(context.data.storeSize);
+    this.#gaugeBoard = new GaugeBoard(gauges, members);
+    this.#sizeBoard = new SizeBoard(context.data.storeSize);
     // Overwrite the gauges of the previous incarnation, which may still show it as the leader.
-    this.#board.write(this.#booted.replica.gauges);
+    this.#gaugeBoard.write(this.#booted.replica.gauges);
     const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
     this.#exports = new NodeExports(context, replica);
@@ -257,7 +257,7 @@ class Node implements Behavior {
     } catch (error) {
       // A control call may have hit a storage failure. Only `turn` can take the node out of
       // service, so rethrow the error there.
-      this.#late.push(() => {
+      this.#pendingCallbacks.push(() => {
         throw error;
       });
       return 0;
@@ -266,19 +266,20 @@ class Node implements Behavior {
 
   #workMetered(meter: TurnMeter): boolean {
     const { saves } = this.#booted.replica;
-    const { isSaving: wasSaving, begun } = saves;
+    const { isSaving: wasSaving, startedCount } = saves;
     meter.begin();
     const beganMs = systemClock.nowMs();
     const hasMore = this.#work();
-    meter.record(systemClock.nowMs() - beganMs, wasSaving || saves.begun > begun);
+    meter.record(systemClock.nowMs() - beganMs, wasSaving || saves.startedCount > startedCount);
     return hasMore;
   }
 
   #work(): boolean {
     const { mailbox, messenger } = this.#context;
-    const beganMs = this.#latency.isOn ? systemClock.nowMs() : undefined;
+    const beganMs = this.#latency.isMeasuring ? systemClock.nowMs() : undefined;
     messenger.flush();
-    if (this.#late.length > 0) for (const work of this.#late.splice(0)) work();
+    if (this.#pendingCallbacks.length > 0)
+      for (const work of this.#pendingCallbacks.splice(0)) work();
     const time = this.#time.turn(this.#drain);
     mailbox.release();
     this.#booted.inputLog?.turn(time, this.#booted);
@@ -289,8 +290,8 @@ class Node implements Behavior {
 
   #publishGauges(): Gauges {
     const { gauges } = this.#booted.replica;
-    this.#board.write(gauges);
-    if (gauges.role === 'leader') this.#size.write(gauges);
+    this.#gaugeBoard.write(gauges);
+    if (gauges.role === 'leader') this.#sizeBoard.write(gauges);
     return gauges;
   }
 
@@ -345,7 +346,7 @@ class Node implements Behavior {
       replica.seal();
       return raft.lastLogIndex;
     },
-    saveAtClose: (order: ClosingOrder) => this.#save(order),
+    saveAtClose: (options: ClosingSaveOptions) => this.#save(options),
     shrinkAtClose: (index: number) => this.#booted.replica.shrinkAtClose(index),
     failDisk: (faults: DiskFaults) => {
       if (this.#opened.disk === undefined) return false;
@@ -398,7 +399,7 @@ class Node implements Behavior {
       this.#booted.replica.close();
       this.#booted.inputLog?.end();
       await this.#opened.queue?.flush();
-      await filesFreed();
+      await waitForFilesFreed();
     } catch (error) {
       if (this.#isAbandoned) return;
       // Files may have been removed since the last write. Report the failure so that it is not
@@ -441,7 +442,7 @@ class Node implements Behavior {
     await this.#inPieces(paced).finally(() => this.#context.wake());
   }
 
-  async #save(order: ClosingOrder): Promise<void> {
+  async #save(options: ClosingSaveOptions): Promise<void> {
     const node = {
       replica: this.#booted.replica,
       hasEnded: () => this.#isAbandoned || this.#failed !== undefined,
@@ -449,7 +450,7 @@ class Node implements Behavior {
       wake: () => this.#context.wake(),
     };
     try {
-      await saveAtClose(node, order);
+      await saveAtClose(node, options);
     } catch (error) {
       // A failed snapshot loses no data, because the log still contains all entries.
       if (!isPermanentFailure(error)) throw error;
@@ -493,7 +494,7 @@ class Node implements Behavior {
       clients,
       onLeadership: (leadership) =>
         this.#notifySupervisor({ kind: 'leadership', nodeId, ...leadership }),
-      onMembership: (membership) => this.#report(membership),
+      onMembership: (membership) => this.#reportMembership(membership),
       onWarning: (notice) => this.#notifySupervisor(notice),
       onDigest: (report) => this.#notifySupervisor({ kind: 'digest', nodeId, ...report }),
       onUnversioned: (slot) => this.#notifySupervisor({ kind: 'unversioned', slot }),
@@ -506,7 +507,7 @@ class Node implements Behavior {
     return recordTo ? bootWithInputLog(data, own, recordTo) : bootReplica(data, own);
   }
 
-  #report(membership: RaftMembership): void {
+  #reportMembership(membership: RaftMembership): void {
     const { currentTerm: term } = this.#booted.raft;
     this.#notifySupervisor({ kind: 'membership', term, ...membership });
   }

@@ -1,7 +1,7 @@
 /**
  * The time limits for a node's shutdown: how long it may spend on its final snapshot
  * (`SavingLimit`), and how long it waits for the files that it has deleted to be closed
- * (`filesFreed`).
+ * (`waitForFilesFreed`).
  */
 import { backgroundCloses, closeWaitingDescriptors } from '../../base/system/background-close.js';
 import { systemClock } from '../../base/time/clock.js';
@@ -32,7 +32,7 @@ const poolWaitMs = { before: 100, after: 400 } as const;
  * Waits until this thread's deleted files are closed. If the thread pool is busy, closes them
  * synchronously, which can take longer than `poolWaitMs`.
  */
-export async function filesFreed(): Promise<void> {
+export async function waitForFilesFreed(): Promise<void> {
   await waitForCloses(poolWaitMs.before);
   closeWaitingDescriptors();
   await waitForCloses(poolWaitMs.after);
@@ -54,7 +54,7 @@ async function waitForCloses(timeoutMs: number): Promise<void> {
 export class SavingLimit {
   readonly #beganMs: number;
   readonly #limitMs: number;
-  #share: number | undefined;
+  #lastProgress: number | undefined;
   /** The total progress so far, where 1 is a whole snapshot. It may span more than one snapshot. */
   #saved = 0;
 
@@ -63,10 +63,10 @@ export class SavingLimit {
     this.#limitMs = limitMs;
   }
 
-  /** Whether to continue a snapshot whose progress is `share`, from 0 to 1. */
+  /** Whether to continue a snapshot whose progress is `lastProgress`, from 0 to 1. */
   allows({ nowMs, share }: { readonly nowMs: number; readonly share: number }): boolean {
-    this.#saved += Math.max(0, share - (this.#share ?? share));
-    this.#share = share;
+    this.#saved += Math.max(0, share - (this.#lastProgress ?? share));
+    this.#lastProgress = share;
     const elapsedMs = nowMs - this.#beganMs;
     const leftMs = elapsedMs < trialMs || share === 1 ? 0 : (elapsedMs * (1 - share)) / this.#saved;
     return elapsedMs + leftMs <= this.#limitMs;

@@ -57,8 +57,8 @@ const resolutionMs = 1;
  * if the cluster is idle.
  */
 export class TurnMeter {
-  readonly #saving = new Times();
-  readonly #otherwise = new Times();
+  readonly #saving = new PhaseTimes();
+  readonly #otherwise = new PhaseTimes();
   readonly #cpuWait = new CpuWait();
   #waitedBeforeMs: number | undefined;
   #saved: Save[] = [];
@@ -123,7 +123,7 @@ export class TurnMeter {
 
 const none: LongTurns = { longestMs: 0, longTurns: 0 };
 
-class Times {
+class PhaseTimes {
   readonly #delayMicros = nodePerfHooks().createHistogram();
   #turns = 0;
   #all = none;

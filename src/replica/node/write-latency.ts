@@ -24,18 +24,18 @@ export class WriteLatency {
    * For each iteration whose entries are not applied yet: the last index that it appended, and its
    * start time.
    */
-  #open: { readonly index: number; readonly beganMs: number }[] = [];
+  #inFlight: { readonly index: number; readonly beganMs: number }[] = [];
   readonly #samples: { readonly endedMs: number; readonly tookMs: number }[] = [];
   #count = 0;
   #before: Gauges | undefined;
   #requestedMs = Number.NEGATIVE_INFINITY;
 
   /** Whether measuring is active, in which case the node must call `recordTurn` after each iteration. */
-  isOn = false;
+  isMeasuring = false;
 
   /** Returns the recent percentiles. The first call starts the measurement. */
   take(nowMs: number): Latency {
-    this.isOn = true;
+    this.isMeasuring = true;
     this.#requestedMs = nowMs;
     const recent = this.#samples.filter(({ endedMs }) => endedMs > nowMs - windowMs);
     const sorted = recent.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
@@ -46,16 +46,20 @@ export class WriteLatency {
   /** Records a finished loop iteration, given the node's gauges at its end. */
   recordTurn(gauges: Gauges, { beganMs, endedMs }: Record<'beganMs' | 'endedMs', number>): void {
     const before = this.#before;
-    this.isOn = endedMs - this.#requestedMs < idleMsMax;
-    this.#before = this.isOn && gauges.role === 'leader' ? gauges : undefined;
-    if (this.#before === undefined) this.#open = [];
+    this.isMeasuring = endedMs - this.#requestedMs < idleMsMax;
+    this.#before = this.isMeasuring && gauges.role === 'leader' ? gauges : undefined;
+    if (this.#before === undefined) this.#inFlight = [];
     if (this.#before === undefined || before === undefined) return;
     const { lastLogIndex: index, lastApplied } = gauges;
-    if (index > before.lastLogIndex) this.#open.push({ index, beganMs });
+    if (index > before.lastLogIndex) this.#inFlight.push({ index, beganMs });
     // Ignore entries that the leader writes itself, such as those that expire keys.
     const isOfClient = gauges.writesServed !== before.writesServed;
-    for (let first = this.#open[0]; first && first.index <= lastApplied; first = this.#open[0]) {
-      this.#open.shift();
+    for (
+      let first = this.#inFlight[0];
+      first && first.index <= lastApplied;
+      first = this.#inFlight[0]
+    ) {
+      this.#inFlight.shift();
       if (!isOfClient) continue;
       this.#samples[this.#count % samplesMax] = { endedMs, tookMs: endedMs - first.beganMs };
       this.#count += 1;

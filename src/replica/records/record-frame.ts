@@ -156,8 +156,8 @@ function encoded(message: Message): BareFrame {
   return frame;
 }
 
-function numberOf(fields: RecordFields, name: string, otherwise?: number): number {
-  const value = Object.hasOwn(fields, name) ? fields[name] : otherwise;
+function numberOf(fields: RecordFields, name: string, fallback?: number): number {
+  const value = Object.hasOwn(fields, name) ? fields[name] : fallback;
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
   throw invalid(name, value, 'a whole number');
 }

@@ -1,6 +1,6 @@
 /**
  * The rules for when a node takes a checkpoint, which means saving a snapshot of its state so that
- * its log can be trimmed. The functions are pure: `checkpoint.ts` collects the `CheckpointFacts`
+ * its log can be trimmed. The functions are pure: `checkpoint.ts` collects the `CheckpointInputs`
  * and acts on the result.
  *
  * A checkpoint is due mainly when the log has grown long relative to the state or to the log's
@@ -10,7 +10,7 @@
  */
 import type { LogAmount } from './pace.js';
 
-export interface CheckpointFacts {
+export interface CheckpointInputs {
   /** The entries, bytes and commands that were applied since the last snapshot. */
   readonly unsaved: LogAmount & { readonly commands: number };
   /**
@@ -33,7 +33,7 @@ export interface CheckpointFacts {
   /** The highest value of `nextBytes` since the last attempt began. */
   readonly peakBytes: number;
   /** The ticks since the last checkpoint attempt finished. */
-  readonly restedTicks: number;
+  readonly ticksSinceCheckpoint: number;
   /**
    * Present if the last attempt ran out of space. `isChanged` is true if entries were applied since
    * it began.
@@ -56,11 +56,11 @@ export interface CheckpointFacts {
    * Absent for in-memory storage. The fields are computed on access, and most ticks need none of
    * them.
    */
-  readonly disk: DiskFacts | undefined;
+  readonly disk: DiskInputs | undefined;
 }
 
 /** The disk figures that the policy uses. `DiskUsage` documents them. */
-interface DiskFacts {
+interface DiskInputs {
   readonly isScarce: boolean;
   readonly freeBytes: number;
   readonly replacedBytes: number;
@@ -113,40 +113,40 @@ const closedSlackBytes = 2 * mebi;
  * At shutdown, unsaved log or wasted disk space below this fraction of the state is not worth the
  * wait.
  */
-const closingShare = 1 / 16;
+const closingFraction = 1 / 16;
 
 /** Whether a running node should start a checkpoint now. */
-export function isCheckpointDue(facts: CheckpointFacts): boolean {
-  const { failure, disk, restedTicks, nextBytes } = facts;
+export function isCheckpointDue(facts: CheckpointInputs): boolean {
+  const { failure, disk, ticksSinceCheckpoint, nextBytes } = facts;
   if (failure !== undefined) {
     // Retry only if the result could differ. Disk space may be freed externally, but in memory only
     // a smaller state helps.
     const mayWork = failure.isChanged || disk !== undefined;
-    if (!mayWork || restedTicks < pauseTicks.failure) return false;
+    if (!mayWork || ticksSinceCheckpoint < pauseTicks.failure) return false;
   }
   if (facts.isPartialDue || isLogLong(facts)) return true;
   // A large state is measured less often: the pause is one tick per MiB, up to
   // `pauseTicks.measure`.
-  if (facts.mustMeasure && restedTicks >= Math.min(pauseTicks.measure, nextBytes / mebi)) {
+  if (facts.mustMeasure && ticksSinceCheckpoint >= Math.min(pauseTicks.measure, nextBytes / mebi)) {
     return true;
   }
-  if (disk === undefined || restedTicks < pauseTicks.relief) return false;
+  if (disk === undefined || ticksSinceCheckpoint < pauseTicks.relief) return false;
   const hasShrunk = facts.peakBytes > 4 * nextBytes + shrunkBytesMin;
   // On a nearly full disk, the files that a snapshot would replace must not exceed the free space.
   const isWasting = disk.isScarce && disk.replacedBytes > disk.freeBytes;
-  return (facts.isShortOfDisk || hasShrunk || isWasting) && wouldRelieve(facts);
+  return (facts.isShortOfDisk || hasShrunk || isWasting) && wouldFreeSpace(facts);
 }
 
 /**
  * Whether a snapshot would free enough disk space, by being smaller than the files that it
  * replaces.
  */
-export function wouldRelieve({
+export function wouldFreeSpace({
   disk,
   isShortOfDisk,
   unsaved,
   nextBytes,
-}: CheckpointFacts): boolean {
+}: CheckpointInputs): boolean {
   if (disk === undefined || unsaved.entries === 0) return false;
   const gainMin = Math.max(reliefBytesMin, isShortOfDisk ? nextBytes / 16 : nextBytes);
   return disk.replacedBytes - nextBytes >= gainMin;
@@ -157,14 +157,14 @@ export function wouldRelieve({
  * files small. With `isSealed`, any unsaved data is reason enough, because the next start may run a
  * state machine version that cannot replay the log.
  */
-export function isWorthSavingAtClose(facts: CheckpointFacts, isSealed: boolean): boolean {
+export function isWorthSavingAtClose(facts: CheckpointInputs, isSealed: boolean): boolean {
   const { unsaved, nextBytes, disk, failure } = facts;
   if (unsaved.entries === 0 || failure?.isChanged === false) return false;
-  const bytesMin = isSealed ? 1 : Math.max(closingBytesMin, closingShare * nextBytes);
+  const bytesMin = isSealed ? 1 : Math.max(closingBytesMin, closingFraction * nextBytes);
   if (unsaved.bytes >= bytesMin) return true;
   if (disk === undefined) return false;
-  const isWasting = disk.neededBytes > (1 + closingShare) * nextBytes + closedSlackBytes;
-  return isWasting || (facts.isShortOfDisk && wouldRelieve(facts));
+  const isWasting = disk.neededBytes > (1 + closingFraction) * nextBytes + closedSlackBytes;
+  return isWasting || (facts.isShortOfDisk && wouldFreeSpace(facts));
 }
 
 /**
@@ -173,7 +173,7 @@ export function isWorthSavingAtClose(facts: CheckpointFacts, isSealed: boolean):
  * constant. A log that is filling up cannot wait, though: once it is full, no more entries are
  * applied, so no checkpoint would become due.
  */
-function isLogLong(facts: CheckpointFacts): boolean {
+function isLogLong(facts: CheckpointInputs): boolean {
   const { unsaved, capacity } = facts;
   if (facts.isCrowded) {
     return unsaved.bytes >= capacity.bytes / 8 || unsaved.entries >= capacity.entries / 8;
@@ -188,7 +188,7 @@ function isLogLong(facts: CheckpointFacts): boolean {
  * Returns the ticks until the log warrants a snapshot if nothing more is written. May be
  * `Infinity`.
  */
-export function ticksUntilLogSave(facts: CheckpointFacts): number {
+export function ticksUntilLogSave(facts: CheckpointInputs): number {
   const { unsaved, capacity, checkpointBytes, lastBytes } = facts;
   if (unsaved.entries >= capacity.entries / 4) return 0;
   if (unsaved.bytes >= Math.max(checkpointBytes, capacity.bytes / 4)) return 0;
@@ -201,11 +201,11 @@ export function ticksUntilLogSave(facts: CheckpointFacts): number {
  * snapshots would then take a large share of the disk's time, and each would be outdated almost
  * immediately. They are postponed only if the disk has plenty of space for the longer log.
  */
-function postponedTicks(facts: CheckpointFacts): number {
-  const { mayPostpone, unsaved, capacity, restedTicks, disk } = facts;
+function postponedTicks(facts: CheckpointInputs): number {
+  const { mayPostpone, unsaved, capacity, ticksSinceCheckpoint, disk } = facts;
   if (!mayPostpone || disk === undefined || unsaved.bytes < burstBytesMin) return 0;
   if (disk.isScarce || disk.freeBytes < 4 * capacity.bytes) return 0;
-  return Math.max(0, pauseTicks.burst - restedTicks);
+  return Math.max(0, pauseTicks.burst - ticksSinceCheckpoint);
 }
 
 /**
@@ -216,8 +216,8 @@ function postponedTicks(facts: CheckpointFacts): number {
  * immediately, because each of them cost a sync too. Commands in large batches are cheap, so they
  * wait for `pauseTicks.replay`.
  */
-function ticksUntilReplaySave(facts: CheckpointFacts): number {
-  const { unsaved, lastBytes, nextBytes, restedTicks, disk } = facts;
+function ticksUntilReplaySave(facts: CheckpointInputs): number {
+  const { unsaved, lastBytes, nextBytes, ticksSinceCheckpoint, disk } = facts;
   // `nextBytes` excludes client sessions, whose size is known only from the last snapshot.
   const stateBytes = Math.max(nextBytes, lastBytes - changesBytes);
   if (!facts.boundsReplay || stateBytes >= largeStateBytes) return Number.POSITIVE_INFINITY;
@@ -226,5 +226,5 @@ function ticksUntilReplaySave(facts: CheckpointFacts): number {
   const replayCost = entriesCost + unsaved.commands + workOf.logByte * unsaved.bytes;
   if (replayCost < saveCost) return Number.POSITIVE_INFINITY;
   if (disk !== undefined && entriesCost >= saveCost) return 0;
-  return Math.max(0, pauseTicks.replay - restedTicks);
+  return Math.max(0, pauseTicks.replay - ticksSinceCheckpoint);
 }

@@ -16,13 +16,13 @@ import type { SnapshotName } from '../../storage/storage.js';
 import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
 import {
-  type CheckpointFacts,
+  type CheckpointInputs,
   changesBytes,
   isCheckpointDue,
   isWorthSavingAtClose,
   pauseTicks,
   ticksUntilLogSave,
-  wouldRelieve,
+  wouldFreeSpace,
 } from './checkpoint-policy.js';
 import type { ExportStream } from './export-stream.js';
 import type { LogSpace } from './log-space.js';
@@ -53,7 +53,7 @@ export class Checkpoint {
   /** Whether `step` may have something to do. */
   hasWork = true;
   /** The number of snapshots started. A small one starts and finishes within one loop iteration. */
-  begun = 0;
+  startedCount = 0;
   readonly #parts: CheckpointParts;
   readonly #partials: PartialCheckpoints;
   /** The entries, commands and bytes that were applied since the last snapshot. */
@@ -65,7 +65,7 @@ export class Checkpoint {
    */
   #doneBytes = 0;
   /** The exports that have not started yet. */
-  #jobs: ExportStream[] = [];
+  #queuedExports: ExportStream[] = [];
   /** When the last checkpoint attempt finished. `#hasFailed` is true if it ran out of space. */
   #endedAtTick = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
@@ -98,9 +98,9 @@ export class Checkpoint {
   get dueTicks(): number {
     // The files that a checkpoint replaced are deleted at a tick, and another checkpoint may free
     // more.
-    const reliefTicks = pauseTicks.relief - this.#restedTicks;
+    const reliefTicks = pauseTicks.relief - this.#ticksSinceCheckpoint;
     if (reliefTicks > 0 && this.#parts.storage.disk !== undefined) return reliefTicks;
-    return ticksUntilLogSave(this.#facts) || Number.POSITIVE_INFINITY;
+    return ticksUntilLogSave(this.#policyInputs) || Number.POSITIVE_INFINITY;
   }
 
   /** Whether the state is being saved or exported. */
@@ -120,14 +120,14 @@ export class Checkpoint {
    * Whether the snapshot is behind and cannot catch up, because it is waiting for an export's
    * reader.
    */
-  get isHeld(): boolean {
-    return this.isBehind && this.#writer?.isHeld === true;
+  get isWaitingForReader(): boolean {
+    return this.isBehind && this.#writer?.isWaitingForReader === true;
   }
 
   /** Whether a checkpoint is freeing disk space, or is about to. */
-  get isRelieving(): boolean {
+  get isFreeingSpace(): boolean {
     if (this.#parts.storage.disk?.isFreeing || this.#writer?.isCheckpoint) return true;
-    return !this.#hasFailed && this.#isWanted(wouldRelieve);
+    return !this.#hasFailed && this.#isWanted(wouldFreeSpace);
   }
 
   /**
@@ -135,7 +135,7 @@ export class Checkpoint {
    * their size. That is the case when the commands since the last snapshot may have filled the
    * store, or emptied a full one. Returns true until that snapshot begins.
    */
-  measure(storeBytesMax: number): boolean {
+  requestMeasurement(storeBytesMax: number): boolean {
     const { machine } = this.#parts;
     this.#peakBytes = Math.max(this.#peakBytes, this.snapshotBytes);
     const bytesLeft = storeBytesMax - machine.byteLength;
@@ -158,15 +158,15 @@ export class Checkpoint {
    */
   tick(): void {
     this.hasWork = true;
-    this.#parts.space.trim(this.isShortOfDisk && this.#restedTicks >= pauseTicks.relief);
+    this.#parts.space.trim(this.isShortOfDisk && this.#ticksSinceCheckpoint >= pauseTicks.relief);
   }
 
   /**
    * Abandons the snapshot in progress and resets the counters, because a snapshot from the leader
    * has replaced the state.
    */
-  forget(): void {
-    this.#writer?.giveUp();
+  reset(): void {
+    this.#writer?.abandon();
     this.#writer = undefined;
     this.#partials.replace(undefined);
     this.#partials.recordStart();
@@ -176,16 +176,16 @@ export class Checkpoint {
   /** Queues an export. It starts once `minIndex` is applied. */
   queueExport(job: ExportStream): void {
     if (this.#parts.limits.isIncomplete) job.fail(machineIsAbsent());
-    else this.#jobs.push(job);
+    else this.#queuedExports.push(job);
     this.hasWork = true;
   }
 
-  /** Fails the queued and running exports that `isMeant` selects, or all of them by default. */
-  cancelExports(reason: Error, isMeant: (job: ExportStream) => boolean = () => true): void {
-    for (const job of [...this.#jobs, ...(this.#writer?.jobs ?? [])]) {
-      if (isMeant(job)) job.fail(reason);
+  /** Fails the queued and running exports that `matches` selects, or all of them by default. */
+  cancelExports(reason: Error, matches: (job: ExportStream) => boolean = () => true): void {
+    for (const job of [...this.#queuedExports, ...(this.#writer?.jobs ?? [])]) {
+      if (matches(job)) job.fail(reason);
     }
-    this.#jobs = this.#jobs.filter((job) => !isMeant(job));
+    this.#queuedExports = this.#queuedExports.filter((job) => !matches(job));
   }
 
   /**
@@ -205,11 +205,13 @@ export class Checkpoint {
       else if (this.#isExportDue(lastApplied)) this.#begin(lastApplied, 'export');
     }
     const writer = this.#writer;
-    this.hasWork = writer !== undefined || this.#jobs.length > 0;
-    if (writer === undefined || writer.isHeld) return false;
+    this.hasWork = writer !== undefined || this.#queuedExports.length > 0;
+    if (writer === undefined || writer.isWaitingForReader) return false;
     // An export pauses for slow readers only while no other snapshot is waiting to start.
     const mayPause =
-      writer.isAhead && !this.#isExportDue(lastApplied) && !this.#isWanted(isCheckpointDue);
+      writer.hasOnlyBackloggedExports &&
+      !this.#isExportDue(lastApplied) &&
+      !this.#isWanted(isCheckpointDue);
     const owedBytes = Math.min(this.#owedBytes, pace.turnBytesMax);
     const wanted = Math.max(owedBytes, mayPause ? 0 : pace.turnBytes);
     if (wanted <= 0) return false;
@@ -218,7 +220,7 @@ export class Checkpoint {
   }
 
   /** The progress of `stepBeforeClose`, from 0 to 1, or `undefined` if it has nothing to do. */
-  get closingShare(): number | undefined {
+  get closingProgress(): number | undefined {
     const isWanted = this.#writer?.isCheckpoint || this.#isWorthSavingAtClose;
     return isWanted ? Math.min(1, this.savedBytes / this.snapshotBytes) : undefined;
   }
@@ -241,7 +243,7 @@ export class Checkpoint {
     return this.#parts.pace.earnedBytes - this.#doneBytes;
   }
 
-  get #restedTicks(): number {
+  get #ticksSinceCheckpoint(): number {
     return this.#parts.raft.ticks - this.#endedAtTick;
   }
 
@@ -250,14 +252,14 @@ export class Checkpoint {
   }
 
   /** Whether the policy rule calls for a checkpoint, and the disk has space for it. */
-  #isWanted(rule: (facts: CheckpointFacts) => boolean): boolean {
+  #isWanted(rule: (facts: CheckpointInputs) => boolean): boolean {
     const { storage, limits } = this.#parts;
-    if (limits.isIncomplete || !rule(this.#facts)) return false;
+    if (limits.isIncomplete || !rule(this.#policyInputs)) return false;
     const { disk } = storage;
     return disk?.isScarce !== true || (!disk.isFreeing && disk.makeSpace(this.snapshotBytes));
   }
 
-  get #facts(): CheckpointFacts {
+  get #policyInputs(): CheckpointInputs {
     const { raft, storage, space, limits } = this.#parts;
     const { disk } = storage;
     const isChanged = this.#unsaved.entries > this.#triedEntries;
@@ -271,7 +273,7 @@ export class Checkpoint {
       lastBytes: storage.usage.snapshotBytes,
       nextBytes: this.snapshotBytes,
       peakBytes: this.#peakBytes,
-      restedTicks: this.#restedTicks,
+      ticksSinceCheckpoint: this.#ticksSinceCheckpoint,
       failure: this.#hasFailed ? { isChanged } : undefined,
       hasTransfer: raft.transfer !== undefined,
       mustMeasure: this.#mustMeasure,
@@ -282,17 +284,17 @@ export class Checkpoint {
   }
 
   #isExportDue(lastApplied: number): boolean {
-    return this.#jobs.some(({ options }) => options.minIndex <= lastApplied);
+    return this.#queuedExports.some(({ options }) => options.minIndex <= lastApplied);
   }
 
   #begin(index: number, purpose: 'checkpoint' | 'export'): void {
     const { storage, machine, limits, pace } = this.#parts;
     const name = { index, term: storage.log.termAt(index) ?? 0 };
-    const jobs = this.#jobs.filter(({ options }) => options.minIndex <= index);
+    const jobs = this.#queuedExports.filter(({ options }) => options.minIndex <= index);
     const isCheckpoint = purpose === 'checkpoint';
     const isPartial = isCheckpoint && this.#partials.areAllowed && jobs.length === 0;
     const sink = isCheckpoint ? storage.beginSnapshot({ ...name, isPartial }) : undefined;
-    this.#jobs = this.#jobs.filter((job) => !jobs.includes(job));
+    this.#queuedExports = this.#queuedExports.filter((job) => !jobs.includes(job));
     const { snapshotBytesMax } = storage.usage;
     const bytesMax = Math.min(snapshotBytesMax, limits.storeBytesMax ?? snapshotBytesMax);
     const partial = isPartial ? machine.partialSnapshot(bytesMax) : undefined;
@@ -301,7 +303,7 @@ export class Checkpoint {
     const snapshot = partial ?? machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax, bounds);
     const target = sink && { sink, ...this.#attempt(name, partial) };
     this.#writer = new SnapshotWriter({ name, snapshot, target, jobs });
-    this.begun += 1;
+    this.startedCount += 1;
     // The first piece does not wait for the budget, because it may be the only one.
     this.#doneBytes = pace.earnedBytes - bounds.pieceBytes;
   }
@@ -329,7 +331,7 @@ export class Checkpoint {
     };
   }
 
-  #recordSaved(covered: CheckpointFacts['unsaved']): void {
+  #recordSaved(covered: CheckpointInputs['unsaved']): void {
     this.#unsaved.entries -= covered.entries;
     this.#unsaved.commands -= covered.commands;
     this.#unsaved.bytes -= covered.bytes;

@@ -27,7 +27,7 @@ export interface PartReader {
 }
 
 /** With this many unread bytes, the node pauses the snapshot if nothing else is waiting for it. */
-const aheadBytesMax = 2 ** 22;
+const unreadBytesMax = 2 ** 22;
 
 /**
  * One export's buffer. Unless `setsPace` is true, a busy node does not wait for the reader, so in
@@ -42,7 +42,7 @@ export class ExportStream {
   readonly #partBytesMax: number;
   #name: SnapshotName | undefined;
   #pieces: Uint8Array[] = [];
-  #aheadBytes = 0;
+  #unreadBytes = 0;
   #isFinished = false;
   #failure: Error | undefined;
   #reader: PartReader | undefined;
@@ -52,9 +52,9 @@ export class ExportStream {
     this.#partBytesMax = partBytesMax;
   }
 
-  /** Whether the unread bytes have reached `aheadBytesMax`, so that the snapshot should pause. */
-  get isAhead(): boolean {
-    return this.#aheadBytes >= aheadBytesMax;
+  /** Whether the unread bytes have reached `unreadBytesMax`, so that the snapshot should pause. */
+  get hasBacklog(): boolean {
+    return this.#unreadBytes >= unreadBytesMax;
   }
 
   begin(name: SnapshotName): void {
@@ -64,7 +64,7 @@ export class ExportStream {
   write(bytes: Uint8Array): void {
     if (this.#failure !== undefined) return;
     this.#pieces.push(new Uint8Array(bytes));
-    this.#aheadBytes += bytes.byteLength;
+    this.#unreadBytes += bytes.byteLength;
     this.#serve();
   }
 
@@ -73,14 +73,14 @@ export class ExportStream {
     this.#serve();
   }
 
-  giveUp(): void {
+  abandon(): void {
     this.fail(new RaftError('RAFT_NODE_DOWN', 'the node has given the snapshot up'));
   }
 
   fail(reason: Error): void {
     this.#failure ??= reason;
     this.#pieces = [];
-    this.#aheadBytes = 0;
+    this.#unreadBytes = 0;
     this.#serve();
   }
 
@@ -97,14 +97,14 @@ export class ExportStream {
   #serve(): void {
     const [reader, name] = [this.#reader, this.#name];
     if (reader === undefined) return;
-    const hasPart = this.#isFinished || this.#aheadBytes >= this.#partBytesMax;
+    const hasPart = this.#isFinished || this.#unreadBytes >= this.#partBytesMax;
     if (this.#failure !== undefined) {
       this.#reader = undefined;
       reader.fail(this.#failure);
     } else if (hasPart && name !== undefined) {
       this.#reader = undefined;
-      const bytes = this.#take(Math.min(this.#aheadBytes, this.#partBytesMax));
-      reader.resolve({ name, bytes, isLast: this.#isFinished && this.#aheadBytes === 0 });
+      const bytes = this.#take(Math.min(this.#unreadBytes, this.#partBytesMax));
+      reader.resolve({ name, bytes, isLast: this.#isFinished && this.#unreadBytes === 0 });
     }
   }
 
@@ -118,7 +118,7 @@ export class ExportStream {
       if (count === piece.byteLength) this.#pieces.shift();
       else this.#pieces[0] = piece.subarray(count);
     }
-    this.#aheadBytes -= byteLength;
+    this.#unreadBytes -= byteLength;
     return part;
   }
 }

@@ -54,16 +54,16 @@ export class SnapshotWriter {
   }
 
   /** Whether the snapshot is only for exports, and all of them have a backlog of unread bytes. */
-  get isAhead(): boolean {
-    return this.#target === undefined && this.jobs.every((job) => job.isAhead);
+  get hasOnlyBackloggedExports(): boolean {
+    return this.#target === undefined && this.jobs.every((job) => job.hasBacklog);
   }
 
   /**
    * Whether the writer must pause for an export's reader, even if other work is waiting for the
    * snapshot.
    */
-  get isHeld(): boolean {
-    return this.jobs.some((job) => job.setsPace && job.isAhead);
+  get isWaitingForReader(): boolean {
+    return this.jobs.some((job) => job.setsPace && job.hasBacklog);
   }
 
   /**
@@ -71,12 +71,12 @@ export class SnapshotWriter {
    * Returns the work done, in bytes.
    */
   write(byteLength: number): number {
-    if (this.#target?.sink.isAbandoned) this.giveUp();
+    if (this.#target?.sink.isAbandoned) this.abandon();
     let work = 0;
     while (!this.isDone && work < byteLength) {
       const piece = this.#snapshot.next();
       if (piece === undefined) this.#finish();
-      else this.#pass(piece);
+      else this.#writePiece(piece);
       work += Math.max(piece?.byteLength ?? 0, pieceWorkMin);
     }
     return work;
@@ -86,14 +86,14 @@ export class SnapshotWriter {
    * Abandons the snapshot because another one has superseded it. Its exports fail, and their
    * readers have to start again.
    */
-  giveUp(): void {
+  abandon(): void {
     this.#target?.sink.abandon();
     this.#endCheckpoint('overtaken');
-    for (const job of this.jobs) job.giveUp();
+    for (const job of this.jobs) job.abandon();
     this.#close();
   }
 
-  #pass(piece: Uint8Array): void {
+  #writePiece(piece: Uint8Array): void {
     this.byteLength += piece.byteLength;
     // If the storage is full, the checkpoint fails but the exports continue. No data is lost,
     // because the log still has the entries.

@@ -86,7 +86,7 @@ export class HistoryHolds {
    * Releases holds on revisions that are already gone. They would keep the history at its size
    * limit for nothing.
    */
-  sweep(history: History): void {
+  releaseOutdated(history: History): void {
     if (this.#oldestRevision < history.available) this.#update(history);
   }
 

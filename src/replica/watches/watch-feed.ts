@@ -1,7 +1,7 @@
 /**
  * Streams changes to one client's watches at one node. A feed is a cursor in the store's change
  * history, and it collects the matching changes into messages called reports. `watches.ts` drives
- * each feed: it calls `begin`, then `hit` and `add` for each matching change, and then `finish`.
+ * each feed: it calls `begin`, then `recordMatch` and `add` for each matching change, and then `finish`.
  *
  *     history   ……………│…………………………│……………………│
  *                 rewindTo     position      end
@@ -70,7 +70,7 @@ export class WatchFeed {
    */
   #gapCount = 0;
   /** The ids of the watches that match the current change. */
-  #hits: number[] = [];
+  #matchedIds: number[] = [];
   #report: PieceBuffer | undefined;
   #isReportWanted = false;
   #milestone = { lastId: 0, covered: 0, offset: 0 };
@@ -86,7 +86,7 @@ export class WatchFeed {
   }
 
   /** The oldest change that the history must keep for this feed. */
-  get unread(): ChangeNumber {
+  get oldestUnread(): ChangeNumber {
     return this.watches.size === 0 ? none : Math.min(this.position, this.#rewindTo);
   }
 
@@ -94,7 +94,7 @@ export class WatchFeed {
    * Applies a client's request: closes and opens watches, and skips changes that the client already
    * has.
    */
-  take(request: WatchRequest, history: History): void {
+  handleRequest(request: WatchRequest, history: History): void {
     for (const id of request.closed) this.close(id);
     const covered = history.after(request.covered);
     this.position = Math.max(this.position, covered);
@@ -140,10 +140,10 @@ export class WatchFeed {
    * Records that a change is in a watch's range. Returns true if the caller must then call `add`
    * for this change, which happens at most once per change.
    */
-  hit(watch: FedWatch, change: ChangeNumber, revision: number): boolean {
+  recordMatch(watch: FedWatch, change: ChangeNumber, revision: number): boolean {
     if (watch.id > this.#admittedId || change < watch.next || revision <= watch.since) return false;
     watch.next = change + 1;
-    if (this.maySend) return this.#hits.push(watch.id) === 1;
+    if (this.maySend) return this.#matchedIds.push(watch.id) === 1;
     this.#missed.set(watch.id, revision);
     return false;
   }
@@ -154,9 +154,9 @@ export class WatchFeed {
    */
   add(records: Records, change: ChangeNumber): boolean {
     const report = this.#openReport();
-    addIds(report, this.#hits);
+    addIds(report, this.#matchedIds);
     addEntry(report, records, records.history.keyOf(change), records.history.versionOf(change));
-    this.#hits = [];
+    this.#matchedIds = [];
     return report.at >= this.#bounds.reportBytesWanted;
   }
 
@@ -221,9 +221,9 @@ export class WatchFeed {
 
   #openReport(): PieceBuffer {
     if (this.#report !== undefined) return this.#report;
-    this.#report = spare ?? new PieceBuffer(2 ** 12);
+    this.#report = spareBuffer ?? new PieceBuffer(2 ** 12);
     this.#report.at = reportHeadBytes;
-    spare = undefined;
+    spareBuffer = undefined;
     return this.#report;
   }
 
@@ -244,9 +244,9 @@ export class WatchFeed {
     const wantsAnswer = this.channel.unconfirmedBytes + report.at > this.#bounds.confirmBytes;
     this.channel.post(report.take(), { wantsAnswer });
     this.#report = undefined;
-    if (report.bytes.length <= 2 * pieceBytes) spare = report;
+    if (report.bytes.length <= 2 * pieceBytes) spareBuffer = report;
   }
 }
 
 /** The buffer of the last report, which the next report of any feed reuses. */
-let spare: PieceBuffer | undefined;
+let spareBuffer: PieceBuffer | undefined;

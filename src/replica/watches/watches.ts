@@ -112,7 +112,7 @@ export class Watches {
 
   /** Handles a `watch` or `hold` frame. */
   receive(frame: Frame): void {
-    const history = this.#presentHistory();
+    const history = this.#currentHistory();
     if (frame.kind === clientFrame.hold) {
       this.#holds.receive(frame, history);
       return;
@@ -121,7 +121,7 @@ export class Watches {
     const message = connection?.feed.channel.receive(frame);
     const request = message && decodeRequest(message);
     if (request === undefined || connection?.isReset !== false) return;
-    connection.feed.take(request, history);
+    connection.feed.handleRequest(request, history);
     this.#pin(history);
   }
 
@@ -130,7 +130,7 @@ export class Watches {
    * history until the client responds.
    */
   requestHolds(actor: ActorId): void {
-    this.#holds.expect(actor, this.#presentHistory());
+    this.#holds.expect(actor, this.#currentHistory());
     this.#requestsLeft = asksMax;
     this.#sendHoldRequest(actor);
   }
@@ -154,7 +154,7 @@ export class Watches {
 
   /** Removes the holds and watches of a client that has disconnected. */
   forget(actor: ActorId): void {
-    this.#holds.forget(actor, this.#presentHistory());
+    this.#holds.forget(actor, this.#currentHistory());
     this.closeChannels(actor, 0);
   }
 
@@ -170,7 +170,7 @@ export class Watches {
       for (let at = 0; at < topicsOfClient; at += 1)
         this.#closeConnection(keyOf(actor, firstTopic + at));
     }
-    this.#pin(this.#presentHistory());
+    this.#pin(this.#currentHistory());
   }
 
   /**
@@ -178,8 +178,8 @@ export class Watches {
    * a limited amount of work, and returns true if more is ready immediately.
    */
   serve(isApplying: boolean): boolean {
-    const history = this.#presentHistory();
-    this.#holds.sweep(history);
+    const history = this.#currentHistory();
+    this.#holds.releaseOutdated(history);
     if (this.#connections.size + this.#closedFeeds.length === 0) return history.hasMore;
     this.#removeClosedFeeds();
     const hasMore = !isApplying && this.#report(this.#parts.machine.records);
@@ -196,7 +196,7 @@ export class Watches {
     for (const { feed, isReset } of this.#connections.values()) {
       if (isReset) continue;
       feed.finish(records);
-      hasMore ||= feed.unread < (feed.maySend ? history.end : history.firstKept);
+      hasMore ||= feed.oldestUnread < (feed.maySend ? history.end : history.firstKept);
     }
     this.#pin(history);
     return hasMore;
@@ -235,7 +235,7 @@ export class Watches {
       const hit: WatchFeed[] = [];
       for (const watch of found) {
         const { feed } = watch;
-        if (feeds.has(feed) && feed.hit(watch, change, revision)) hit.push(feed);
+        if (feeds.has(feed) && feed.recordMatch(watch, change, revision)) hit.push(feed);
       }
       found.length = 0;
       for (const feed of hit) isFull = feed.add(records, change) || isFull;
@@ -247,7 +247,7 @@ export class Watches {
   #pin(history: History): void {
     let unread = Number.POSITIVE_INFINITY;
     for (const { feed, isReset } of this.#connections.values()) {
-      if (!isReset) unread = Math.min(unread, feed.unread);
+      if (!isReset) unread = Math.min(unread, feed.oldestUnread);
     }
     history.unread = unread;
   }
@@ -256,7 +256,7 @@ export class Watches {
    * Returns the current history. If a snapshot from the leader has replaced it, resets all feeds
    * first, because their positions are meaningless in the new one.
    */
-  #presentHistory(): History {
+  #currentHistory(): History {
     const { history } = this.#parts.machine.records;
     if (history === this.#history) return history;
     this.#history = history;

@@ -10,7 +10,7 @@ import {
   closeInBackground,
   closeWaitingDescriptors,
 } from '../../../src/base/system/background-close.js';
-import { filesFreed } from '../../../src/replica/node/saving-limit.js';
+import { waitForFilesFreed } from '../../../src/replica/node/saving-limit.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { directoryOf } from '../../support/directory.js';
 
@@ -73,7 +73,7 @@ test.serial('the descriptor of a removed file is closed with the others', async 
   nodeFileSystem.remove(path);
 
   t.is(holders().length, platform.openFilesHoldNames ? 0 : 1);
-  const freed = filesFreed();
+  const freed = waitForFilesFreed();
   t.is(holders().length, platform.openFilesHoldNames ? 0 : 1, 'the pool gets its turn first');
   await freed;
   t.deepEqual(holders(), []);

@@ -299,12 +299,12 @@ export const clients: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/replica.js',
-        find: 'this.#forwards.giveUpOlderThan(oldest);',
+        find: 'this.#forwards.failOlderThan(oldest);',
         replace: '',
       },
       {
         file: 'replica/replica.js',
-        find: 'this.#forwards.giveUpOthers(this.#leaderActor);',
+        find: 'this.#forwards.failUnlessSentTo(this.#leaderActor);',
         replace: '',
       },
     ],

@@ -280,7 +280,7 @@ export const logs: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/proposer.js',
-        find: 'pump();',
+        find: 'processReady();',
         replace: '',
       },
     ],

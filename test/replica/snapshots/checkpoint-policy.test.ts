@@ -1,7 +1,7 @@
 /** When a node saves its state. */
 import test from 'ava';
 import {
-  type CheckpointFacts,
+  type CheckpointInputs,
   isCheckpointDue,
   isWorthSavingAtClose,
   ticksUntilLogSave,
@@ -14,7 +14,7 @@ const disk = {
   replacedBytes: 0,
   neededBytes: 0,
 };
-const calm: CheckpointFacts = {
+const calm: CheckpointInputs = {
   unsaved: { entries: 1, commands: 1, bytes: 100 },
   capacity: { entries: 2 ** 18, bytes: 256 * mib },
   isCrowded: false,
@@ -24,7 +24,7 @@ const calm: CheckpointFacts = {
   lastBytes: mib,
   nextBytes: mib,
   peakBytes: mib,
-  restedTicks: 1_000,
+  ticksSinceCheckpoint: 1_000,
   failure: undefined,
   hasTransfer: false,
   mustMeasure: false,
@@ -38,12 +38,12 @@ const tiny = { boundsReplay: true, nextBytes: 2 ** 14 };
 const writes = (entries: number, commands: number) => ({
   unsaved: { entries, commands, bytes: 16 * commands },
 });
-const singles = { ...tiny, ...writes(2_000, 2_000), restedTicks: 1 };
+const singles = { ...tiny, ...writes(2_000, 2_000), ticksSinceCheckpoint: 1 };
 const batches = { ...tiny, ...writes(20, 20_000) };
 /** 16 MiB within two seconds, with the default options. */
-const burst = { ...tiny, ...after(16), mayPostpone: true, restedTicks: 200 };
+const burst = { ...tiny, ...after(16), mayPostpone: true, ticksSinceCheckpoint: 200 };
 
-const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
+const running: Record<string, [Partial<CheckpointInputs>, boolean]> = {
   'a short log': [after(15), false],
   'a log of checkpointBytes': [after(16), true],
   'the same beside a large state': [{ ...after(16), lastBytes: 20 * mib }, false],
@@ -56,7 +56,7 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'those writes and a stated checkpointBytes': [{ ...singles, boundsReplay: false }, false],
   'those writes during a transfer': [{ ...singles, hasTransfer: true }, false],
   'a tiny state and 20,000 writes in batches': [batches, true],
-  'those batches just after a save': [{ ...batches, restedTicks: 99 }, false],
+  'those batches just after a save': [{ ...batches, ticksSinceCheckpoint: 99 }, false],
   'those batches and a state of 1 MiB': [{ ...batches, nextBytes: mib }, false],
   'those batches and large sessions': [{ ...batches, lastBytes: 2 * mib }, false],
   'a tiny state and a few large values': [{ ...tiny, ...after(5) }, true],
@@ -65,7 +65,7 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
     false,
   ],
   'a burst of writes': [burst, false],
-  'that burst ten seconds after the last save': [{ ...burst, restedTicks: 1_000 }, true],
+  'that burst ten seconds after the last save': [{ ...burst, ticksSinceCheckpoint: 1_000 }, true],
   'that burst when it fills a quarter of the log': [{ ...burst, ...after(64) }, true],
   'that burst in a crowded log': [{ ...burst, ...after(32), isCrowded: true }, true],
   'that burst and a stated checkpointBytes': [{ ...burst, mayPostpone: false }, true],
@@ -77,7 +77,10 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'a long log during a transfer': [{ ...after(64), hasTransfer: true }, false],
   'a crowded log during a transfer': [{ ...after(32), hasTransfer: true, isCrowded: true }, true],
   'a crowded log that a snapshot would not relieve': [{ ...after(16), isCrowded: true }, false],
-  'a failure a moment ago': [{ ...after(16), failure: { isChanged: true }, restedTicks: 9 }, false],
+  'a failure a moment ago': [
+    { ...after(16), failure: { isChanged: true }, ticksSinceCheckpoint: 9 },
+    false,
+  ],
   'an old failure on disk': [{ ...after(16), failure: { isChanged: false } }, true],
   'an old failure in memory': [
     { ...after(16), failure: { isChanged: false }, disk: undefined },
@@ -102,7 +105,7 @@ test('a node that falls idle after a burst knows when its snapshot is due', (t) 
 });
 
 test('a closing node saves a long log, and a short one in long files', (t) => {
-  const saves = (facts: Partial<CheckpointFacts>, isSealed = false): boolean =>
+  const saves = (facts: Partial<CheckpointInputs>, isSealed = false): boolean =>
     isWorthSavingAtClose({ ...calm, ...facts }, isSealed);
   const long = { disk: { ...disk, neededBytes: 17 * mib } };
 

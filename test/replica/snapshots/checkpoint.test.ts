@@ -111,7 +111,7 @@ test('a node that closes during an export still saves its state', (t) => {
   checkpoint.recordApplied(2 ** 20, 1);
   t.true(checkpoint.step(1));
 
-  while (checkpoint.closingShare !== undefined) checkpoint.stepBeforeClose(1);
+  while (checkpoint.closingProgress !== undefined) checkpoint.stepBeforeClose(1);
 
   t.is(storage.log.snapshotIndex, 1);
 });
@@ -121,7 +121,7 @@ test('an export fails when the node installs a snapshot, so that its reader begi
   t.true(checkpoint.step(1));
 
   storage.append([makeEntry(2, 1, 8)]);
-  checkpoint.forget();
+  checkpoint.reset();
   while (checkpoint.step(2));
 
   await t.throwsAsync(job.done, { code: 'RAFT_NODE_DOWN' });
@@ -193,17 +193,17 @@ test('a closing cluster waits for a snapshot only if the log is long relative to
   const checkpoint = checkpointOf({ raft, storage, machine, limits });
 
   checkpoint.recordApplied(2 ** 20, 1);
-  const afterShortLog = checkpoint.closingShare;
+  const afterShortLog = checkpoint.closingProgress;
   checkpoint.recordApplied(2 ** 20, 1);
-  const shares = [checkpoint.closingShare];
+  const shares = [checkpoint.closingProgress];
   for (checkpoint.stepBeforeClose(24); checkpoint.isSaving; checkpoint.stepBeforeClose(24)) {
-    shares.push(checkpoint.closingShare);
+    shares.push(checkpoint.closingProgress);
   }
 
   t.is(afterShortLog, undefined);
   t.is(shares[0], 0);
   t.true((shares.at(-1) ?? 0) > 0.9);
-  t.is(checkpoint.closingShare, undefined);
+  t.is(checkpoint.closingProgress, undefined);
 });
 
 /** A node with 8 MB. Somebody has asked for them, and has not fetched any. */
