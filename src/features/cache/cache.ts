@@ -22,9 +22,9 @@ import type { Value } from '../../api/store.js';
 import { tryOrUndefined } from '../../base/errors.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
 import {
-  changeOf,
   checkCallOptions,
-  checkOwn,
+  checkChangeOptions,
+  checkSameStore,
   checkStore,
   nameOption,
 } from '../shared/arguments.js';
@@ -176,7 +176,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   async delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
     const keys = [this.#space.keys.entry(checkKey(key))];
-    const change = changeOf(options);
+    const change = checkChangeOptions(options);
     if (change.tx) this.#removeInTransaction(change.tx, keys, change);
     // Read through the store, because a read through `tx` would make the transaction conflict with
     // the cache's own writes.
@@ -192,7 +192,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     options?: api.CacheChangeOptions,
   ): Promise<void> {
     const keys = checkTags(tags).map((tag) => this.#space.keys.tag(tag));
-    const change = changeOf(options);
+    const change = checkChangeOptions(options);
     if (change.tx) this.#removeInTransaction(change.tx, keys, change);
     else if (keys.length > 0) await this.#write(removalOf(keys), change);
   }
@@ -251,7 +251,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     keys: readonly string[],
     { signal }: CallLimitOptions,
   ): void {
-    checkOwn(this.#space.traits, tx, 'openCache');
+    checkSameStore(this.#space.traits, tx, 'openCache');
     signal?.throwIfAborted();
     for (const key of keys) tx.delete(key);
   }

@@ -4,11 +4,11 @@
  * tests do not stall them.
  */
 import { RaftError } from '../../base/errors.js';
-import { afterReal, random } from '../shared/ambient.js';
+import { random, startRealTimer } from '../shared/ambient.js';
 import type { CacheSpace } from './format/space.js';
 
 export function pause(ms: number): Promise<undefined> {
-  return new Promise((resolve) => afterReal(ms, () => resolve(undefined)));
+  return new Promise((resolve) => startRealTimer(ms, () => resolve(undefined)));
 }
 
 /** Throws `RAFT_OVERLOADED` if a writer has had too many consecutive conflicts. */

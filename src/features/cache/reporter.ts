@@ -10,7 +10,7 @@
  *    them to spare those entries.
  */
 import { isRaftError } from '../../base/errors.js';
-import { afterInBackground, newToken, random } from '../shared/ambient.js';
+import { newToken, random, startBackgroundTimer } from '../shared/ambient.js';
 import type { SpaceAllocator } from './capacity/space-allocator.js';
 import { accessHashDigits, accessHashOf, toBase36 } from './format/keys.js';
 import type { CacheSpace } from './format/space.js';
@@ -64,7 +64,7 @@ export class Reporter {
   schedule(delays = 1): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    afterInBackground(this.#delayMs * (1 - random() / 4), async () => {
+    startBackgroundTimer(this.#delayMs * (1 - random() / 4), async () => {
       const { space, readLog } = this.#parts;
       const isQuiet =
         this.#delayMs === delayMs.max &&

@@ -22,7 +22,7 @@ import { isRaftError, RaftError } from '../../base/errors.js';
 import { allSettled } from '../../base/runtime/promises.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import { newToken } from '../shared/ambient.js';
-import { checkOwn } from '../shared/arguments.js';
+import { checkSameStore } from '../shared/arguments.js';
 import { CommitCapacity, noReserve } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints, raiseHintsWithin } from './groups/hints.js';
@@ -187,7 +187,7 @@ export class Adder {
   ): Promise<AddResult[]> {
     const { signal } = call;
     const id = jobs[0]?.fields.id;
-    checkOwn(this.#jobStore.traits, tx, 'openQueue');
+    checkSameStore(this.#jobStore.traits, tx, 'openQueue');
     const position = await this.positionFor(jobs[0] && newerFeatureOf(jobs[0]));
     if (this.#usesNewerFeatures) await this.raisePriorityHint(jobs, tx);
     // After an abort, the caller has been told that nothing was added and may still commit its

@@ -14,7 +14,7 @@
 import type { BalsaAtomic, BalsaTransaction } from '../../api/balsa-store.js';
 import { optionalRead } from '../../api/optional-read.js';
 import type { Value } from '../../api/store.js';
-import { checkOwn } from '../shared/arguments.js';
+import { checkSameStore } from '../shared/arguments.js';
 import { reserve, shrinkToFit, writeChange } from './changes.js';
 import { raiseHintsFor } from './groups/hints.js';
 import type { JobStore, StoredJob } from './job-store.js';
@@ -130,7 +130,7 @@ function writeWithin(
   id: string,
   decide: () => Promise<Edit | undefined>,
 ): Promise<boolean> {
-  checkOwn(jobStore.traits, tx, 'openQueue');
+  checkSameStore(jobStore.traits, tx, 'openQueue');
   const run = async (): Promise<boolean> => {
     const decided = await decide();
     if (decided === undefined) return false;

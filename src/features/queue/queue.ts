@@ -23,7 +23,12 @@ import {
   invalidValue,
 } from '../../base/options/options.js';
 import { nowMs } from '../shared/ambient.js';
-import { type CheckedChange, changeOf, checkCallOptions, nameOption } from '../shared/arguments.js';
+import {
+  type CheckedChange,
+  checkCallOptions,
+  checkChangeOptions,
+  nameOption,
+} from '../shared/arguments.js';
 import { Adder, type NewJob } from './adder.js';
 import type {
   BalsaJobHandler,
@@ -186,7 +191,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
-    return await this.#edit(id, changeOf(options), () => ({ job, successor }) => {
+    return await this.#edit(id, checkChangeOptions(options), () => ({ job, successor }) => {
       const change = job && keepsId(job, successor) ? retried(job) : undefined;
       return change && { changes: [change] };
     });
@@ -203,17 +208,22 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
-    return await this.#edit(id, changeOf(options), (jobStore) => async ({ job, successor }) => {
-      if (!successor && !isPending(job)) return undefined;
-      const worker = await workerOf(jobStore, job);
-      if (worker && isLegacyWorker(worker)) throw legacyWorkerError(jobStore, worker, 'cancel');
-      const isCancelled = worker !== undefined;
-      const isOfGroup = isCancelled && job?.record.group !== undefined;
-      const hasGrace = isOfGroup && (await jobStore.workers()).every(isCurrentWorker);
-      return {
-        changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled, hasGrace })),
-      };
-    });
+    return await this.#edit(
+      id,
+      checkChangeOptions(options),
+      (jobStore) =>
+        async ({ job, successor }) => {
+          if (!successor && !isPending(job)) return undefined;
+          const worker = await workerOf(jobStore, job);
+          if (worker && isLegacyWorker(worker)) throw legacyWorkerError(jobStore, worker, 'cancel');
+          const isCancelled = worker !== undefined;
+          const isOfGroup = isCancelled && job?.record.group !== undefined;
+          const hasGrace = isOfGroup && (await jobStore.workers()).every(isCurrentWorker);
+          return {
+            changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled, hasGrace })),
+          };
+        },
+    );
   }
 
   async pause(options?: api.QueueCallOptions): Promise<void> {

@@ -6,8 +6,8 @@
  * Inside `simulate`, balsa's deterministic simulator, they therefore follow virtual time and the
  * seed.
  *
- * There are two kinds of timer. `after` is for durations that the user chose, and obeys fake timers
- * in the user's tests. `afterReal` is for a feature's internal waits, which fake timers must not
+ * There are two kinds of timer. `startTimer` is for durations that the user chose, and obeys fake timers
+ * in the user's tests. `startRealTimer` is for a feature's internal waits, which fake timers must not
  * stall.
  */
 import { randomBytes } from 'node:crypto';
@@ -39,7 +39,7 @@ export function newToken(): string {
 }
 
 /** Starts a timer for a duration that the user chose. Fake timers control it. */
-export function after(ms: number, callback: () => void): Cancel {
+export function startTimer(ms: number, callback: () => void): Cancel {
   // Capture the matching `clearTimeout`, because fake timers may be installed or removed before
   // this one is cancelled.
   const [timer, clear] = [setTimeout(callback, Math.min(ms, timerMsMax)), clearTimeout];
@@ -47,13 +47,13 @@ export function after(ms: number, callback: () => void): Cancel {
 }
 
 /** Starts a timer for a feature's internal wait. Fake timers do not affect it. */
-export function afterReal(ms: number, callback: () => void): Cancel {
+export function startRealTimer(ms: number, callback: () => void): Cancel {
   const timer = setRealTimeout(callback, ms);
   return () => clearRealTimeout(timer);
 }
 
-/** Like `afterReal`, but the timer does not keep the thread alive. */
-export function afterInBackground(ms: number, callback: () => void): Cancel {
+/** Like `startRealTimer`, but the timer does not keep the thread alive. */
+export function startBackgroundTimer(ms: number, callback: () => void): Cancel {
   const timer = setRealTimeout(callback, ms);
   timer.unref();
   return () => clearRealTimeout(timer);
@@ -78,7 +78,7 @@ export async function afterMicrotasks(): Promise<void> {
  */
 export function keepAlive(): Cancel {
   const renew = (): Cancel =>
-    afterReal(timerMsMax, () => {
+    startRealTimer(timerMsMax, () => {
       cancel = renew();
     });
   let cancel = renew();
@@ -96,7 +96,7 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
       signal.removeEventListener('abort', end);
       resolve();
     };
-    const cancel = afterReal(ms, end);
+    const cancel = startRealTimer(ms, end);
     signal.addEventListener('abort', end);
     if (signal.aborted) end();
   });

@@ -46,7 +46,7 @@ export function escapedName(name: string): string {
 export const transaction: Option<BalsaTransaction> = {
   expected: 'the tx of store.transaction or of job.finish',
   accept: (tx) =>
-    has(tx, 'get') && has(tx, 'increment') && !has(tx, 'atomic')
+    hasMethod(tx, 'get') && hasMethod(tx, 'increment') && !hasMethod(tx, 'atomic')
       ? (tx as BalsaTransaction)
       : undefined,
 };
@@ -74,7 +74,7 @@ export const changeOptions: OptionTable<CheckedChange> = {
 const anyChange = group(changeOptions, {});
 
 /** Like `checkCallOptions`, but also accepts `tx`. */
-export function changeOf(options: unknown): CheckedChange {
+export function checkChangeOptions(options: unknown): CheckedChange {
   return checkOption(anyChange, '', isObject(options) ? options : undefined);
 }
 
@@ -83,10 +83,14 @@ export function changeOf(options: unknown): CheckedChange {
  * One that hides `info` gets conservative limits that hold on every engine.
  */
 export function checkStore(store: BalsaStore): StoreTraits {
-  if (has(store, 'lease') && has(store, 'atomic') && has(store.atomic(), 'commit')) {
+  if (
+    hasMethod(store, 'lease') &&
+    hasMethod(store, 'atomic') &&
+    hasMethod(store.atomic(), 'commit')
+  ) {
     return traitsOf(store);
   }
-  const expected = has(store, 'then')
+  const expected = hasMethod(store, 'then')
     ? 'a store of balsa; await the result of openStore'
     : 'a store of balsa, or a wrapper that passes on all its methods';
   throw invalidValue('store', store, expected);
@@ -97,7 +101,7 @@ export function checkStore(store: BalsaStore): StoreTraits {
  * the feature never looks for it. `opener` is the function to name in the error, such as
  * `openQueue`.
  */
-export function checkOwn(traits: StoreTraits, tx: BalsaTransaction, opener: string): void {
+export function checkSameStore(traits: StoreTraits, tx: BalsaTransaction, opener: string): void {
   const client = reportedInfoOf(tx)?.client;
   // If a wrapper hides `info`, `traits.client` is the wrapper itself, and the stores cannot be
   // compared.
@@ -106,7 +110,7 @@ export function checkOwn(traits: StoreTraits, tx: BalsaTransaction, opener: stri
   throw invalidOption('tx', 'belongs to another store', expected);
 }
 
-function has(object: unknown, method: string): boolean {
+function hasMethod(object: unknown, method: string): boolean {
   return typeof Object(object)[method] === 'function';
 }
 

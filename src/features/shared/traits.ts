@@ -26,7 +26,7 @@ export interface StoreTraits extends Omit<WriteLimits, 'outstanding'> {
  * Limits that hold on every engine with default options. On etcd, `exactlyOnce` uses up one of the
  * 128 operations.
  */
-const assumed: Omit<StoreInfo, 'codec' | 'client'> = {
+const fallbackLimits: Omit<StoreInfo, 'codec' | 'client'> = {
   engine: 'etcd',
   valueBytesMax: 2 ** 19,
   writeBytesMax: 2 ** 20,
@@ -34,10 +34,10 @@ const assumed: Omit<StoreInfo, 'codec' | 'client'> = {
 };
 
 /**
- * Returns the traits of a store, falling back to the `assumed` limits if it does not report them.
+ * Returns the traits of a store, falling back to the `fallbackLimits` limits if it does not report them.
  */
 export function traitsOf(store: Store): StoreTraits {
-  const info = infoOf(store) ?? { ...assumed, codec: likelyCodecOf(store), client: store };
+  const info = infoOf(store) ?? { ...fallbackLimits, codec: likelyCodecOf(store), client: store };
   const { valueBytesMax, writeBytesMax, operationsMax, client } = info;
   const isEtcd = info.engine === 'etcd';
   return { codec: codecs[info.codec], valueBytesMax, writeBytesMax, operationsMax, isEtcd, client };

@@ -8,7 +8,7 @@
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { isRaftError } from '../../../base/errors.js';
-import { afterInBackground } from '../../shared/ambient.js';
+import { startBackgroundTimer } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
 import type { CacheSpace } from '../format/space.js';
 import { UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
@@ -44,7 +44,7 @@ export function monitorFreeSpace({ store, traits, observer }: CacheSpace): void 
  * do. The caches are not inspected while the free space stays at that value.
  */
 function schedulePoll(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number): void {
-  afterInBackground(ms, async () => {
+  startBackgroundTimer(ms, async () => {
     const store = weak.deref();
     if (store === undefined) return;
     const usage = await usageOf(store);

@@ -20,7 +20,7 @@
  * Processes that use format version 1 account for space in a directory of pages instead
  * (`version-1.ts`). If `hasLegacyPages` is set, the pass also replaces that directory.
  */
-import { afterInBackground, nowMs } from '../../shared/ambient.js';
+import { nowMs, startBackgroundTimer } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
 import { type EvictionState, UsageCounters } from '../format/usage-counters.js';
 import { placeholderPageBytes, replaceDirectory } from '../format/version-1.js';
@@ -241,9 +241,9 @@ export class EvictionPass {
     };
     const beat = (): void => {
       beating ??= this.#update(() => ({ aliveAt: nowMs() })).then(onEnd, onEnd);
-      cancel = afterInBackground(heartbeatTimeoutMs / 3, beat);
+      cancel = startBackgroundTimer(heartbeatTimeoutMs / 3, beat);
     };
-    let cancel = afterInBackground(heartbeatTimeoutMs / 3, beat);
+    let cancel = startBackgroundTimer(heartbeatTimeoutMs / 3, beat);
     return () => {
       cancel();
       return beating;

@@ -7,7 +7,7 @@
  * second without use.
  */
 import type { Lease } from '../../../api/store.js';
-import { afterInBackground, type Cancel } from '../../shared/ambient.js';
+import { type Cancel, startBackgroundTimer } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
 
 /** One load lock's reference to the shared lease. */
@@ -52,7 +52,7 @@ export class LoadLockLease {
       if (lock === 'left') this.#retire(shared);
       if (shared.uses > 0) return;
       if (this.#current !== shared) this.#close(shared);
-      else shared.cancelClose = afterInBackground(idleMs, () => this.#close(shared));
+      else shared.cancelClose = startBackgroundTimer(idleMs, () => this.#close(shared));
     };
     return { lease: shared.lease, end };
   }

@@ -6,7 +6,7 @@
  * in ticks rather than by the clock, so a blocked event loop does not expire waits whose responses
  * have already arrived.
  */
-import { afterInBackground } from '../../shared/ambient.js';
+import { startBackgroundTimer } from '../../shared/ambient.js';
 
 /** A pending timeout. Waits form a circular doubly linked list, with the oldest after the head. */
 export interface Wait {
@@ -57,7 +57,7 @@ export class Timeouts {
     this.#isTicking = true;
     // Round up, because timers truncate fractions of a millisecond, which would expire a short wait
     // early.
-    afterInBackground(Math.ceil(this.timeoutMs / ticksPerTimeout), () => {
+    startBackgroundTimer(Math.ceil(this.timeoutMs / ticksPerTimeout), () => {
       this.#tick += 1;
       while (this.#tick - this.#head.next.tick > ticksPerTimeout) {
         const { onTimeout } = this.#head.next;

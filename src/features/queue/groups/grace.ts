@@ -8,7 +8,7 @@
  * period is over.
  */
 import type { Change as KeyChange } from '../../../api/store.js';
-import { afterReal, type Cancel } from '../../shared/ambient.js';
+import { type Cancel, startRealTimer } from '../../shared/ambient.js';
 import type { Check, JobStore } from '../job-store.js';
 import { stoppingPath } from '../keys.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
@@ -71,7 +71,7 @@ export class GracePeriods {
         freeGroupIfUnheld(jobStore, groupOf(key), { key, revision }),
       );
     };
-    this.#timers.set(key, afterReal(groupGraceMs + rotation.maintenanceDelayMs, end));
+    this.#timers.set(key, startRealTimer(groupGraceMs + rotation.maintenanceDelayMs, end));
   }
 
   #forget(key: string): void {

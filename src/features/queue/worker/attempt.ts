@@ -20,7 +20,7 @@ import type { Value } from '../../../api/store.js';
 import { RaftError } from '../../../base/errors.js';
 import { callback, checkOption, invalidOption } from '../../../base/options/options.js';
 import { assert } from '../../../raft/assert.js';
-import { after, afterReal, type Cancel } from '../../shared/ambient.js';
+import { type Cancel, startRealTimer, startTimer } from '../../shared/ambient.js';
 import { checkCallOptions } from '../../shared/arguments.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { afterFailure, afterSnooze, backoffOf, moved, movedAsIs, reserve } from '../changes.js';
@@ -270,7 +270,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   #startTimeout(): void {
     const { timeoutMs } = this.stored.record;
     if (timeoutMs !== undefined)
-      this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
+      this.#cancelTimeout = startTimer(timeoutMs, () => this.#timeOut(timeoutMs));
   }
 
   /** Runs the handler and records its outcome. Never rejects. */
@@ -424,7 +424,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
       // The job may have been cancelled in the meantime, so the commit has to check its key.
       this.#parts.onEnd(this, outcome && { ...outcome, isOwned: false });
     };
-    const timers = [after(groupGraceMs, end), afterReal(groupGraceMs, end)];
+    const timers = [startTimer(groupGraceMs, end), startRealTimer(groupGraceMs, end)];
     this.#state = 'stopping';
     this.#endGrace = end;
   }

@@ -17,7 +17,7 @@ import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';
 import { isRejectedForSize, outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { onAbort } from '../../../base/time/on-abort.js';
-import { afterReal, type Cancel, nowMs } from '../../shared/ambient.js';
+import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.js';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { timeIn } from '../keys.js';
@@ -196,7 +196,7 @@ export class FinishTransaction {
       for (const one of [this.#closing, this.#owner.signal, signal])
         if (one) listeners.push(onAbort(one, resolve));
       if (endMs !== Infinity)
-        cancelTimeout = afterReal(Math.max(0, endMs - nowMs()), () => reject(rejection));
+        cancelTimeout = startRealTimer(Math.max(0, endMs - nowMs()), () => reject(rejection));
     }).finally(() => {
       cancelTimeout?.();
       for (const listener of listeners) listener[Symbol.dispose]();

@@ -14,7 +14,7 @@
  * have a time limit, because a job may run for days or depend on another job. The limit doubles
  * with each crash, so the search eventually finds the culprit.
  */
-import { afterReal, type Cancel } from '../../shared/ambient.js';
+import { type Cancel, startRealTimer } from '../../shared/ambient.js';
 import type { JobStore } from '../job-store.js';
 import type { JobRecord } from '../records.js';
 import { isRepeatableLastAttempt } from '../writer.js';
@@ -100,7 +100,7 @@ export class Isolation {
         await next.setAloneKey(true);
       }
       if (!this.#waiting.includes(next)) continue;
-      if (this.#marked && holdMs > 0) this.#hold = afterReal(holdMs, () => this.#endHold());
+      if (this.#marked && holdMs > 0) this.#hold = startRealTimer(holdMs, () => this.#endHold());
       this.#dequeue(next);
       this.#begin(next);
     }
@@ -153,7 +153,7 @@ export class Isolation {
         this.#onChange = undefined;
         resolve(isInTime);
       };
-      const cancel = ms === undefined ? undefined : afterReal(ms, () => end(false));
+      const cancel = ms === undefined ? undefined : startRealTimer(ms, () => end(false));
       this.#onChange = () => isTrue() && end(true);
       this.#onChange();
     });

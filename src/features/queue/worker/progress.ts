@@ -9,7 +9,7 @@
  */
 import type { Value } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
-import { afterReal, type Cancel, nowMs, pause } from '../../shared/ambient.js';
+import { type Cancel, nowMs, pause, startRealTimer } from '../../shared/ambient.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import type { Packed } from '../records.js';
 import type { Presence } from './presence.js';
@@ -83,7 +83,7 @@ export class Progress {
       void this.#flush().then(() => written.abort());
       return this.#awaited(pause(yieldMs, written.signal));
     }
-    this.#cancelFlush ??= afterReal(bucket.intervalMs, () => void this.#flush());
+    this.#cancelFlush ??= startRealTimer(bucket.intervalMs, () => void this.#flush());
     return undefined;
   }
 
@@ -129,7 +129,7 @@ export class Progress {
       if (isRaftError(error, 'RAFT_LEASE_ENDED')) presence.lose();
       else if (mayWrite()) {
         presence.report(error);
-        this.#cancelFlush ??= afterReal(retryMs, () => void this.#flush());
+        this.#cancelFlush ??= startRealTimer(retryMs, () => void this.#flush());
       }
     }
   }

@@ -8,7 +8,7 @@
  */
 
 import { ExponentialBackoff } from '../../../base/time/backoff.js';
-import { after, afterReal, type Cancel, nowMs, pause } from '../../shared/ambient.js';
+import { type Cancel, nowMs, pause, startRealTimer, startTimer } from '../../shared/ambient.js';
 import { isStoreFull } from '../changes.js';
 
 /**
@@ -83,7 +83,7 @@ export class Task {
   wake(delayMs = 0): void {
     if (this.#scope.signal.aborted) return;
     if (delayMs > 0) {
-      this.#cancelDelayedWake ??= afterReal(delayMs, () => this.wake());
+      this.#cancelDelayedWake ??= startRealTimer(delayMs, () => this.wake());
       return;
     }
     this.#isWanted = true;
@@ -102,7 +102,10 @@ export class Task {
     // The first timer follows fake timers in a user's tests. The real one still fires if those are
     // removed.
     if (leftMs > 0)
-      this.#alarms = [after(leftMs, recheck), afterReal(Math.min(leftMs, clockCheckMs), recheck)];
+      this.#alarms = [
+        startTimer(leftMs, recheck),
+        startRealTimer(Math.min(leftMs, clockCheckMs), recheck),
+      ];
     else this.wake();
   }
 
@@ -112,7 +115,7 @@ export class Task {
     const leftMs = Math.min(timeMs - nowMs(), dayMs);
     this.#deadline?.();
     if (leftMs > 0 && !this.#scope.signal.aborted) {
-      this.#deadline = afterReal(leftMs, () => nowMs() < timeMs && this.wake());
+      this.#deadline = startRealTimer(leftMs, () => nowMs() < timeMs && this.wake());
     }
   }
 

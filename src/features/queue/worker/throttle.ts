@@ -9,7 +9,7 @@
  */
 
 import { ExponentialBackoff } from '../../../base/time/backoff.js';
-import { afterReal, type Cancel } from '../../shared/ambient.js';
+import { type Cancel, startRealTimer } from '../../shared/ambient.js';
 
 /** The throttle applies when this many jobs are waiting for space. */
 const stuckJobs = 32;
@@ -44,7 +44,7 @@ export class Throttle {
     if (jobsWaitingForSpace < stuckJobs) this.#release();
     else if (this.#starts === Infinity) this.#starts = 0;
     if (this.#starts === 0 && !this.#options.signal.aborted) {
-      this.#cancelTimer ??= afterReal(this.#intervals.next(), () => {
+      this.#cancelTimer ??= startRealTimer(this.#intervals.next(), () => {
         this.#cancelTimer = undefined;
         this.#starts ||= 1;
         this.#options.onDue();

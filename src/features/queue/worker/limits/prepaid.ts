@@ -9,7 +9,7 @@
  */
 
 import { assert } from '../../../../raft/assert.js';
-import { afterInBackground, type Cancel, nowMs } from '../../../shared/ambient.js';
+import { type Cancel, nowMs, startBackgroundTimer } from '../../../shared/ambient.js';
 import type { Rotation } from '../turns.js';
 import {
   aheadMs,
@@ -126,7 +126,7 @@ export class PrepaidStarts {
     };
     await this.#log.update(rate, change, known);
     if (logged[1] === 0) return;
-    const cancel = afterInBackground(aheadMs, () => {
+    const cancel = startBackgroundTimer(aheadMs, () => {
       grant.state = 'ended';
       this.#onEnd();
     });
