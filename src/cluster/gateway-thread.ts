@@ -25,7 +25,7 @@ import type {
   GatewayNodes,
   GatewayRecord,
 } from '../sharing/gateway/record.js';
-import { sweepFolder } from '../sharing/peer/leftovers.js';
+import { cleanFolder } from '../sharing/peer/leftovers.js';
 import type { Settings } from '../sharing/socket/notices.js';
 import type { HostRun } from '../sharing/socket/presence.js';
 import { hostName, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
@@ -75,7 +75,7 @@ export class GatewayThread {
    * Removes what dead processes left in the socket directory. The data directories must be locked.
    */
   removeLeftovers(): Promise<void> {
-    return sweepFolder(this.#folder);
+    return cleanFolder(this.#folder);
   }
 
   /**
@@ -84,14 +84,14 @@ export class GatewayThread {
    * need it.
    */
   get isNeededAtStartup(): boolean {
-    return this.#parts.access !== 'private' || this.#folder.signs.length > 0;
+    return this.#parts.access !== 'private' || this.#folder.livenessSockets.length > 0;
   }
 
   /** Returns the gateway-related fields of a node's startup data. */
   startupDataFor({ id }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
     // With `hasPeers`, a starting node asks which history the watches of other processes still
     // need.
-    const hasPeers = this.#isStarted || this.#folder.signs.length > 0;
+    const hasPeers = this.#isStarted || this.#folder.livenessSockets.length > 0;
     const { timeline } = this.#nodes.get(id) as GatewayNode;
     return { gateway: { actor: this.actor, hasPeers }, timeline };
   }

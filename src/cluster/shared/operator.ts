@@ -197,7 +197,7 @@ async function operatorOf(
   return {
     store,
     codec,
-    hasLivenessSocket: peer.hasSign,
+    hasLivenessSocket: peer.hasLivenessSocket,
     get isHost() {
       return store.isHost;
     },

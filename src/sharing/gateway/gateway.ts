@@ -46,7 +46,7 @@ import {
   type NodesNotice,
   noticeBytesMax,
   noticeKind,
-  notUnderstood,
+  protocolError,
   protocolFor,
   readNotice,
 } from '../socket/notices.js';
@@ -66,7 +66,7 @@ import { headOf, Relay } from './relay.js';
 /** A connection that has not completed the handshake is closed after this time. */
 const helloMsMax = 10_000;
 /** The interval at which requests are checked for expiry while the nodes are slow to respond. */
-const passMs = 20;
+const checkEveryMs = 20;
 /** `#limitMemory` totals the buffered bytes on only one in this many calls. */
 const sumEvery = 16;
 
@@ -131,7 +131,7 @@ class Gateway implements Behavior, ConnectionOwner {
   #lastNumber = 0;
   #sinceSum = 0;
   /** When to next check the in-flight requests, or 0 if there are none. */
-  #passAtMs = 0;
+  #checkAtMs = 0;
 
   constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder, guard?: PipeGuard) {
     const { data, space, incarnation } = context;
@@ -154,9 +154,9 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#owners = new Owners({ folder, links: this.#links, onEnd, endsMax: bounds.ownerEndsMax });
     this.#state = this.#stateOfNodes();
     this.#links.broadcast('started', { lane: 'control', kind: gatewayFrame.started });
-    const { signs } = folder;
-    this.#holds.expect(signs);
-    for (const owner of signs) this.#owners.probe(owner);
+    const { livenessSockets } = folder;
+    this.#holds.expect(livenessSockets);
+    for (const owner of livenessSockets) this.#owners.probe(owner);
   }
 
   readonly control: ControlMethods = {
@@ -183,11 +183,11 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#lastNumber += 1;
     const connection = new ClientConnection(socket, this.#lastNumber, this);
     this.#connections.set(connection.number, connection);
-    const closeIfMute = (): unknown => connection.owner ?? connection.close();
+    const closeIfNoHello = (): unknown => connection.owner ?? connection.close();
     // Allow twice `clientsMax` connections, so that excess clients can still send a hello and learn
     // why they are rejected.
     if (this.#connections.size > 2 * clientsMax) connection.close();
-    else this.#clock.setTimer(helloMsMax, closeIfMute, { keepsAlive: false });
+    else this.#clock.setTimer(helloMsMax, closeIfNoHello, { keepsAlive: false });
   }
 
   turn(): boolean {
@@ -197,7 +197,7 @@ class Gateway implements Behavior, ConnectionOwner {
     mailbox.release();
     messenger.flush();
     this.#links.flush();
-    if (this.#passAtMs > 0 && space.clock.nowMs() >= this.#passAtMs) this.#reportWait();
+    if (this.#checkAtMs > 0 && space.clock.nowMs() >= this.#checkAtMs) this.#reportWait();
     for (const connection of this.#blocked.size > 0 ? [...this.#blocked] : []) {
       this.#blocked.delete(connection);
       connection.read();
@@ -207,7 +207,7 @@ class Gateway implements Behavior, ConnectionOwner {
   }
 
   dueMs(): number {
-    return this.#passAtMs || Number.POSITIVE_INFINITY;
+    return this.#checkAtMs || Number.POSITIVE_INFINITY;
   }
 
   /** Closes all connections, so that the clients immediately start looking for the next host. */
@@ -221,7 +221,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const isDone =
       frame.kind === noticeKind
         ? this.#handleNotice(connection, frame)
-        : this.#pass(connection, frame);
+        : this.#handleNodeFrame(connection, frame);
     if (!isDone) this.#blocked.add(connection);
     return isDone;
   }
@@ -249,17 +249,17 @@ class Gateway implements Behavior, ConnectionOwner {
   }
 
   /** Handles a frame addressed to a node. Returns false if it must wait. */
-  #pass(connection: ClientConnection, frame: FrameReader): boolean {
+  #handleNodeFrame(connection: ClientConnection, frame: FrameReader): boolean {
     const { kind, actor, incarnation, correlationId } = frame;
     const { owner } = connection;
-    if (owner === undefined) throw notUnderstood('no hello');
+    if (owner === undefined) throw protocolError('no hello');
     if (kind === clientFrame.hold) {
       this.#holds.receive(owner, frame);
       return true;
     }
-    if (!this.#announcedActors.has(actor)) throw notUnderstood('a frame for no node');
+    if (!this.#announcedActors.has(actor)) throw protocolError('a frame for no node');
     if (kind !== clientFrame.write && kind !== clientFrame.read && kind !== clientFrame.watch) {
-      throw notUnderstood(`a frame of kind ${kind}`);
+      throw protocolError(`a frame of kind ${kind}`);
     }
     const response = kind === clientFrame.read ? this.#memory.response(frame) : undefined;
     if (response !== undefined && this.#mayTrustMemory) {
@@ -270,7 +270,7 @@ class Gateway implements Behavior, ConnectionOwner {
       return true;
     }
     this.#broadcastNodeChanges();
-    this.#awaitNodes();
+    this.#scheduleWaitCheck();
     return this.#relay.forward(connection, frame);
   }
 
@@ -290,24 +290,24 @@ class Gateway implements Behavior, ConnectionOwner {
   #reportWait(): void {
     const { space, id } = this.#context;
     this.#relay.expire(this.#clock.nowMs());
-    const { openMs } = this.#relay;
-    const leftMs = Math.round(space.quietMs() - (openMs ?? 0));
-    const isOpen = openMs !== undefined;
-    this.#passAtMs = isOpen ? space.clock.nowMs() + (leftMs > 0 ? leftMs : passMs) : 0;
+    const { oldestPendingMs } = this.#relay;
+    const leftMs = Math.round(space.quietMs() - (oldestPendingMs ?? 0));
+    const isOpen = oldestPendingMs !== undefined;
+    this.#checkAtMs = isOpen ? space.clock.nowMs() + (leftMs > 0 ? leftMs : checkEveryMs) : 0;
     space.setWaiting(id, isOpen && leftMs <= 0);
   }
 
   /** Schedules `#reportWait` to run after `quietMs`, unless it is already scheduled. */
-  #awaitNodes(): void {
-    if (this.#passAtMs > 0) return;
+  #scheduleWaitCheck(): void {
+    if (this.#checkAtMs > 0) return;
     const context = this.#context;
-    this.#passAtMs = context.space.clock.nowMs() + Math.max(1, context.space.quietMs());
+    this.#checkAtMs = context.space.clock.nowMs() + Math.max(1, context.space.quietMs());
     context.wake();
   }
 
   /** Handles a notice from a client. Returns false if it must wait. */
   #handleNotice(connection: ClientConnection, frame: FrameReader): boolean {
-    if (frame.end - frame.start > noticeBytesMax) throw notUnderstood('a notice that is too long');
+    if (frame.end - frame.start > noticeBytesMax) throw protocolError('a notice that is too long');
     const notice = readNotice<ClientNotice>(frame);
     const { owner } = connection;
     if (owner === undefined) this.#welcome(connection, notice);
@@ -318,7 +318,7 @@ class Gateway implements Behavior, ConnectionOwner {
       this.#clients.delete(owner);
       this.#owners.left(owner);
       connection.close();
-    } else throw notUnderstood('a notice of an unknown kind');
+    } else throw protocolError('a notice of an unknown kind');
     return true;
   }
 
@@ -350,7 +350,7 @@ class Gateway implements Behavior, ConnectionOwner {
       machineVersions,
       secret,
     });
-    this.#relay.hint(connection);
+    this.#relay.sendHints(connection);
   }
 
   /**
@@ -380,9 +380,9 @@ class Gateway implements Behavior, ConnectionOwner {
   readonly #receive = (frame: Frame): void => {
     const { kind, bytes, start, end } = frame;
     if (this.#context.messenger.accept(frame)) return;
-    if (kind === clientFrame.watch) this.#relay.report(frame, this.#connections);
+    if (kind === clientFrame.watch) this.#relay.routeWatchFrame(frame, this.#connections);
     else if (kind === clientFrame.hold) this.#holds.handleHoldRequest(frame.source);
-    else if (kind === clientFrame.leaderHint) this.#hinted(frame);
+    else if (kind === clientFrame.leaderHint) this.#handleLeaderHint(frame);
     else if (kind === gatewayFrame.owner)
       this.#owners.handleQuery(bytes.toString('latin1', start, end));
     else if (kind === gatewayFrame.ownerUpdates) {
@@ -393,7 +393,7 @@ class Gateway implements Behavior, ConnectionOwner {
     } else this.#relay.routeResponse(frame);
   };
 
-  #hinted(frame: Frame): void {
+  #handleLeaderHint(frame: Frame): void {
     this.#broadcastNodeChanges();
     this.#relay.recordHint(frame);
     for (const client of this.#clients.values()) client.send(headOf(frame, 0), bytesIn(frame));

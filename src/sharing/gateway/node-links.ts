@@ -37,7 +37,7 @@ export class NodeLinks {
   send(actor: ActorId, subject: string, frame: NodeFrame): void {
     const waiting = this.#waiting.get(actor);
     if (waiting !== undefined) waiting.set(subject, frame);
-    else if (!this.#send(actor, frame)) this.#waiting.set(actor, new Map([[subject, frame]]));
+    else if (!this.#trySend(actor, frame)) this.#waiting.set(actor, new Map([[subject, frame]]));
   }
 
   /** Drops the frames queued for a removed node, whose actor id may be reused for another node. */
@@ -49,7 +49,7 @@ export class NodeLinks {
   flush(): void {
     for (const [actor, waiting] of this.#waiting) {
       for (const [subject, frame] of waiting) {
-        if (!this.#send(actor, frame)) break;
+        if (!this.#trySend(actor, frame)) break;
         waiting.delete(subject);
       }
       if (waiting.size === 0) this.#waiting.delete(actor);
@@ -60,7 +60,7 @@ export class NodeLinks {
    * Returns false only if the ring buffer is full. A frame for a node that is down can be dropped,
    * because the node requests what it needs when it restarts.
    */
-  #send(actor: ActorId, { lane, kind, body = empty, correlationId }: NodeFrame): boolean {
+  #trySend(actor: ActorId, { lane, kind, body = empty, correlationId }: NodeFrame): boolean {
     const link = this.#context.link(actor);
     return (
       link === undefined || link.send(lane, kind, body, correlationId) || link.refusal !== 'full'

@@ -43,7 +43,7 @@ export class Owners {
   /** Owners that a node has asked about, and whose death or loss must therefore be reported. */
   readonly #queried = new Set<string>();
   /** Owners that have been reported to the nodes as lost. */
-  readonly #givenUp = new Set<string>();
+  readonly #reportedLost = new Set<string>();
 
   constructor(parts: OwnersParts) {
     this.#parts = parts;
@@ -74,7 +74,7 @@ export class Owners {
     this.#probes.get(owner)?.socket?.destroy();
     this.#probes.delete(owner);
     this.#ends.delete(owner);
-    const wasGivenUp = this.#givenUp.delete(owner);
+    const wasGivenUp = this.#reportedLost.delete(owner);
     if (wasGivenUp) this.#queried.add(owner);
     if (this.#queried.has(owner)) this.#report(owner, ownerState.alive);
     return wasGivenUp;
@@ -114,7 +114,7 @@ export class Owners {
     if (this.#ends.size > this.#parts.endsMax) {
       const [oldest = ''] = this.#ends.keys();
       this.#ends.delete(oldest);
-      this.#givenUp.delete(oldest);
+      this.#reportedLost.delete(oldest);
     }
     if (this.#queried.delete(owner)) this.#report(owner, state);
     if (state === ownerState.dead) this.#parts.folder.remove(owner);
@@ -122,7 +122,7 @@ export class Owners {
   }
 
   #report(owner: string, state: OwnerState): void {
-    if (state === ownerState.lost) this.#givenUp.add(owner);
+    if (state === ownerState.lost) this.#reportedLost.add(owner);
     const frame = { kind: gatewayFrame.owner, body: Buffer.from(owner), correlationId: state };
     this.#parts.links.broadcast(owner, { lane: 'control', ...frame });
   }

@@ -14,7 +14,7 @@ import {
   type ClientNotice,
   checkAgreement,
   type Hello,
-  notUnderstood,
+  protocolError,
   protocolFor,
 } from '../socket/notices.js';
 import {
@@ -67,13 +67,13 @@ export class GatewayReception {
    */
   admit(notice: ClientNotice, others: number): asserts notice is Hello {
     const { access, clusterId, settings } = this.#record;
-    if (notice.kind !== 'hello') throw notUnderstood('no hello');
-    const isProgram = notice.isOperator !== true;
-    if (isProgram && access !== 'shared') throw notShared(this.#record);
+    if (notice.kind !== 'hello') throw protocolError('no hello');
+    const isApplication = notice.isOperator !== true;
+    if (isApplication && access !== 'shared') throw notShared(this.#record);
     checkAgreement({ protocol: protocolFor(notice), clusterId, settings }, notice);
     const { owner } = notice;
     if (typeof owner !== 'string' || !isPeerOwner(owner))
-      throw notUnderstood('a hello without a name');
+      throw protocolError('a hello without a name');
     if (others < clientsMax) return;
     const message = `${clientsMax} clients are connected to the store; close some of them`;
     throw new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
@@ -115,7 +115,7 @@ export class GatewayReception {
   ): boolean {
     const { calls } = connection;
     if (calls.size >= this.#callsMax) return false;
-    if (!Array.isArray(args) || calls.has(id)) throw notUnderstood('a call that cannot be read');
+    if (!Array.isArray(args) || calls.has(id)) throw protocolError('a call that cannot be read');
     const ending = new AbortController();
     calls.set(id, ending);
     const result =

@@ -21,7 +21,7 @@ import {
 } from '../../protocol/frames.js';
 import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
 import type { FrameReader } from '../socket/frames.js';
-import { notUnderstood } from '../socket/notices.js';
+import { protocolError } from '../socket/notices.js';
 import type { GatewayLimits } from './bounds.js';
 import type { ClientConnection } from './connection.js';
 
@@ -61,7 +61,7 @@ export class Relay {
   }
 
   /** How long the oldest in-flight request has been waiting, or `undefined` if there is none. */
-  get openMs(): number | undefined {
+  get oldestPendingMs(): number | undefined {
     const [oldest] = this.#pending.values();
     return oldest && this.#clock.nowMs() - oldest.sinceMs;
   }
@@ -77,7 +77,7 @@ export class Relay {
     if (link === undefined || incarnation === 0) return true;
     const isRequest = kind !== clientFrame.watch;
     const topic = isRequest ? 0 : topicOf(frame);
-    if (topic === undefined || topic >= topicsOfClient) throw notUnderstood('an unknown topic');
+    if (topic === undefined || topic >= topicsOfClient) throw protocolError('an unknown topic');
     const isRead = kind === clientFrame.read;
     const { relayedMax, relayedReadsMax } = this.#limits;
     const isFull =
@@ -86,14 +86,14 @@ export class Relay {
     const id = isRequest ? (this.#lastId % requestIdMax) + 1 : frame.correlationId;
     const body = bytesIn(frame);
     if (!link.begin('bulk', kind, body.length, id, incarnation)) {
-      if (link.refusal === 'too-large') throw notUnderstood('a frame that no node takes');
+      if (link.refusal === 'too-large') throw protocolError('a frame that no node takes');
       return link.refusal === 'dead' || this.#block(connection, frame);
     }
     link.bytes.set(body, link.offset);
     if (!isRequest) setTopic(link.bytes, link.offset, connection.number * topicsOfClient + topic);
     link.end(body.length);
     connection.blockedSinceMs = undefined;
-    if (isRequest) this.#await(id, connection, frame);
+    if (isRequest) this.#addPending(id, connection, frame);
     else connection.hasWatches = true;
     return true;
   }
@@ -116,7 +116,7 @@ export class Relay {
   }
 
   /** Routes a node's `watch` frame to the connection that owns its topic. */
-  report(frame: Frame, connections: ReadonlyMap<number, ClientConnection>): void {
+  routeWatchFrame(frame: Frame, connections: ReadonlyMap<number, ClientConnection>): void {
     const topic = topicOf(frame) ?? 0;
     setTopic(frame.bytes, frame.start, topic % topicsOfClient);
     const connection = connections.get(Math.floor(topic / topicsOfClient));
@@ -134,7 +134,7 @@ export class Relay {
   }
 
   /** Sends a client the latest leader hint from each running node. */
-  hint(connection: ClientConnection): void {
+  sendHints(connection: ClientConnection): void {
     for (const [actor, { incarnation, body }] of this.#hints) {
       if (incarnation !== this.#context.space.incarnation(actor)) continue;
       connection.send({ kind: clientFrame.leaderHint, actor, incarnation, correlationId: 0 }, body);
@@ -149,7 +149,11 @@ export class Relay {
     }
   }
 
-  #await(id: number, connection: ClientConnection, { kind, correlationId }: FrameReader): void {
+  #addPending(
+    id: number,
+    connection: ClientConnection,
+    { kind, correlationId }: FrameReader,
+  ): void {
     const isRead = kind === clientFrame.read;
     const sinceMs = this.#clock.nowMs();
     this.#lastId = id;

@@ -21,7 +21,7 @@ const sleepMsMax = 2_000;
  * Marks this process as busy until the result is disposed. The caller must hold the lock on the
  * socket directory. If the socket cannot be created, the other processes poll instead.
  */
-export async function showBusy(folder: SocketFolder): Promise<Disposable> {
+export async function signalBusy(folder: SocketFolder): Promise<Disposable> {
   const sleepers = new Set<Connection>();
   const keep = (socket: Connection): void => {
     sleepers.add(socket);

@@ -18,7 +18,11 @@ import type { Hosted } from './hosted.js';
  * The failures that a restart may fix. Files that are lost, corrupt or of another version would
  * fail in the same way again.
  */
-const mayPass: readonly string[] = ['RAFT_STORAGE_FAILED', 'RAFT_NODE_DOWN', 'RAFT_MACHINE_FAILED'];
+const transientCodes: readonly string[] = [
+  'RAFT_STORAGE_FAILED',
+  'RAFT_NODE_DOWN',
+  'RAFT_MACHINE_FAILED',
+];
 
 /**
  * The delay before a restart while the store still has a majority. Each restart reads a whole log.
@@ -31,14 +35,14 @@ const pauseMs = { min: 200, max: 30_000 } as const;
 const urgentPauseMs = { min: 50, max: 1_600 } as const;
 
 /** An exponential backoff that resets after it has been unused for twice its maximum delay. */
-class Pauses {
+class RestartBackoff {
   readonly #backoff: ExponentialBackoff;
-  readonly #calmMs: number;
+  readonly #resetAfterMs: number;
   #lastMs = 0;
 
   constructor(range: typeof pauseMs | typeof urgentPauseMs) {
     this.#backoff = new ExponentialBackoff(range);
-    this.#calmMs = 2 * range.max;
+    this.#resetAfterMs = 2 * range.max;
   }
 
   /**
@@ -50,7 +54,7 @@ class Pauses {
   }
 
   next(nowMs: number): number {
-    if (nowMs - this.#lastMs > this.#calmMs) this.#backoff.reset();
+    if (nowMs - this.#lastMs > this.#resetAfterMs) this.#backoff.reset();
     return this.#backoff.next();
   }
 }
@@ -60,11 +64,11 @@ export class Healer implements Disposable {
   readonly #clock: Clock;
   readonly #stepDown: (reason: NodeFailure) => void;
   readonly #listener: Disposable;
-  readonly #usual = new Pauses(pauseMs);
-  readonly #urgent = new Pauses(urgentPauseMs);
+  readonly #usual = new RestartBackoff(pauseMs);
+  readonly #urgent = new RestartBackoff(urgentPauseMs);
   /** Nodes whose threads have exited with an error and have not started again since. */
   readonly #dying = new Set<NodeId>();
-  #due: { readonly pauses: Pauses; readonly timer: Timer } | undefined;
+  #due: { readonly pauses: RestartBackoff; readonly timer: Timer } | undefined;
   #state: 'watching' | 'restarting' | 'ended' = 'watching';
 
   constructor(hosted: Hosted, clock: Clock, stepDown: (reason: NodeFailure) => void) {
@@ -74,10 +78,10 @@ export class Healer implements Disposable {
     this.#listener = hosted.onAny((event) => {
       if (event.kind === 'node-started') this.#dying.delete(event.nodeId);
       if (event.kind === 'node-down' && event.reason === 'error') this.#dying.add(event.nodeId);
-      if (['storage-failed', 'node-down', 'node-given-up'].includes(event.kind)) this.#plan();
+      if (['storage-failed', 'node-down', 'node-given-up'].includes(event.kind)) this.#schedule();
     });
     // A node may have failed while the cluster was opening.
-    this.#plan();
+    this.#schedule();
   }
 
   [Symbol.dispose](): void {
@@ -98,37 +102,37 @@ export class Healer implements Disposable {
     });
   }
 
-  get #curable(): NodeFailure[] {
-    return this.#failed.filter(({ code }) => mayPass.includes(code));
+  get #restartable(): NodeFailure[] {
+    return this.#failed.filter(({ code }) => transientCodes.includes(code));
   }
 
   /**
    * Schedules a restart of the failed nodes, or steps down if the majority is lost and restarts
    * cannot restore it.
    */
-  #plan(): void {
+  #schedule(): void {
     const failed = this.#failed;
-    const isSound = (id: NodeId): boolean => !failed.some(({ nodeId }) => nodeId === id);
-    const [lost] = hasQuorum(this.#hosted.members.configuration, isSound) ? [] : failed;
-    const [curable] = this.#curable;
-    const reason = curable ?? lost;
+    const isHealthy = (id: NodeId): boolean => !failed.some(({ nodeId }) => nodeId === id);
+    const [lost] = hasQuorum(this.#hosted.members.configuration, isHealthy) ? [] : failed;
+    const [restartable] = this.#restartable;
+    const reason = restartable ?? lost;
     if (this.#state !== 'watching' || reason === undefined) return;
     const pauses = lost ? this.#urgent : this.#usual;
     if (this.#due?.pauses === pauses) return;
     this.#due?.timer[Symbol.dispose]();
     const delayMs = pauses.next(this.#clock.nowMs());
-    const isHopeless = lost && (curable === undefined || delayMs === urgentPauseMs.max);
+    const isHopeless = lost && (restartable === undefined || delayMs === urgentPauseMs.max);
     const act = (): void => (isHopeless ? this.#stepDown(reason) : void this.#restart(pauses));
     this.#due = { pauses, timer: this.#clock.setTimer(isHopeless ? 0 : delayMs, act) };
   }
 
-  async #restart(pauses: Pauses): Promise<void> {
+  async #restart(pauses: RestartBackoff): Promise<void> {
     this.#due = undefined;
     this.#state = 'restarting';
-    await Promise.allSettled(this.#curable.map(({ nodeId }) => this.#hosted.restart(nodeId)));
+    await Promise.allSettled(this.#restartable.map(({ nodeId }) => this.#hosted.restart(nodeId)));
     if (this.#state !== 'restarting') return;
     this.#state = 'watching';
     pauses.recordRestart(this.#clock.nowMs());
-    this.#plan();
+    this.#schedule();
   }
 }

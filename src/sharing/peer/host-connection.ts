@@ -1,6 +1,6 @@
 /**
  * A client's socket connection to the gateway in the host, the process that runs a shared store's
- * nodes. `open` connects, and `greet` performs the handshake. After that, the connection carries
+ * nodes. `open` connects, and `handshake` performs the handshake. After that, the connection carries
  * binary frames to and from the nodes, and notices (JSON messages) to and from the gateway itself.
  * Incoming frames are buffered until `drain`.
  */
@@ -15,7 +15,7 @@ import {
   type GatewayNotice,
   type Hello,
   noticeKind,
-  notUnderstood,
+  protocolError,
   readNotice,
   type Welcome,
 } from '../socket/notices.js';
@@ -79,13 +79,13 @@ export class HostConnection {
    * closes first. Rejects if either side rejects the other. Frames that follow the welcome are kept
    * for `drain`.
    */
-  async greet(hello: Hello): Promise<Welcome | undefined> {
+  async handshake(hello: Hello): Promise<Welcome | undefined> {
     const welcomed = new Promise<Welcome>((resolve) => {
       this.onActivity = () =>
         this.#guarded(() => {
           if (!this.#reader.peek()) return;
           const notice = this.#reader.kind === noticeKind ? this.#notice() : undefined;
-          if (notice?.kind !== 'welcome') throw notUnderstood('an answer that is no welcome');
+          if (notice?.kind !== 'welcome') throw protocolError('an answer that is no welcome');
           checkAgreement(notice, hello);
           this.#reader.skip();
           this.#isWelcomed = true;
@@ -151,7 +151,7 @@ export class HostConnection {
       read();
     } catch (error) {
       const isTooLong = isRaftError(error, 'RAFT_VALUE_TOO_LARGE') && !this.#isWelcomed;
-      this.#rejection = isTooLong ? notUnderstood('an answer that is no frame') : (error as Error);
+      this.#rejection = isTooLong ? protocolError('an answer that is no frame') : (error as Error);
       this.close();
     }
   }

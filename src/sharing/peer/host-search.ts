@@ -22,14 +22,14 @@ import { type Clock, sleep } from '../../base/time/clock.js';
 import { lockDirectory } from '../../storage/owner/lock.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
-import { isSecret, type PipeKey, readPipeKey, strangeHost } from '../socket/pipe-key.js';
+import { isSecret, type PipeKey, readPipeKey, unauthenticatedHost } from '../socket/pipe-key.js';
 import {
-  handleHostRequest,
+  handleYieldRequest,
   requestYield,
   type SocketFolder,
   yieldName,
 } from '../socket/socket-folder.js';
-import { showBusy, sleepWhileBusy } from './busy-signal.js';
+import { signalBusy, sleepWhileBusy } from './busy-signal.js';
 import { HostConnection } from './host-connection.js';
 import type { Hosted, SharedDirectory } from './hosted.js';
 
@@ -115,7 +115,7 @@ export class HostSearch {
       } else if (found === 'nobody' && this.hosted === undefined) {
         signal.throwIfAborted();
         const mayOpen = clock.nowMs() - sinceMs >= graceMs;
-        if (await this.#take(hello, { mayOpen })) {
+        if (await this.#startHost(hello, { mayOpen })) {
           sinceMs = clock.nowMs();
           continue;
         }
@@ -124,7 +124,7 @@ export class HostSearch {
       // If this process is the host, its gateway has failed permanently or its socket is gone, so
       // use the limit for an unresponsive host.
       const limitMs = this.hosted === undefined ? timeoutMs : silenceMsMax;
-      if (clock.nowMs() - sinceMs >= limitMs) throw silent(folder, limitMs);
+      if (clock.nowMs() - sinceMs >= limitMs) throw hostTimedOut(folder, limitMs);
       await sleep(clock, backoff.next(), { signal });
     }
   }
@@ -135,7 +135,7 @@ export class HostSearch {
     if (hosted === undefined) return;
     this.hosted = undefined;
     try {
-      using _busy = await showBusy(this.#folder);
+      using _busy = await signalBusy(this.#folder);
       await hosted.close();
     } finally {
       this.#unlock();
@@ -157,16 +157,18 @@ export class HostSearch {
   async #join(hello: Hello, signal: AbortSignal): Promise<Found | 'nobody' | 'later'> {
     const { silenceMsMax } = this.#plan;
     const folder = this.#folder;
-    const connection = await HostConnection.open(folder).catch((error) => this.#whyNot(error));
+    const connection = await HostConnection.open(folder).catch((error) =>
+      this.#classifyConnectError(error),
+    );
     if (typeof connection === 'string') return connection;
     const key = readPipeKey(folder);
-    const greeting = connection.greet({ ...hello, secret: key?.ofClient });
+    const greeting = connection.handshake({ ...hello, secret: key?.ofClient });
     const until = greeting.catch(() => undefined);
     if (!(await sleep(this.#clock, silenceMsMax, { signal, until }))) {
       if (!(await sleep(this.#clock, readingMs, { signal, until }))) {
         connection.close();
         signal.throwIfAborted();
-        throw silent(folder, silenceMsMax);
+        throw hostTimedOut(folder, silenceMsMax);
       }
     }
     try {
@@ -175,7 +177,7 @@ export class HostSearch {
       if (folder.system.hasSocketFiles || (await this.#isHost(welcome, key))) {
         return { connection, welcome };
       }
-      throw strangeHost(folder);
+      throw unauthenticatedHost(folder);
     } catch (error) {
       connection.close();
       // The pipe key has changed, so the gateway had not written it yet when it was read.
@@ -187,7 +189,7 @@ export class HostSearch {
   }
 
   /** Classifies an error from connecting to the gateway, or throws if it is fatal. */
-  async #whyNot(error: NodeJS.ErrnoException): Promise<'nobody' | 'later'> {
+  async #classifyConnectError(error: NodeJS.ErrnoException): Promise<'nobody' | 'later'> {
     const folder = this.#folder;
     if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') return 'nobody';
     if (error.code === 'EAGAIN' || error.code === 'ECONNRESET') return 'later';
@@ -211,7 +213,7 @@ export class HostSearch {
    * Opens the cluster, here or through `delegate`, and resolves to true if that was done. Throws if
    * no process holds the directory and this one can only join.
    */
-  async #take(hello: Hello, { mayOpen }: { readonly mayOpen: boolean }): Promise<boolean> {
+  async #startHost(hello: Hello, { mayOpen }: { readonly mayOpen: boolean }): Promise<boolean> {
     const { directory, host, delegate } = this.#plan;
     if (host !== undefined) return mayOpen && (await this.#open(host, hello));
     if (await directory.isInUse()) {
@@ -219,7 +221,7 @@ export class HostSearch {
       this.#locked ??= { error: withoutGateway(this.#folder), sinceMs: this.#clock.nowMs() };
       return false;
     }
-    if (delegate === undefined) throw nobodyRuns(this.#folder);
+    if (delegate === undefined) throw noHost(this.#folder);
     this.#locked = undefined;
     if (mayOpen) await delegate();
     return mayOpen;
@@ -246,7 +248,7 @@ export class HostSearch {
       return false;
     }
     try {
-      using _busy = await showBusy(folder);
+      using _busy = await signalBusy(folder);
       checkCluster();
       // Remove the socket that a killed CLI command may have left.
       folder.removeWithDrafts(yieldName);
@@ -266,7 +268,7 @@ export class HostSearch {
   }
 
   readonly #handleProgramConnection = (socket: Connection): void => {
-    handleHostRequest(this.#folder, socket, () => this.onYieldRequest());
+    handleYieldRequest(this.#folder, socket, () => this.onYieldRequest());
   };
 
   /**
@@ -298,14 +300,14 @@ function denied(folder: SocketFolder, cause: unknown): RaftError {
   return new RaftError('RAFT_ACCESS_DENIED', message, { cause, details });
 }
 
-function nobodyRuns(folder: SocketFolder): RaftError {
+function noHost(folder: SocketFolder): RaftError {
   const directory = dirname(folder.path);
   return new RaftError('RAFT_NODE_DOWN', `no cluster answers in ${directory}`, {
     details: { directory },
   });
 }
 
-function silent(folder: SocketFolder, timeoutMs: number): RaftError {
+function hostTimedOut(folder: SocketFolder, timeoutMs: number): RaftError {
   const directory = dirname(folder.path);
   const message =
     `the process that has ${directory} did not answer within ${timeoutMs} ms; ` +

@@ -48,7 +48,7 @@ export async function reclaimFolder(
 /**
  * Removes all leftovers. The caller must hold the locks on the nodes' directories. Never rejects.
  */
-export async function sweepFolder(folder: SocketFolder): Promise<void> {
+export async function cleanFolder(folder: SocketFolder): Promise<void> {
   const { places, system } = folder;
   await reclaimFolder(folder, async () => false);
   for (const place of places) {
@@ -58,11 +58,11 @@ export async function sweepFolder(folder: SocketFolder): Promise<void> {
       const states = await probeAll(system, aside);
       if (!isAnyAlive(states)) remove(system, aside, states);
     }
-    if (namesIn(system, place).length > 0) await sweepPlace(system, place);
+    if (namesIn(system, place).length > 0) await cleanPlace(system, place);
   }
 }
 
-async function sweepPlace(system: System, place: string): Promise<void> {
+async function cleanPlace(system: System, place: string): Promise<void> {
   const folder = new SocketFolder([place], system);
   for (const name of namesIn(system, place)) {
     const [owner = '', ending] = name.split('.');

@@ -10,7 +10,7 @@
  * - `HostSearch` connects to the host, or opens the cluster in this process.
  * - `RoamingActor` routes the ordinary client's frames over the socket, or directly to the nodes if
  *   they are local.
- * - `Sign` is the liveness socket, which keeps the peer's leases alive across host failovers.
+ * - `LivenessSocket` is the liveness socket, which keeps the peer's leases alive across host failovers.
  * - `GatewayCalls` makes calls to the gateway itself.
  * - `Healer` restarts failed nodes while this peer is the host.
  */
@@ -51,7 +51,7 @@ import { type Found, HostSearch, type SearchPlan } from './host-search.js';
 import type { Hosted } from './hosted.js';
 import { reclaimFolder } from './leftovers.js';
 import { RoamingActor } from './roaming-actor.js';
-import { type Sign, showSign } from './sign.js';
+import { type LivenessSocket, openLivenessSocket } from './sign.js';
 
 export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
   /**
@@ -124,7 +124,7 @@ export class Peer<Store extends EmbeddedClient> {
    * host's.
    */
   readonly #steady: Clock;
-  readonly #sign: Sign;
+  readonly #livenessSocket: LivenessSocket;
   readonly #search: HostSearch;
   #hello: Hello;
   readonly #actor: RoamingActor;
@@ -145,7 +145,12 @@ export class Peer<Store extends EmbeddedClient> {
   #following: Promise<void> = Promise.resolve();
   #yielding: Promise<void> | undefined;
 
-  private constructor(plan: PeerPlan<Store>, sign: Sign, search: HostSearch, welcome: Welcome) {
+  private constructor(
+    plan: PeerPlan<Store>,
+    livenessSocket: LivenessSocket,
+    search: HostSearch,
+    welcome: Welcome,
+  ) {
     const { system } = plan.directory.folder;
     this.#clock = system.clock;
     this.#steady = system.clock.steady ?? system.clock;
@@ -153,14 +158,14 @@ export class Peer<Store extends EmbeddedClient> {
     this.#reader = new StoreReader([], this.#steady, undefined, plan.bounds);
     const { clusterId, settings, state } = welcome;
     const { nodes, codec, machines, tickMs } = settings;
-    const { owner } = sign;
+    const { owner } = livenessSocket;
     this.#plan = plan;
     this.#hostFormat = formatOfHost(welcome);
-    this.#sign = sign;
+    this.#livenessSocket = livenessSocket;
     this.#search = search;
     search.onYieldRequest = () => this.#yield();
     this.#hello = {
-      ...helloOf(plan, sign),
+      ...helloOf(plan, livenessSocket),
       clusterId,
       settings: { ...plan.settings, nodes, codec },
     };
@@ -183,7 +188,7 @@ export class Peer<Store extends EmbeddedClient> {
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
     this.store = plan.createStore(
-      { ...setup, budget: plan.budget, bounds: plan.bounds, keepAlive: sign.keepAlive },
+      { ...setup, budget: plan.budget, bounds: plan.bounds, keepAlive: livenessSocket.keepAlive },
       this,
     );
     // On exit, mark the liveness socket as dead. This gateway or the next one then revokes the
@@ -202,25 +207,30 @@ export class Peer<Store extends EmbeddedClient> {
     const plan = { ...options, silenceMsMax: Math.max(silenceMsMin, options.requestTimeoutMs) };
     const isVisitor = !plan.host && !plan.delegate;
     if (!isVisitor) await reclaimFolder(plan.directory.folder, () => plan.directory.isInUse());
-    const sign = await showSign(plan.directory.folder, { isVisitor });
+    const livenessSocket = await openLivenessSocket(plan.directory.folder, { isVisitor });
     const search = new HostSearch(plan);
     let found: Found | undefined;
     let peer: Peer<Store>;
     try {
       const timeoutMs = plan.startTimeoutMs;
-      found = await search.find({ hello: helloOf(plan, sign), signal, timeoutMs, graceMs: 0 });
+      found = await search.find({
+        hello: helloOf(plan, livenessSocket),
+        signal,
+        timeoutMs,
+        graceMs: 0,
+      });
       // The host may have only just created the socket directory.
-      if (isVisitor) await sign.renew();
+      if (isVisitor) await livenessSocket.renew();
       if (search.hosted === undefined) await plan.checkFit?.(found.welcome);
-      peer = new Peer(plan, sign, search, found.welcome);
+      peer = new Peer(plan, livenessSocket, search, found.welcome);
     } catch (error) {
       found?.connection.close();
       await search.release();
-      sign.withdraw();
+      livenessSocket.withdraw();
       throw error;
     }
     const attached = peer.#attach(found);
-    peer.#following = peer.#follow(attached, found.connection);
+    peer.#following = peer.#reconnectLoop(attached, found.connection);
     await attached.catch(() => undefined);
     return peer;
   }
@@ -234,8 +244,8 @@ export class Peer<Store extends EmbeddedClient> {
     return this.#hello.hosts ?? [];
   }
 
-  get hasSign(): boolean {
-    return this.#sign.isShown();
+  get hasLivenessSocket(): boolean {
+    return this.#livenessSocket.isShown();
   }
 
   /**
@@ -243,14 +253,14 @@ export class Peer<Store extends EmbeddedClient> {
    */
   #yield(): void {
     if (this.#guest === undefined) return;
-    this.#yielding ??= this.#moveOut().catch(() => undefined);
+    this.#yielding ??= this.#closeLocalCluster().catch(() => undefined);
   }
 
   /**
    * The reconnect loop: whenever the connection is lost, finds the next host. Runs until the peer
    * is closed, and never rejects.
    */
-  async #follow(attached: Promise<void>, first: HostConnection): Promise<void> {
+  async #reconnectLoop(attached: Promise<void>, first: HostConnection): Promise<void> {
     const { signal } = this.#closing;
     await attached.catch(() => first.close());
     for (let connection: HostConnection | undefined = first; connection !== undefined; ) {
@@ -276,10 +286,10 @@ export class Peer<Store extends EmbeddedClient> {
       await this.#yielding;
       this.#yielding = undefined;
       // A new gateway connects to every liveness socket, so a visit signals that there is a host.
-      const visit = this.#sign.nextVisit();
+      const visit = this.#livenessSocket.nextVisit();
       let found: Found | undefined;
       try {
-        await this.#sign.renew();
+        await this.#livenessSocket.renew();
         found = await this.#search.find({ hello: this.#hello, signal, timeoutMs, graceMs });
         await this.#attach(found);
         if (signal.aborted) found.connection.close();
@@ -290,12 +300,13 @@ export class Peer<Store extends EmbeddedClient> {
         if (signal.aborted) break;
         // If this host cannot reach its own gateway, no other process can reach its nodes, so step
         // down.
-        if (this.#search.hosted) this.#yielding ??= this.#moveOut().catch(() => undefined);
+        if (this.#search.hosted)
+          this.#yielding ??= this.#closeLocalCluster().catch(() => undefined);
         this.#emitFailure('takeover-failed', packError(error));
         // Another process may still succeed. If none does in time, make calls fail with this error.
-        if (this.#clock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
+        if (this.#clock.nowMs() - beganMs >= silenceMsMax) this.#failCalls(error);
         const isAway = !host && !delegate && isRaftError(error, 'RAFT_NODE_DOWN');
-        const canOnlyWait = isAway && this.hasSign;
+        const canOnlyWait = isAway && this.hasLivenessSocket;
         const alarms = { signal, until: canOnlyWait ? visit : undefined };
         await sleep(this.#clock, canOnlyWait ? withoutHostMs : backoff.next(), alarms);
       }
@@ -305,9 +316,9 @@ export class Peer<Store extends EmbeddedClient> {
 
   async #attach({ connection, welcome }: Found): Promise<void> {
     const { hosted } = this.#search;
-    if (hosted !== undefined && this.#guest === undefined) await this.#moveIn(hosted);
+    if (hosted !== undefined && this.#guest === undefined) await this.#attachLocalCluster(hosted);
     this.#connection = connection;
-    const kept = this.#sign.keepAlive.add(connection);
+    const kept = this.#livenessSocket.keepAlive.add(connection);
     void connection.closed.then(() => kept[Symbol.dispose]());
     this.hostPid = welcome.pid;
     this.#hello = { ...this.#hello, hosts: welcome.hosts };
@@ -336,16 +347,16 @@ export class Peer<Store extends EmbeddedClient> {
    * Switches the client to the cluster in this process, so that it uses the nodes' ring buffers and
    * reads their memory directly.
    */
-  async #moveIn(hosted: Hosted): Promise<void> {
+  async #attachLocalCluster(hosted: Hosted): Promise<void> {
     this.#guest = await hosted.enter({
       begin: (context, stores) => {
-        this.#actor.moveIn({ context, members: hosted.members });
+        this.#actor.setLocalCluster({ context, members: hosted.members });
         this.#reader.open(stores);
       },
       turn: this.#turn,
       peerDown: () => this.store.peerDown(),
     });
-    this.#keptForNodes = hosted.keepAlive && this.#sign.keepAlive.add(hosted.keepAlive);
+    this.#keptForNodes = hosted.keepAlive && this.#livenessSocket.keepAlive.add(hosted.keepAlive);
     if (this.#plan.isOperator) return;
     this.#healer = new Healer(hosted, this.#clock, (reason) => {
       this.#emitFailure('host-stepped-down', reason);
@@ -355,14 +366,14 @@ export class Peer<Store extends EmbeddedClient> {
   }
 
   /** Detaches the client from the cluster in this process, if any, and closes that cluster. */
-  async #moveOut(): Promise<void> {
+  async #closeLocalCluster(): Promise<void> {
     const guest = this.#guest;
     this.#guest = undefined;
     this.#healer?.[Symbol.dispose]();
     this.#keptForNodes?.[Symbol.dispose]();
     this.#reader.close();
     this.#connection?.close();
-    this.#actor.moveIn();
+    this.#actor.setLocalCluster();
     try {
       await guest?.close();
     } finally {
@@ -383,7 +394,7 @@ export class Peer<Store extends EmbeddedClient> {
   }
 
   readonly #turn = (): void => {
-    this.#actor.followTable();
+    this.#actor.syncMemberTable();
     this.store.turn();
     // The client checks the member table before it drains its mailbox, but changes to the nodes
     // arrive through the mailbox. Run it again so that it sees them.
@@ -397,7 +408,7 @@ export class Peer<Store extends EmbeddedClient> {
   #handleNotice(notice: GatewayNotice): void {
     if (notice.kind === 'result') this.calls.settle(notice);
     if (notice.kind === 'hosts') this.#hello = { ...this.#hello, hosts: notice.hosts };
-    if (notice.kind === 'event') this.#passOn(notice.event);
+    if (notice.kind === 'event') this.#emitLater(notice.event);
     if (notice.kind !== 'nodes') return;
     this.#actor.updateNodes(notice);
     this.#setFailures(notice.failures);
@@ -408,7 +419,7 @@ export class Peer<Store extends EmbeddedClient> {
    * Emits an event in a microtask, because a listener may call the store, which is currently
    * draining its mailbox.
    */
-  #passOn(event: SharedEvent): void {
+  #emitLater(event: SharedEvent): void {
     void inMicrotask(() => this.events.emit(event));
   }
 
@@ -421,7 +432,7 @@ export class Peer<Store extends EmbeddedClient> {
    * Makes calls fail immediately with the error from a failed search, by marking all nodes as
    * failed. A frozen or absent host may come back, so those errors are ignored.
    */
-  #report(error: unknown): void {
+  #failCalls(error: unknown): void {
     if (this.#actor.isLocal || !isRaftError(error)) return;
     const { code } = error;
     const message = lostHostPrefix + error.message;
@@ -438,17 +449,20 @@ export class Peer<Store extends EmbeddedClient> {
     await this.#following;
     await this.#yielding;
     try {
-      await this.#moveOut();
+      await this.#closeLocalCluster();
     } finally {
       this.#exit[Symbol.dispose]();
-      this.#sign.remove();
+      this.#livenessSocket.remove();
       this.events.emit({ kind: 'closed', at: this.#steady.nowMs() });
       this.events.close(stopped('rejected'));
     }
   }
 }
 
-function helloOf({ isOperator, settings, process }: PeerPlan<unknown>, { owner }: Sign): Hello {
+function helloOf(
+  { isOperator, settings, process }: PeerPlan<unknown>,
+  { owner }: LivenessSocket,
+): Hello {
   const versions = { protocol: oldestProtocol, newestProtocol: protocolVersion };
   return { kind: 'hello', ...versions, owner, isOperator, settings, process };
 }

@@ -134,16 +134,19 @@ export class RoamingActor implements ClientActor {
    * Switches to the ring buffers of a cluster in this process or, without an argument, stops using
    * them.
    */
-  moveIn(cluster?: { readonly context: ClientActor; readonly members: MemberTable }): void {
+  setLocalCluster(cluster?: {
+    readonly context: ClientActor;
+    readonly members: MemberTable;
+  }): void {
     this.#local = cluster?.context;
     this.#original = cluster && { table: cluster.members, version: 0 };
     this.#begin({ hasNodes: cluster !== undefined });
-    this.followTable();
+    this.syncMemberTable();
     if (this.#isWaiting) this.space.setWaiting(this.id, true);
   }
 
   /** Copies the member table of the cluster in this process if it has changed. */
-  followTable(): void {
+  syncMemberTable(): void {
     const original = this.#original;
     if (original === undefined || original.table.version === original.version) return;
     const { version, all: members, configuration } = original.table;
@@ -153,7 +156,7 @@ export class RoamingActor implements ClientActor {
 
   updateNodes({ nodes, configuration }: NodesNotice): void {
     if (this.#local !== undefined) {
-      this.followTable();
+      this.syncMemberTable();
       return;
     }
     this.#incarnations = [];

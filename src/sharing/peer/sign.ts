@@ -1,5 +1,5 @@
 /**
- * The liveness socket (`Sign`) of a peer, which is one process's client of a shared store.
+ * The liveness socket (`LivenessSocket`) of a peer, which is one process's client of a shared store.
  *
  * The peer listens on a socket named after the owner of its leases and locks. While the peer is not
  * connected to the host's gateway, the gateway connects to this socket to learn whether the process
@@ -14,7 +14,7 @@ import type { Connection } from '../../base/system/system.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
 
-export interface Sign {
+export interface LivenessSocket {
   /** The name of the socket, which is also the owner name of the peer's leases (`isPeerOwner`). */
   readonly owner: string;
   /** The socket keeps the process alive whenever this group does. */
@@ -31,7 +31,7 @@ export interface Sign {
    */
   nextVisit(): Promise<void>;
   remove(): void;
-  /** Like `remove`, for a failed start. Also removes the directories that `showSign` created. */
+  /** Like `remove`, for a failed start. Also removes the directories that `openLivenessSocket` created. */
   withdraw(): void;
 }
 
@@ -43,10 +43,10 @@ export interface Sign {
  * the data directory may be read-only. A visitor also never creates the socket directory, which
  * would lock out an application run by another user.
  */
-export async function showSign(
+export async function openLivenessSocket(
   folder: SocketFolder,
   { isVisitor }: { readonly isVisitor: boolean },
-): Promise<Sign> {
+): Promise<LivenessSocket> {
   const { files } = folder.system;
   const owner = newOwner(folder.system);
   const directory = dirname(folder.path);
@@ -85,14 +85,14 @@ export async function showSign(
     for (const path of made) tryOrUndefined(() => files.removeFolder(path));
   };
   const isShown = (): boolean => listener !== undefined;
-  const sign = { owner, keepAlive, isShown, renew, nextVisit, remove, withdraw };
-  if (isVisitor) return await renew().then(() => sign);
+  const livenessSocket = { owner, keepAlive, isShown, renew, nextVisit, remove, withdraw };
+  if (isVisitor) return await renew().then(() => livenessSocket);
   try {
     // Ignore a failure if the socket directory has other possible locations.
     if (folder.places.length > 1) tryOrUndefined(() => files.makeFolders(directory));
     else files.makeFolders(directory);
     listener = await folder.listen(owner, keep, { group: keepAlive });
-    return sign;
+    return livenessSocket;
   } catch (error) {
     withdraw();
     throw storageFailure(error, 'making a socket', directory);

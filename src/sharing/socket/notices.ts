@@ -166,10 +166,10 @@ export function readNotice<Notice>({ bytes, start, end }: ByteRange): Notice {
   } catch {
     // The error below is more helpful than the parser's.
   }
-  throw notUnderstood('a notice that cannot be read');
+  throw protocolError('a notice that cannot be read');
 }
 
-export function notUnderstood(found: string): RaftError {
+export function protocolError(found: string): RaftError {
   return new RaftError('RAFT_WRONG_SERVER', `${found}; expected the protocol of balsa`);
 }
 

@@ -70,17 +70,17 @@ export interface MembersView {
 }
 
 /** The options of a new node. `dataDir` must be an absolute path. */
-interface NodeWish {
+interface NewNodeOptions {
   readonly name?: NodeId | undefined;
   readonly dataDir?: string | undefined;
 }
 
 /** A request to call `addNode`, `promoteNode`, `removeNode` or `replaceNode` on the `Cluster`. */
 export type ChangeOrder =
-  | ({ readonly kind: 'add'; readonly learner?: boolean } & NodeWish)
+  | ({ readonly kind: 'add'; readonly learner?: boolean } & NewNodeOptions)
   | { readonly kind: 'promote'; readonly node: NodeId }
   | { readonly kind: 'remove'; readonly node: Selector }
-  | ({ readonly kind: 'replace'; readonly node: Selector } & NodeWish);
+  | ({ readonly kind: 'replace'; readonly node: Selector } & NewNodeOptions);
 
 export interface ChangeOutcome {
   readonly added: readonly NodeId[];

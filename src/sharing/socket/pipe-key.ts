@@ -87,7 +87,7 @@ export function isSecret(given: unknown, secret: string): boolean {
  * The error that a client reports if the pipe's owner has not proven that it can read the
  * directory.
  */
-export function strangeHost({ path }: SocketFolder): RaftError {
+export function unauthenticatedHost({ path }: SocketFolder): RaftError {
   return denied(
     `the named pipe of ${dirname(path)} belongs to a process that does not have that directory; ` +
       'end that process',

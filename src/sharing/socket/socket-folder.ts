@@ -49,7 +49,7 @@ const triesMax = 20;
  * The connection errors that suggest that nothing is listening in a place, from least to most
  * conclusive. Any other error leaves that open.
  */
-const absences: readonly unknown[] = [
+const noListenerCodes: readonly unknown[] = [
   'EIO',
   'ESTALE',
   'EACCES',
@@ -91,7 +91,7 @@ export class SocketFolder {
   }
 
   /** The names of the liveness sockets. Their processes may have died. */
-  get signs(): string[] {
+  get livenessSockets(): string[] {
     return this.#names.filter(isPeerOwner);
   }
 
@@ -159,7 +159,7 @@ export class SocketFolder {
 
   /** Like `System.connect`, but tries each place. If all fail, throws the most conclusive error. */
   async connect(name: string, reading?: OnReadOptions): Promise<Connection> {
-    const weightOf = (error: unknown): number => absences.indexOf(codeOf(error));
+    const weightOf = (error: unknown): number => noListenerCodes.indexOf(codeOf(error));
     let failure: unknown;
     for (const place of this.places) {
       try {
@@ -246,7 +246,7 @@ export async function requestYield(folder: SocketFolder): Promise<boolean> {
  * Handles a connection to the `yield` socket in the CLI command. Calls `onYieldRequest` if the connection
  * came from `requestYield`.
  */
-export function handleHostRequest(
+export function handleYieldRequest(
   folder: SocketFolder,
   socket: Connection,
   onYieldRequest: () => void,

@@ -49,8 +49,8 @@ const bugs: readonly Mutant[] = [
     edits: [
       {
         file: gateway,
-        find: 'this.#holds.expect(signs);',
-        replace: 'for (const owner of signs.splice(0)) this.#owners.left(owner);',
+        find: 'this.#holds.expect(livenessSockets);',
+        replace: 'for (const owner of livenessSockets.splice(0)) this.#owners.left(owner);',
       },
     ],
   },

@@ -81,7 +81,7 @@ export class SimulatedHost implements Hosted {
     world.host.begin();
     world.gateway = {
       actor: gatewayActor,
-      hasPeers: folder.signs.length > 0,
+      hasPeers: folder.livenessSockets.length > 0,
       drained: ({ row, booted }) => {
         if (booted)
           timelines[row.slot]?.recordTurn(world.time.nowMs(), booted.machine, world.host.run);
