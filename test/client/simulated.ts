@@ -72,7 +72,7 @@ export class Simulated extends SimulatedCluster implements Disposable {
     });
     settled.catch(() => undefined);
     const endMs = this.time.nowMs() + 120_000;
-    this.stir();
+    this.requestFlush();
     while (!isSettled && this.time.nowMs() < endMs && (await this.step()));
     if (this.violation) throw new Error(this.violation.text);
     if (!isSettled) throw new Error('the call has not ended');

@@ -61,7 +61,7 @@ class Trial {
   async until(isDone: () => boolean): Promise<number> {
     const { world } = this;
     const startMs = world.time.nowMs();
-    world.stir();
+    world.requestFlush();
     await world.runWhile(() => !isDone() && world.time.nowMs() < startMs + 3_600_000);
     this.expect('the cluster makes progress', isDone(), 'nothing happened for an hour');
     return world.time.nowMs() - startMs;
@@ -95,7 +95,7 @@ class Trial {
     };
     for (let at = 0; at < count; at += 1) {
       time.setTimer(at * intervalMs, () => {
-        this.world.stir();
+        this.world.requestFlush();
         write(`k${at % 50}`).catch(this.#fail);
       });
     }

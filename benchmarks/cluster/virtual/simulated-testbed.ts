@@ -60,7 +60,7 @@ export async function openSimulatedTestbed(
 }
 
 /**
- * Returns a clock in virtual time. Each timer calls `stir`, so that the simulator lets promise
+ * Returns a clock in virtual time. Each timer calls `requestFlush`, so that the simulator lets promise
  * callbacks run before its next event.
  */
 function clockOf(world: BenchWorld): Clock {
@@ -68,7 +68,7 @@ function clockOf(world: BenchWorld): Clock {
     nowMs: () => world.time.nowMs(),
     setTimer: (delayMs, callback) =>
       world.time.setTimer(delayMs, () => {
-        world.stir();
+        world.requestFlush();
         callback();
       }),
   };
@@ -101,7 +101,7 @@ async function drive<T>(
   };
   const result = work();
   result.then(settle, settle);
-  world.stir();
+  world.requestFlush();
   while (!isSettled) {
     const yieldAtMs = systemClock.nowMs() + yieldIntervalMs;
     let mustYield = false;

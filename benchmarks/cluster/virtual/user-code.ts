@@ -71,7 +71,7 @@ export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
           failWith(error);
         }
       }),
-    stir: () => world.stir(),
+    stir: () => world.requestFlush(),
     fail: failWith,
     unhandled: new Map(),
     outside: (what) => {

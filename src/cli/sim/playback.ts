@@ -13,7 +13,7 @@ import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../../base/errors.js';
 import { flag } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { type LoggedLine, type PlaybackDeparture, playBack } from '../../lab/sim/playback.js';
+import { type LoggedLine, type PlaybackDivergence, playBack } from '../../lab/sim/playback.js';
 import { PlaybackProbe } from '../../lab/sim/recording/playback-probe.js';
 import type { InputRecord } from '../../replica/input-log/input-log.js';
 import { inputLogsIn, readInputLog } from '../../replica/input-log/input-log-file.js';
@@ -78,7 +78,7 @@ async function run(
  * Formats a departure for `--json`, where the input log's field is named `tape`, after its file
  * extension.
  */
-function departureJson(departure: PlaybackDeparture | undefined): object | null {
+function departureJson(departure: PlaybackDivergence | undefined): object | null {
   if (departure === undefined) return null;
   const { inputLog, ...where } = departure;
   return { tape: inputLog, ...where };

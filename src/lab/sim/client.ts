@@ -22,14 +22,14 @@ import type { Endpoint } from './wire.js';
 
 const wakeMsMax = 0.1;
 /** The range of delays, in ms, before a client finds out that its leases were revoked. */
-const unawareMs = { min: 20, max: 200 } as const;
+const revocationDelayMs = { min: 20, max: 200 } as const;
 
 /** The parts of the simulated `World` that a client depends on. */
 export interface ClientWorld extends SimEnvironment {
   readonly members: MemberTable;
   readonly nodes: readonly SimNode[];
   readonly slots: { createSource(): MemorySource };
-  stir(): void;
+  requestFlush(): void;
 }
 
 /** The settings that can differ between the clients of one simulated cluster. */
@@ -86,7 +86,7 @@ export class SimClient {
   #incarnation = 1;
   #isWoken = false;
   #isStalled = false;
-  readonly #waiting: (() => void)[] = [];
+  readonly #postponed: (() => void)[] = [];
   #tickEndCallbacks: (() => void)[] = [];
 
   constructor(world: ClientWorld, self: Endpoint, options: SimClientOptions) {
@@ -111,7 +111,7 @@ export class SimClient {
     void this.store.close();
     this.#world.wiring.space.setIncarnation(this.actor, 0);
     this.#inbox.clear();
-    this.#world.stir();
+    this.#world.requestFlush();
     for (const node of this.#world.nodes)
       node.notify(({ replica }) => replica.detachClient(this.actor));
   }
@@ -187,7 +187,7 @@ export class SimClient {
       wallClock: () => world.host.wallClockMs,
       whenTickEnds: (callback) => {
         this.#tickEndCallbacks.push(callback);
-        world.stir();
+        world.requestFlush();
       },
       leave: () => {},
     });
@@ -227,7 +227,7 @@ export class SimClient {
   /** Ends a stall, and runs the work that was postponed during it. */
   resume(): void {
     this.#isStalled = false;
-    for (const action of this.#waiting.splice(0)) this.do(action);
+    for (const action of this.#postponed.splice(0)) this.do(action);
   }
 
   /**
@@ -250,7 +250,7 @@ export class SimClient {
     const { wiring, nodes, time } = this.#world;
     wiring.space.silences.of(this.actor).revoke();
     for (const node of nodes) node.wake();
-    time.setTimer(this.#prng.int(unawareMs.min, unawareMs.max), () => {
+    time.setTimer(this.#prng.int(revocationDelayMs.min, revocationDelayMs.max), () => {
       this.do(() => this.store.checkFaults());
     });
   }
@@ -274,10 +274,10 @@ export class SimClient {
   /** Runs `action` on the client's thread: immediately, or when the current stall ends. */
   do(action: () => void): void {
     if (this.#isStalled) {
-      this.#waiting.push(action);
+      this.#postponed.push(action);
       return;
     }
-    this.#world.stir();
+    this.#world.requestFlush();
     action();
   }
 }

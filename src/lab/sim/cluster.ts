@@ -79,20 +79,20 @@ export class SimulatedCluster extends World implements FaultTarget {
   }
 
   pause(ids: readonly string[]): void {
-    for (const node of this.#those(ids)) node.pause();
+    for (const node of this.#nodesWithIds(ids)) node.pause();
   }
 
   resume(ids: readonly string[]): void {
-    for (const node of this.#those(ids)) node.resume();
+    for (const node of this.#nodesWithIds(ids)) node.resume();
   }
 
   crash(ids: readonly string[]): void {
-    for (const node of this.#those(ids)) node.crash();
+    for (const node of this.#nodesWithIds(ids)) node.crash();
   }
 
   restart(ids: readonly string[]): void {
     this.crash(ids);
-    for (const node of this.#those(ids)) node.start();
+    for (const node of this.#nodesWithIds(ids)) node.start();
   }
 
   transferLeadership(to: string): void {
@@ -101,7 +101,7 @@ export class SimulatedCluster extends World implements FaultTarget {
 
   disk(ids: readonly string[], faults: DiskFaults): void {
     const isSound = Object.keys(faults).length === 0;
-    for (const [position, node] of this.#those(ids).entries()) {
+    for (const [position, node] of this.#nodesWithIds(ids).entries()) {
       // Give each disk its own seed. With the same seed, all disks would fail simultaneously.
       diskOf(node)?.fail(isSound ? faults : { ...faults, seed: (faults.seed ?? 0) + position });
       if (isSound && node.isRefused) node.start();
@@ -118,7 +118,7 @@ export class SimulatedCluster extends World implements FaultTarget {
 
   /** Injects a fault that exists only in simulation, and returns the function that ends it. */
   simulate(fault: SimulatedFault, ids: readonly string[], prng: Prng): Undo {
-    const nodes = this.#those(ids);
+    const nodes = this.#nodesWithIds(ids);
     switch (fault.kind) {
       case 'stall': {
         const client = this.clients[fault.client % this.clients.length];
@@ -170,7 +170,7 @@ export class SimulatedCluster extends World implements FaultTarget {
    */
   heal(absent: readonly string[]): void {
     for (const node of this.nodes) {
-      diskOf(node)?.mend();
+      diskOf(node)?.clearFaults();
       if (node.isPaused) node.resume();
       if (absent.includes(node.id)) this.crash([node.id]);
       else node.start();
@@ -181,7 +181,7 @@ export class SimulatedCluster extends World implements FaultTarget {
     const [client] = this.clients;
     if (client === undefined) throw new RangeError('this cluster has no client');
     try {
-      this.stir();
+      this.requestFlush();
       return await call(client.store);
     } finally {
       this.onResponse();
@@ -222,7 +222,7 @@ export class SimulatedCluster extends World implements FaultTarget {
     this.crash([node.id]);
   }
 
-  #those(ids: readonly string[]): SimNode[] {
+  #nodesWithIds(ids: readonly string[]): SimNode[] {
     return this.nodes.filter(({ id }) => ids.includes(id));
   }
 }

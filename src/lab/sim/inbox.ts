@@ -16,7 +16,7 @@ export interface SimFrame extends Frame {
    * Called when the frame has been read or lost, to free the capacity that it occupied on its link.
    * Duplicates made by the network occupy no capacity.
    */
-  readonly settle: () => void;
+  readonly freeCapacity: () => void;
 }
 
 export class Inbox {
@@ -67,7 +67,7 @@ export class Inbox {
 
   /** Discards all unread frames, because the actor that owns this mailbox has died. */
   clear(): void {
-    for (const frame of [...this.#control, ...this.#bulk]) frame.settle();
+    for (const frame of [...this.#control, ...this.#bulk]) frame.freeCapacity();
     this.#control = [];
     this.#bulk = [];
     this.#held.clear();
@@ -76,7 +76,7 @@ export class Inbox {
   /** Drops the frames from a removed node, whose actor id may be reused by another node. */
   forget(source: ActorId): void {
     const isKept = (frame: SimFrame): boolean => frame.source !== source;
-    for (const frame of [...this.#control, ...this.#bulk]) if (!isKept(frame)) frame.settle();
+    for (const frame of [...this.#control, ...this.#bulk]) if (!isKept(frame)) frame.freeCapacity();
     this.#control = this.#control.filter(isKept);
     this.#bulk = this.#bulk.filter(isKept);
     this.#held.delete(source);
@@ -84,7 +84,7 @@ export class Inbox {
 
   #read(frame: SimFrame, handler: (frame: Frame) => void): void {
     this.#frames += 1;
-    frame.settle();
+    frame.freeCapacity();
     handler(frame);
   }
 }

@@ -39,7 +39,7 @@ const wakeMsMax = 0.1;
  * Zeroed store memory from finished runs, kept for reuse. Mapping new memory would account for a
  * large part of a short run.
  */
-const spare: SharedArrayBuffer[] = [];
+const memoryPool: SharedArrayBuffer[] = [];
 
 /**
  * The parts of the simulated `World` that a node depends on, and the events that it reports there.
@@ -70,7 +70,7 @@ export interface NodeWorld extends SimEnvironment {
    */
   announceDeath(endedTerm: number | undefined): void;
   /** Counts a rare event, so that tests can verify that some runs cover it. */
-  reach(what: string): void;
+  countCoverage(what: string): void;
 }
 
 export class SimNode {
@@ -89,7 +89,7 @@ export class SimNode {
   /** Whether the node is down because its storage failed, is damaged or was lost. */
   isRefused = false;
   /** Whether the node has been stopped until the simulated process restarts. Its disk is kept. */
-  isShelved = false;
+  isStoppedUntilRestart = false;
   readonly #firstBytes: number;
   readonly #world: NodeWorld;
   /** Generates the node's wake-up delays. */
@@ -108,7 +108,7 @@ export class SimNode {
   /** `clockRate` is the speed of the node's clock relative to virtual time; 1 is accurate. */
   constructor(world: NodeWorld, self: MemberRow, disk: Disk, clockRate: number) {
     const { storeMemoryBytes = memoryBytesMax } = world.setup.options;
-    const used = spare.pop();
+    const used = memoryPool.pop();
     this.memory =
       used?.maxByteLength === storeMemoryBytes ? used : reserveStoreMemory(storeMemoryBytes);
     this.#firstBytes = this.memory.byteLength;
@@ -156,7 +156,7 @@ export class SimNode {
   start(): void {
     const { wiring, ends, host, members, setup } = this.#world;
     if (this.#booted !== undefined || !host.isRunning || this.#isLost || this.#isDiscarded) return;
-    if (this.isShelved) return;
+    if (this.isStoppedUntilRestart) return;
     this.isRefused = false;
     this.incarnation += 1;
     const { incarnation } = this;
@@ -224,7 +224,7 @@ export class SimNode {
     const isChanged =
       restarts.length > 0 && (this.incarnation > 1 || !initialMembers.includes(this.id));
     const changes = isChanged && prng.fork(`options ${this.id} ${this.incarnation}`).pick(restarts);
-    if (isChanged) this.#world.reach('other options');
+    if (isChanged) this.#world.countCoverage('other options');
     const options = { ...setup.options, ...changes };
     return {
       ...recordOf(this.row, { seed, options }),
@@ -241,7 +241,7 @@ export class SimNode {
     this.disk.discard();
     if (this.memory.byteLength > this.#firstBytes) return;
     new Uint8Array(this.memory, 0, this.#firstBytes).fill(0);
-    spare.push(this.memory);
+    memoryPool.push(this.memory);
   }
 
   /**
@@ -253,9 +253,9 @@ export class SimNode {
   }
 
   /** Kills the node and keeps it down until the simulated process restarts. */
-  shelve(): void {
+  stopUntilRestart(): void {
     this.crash();
-    this.isShelved = true;
+    this.isStoppedUntilRestart = true;
   }
 
   /** Kills the node and treats its disk as lost. The node never runs again. */
@@ -351,7 +351,7 @@ export class SimNode {
   #sleep(untilMs: number): void {
     this.#timer?.[Symbol.dispose]();
     if (untilMs === Number.POSITIVE_INFINITY) {
-      this.#world.reach('quiescence');
+      this.#world.countCoverage('quiescence');
       return;
     }
     // Without a minimum delay, a rounding error could keep virtual time from advancing.

@@ -38,7 +38,7 @@ export interface LoggedLine {
 }
 
 /** The place where a replayed node diverged from the recording, or an invariant was violated. */
-export interface PlaybackDeparture {
+export interface PlaybackDivergence {
   readonly inputLog: string;
   readonly line: number;
   /** A description of the difference, or of the violated invariant. */
@@ -47,7 +47,7 @@ export interface PlaybackDeparture {
 
 export interface PlaybackResult {
   /** The first divergence, if any. Playback stops there. */
-  readonly departure: PlaybackDeparture | undefined;
+  readonly departure: PlaybackDivergence | undefined;
   readonly turns: number;
   readonly frames: number;
   readonly elections: number;
@@ -77,19 +77,19 @@ class Playback {
   readonly #clusterHistory: ClusterHistory;
   readonly #probe: PlaybackProbe | undefined;
   readonly #counts = { turns: 0, frames: 0, digests: 0 };
-  #departure: PlaybackDeparture | undefined;
+  #divergence: PlaybackDivergence | undefined;
   #current: LoggedLine | undefined;
 
   constructor(probe: PlaybackProbe | undefined) {
     this.#probe = probe;
     this.#clusterHistory = new ClusterHistory((invariant, text) =>
-      this.#depart(`${invariant}: ${text}`),
+      this.#reportDivergence(`${invariant}: ${text}`),
     );
   }
 
   get result(): PlaybackResult {
     const { elections, commitIndex } = this.#clusterHistory;
-    return { departure: this.#departure, ...this.#counts, elections, commitIndex };
+    return { departure: this.#divergence, ...this.#counts, elections, commitIndex };
   }
 
   play(line: LoggedLine): void {
@@ -97,7 +97,7 @@ class Playback {
     try {
       this.#play(line);
     } catch (error) {
-      this.#depart(`the node threw ${error instanceof Error ? error.message : error}`);
+      this.#reportDivergence(`the node threw ${error instanceof Error ? error.message : error}`);
     }
   }
 
@@ -121,17 +121,18 @@ class Playback {
     this.#counts.frames += record.frames.length;
     const state = player.turn(record);
     if (state !== record.state) {
-      this.#depart(`is '${state}'; it was '${record.state}'`);
+      this.#reportDivergence(`is '${state}'; it was '${record.state}'`);
     } else if (record.digest !== undefined) {
       this.#counts.digests += 1;
       const digest = player.digest();
-      if (digest !== record.digest) this.#depart(`has state ${digest}; it was ${record.digest}`);
+      if (digest !== record.digest)
+        this.#reportDivergence(`has state ${digest}; it was ${record.digest}`);
     }
   }
 
-  #depart(text: string): void {
-    if (this.#departure !== undefined || this.#current === undefined) return;
-    this.#departure = { inputLog: this.#current.inputLog, line: this.#current.line, text };
+  #reportDivergence(text: string): void {
+    if (this.#divergence !== undefined || this.#current === undefined) return;
+    this.#divergence = { inputLog: this.#current.inputLog, line: this.#current.line, text };
   }
 }
 
@@ -177,7 +178,7 @@ class Player {
       onLeadership: () => {},
       onDurable: () => {},
     });
-    this.#channel.isSpent();
+    this.#channel.assertAllSent();
   }
 
   call({ deed, attempts }: Extract<InputRecord, { kind: 'call' }>): void {
@@ -187,7 +188,7 @@ class Player {
     else if (deed.kind === 'detach') replica.detachClient(deed.peer);
     else if (deed.kind === 'transfer') raft.transferLeadership(deed.to);
     else if (deed.kind === 'leader-ended') raft.leaderEnded(deed.term, deed);
-    this.#channel.isSpent();
+    this.#channel.assertAllSent();
   }
 
   get id(): string {
@@ -206,8 +207,8 @@ class Player {
     }
     replica.clock.restMs = time.restMs;
     replica.flush(time.silences);
-    this.#channel.isSpent();
-    this.#watch();
+    this.#channel.assertAllSent();
+    this.#checkInvariants();
     this.#probe?.turned({
       atMs,
       id: this.id,
@@ -224,7 +225,7 @@ class Player {
   }
 
   /** Reports the node's leadership, new commits and state digest to the cluster history. */
-  #watch(): void {
+  #checkInvariants(): void {
     const { raft, replica, machine } = this.#booted;
     const { id } = this;
     const clusterHistory = this.#clusterHistory;
@@ -335,7 +336,7 @@ class PlayedChannel implements Channel {
   }
 
   /** Throws if the node made fewer send attempts than it did on its real thread. */
-  isSpent(): void {
+  assertAllSent(): void {
     if (this.#next < this.#attempts.length) throw new RangeError('it sends less than it did');
   }
 }

@@ -2,7 +2,7 @@
  * Runs the planned client operations of a simulator scenario, and records them for the
  * linearizability checker.
  *
- * A `Process` is a process in Jepsen's sense, not an operating-system process: a logical client
+ * A `ClientProcess` is a process in Jepsen's sense, not an operating-system process: a logical client
  * that has at most one call in flight. Several of them can share one store client. All processes
  * write the invocation and completion of each call to one `HistoryWriter`. A call completes as
  * `ok`, as `fail` (it certainly had no effect) or as `info` (its outcome is unknown).
@@ -22,12 +22,12 @@ import type { PlannedOperation, Scenario } from './scenario.js';
 import type { World } from './world.js';
 
 /** Errors that the workload provokes on purpose, and that are not `RAFT_` codes. */
-const ownErrors: readonly string[] = [precondition, keyUsed, interrupted];
+const workloadErrors: readonly string[] = [precondition, keyUsed, interrupted];
 
 /**
  * Transient errors. With `retry`, a call that has no timeout of its own must not fail with these.
  */
-const passingErrors = /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LOG_FULL)$/;
+const transientErrors = /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LOG_FULL)$/;
 
 /** Collects the history of a run: every invocation and completion by every process, in order. */
 export class HistoryWriter {
@@ -96,7 +96,7 @@ export class HistoryWriter {
     if (event.type === 'invoke' && !event.writeName)
       this.#begunMs.set(event.process, world.time.nowMs());
     if (error === expectedError) return;
-    if (ownErrors.includes(error) || /^RAFT_(?!BROKEN|INVALID)/.test(error)) return;
+    if (workloadErrors.includes(error) || /^RAFT_(?!BROKEN|INVALID)/.test(error)) return;
     world.report('client and nodes understand each other', error);
   }
 
@@ -108,7 +108,7 @@ export class HistoryWriter {
 }
 
 /** A logical client that makes the calls of its plan one after the other. */
-export class Process {
+export class ClientProcess {
   readonly #writer: HistoryWriter;
   readonly #client: SimClient;
   readonly #plan: readonly PlannedOperation[];
@@ -163,7 +163,7 @@ export class Process {
   }
 
   /** Schedules the next call of the plan. */
-  goOn(): void {
+  scheduleNext(): void {
     const operation = this.#plan[this.#next];
     const { time } = this.#writer.world;
     const untilMs = this.#untilMs;
@@ -181,9 +181,9 @@ export class Process {
   call(operation: PlannedOperation): void {
     const request = operation.request
       ? fenced(operation.request, this.#lock)
-      : this.#named(this.#requestOf(operation), operation);
+      : this.#withWriteName(this.#requestOf(operation), operation);
     if (request === undefined) {
-      this.goOn();
+      this.scheduleNext();
       return;
     }
     const writer = this.#writer;
@@ -203,9 +203,9 @@ export class Process {
       writer.add({ process: who.process, op, key, ...answer });
     };
     const end = (answer: OperationResponse, outcome?: UnknownOutcome): void => {
-      this.#learn(request, answer);
+      this.#updateFromResponse(request, answer);
       this.#lastError = answer.error;
-      if (retry && !timeoutMs && !earlyEnd && !node && passingErrors.test(answer.error ?? '')) {
+      if (retry && !timeoutMs && !earlyEnd && !node && transientErrors.test(answer.error ?? '')) {
         writer.world.report('with retry a call outlasts faults', `${op}: ${answer.error}`);
       }
       if (outcome) writer.unsettled.add({ outcome, client: this.#client, end: record });
@@ -214,7 +214,7 @@ export class Process {
       // number.
       if (outcome || answer.type === 'info') this.#number = writer.nextProcess();
       this.#isBusy = false;
-      this.goOn();
+      this.scheduleNext();
     };
     this.#isBusy = true;
     if (this.#store !== this.#client.store) {
@@ -244,10 +244,13 @@ export class Process {
    * Gives an idempotent write its session name. If the name was used before, returns the original
    * request, so that this call is a retry.
    */
-  #named(request: Request | undefined, { writeName }: PlannedOperation): Request | undefined {
+  #withWriteName(
+    request: Request | undefined,
+    { writeName }: PlannedOperation,
+  ): Request | undefined {
     if (request === undefined || writeName === undefined) return request;
     const { named, world } = this.#writer;
-    if (named.has(writeName)) world.reach('named write repeated');
+    if (named.has(writeName)) world.countCoverage('named write repeated');
     else named.set(writeName, { ...request, writeName });
     return named.get(writeName);
   }
@@ -300,11 +303,15 @@ export class Process {
   }
 
   /** Records what later requests depend on: the values and revisions seen, and the lock held. */
-  #learn({ op, key, value = null, fencedBy }: Request, answer: OperationResponse): void {
+  #updateFromResponse(
+    { op, key, value = null, fencedBy }: Request,
+    answer: OperationResponse,
+  ): void {
     const { world } = this.#writer;
-    if (answer.isRepeat) world.reach('idempotency key repeated');
-    if (answer.error === keyUsed) world.reach('idempotency key refused');
-    if (fencedBy && answer.error === 'RAFT_LEASE_ENDED') world.reach('fenced write refused');
+    if (answer.isRepeat) world.countCoverage('idempotency key repeated');
+    if (answer.error === keyUsed) world.countCoverage('idempotency key refused');
+    if (fencedBy && answer.error === 'RAFT_LEASE_ENDED')
+      world.countCoverage('fenced write refused');
     if (answer.type !== 'ok' && answer.error !== precondition) return;
     const isOk = answer.type === 'ok';
     this.#revision = answer.revision ?? this.#revision;

@@ -5,7 +5,7 @@
  *
  * `drawScenario` (`swarm/`) turns a seed into a `Scenario`: plain data that lists the options,
  * faults and calls. `runScenario` builds a `SimulatedCluster` for it. A `Nemesis` injects the
- * planned faults, while logical clients (`Process`) make the planned calls and record a history, or
+ * planned faults, while logical clients (`ClientProcess`) make the planned calls and record a history, or
  * self-checking workloads (`programs/`) use the store. The checks in `checks/` report violations,
  * and the first violation ends the run. The outcome is a `RunResult`, and `shrink.ts` can minimize
  * a failing scenario.
@@ -19,7 +19,7 @@
  *    must first do so while a minority stays down.
  * 3. Restoring. If the scenario had membership changes, the cluster must return to its initial
  *    size. A membership coordinator must finish its last change and make two more.
- * 4. Settling. `settle()` is called to find out the outcome of every call that is still unknown.
+ * 4. Settling. `flushPromises()` is called to find out the outcome of every call that is still unknown.
  * 5. Reading. Every lock that nobody holds is acquired, and every key is read once.
  * 6. Finishing. The workloads make their final checks. Afterwards, no client or node may retain any
  *    state for their calls.
@@ -30,15 +30,15 @@ import { groupBy } from '../check/groups.js';
 import { Nemesis } from '../faults/nemesis.js';
 import { keysEnd } from '../faults/workload.js';
 import { faultEvent } from '../recording/events.js';
-import { disagreement } from './checks/agreement.js';
+import { convergenceProblem } from './checks/agreement.js';
 import { leftovers } from './checks/leftovers.js';
 import { lostCalls } from './checks/lost-calls.js';
 import { KeyObserver } from './checks/observer.js';
 import type { OpenCall } from './checks/unsettled-calls.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
 import { SimulatedCluster } from './cluster.js';
-import { Orderer } from './coordinator/orderer.js';
-import { HistoryWriter, Process } from './process.js';
+import { OrderRunner } from './coordinator/orderer.js';
+import { ClientProcess, HistoryWriter } from './process.js';
 import { Programs } from './programs/programs.js';
 import type { Probe } from './recording/probe.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
@@ -92,7 +92,7 @@ export interface TraceOptions {
   readonly probe?: Probe;
 }
 
-const agreementStepMs = 20;
+const pollIntervalMs = 20;
 
 const lockTriesMax = 3;
 
@@ -139,7 +139,7 @@ class Simulation {
   readonly #writer: HistoryWriter;
   readonly #observer: KeyObserver | undefined;
   readonly #programs: Programs;
-  readonly #orderer: Orderer | undefined;
+  readonly #orderRunner: OrderRunner | undefined;
   #agreedAfterMs = 0;
   #verdict: HistoryVerdict['verdict'] = 'unknown';
 
@@ -160,7 +160,7 @@ class Simulation {
     this.#writer = new HistoryWriter(world, scenario);
     const { ended } = this.#writer;
     this.#programs = new Programs(world, { untilMs: scenario.safetyMs, ended });
-    this.#orderer = scenario.orders && new Orderer(world, scenario.orders);
+    this.#orderRunner = scenario.orders && new OrderRunner(world, scenario.orders);
     const [client] = world.clients;
     if (scenario.isObserved && client) this.#observer = new KeyObserver(this.#writer, client);
     this.#nemesis = new Nemesis({
@@ -170,7 +170,7 @@ class Simulation {
       prng: world.prng.fork('nemesis'),
       onFault: (news) => {
         const { what, planned, details } = news;
-        if (what === 'begins') world.reach(`fault: ${planned.fault.kind}`);
+        if (what === 'begins') world.countCoverage(`fault: ${planned.fault.kind}`);
         world.traceEvent(`fault ${faults.indexOf(planned)} ${what}: ${details}`);
         const event = faultEvent(news, world.time.nowMs());
         if (event !== undefined) probe?.add(event);
@@ -183,18 +183,18 @@ class Simulation {
     for (const node of this.#world.nodes) node.start();
     this.#nemesis.schedule();
     const processes = this.#createProcesses(operations);
-    for (const process of processes) process.goOn();
-    this.#observer?.goOn();
+    for (const process of processes) process.scheduleNext();
+    this.#observer?.scheduleNext();
     for (const plan of programs) this.#programs.start(plan);
-    this.#orderer?.goOn();
+    this.#orderRunner?.scheduleNext();
     await this.#world.runUntil(safetyMs);
     this.#nemesis.stop();
-    this.#orderer?.heal();
+    this.#orderRunner?.heal();
     this.#world.heal(absent);
-    await this.#orderer?.finish((isWaiting) => this.#waitWhile(isWaiting));
-    await this.#agree(absent);
+    await this.#orderRunner?.finish((isWaiting) => this.#waitWhile(isWaiting));
+    await this.#awaitConvergence(absent);
     for (const node of this.#world.nodes) if (!node.isUp) node.start();
-    await this.#agree([]);
+    await this.#awaitConvergence([]);
     if (faults.some(({ fault }) => fault.kind === 'change')) await this.#restoreSize();
     await this.#settleAll(processes);
     await this.#takeLocks(processes);
@@ -234,12 +234,12 @@ class Simulation {
    * Runs until the cluster has converged, and reports a violation if that takes longer than
    * `livenessMs`. The `absent` nodes are down and are ignored.
    */
-  async #agree(absent: readonly string[]): Promise<void> {
+  async #awaitConvergence(absent: readonly string[]): Promise<void> {
     const world = this.#world;
     const healedMs = world.time.nowMs();
     while (world.violation === undefined && world.operators.hasDisks(absent)) {
       const nodes = world.nodes.filter(({ id }) => !absent.includes(id));
-      const missing = disagreement(nodes, world.clients);
+      const missing = convergenceProblem(nodes, world.clients);
       const passedMs = world.time.nowMs() - healedMs;
       this.#agreedAfterMs = Math.max(this.#agreedAfterMs, passedMs);
       if (missing === undefined) return;
@@ -248,7 +248,7 @@ class Simulation {
         world.report('the cluster comes to rest after the faults', text);
         return;
       }
-      await world.runUntil(world.time.nowMs() + agreementStepMs);
+      await world.runUntil(world.time.nowMs() + pollIntervalMs);
     }
   }
 
@@ -258,7 +258,7 @@ class Simulation {
    */
   async #restoreSize(): Promise<void> {
     const world = this.#world;
-    if (!this.#isServing) world.reach('majority lost for good');
+    if (!this.#isServing) world.countCoverage('majority lost for good');
     if (!this.#isServing || world.violation !== undefined) return;
     const { operators, invariants, nodes } = world;
     const { voters } = invariants.configurations.committed.configuration;
@@ -271,9 +271,9 @@ class Simulation {
       const attempt = operators.resize(size, gone);
       await this.#waitWhile(() => !attempt.isDone);
       if (!attempt.isDone) world.report('the size can be restored', JSON.stringify(attempt.goal));
-      await this.#agree([]);
+      await this.#awaitConvergence([]);
     }
-    world.reach('size restored');
+    world.countCoverage('size restored');
   }
 
   /**
@@ -288,10 +288,10 @@ class Simulation {
   async #waitWhile(isWaiting: () => boolean): Promise<void> {
     const world = this.#world;
     const deadlineMs = world.time.nowMs() + this.#scenario.livenessMs;
-    world.stir();
-    await world.settle();
+    world.requestFlush();
+    await world.flushPromises();
     while (isWaiting() && world.violation === undefined && world.time.nowMs() < deadlineMs) {
-      await world.runUntil(world.time.nowMs() + agreementStepMs);
+      await world.runUntil(world.time.nowMs() + pollIntervalMs);
     }
   }
 
@@ -299,7 +299,7 @@ class Simulation {
    * Settles every call whose outcome is still unknown. A converged cluster must either know the
    * outcome of each write or report that it has forgotten it.
    */
-  async #settleAll(processes: readonly Process[]): Promise<void> {
+  async #settleAll(processes: readonly ClientProcess[]): Promise<void> {
     const world = this.#world;
     const { unsettled } = this.#writer;
     if (world.violation !== undefined || !this.#isServing) return;
@@ -345,7 +345,7 @@ class Simulation {
    * Checks that every lock that nobody holds can be acquired. A failed wait for a lock must leave
    * nothing behind that blocks others.
    */
-  async #takeLocks(processes: readonly Process[]): Promise<void> {
+  async #takeLocks(processes: readonly ClientProcess[]): Promise<void> {
     const world = this.#world;
     const [client] = world.clients;
     if (client === undefined || !this.#isServing) return;
@@ -354,7 +354,7 @@ class Simulation {
     const earlyEnd = { kind: 'timeout', timeoutMs: livenessMs / 4 } as const;
     for (const key of new Set(operations.flatMap(({ op, key }) => (op === 'lock' ? key : [])))) {
       if (held.has(keysEnd + key) || world.violation !== undefined) continue;
-      const taker = new Process(this.#writer, client);
+      const taker = new ClientProcess(this.#writer, client);
       // The client's session may expire in the meantime. The next attempt uses a new one.
       for (let tries = 0; tries < lockTriesMax && !taker.heldLock && !taker.isBusy; tries += 1) {
         taker.call({ process: 0, at: 0, op: 'lock', key, earlyEnd });
@@ -376,7 +376,7 @@ class Simulation {
     if (!this.#isServing) return;
     const { operations } = this.#scenario;
     const keys = [...new Set(operations.map(({ key }) => key))].sort();
-    const reader = new Process(this.#writer, client);
+    const reader = new ClientProcess(this.#writer, client);
     let error: string | undefined;
     for (const key of keys) {
       reader.call({ process: 0, at: 0, op: 'get', key });
@@ -425,13 +425,13 @@ class Simulation {
     if (lost) this.#world.report(...lost);
   }
 
-  #createProcesses(operations: readonly PlannedOperation[]): Process[] {
+  #createProcesses(operations: readonly PlannedOperation[]): ClientProcess[] {
     const plans = groupBy(operations, ({ process }) => process);
     const { clients } = this.#world;
     const { safetyMs } = this.#scenario;
     return [...plans].flatMap(([process, plan]) => {
       const client = clients[process % clients.length];
-      return client === undefined ? [] : [new Process(this.#writer, client, plan, safetyMs)];
+      return client === undefined ? [] : [new ClientProcess(this.#writer, client, plan, safetyMs)];
     });
   }
 }

@@ -11,7 +11,7 @@ import { DueHeap } from '../../base/time/due-heap.js';
 /**
  * A scheduled timer. Disposing of it clears `run`, and the heap drops it when it reaches the top.
  */
-class Appointment implements Disposable {
+class ScheduledTimer implements Disposable {
   readonly dueMs: number;
   readonly sequence: number;
   run: (() => void) | undefined;
@@ -28,7 +28,7 @@ class Appointment implements Disposable {
 }
 
 export class VirtualTime implements Clock {
-  readonly #heap = new DueHeap<Appointment>();
+  readonly #heap = new DueHeap<ScheduledTimer>();
   #nowMs = 0;
   #sequence = 0;
 
@@ -38,10 +38,10 @@ export class VirtualTime implements Clock {
 
   setTimer(delayMs: number, callback: () => void): Timer {
     if (!(delayMs >= 0)) throw new RangeError(`a timer of ${delayMs} ms; expected ms >= 0`);
-    const appointment = new Appointment(this.#nowMs + delayMs, this.#sequence, callback);
+    const timer = new ScheduledTimer(this.#nowMs + delayMs, this.#sequence, callback);
     this.#sequence += 1;
-    this.#heap.push(appointment);
-    return appointment;
+    this.#heap.push(timer);
+    return timer;
   }
 
   /** The time at which the next timer is due, or `Infinity` if there is none. */

@@ -106,7 +106,7 @@ export class Wiring {
         this.space.setWaiting(supervisorId, this.network.hasFaults);
       },
       onDrop: ({ payload }, isCopy) => {
-        if (!isCopy) payload.settle();
+        if (!isCopy) payload.freeCapacity();
       },
     });
     for (const { id, actor } of [...nodes, ...clients]) this.#names.set(actor, id);
@@ -152,10 +152,10 @@ export class Wiring {
     for (const { frame, isCopy, corruption } of this.network.due(this.options.time.nowMs())) {
       const { payload } = frame;
       if (corruption === undefined) {
-        this.carry(isCopy ? { ...payload, settle: () => {} } : payload);
+        this.carry(isCopy ? { ...payload, freeCapacity: () => {} } : payload);
       } else if (!isCopy) {
         // A flipped bit would fail the envelope's checksum, so a corrupted frame is dropped.
-        payload.settle();
+        payload.freeCapacity();
       }
     }
   }
@@ -176,7 +176,7 @@ export class Wiring {
     const isStale =
       frame.destinationIncarnation !== this.space.incarnation(frame.destination) ||
       frame.sourceIncarnation !== this.space.incarnation(frame.source);
-    if (isStale) frame.settle();
+    if (isStale) frame.freeCapacity();
     else this.options.deliver(frame);
   }
 
@@ -284,7 +284,7 @@ export class Wire implements Channel, ClientLink {
       bytes: this.bytes,
       start: this.offset,
       end: this.offset + bodyBytes,
-      settle: () => {
+      freeCapacity: () => {
         inFlightBytes[lane] -= bodyBytes;
       },
     };

@@ -4,7 +4,7 @@
  * `SimulatedCluster` adds fault injection on top.
  *
  * The world processes one event at a time, either a timer or a frame that the network releases. An
- * event that may have settled a promise calls `stir`, and the world then lets all promise callbacks
+ * event that may have settled a promise calls `requestFlush`, and the world then lets all promise callbacks
  * run before the next event. No other work on the thread can interleave, so a run is deterministic.
  *
  * The first invariant violation passed to `report` stops the loop.
@@ -24,7 +24,7 @@ import { type ClientWorld, SimClient } from './client.js';
 import { BlockingDisk } from './disk/blocking-disk.js';
 import { type Disk, MemoryDisk } from './disk/disk.js';
 import { FileDisk } from './disk/file-disk.js';
-import type { StorageWatch } from './disk/storage-incarnation.js';
+import type { StorageObserver } from './disk/storage-incarnation.js';
 import type { SimFrame } from './inbox.js';
 import { Operators } from './members/operators.js';
 import { NodeSlots } from './members/slots.js';
@@ -80,7 +80,7 @@ export interface WorldOptions {
 export const firstClientActor = 100;
 
 /** An actor that is neither a node nor a `SimClient`. */
-interface Guest {
+interface ExtraActor {
   receive(frame: SimFrame): void;
   peerDown(): void;
   /** Drops the actor's unread frames, which frees their capacity on the links. */
@@ -101,7 +101,7 @@ export class World implements NodeWorld, ClientWorld {
   /** The source of all randomness during the run. */
   readonly prng: Prng;
   /** Decides when each node is notified that a leader has died. */
-  readonly #news: Prng;
+  readonly #notificationPrng: Prng;
   /**
    * Coverage counters: how often each rare event occurred that at least some runs should exercise.
    */
@@ -121,12 +121,12 @@ export class World implements NodeWorld, ClientWorld {
    * Additional actors by actor id: the gateway of a shared store, and the client in the host
    * process.
    */
-  readonly guests: Map<number, Guest> = new Map();
+  readonly extraActors: Map<number, ExtraActor> = new Map();
   gateway: NodeWorld['gateway'];
   readonly #digests = new DigestTally();
   #deliveries = 0;
   #violation: Violation | undefined;
-  #isStirred = false;
+  #needsFlush = false;
   /** The nodes that were leaders when last seen. Used only to trace leader changes. */
   readonly #leading = new Set<string>();
   readonly #afterTurns = new Set<() => void>();
@@ -136,7 +136,7 @@ export class World implements NodeWorld, ClientWorld {
     this.time = options.time ?? new VirtualTime();
     this.host = new ProcessHost(this.time, options.seed);
     this.prng = new Prng(options.seed).fork('run');
-    this.#news = this.prng.fork('news');
+    this.#notificationPrng = this.prng.fork('news');
     this.trace = new Trace(options.trace);
     const clients = Array.from({ length: options.clients }, (_, position) => ({
       id: `client ${position + 1}`,
@@ -155,7 +155,7 @@ export class World implements NodeWorld, ClientWorld {
       initialMembers: options.nodes,
       nodes: this.nodes,
       report: (invariant, text) => this.report(invariant, text),
-      reach: (what) => this.reach(what),
+      countCoverage: (what) => this.countCoverage(what),
       stepsMax: options.options.applyStepsMax,
     });
     this.operators = new Operators(this);
@@ -193,7 +193,7 @@ export class World implements NodeWorld, ClientWorld {
   /** Creates a new node without starting it. */
   makeNode(name?: string): SimNode {
     const row = this.slots.nextRow(name);
-    if (row.incarnationsBefore) this.reach('slot used again');
+    if (row.incarnationsBefore) this.countCoverage('slot used again');
     this.wiring.addNode(row);
     const node = this.#createNode(row);
     // Align the node's clock with the machine's monotonic clock, which a reboot may have reset.
@@ -235,7 +235,7 @@ export class World implements NodeWorld, ClientWorld {
   }
 
   /** Counts a rare event, so that tests can verify that some runs cover it. */
-  reach(what: string): void {
+  countCoverage(what: string): void {
     this.reached.set(what, (this.reached.get(what) ?? 0) + 1);
   }
 
@@ -261,13 +261,13 @@ export class World implements NodeWorld, ClientWorld {
     const { run } = this.host;
     this.time.setTimer(1, () => {
       if (this.host.run !== run) return;
-      for (const client of [...this.clients, ...this.guests.values()]) client.peerDown();
+      for (const client of [...this.clients, ...this.extraActors.values()]) client.peerDown();
       if (endedTerm !== undefined) this.#callElection(endedTerm);
     });
   }
 
   #callElection(endedTerm: number): void {
-    const prng = this.#news;
+    const prng = this.#notificationPrng;
     const living = this.nodes.flatMap(({ booted }) => (booted ? [booted.raft.status()] : []));
     // A real supervisor may have outdated information about the logs, so sometimes pick the
     // successor at random.
@@ -278,7 +278,7 @@ export class World implements NodeWorld, ClientWorld {
       if (delayMs === Number.POSITIVE_INFINITY) continue;
       this.time.setTimer(delayMs, () => {
         const campaigns = node.id === successor;
-        this.reach(delayMs > 0 ? 'late news of a death' : 'news of a death');
+        this.countCoverage(delayMs > 0 ? 'late news of a death' : 'news of a death');
         if (!node.isPaused) node.act(({ raft }) => raft.leaderEnded(endedTerm, { campaigns }));
       });
     }
@@ -286,44 +286,44 @@ export class World implements NodeWorld, ClientWorld {
 
   /** Processes all events that are due up to the time `ms`, and then advances the clock to `ms`. */
   async runUntil(ms: number): Promise<void> {
-    while (this.#do(ms)) if (this.#isStirred) await this.settle();
+    while (this.#processNextEvent(ms)) if (this.#needsFlush) await this.flushPromises();
     if (this.#violation === undefined) this.time.advanceTo(ms);
   }
 
   /**
-   * Processes events while `isGoingOn` returns true, calling it before each one. Also returns when
+   * Processes events while `shouldContinue` returns true, calling it before each one. Also returns when
    * no event is left or an invariant is violated.
    */
-  async runWhile(isGoingOn: () => boolean): Promise<void> {
-    do if (this.#isStirred) await this.settle();
-    while (isGoingOn() && this.#do(Number.MAX_VALUE));
+  async runWhile(shouldContinue: () => boolean): Promise<void> {
+    do if (this.#needsFlush) await this.flushPromises();
+    while (shouldContinue() && this.#processNextEvent(Number.MAX_VALUE));
   }
 
   /** Processes the next event. Returns false if there is none or an invariant has been violated. */
   async step(): Promise<boolean> {
     // Send any call that was made between two steps before time advances.
-    if (this.#isStirred) await this.settle();
-    if (!this.#do(Number.MAX_VALUE)) return false;
-    if (this.#isStirred) await this.settle();
+    if (this.#needsFlush) await this.flushPromises();
+    if (!this.#processNextEvent(Number.MAX_VALUE)) return false;
+    if (this.#needsFlush) await this.flushPromises();
     return true;
   }
 
   /**
    * Signals that promises may have been settled, so that their callbacks run before the next event.
    */
-  stir(): void {
-    this.#isStirred = true;
+  requestFlush(): void {
+    this.#needsFlush = true;
   }
 
   /**
    * Runs pending promise callbacks and lets every client send the calls that they made, until
    * nothing is left to do at the current time.
    */
-  async settle(): Promise<void> {
-    while (this.#isStirred) {
-      this.#isStirred = false;
+  async flushPromises(): Promise<void> {
+    while (this.#needsFlush) {
+      this.#needsFlush = false;
       await untilSettled();
-      for (const client of this.clients) if (client.endTick()) this.#isStirred = true;
+      for (const client of this.clients) if (client.endTick()) this.#needsFlush = true;
     }
   }
 
@@ -333,7 +333,7 @@ export class World implements NodeWorld, ClientWorld {
   }
 
   /** Processes the next event if it is due by `untilMs`. Returns whether it did. */
-  #do(untilMs: number): boolean {
+  #processNextEvent(untilMs: number): boolean {
     if (this.#violation !== undefined) return false;
     const { time, wiring } = this;
     const arrivalMs = wiring.network.nextDueMs() ?? Number.POSITIVE_INFINITY;
@@ -355,7 +355,7 @@ export class World implements NodeWorld, ClientWorld {
     this.#record(node);
     const { commitIndex, currentTerm } = booted.raft;
     this.trace.turned(this.time.nowMs(), node.actor, commitIndex, currentTerm);
-    if (this.setup.trace !== undefined) this.#remarkLeadership(node);
+    if (this.setup.trace !== undefined) this.#traceLeadership(node);
     this.#checks?.turned(node);
     this.operators.turned(node);
     for (const callback of this.#afterTurns) callback();
@@ -371,7 +371,7 @@ export class World implements NodeWorld, ClientWorld {
       report,
       this.members.configuration,
     );
-    if (agreeing.length > 1) this.reach('corruption check');
+    if (agreeing.length > 1) this.countCoverage('corruption check');
     const found = [...outvoted, ...disputed].join(', ');
     if (found) this.report('the corruption check finds nothing', `${found} at ${report.index}`);
   }
@@ -419,7 +419,7 @@ export class World implements NodeWorld, ClientWorld {
         this.setup.probe?.arrived(this.time.nowMs(), frame);
         const node = this.slots.withActor(frame.destination);
         if (node !== undefined) node.receive(frame);
-        else if (this.guests.size > 0) this.guests.get(frame.destination)?.receive(frame);
+        else if (this.extraActors.size > 0) this.extraActors.get(frame.destination)?.receive(frame);
         else this.clients[frame.destination - firstClientActor]?.receive(frame);
       },
       sent: (frame) => {
@@ -443,7 +443,7 @@ export class World implements NodeWorld, ClientWorld {
     probe.inspect(this.time.nowMs(), { id, state, booted, log, failure });
   }
 
-  #remarkLeadership({ id, booted }: SimNode): void {
+  #traceLeadership({ id, booted }: SimNode): void {
     const { role, currentTerm } = booted?.raft ?? {};
     const isLeading = role === 'leader';
     if (isLeading === this.#leading.has(id)) return;
@@ -465,10 +465,10 @@ export class World implements NodeWorld, ClientWorld {
     const prng = this.prng.fork(nodeId).fork('disk');
     const { minMs, maxMs } = options.syncMs ?? { minMs: 0, maxMs: 0 };
     const sizes = diskSizesOf(options);
-    const watch: StorageWatch = {
+    const watch: StorageObserver = {
       append: (entries, storage) => this.#checks?.append(nodeId, entries, storage),
       recovered: (storage) => this.#checks?.clusterHistory.recovered(nodeId, storage),
-      reached: (what) => this.reach(what),
+      countCoverage: (what) => this.countCoverage(what),
     };
     if (options.disk !== undefined) {
       const report: Report = (invariant, text) => this.report(invariant, text);

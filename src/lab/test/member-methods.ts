@@ -13,7 +13,7 @@ import { MemberChanges } from '../../cluster/membership/member-changes.js';
 import { MemberList } from '../../cluster/membership/member-list.js';
 import { newNodeName } from '../../cluster/membership/options.js';
 import type { Selector } from '../../network/selector.js';
-import { ProgramThread } from '../sim/coordinator/program-thread.js';
+import { CoordinatorThread } from '../sim/coordinator/program-thread.js';
 import { SimulatedHost } from '../sim/coordinator/simulated-host.js';
 import type { TestBed } from './test-bed.js';
 
@@ -34,7 +34,7 @@ export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMe
     nodes: world.setup.nodes,
     isClient: (name) => bed.isReserved(name) || bed.named.has(name),
   });
-  const thread = new ProgramThread(world, world.prng.fork('coordinator'));
+  const thread = new CoordinatorThread(world, world.prng.fork('coordinator'));
   const resolve = resolver.nodes.bind(resolver);
   const changes = new MemberChanges(new SimulatedHost({ world, thread, list, resolve, held }));
   void changes.coordinator.resume();
@@ -42,7 +42,7 @@ export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMe
   const nextName = (): string => list.nextName([`n${world.slots.ever.length}`]);
   const change = async <Result>(call: () => Promise<Result>): Promise<Result> => {
     bed.assertRunning();
-    world.stir();
+    world.requestFlush();
     const result = await call();
     // Resume through the test's clock, so that the test gets the result only while its thread is
     // running.

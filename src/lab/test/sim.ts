@@ -153,7 +153,7 @@ function run<T>(
         // Wait here instead of running `work` from the thread's queue, to preserve the caller's
         // `AsyncLocalStorage`.
         if (thread.isPaused) await new Promise<void>((resume) => thread.do(resume));
-        bed.world.stir();
+        bed.world.requestFlush();
         resolve(await inside(thread, async () => work(trackedStore(bed, thread))));
       } catch (error) {
         reject(error);

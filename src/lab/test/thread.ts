@@ -211,7 +211,7 @@ export class SimThread extends SimClient implements SimulationContext {
   }
 
   stir(): void {
-    this.#host.world.stir();
+    this.#host.world.requestFlush();
   }
 
   fail(error: unknown): void {
@@ -320,7 +320,7 @@ export class SimThread extends SimClient implements SimulationContext {
    * false if the thread has crashed.
    */
   receives(frame: SimFrame): boolean {
-    if (this.hasCrashed) frame.settle();
+    if (this.hasCrashed) frame.freeCapacity();
     else if (news.has(frame.kind)) this.#host.faults.moment(this, 'hears');
     return !this.hasCrashed;
   }

@@ -30,7 +30,7 @@ async function commitsOf(clients: number, inFlight: number, ms: number, slow: nu
     };
     for (let call = 0; call < inFlight; call += 1, running += 1) void work();
   }
-  cluster.stir();
+  cluster.requestFlush();
   while (running > 0 && (await cluster.step()));
   cluster.discard();
   return { counts, isExact: seen.sort((a, b) => a - b).every((count, at) => count === at) };

@@ -25,7 +25,7 @@ async function crowded(t, seed = 1) {
   const nodes = ['n1', 'n2', 'n3'];
   const world = new SimulatedCluster({ seed, nodes, clients: 0, clientsMax: 2, options });
   const pass = async (ms: number) => {
-    await world.settle();
+    await world.flushPromises();
     await world.runUntil(world.time.nowMs() + ms);
   };
   const [hung, live] = ['hung', 'live'].map((name) => {

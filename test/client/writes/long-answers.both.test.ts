@@ -133,7 +133,7 @@ test('settle() learns the outcome of a write, also before and after deferrals @s
       result = one;
     };
     client.do(() => call().then(keep, keep));
-    await world.settle();
+    await world.flushPromises();
     await world.runUntil(world.time.nowMs() + ms);
     return result;
   };

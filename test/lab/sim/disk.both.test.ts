@@ -15,7 +15,7 @@ function createDisk(options: { isDelayed?: boolean; syncMs?: number[]; kept?: nu
   const disk = new Disk({
     sizes,
     time,
-    watch: { append: () => {}, recovered: () => {}, reached: () => {} },
+    watch: { append: () => {}, recovered: () => {}, countCoverage: () => {} },
     isDelayed: options.isDelayed ?? true,
     drawSyncMs: () => syncMs.shift() ?? 5,
     drawKept: (writes) => Math.min(writes, options.kept ?? 0),
@@ -39,7 +39,7 @@ for (const isDelayed of [false, true]) {
         snapshotBytesMax: limits.snapshotBytes,
       },
       time,
-      watch: { append: () => {}, recovered: () => {}, reached: () => {} },
+      watch: { append: () => {}, recovered: () => {}, countCoverage: () => {} },
       isDelayed,
       drawSyncMs: () => 0,
       // The suite restarts without a sync and expects to find all: nothing is lost here.

@@ -22,7 +22,7 @@ function createDisk(seed = 1): Created {
     watch: {
       append: () => {},
       recovered: () => {},
-      reached: (what) => reached.push(what),
+      countCoverage: (what) => reached.push(what),
     },
     prng: new Prng(seed),
     report: (invariant, text) => reports.push(`${invariant}: ${text}`),
@@ -47,7 +47,7 @@ testConformance('a simulated directory', (limits) => {
       snapshotBytesMax: limits.snapshotBytes,
     },
     segmentBytes: 4096,
-    watch: { append: () => {}, recovered: () => {}, reached: () => {} },
+    watch: { append: () => {}, recovered: () => {}, countCoverage: () => {} },
     prng: new Prng(1),
     report: (_invariant, text) => {
       throw new Error(text);
@@ -173,10 +173,10 @@ test('a history of summaries knows how the log was a few syncs ago, and not what
     return summary;
   };
 
-  t.true(history.wasLately(upTo(8), 1));
-  t.false(history.wasLately(upTo(7), 1));
-  t.true(history.wasLately(upTo(6), 3));
-  t.false(history.wasLately(upTo(3), 9));
+  t.true(history.matchesRecentState(upTo(8), 1));
+  t.false(history.matchesRecentState(upTo(7), 1));
+  t.true(history.matchesRecentState(upTo(6), 3));
+  t.false(history.matchesRecentState(upTo(3), 9));
 });
 
 test('a summary says how another one departs', (t) => {
@@ -184,13 +184,13 @@ test('a summary says how another one departs', (t) => {
   summary.saveHardState({ currentTerm: 2, votedFor: 'n1' });
   summary.append([makeEntry(1, 1, 8), makeEntry(2, 2, 8)]);
   const other = StorageSummary.of(summary);
-  t.is(summary.departureOf(other, false), undefined);
+  t.is(summary.differenceFrom(other, false), undefined);
 
   other.append([makeEntry(2, 1, 8)]);
-  t.is(summary.departureOf(other, false), 'term 1 for entry 2, not 2');
+  t.is(summary.differenceFrom(other, false), 'term 1 for entry 2, not 2');
   other.saveHardState({ currentTerm: 2, votedFor: 'n2' });
-  t.regex(summary.departureOf(other, false) ?? '', /a vote for n2, not 2, n1/);
+  t.regex(summary.differenceFrom(other, false) ?? '', /a vote for n2, not 2, n1/);
 
   summary.saveSnapshot({ index: 2, term: 2 });
-  t.regex(summary.departureOf(StorageSummary.of(summary), false) ?? 'none', /none/);
+  t.regex(summary.differenceFrom(StorageSummary.of(summary), false) ?? 'none', /none/);
 });

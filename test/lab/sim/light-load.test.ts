@@ -24,8 +24,8 @@ async function asleep(t: ExecutionContext, { seed = 1, size = 3, timers = {} } =
   const world = new World({ seed, nodes, clients: 1, options: { ...options, ...timers } });
   t.teardown(() => world.discard());
   const pass = async (ms: number): Promise<void> => {
-    world.stir();
-    await world.settle();
+    world.requestFlush();
+    await world.flushPromises();
     await world.runUntil(world.time.nowMs() + ms);
     t.is(world.violation, undefined);
   };
@@ -248,14 +248,14 @@ test('the calls of another process count as waiting only when one has been open 
   t.teardown(() => world.discard());
   const machine = new SharingMachine(world);
   const pass = async (ms: number): Promise<void> => {
-    world.stir();
-    await world.settle();
+    world.requestFlush();
+    await world.flushPromises();
     let isDue = false;
     world.time.setTimer(ms, () => {
       isDue = true;
     });
     await world.runWhile(() => {
-      world.stir();
+      world.requestFlush();
       return !isDue;
     });
   };

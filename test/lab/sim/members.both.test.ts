@@ -1,7 +1,7 @@
 /** Changes of members, step by step, on real replicas under virtual time. */
 import type { ExecutionContext } from 'ava';
 import { Caller } from '../../../src/lab/faults/call.js';
-import { disagreement, leaderOf } from '../../../src/lab/sim/checks/agreement.js';
+import { convergenceProblem, leaderOf } from '../../../src/lab/sim/checks/agreement.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import type { Goal } from '../../../src/lab/sim/members/goal.js';
 import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
@@ -19,7 +19,7 @@ async function start(t: ExecutionContext, size: number, options: ScenarioOptions
   t.teardown(() => world.discard());
   const until = async (isDone: () => unknown): Promise<void> => {
     const endMs = world.time.nowMs() + patienceMs;
-    world.stir();
+    world.requestFlush();
     await world.runWhile(() => !isDone() && world.time.nowMs() < endMs);
     t.is(world.violation, undefined);
     t.truthy(isDone(), String(isDone));
@@ -28,7 +28,7 @@ async function start(t: ExecutionContext, size: number, options: ScenarioOptions
     world,
     until,
     at: (id: string) => world.slots.withId(id).booted,
-    agree: () => until(() => disagreement(world.nodes, world.clients) === undefined),
+    agree: () => until(() => convergenceProblem(world.nodes, world.clients) === undefined),
     pass: (ms: number) => world.runUntil(world.time.nowMs() + ms),
     begin: (goal: Partial<Goal>) =>
       world.operators.begin({ voters: [], learners: [], gone: [], isHasty: true, ...goal }),
@@ -101,7 +101,7 @@ for (const { size, gone, voters } of [
       await pass(50);
       world.operators.end(attempt);
       const write = world.set('k', 1, {});
-      await world.settle();
+      await world.flushPromises();
       await pass(50);
       if (restartsLeader) world.restart(['n1']);
       await pass(2_000);

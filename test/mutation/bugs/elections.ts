@@ -256,9 +256,9 @@ export const elections: readonly Mutant[] = [
     edits: [
       {
         file: 'lab/sim/cluster.js',
-        find: 'for (const node of this.#those(ids))\n            node.crash();',
+        find: 'for (const node of this.#nodesWithIds(ids))\n            node.crash();',
         replace:
-          'for (const node of this.#those(ids)) { const { role, currentTerm } = ' +
+          'for (const node of this.#nodesWithIds(ids)) { const { role, currentTerm } = ' +
           'node.booted?.raft ?? {}; if (role === "leader") this.announceDeath(currentTerm); ' +
           'this.time.setTimer(100, () => node.crash()); }',
       },

@@ -19,7 +19,7 @@ export function leaderOf(nodes: readonly SimNode[]): SimNode | undefined {
 }
 
 /** Returns the first reason why the cluster has not converged, or `undefined` if it has. */
-export function disagreement(
+export function convergenceProblem(
   nodes: readonly SimNode[],
   clients: readonly SimClient[],
 ): string | undefined {

@@ -12,7 +12,7 @@ import type { SimNode } from '../node.js';
 import type { ClusterHistory, Report } from './cluster-history.js';
 
 /** A tracked configuration entry. The initial configuration has index 0. */
-interface Known extends RaftMembership {
+interface TrackedConfiguration extends RaftMembership {
   readonly term: number;
   fate: 'pending' | 'committed' | 'taken back';
   /** Whether an operator proposed this entry. All other entries leave a joint configuration. */
@@ -25,7 +25,7 @@ export interface ConfigurationsOptions {
   readonly nodes: readonly SimNode[];
   readonly clusterHistory: ClusterHistory;
   readonly report: Report;
-  readonly reach: (what: string) => void;
+  readonly countCoverage: (what: string) => void;
 }
 
 export class Configurations {
@@ -34,23 +34,23 @@ export class Configurations {
   /** The number of configuration entries that have been committed or discarded so far. */
   decided = 0;
   readonly #options: ConfigurationsOptions;
-  readonly #bootstrapping: Known;
+  readonly #initial: TrackedConfiguration;
   /** All configuration entries, highest index first. */
-  readonly #entries: Known[] = [];
-  #pending: Known[] = [];
-  #committed: Known;
+  readonly #entries: TrackedConfiguration[] = [];
+  #pending: TrackedConfiguration[] = [];
+  #committed: TrackedConfiguration;
 
   constructor(options: ConfigurationsOptions) {
     const configuration = { voters: options.initialMembers, learners: [] };
     this.#options = options;
-    this.#bootstrapping = {
+    this.#initial = {
       index: 0,
       term: 0,
       configuration,
       fate: 'committed',
       isProposed: false,
     };
-    this.#committed = this.#bootstrapping;
+    this.#committed = this.#initial;
     this.everMembers = new Set(options.initialMembers);
   }
 
@@ -77,7 +77,7 @@ export class Configurations {
   proposed(node: SimNode, voters: readonly string[]): void {
     const raft = node.booted?.raft;
     if (raft === undefined) return;
-    this.#options.reach('change begun');
+    this.#options.countCoverage('change begun');
     this.#add(node, { ...raft.membership, term: raft.currentTerm, isProposed: true });
     if (sorted(raft.configuration.voters) === sorted(voters)) return;
     const text = `${node.id} appends ${textOf(raft.membership)} for the voters ${sorted(voters)}`;
@@ -129,7 +129,7 @@ export class Configurations {
       report('a node counts with the newest configuration in its log', text);
     }
     const applied = this.#newestAt(node, replica.lastApplied);
-    const saved = machine.membership ?? this.#bootstrapping;
+    const saved = machine.membership ?? this.#initial;
     if (!isSame(saved, applied)) {
       const where = `after entry ${replica.lastApplied} ${id} has ${textOf(saved)}`;
       report('a state has the members of its index', `${where}, not ${textOf(applied)}`);
@@ -154,8 +154,8 @@ export class Configurations {
     report('a leader has the votes of a quorum', text);
   }
 
-  #add(node: SimNode, fields: Omit<Known, 'fate'>): void {
-    const entry: Known = { ...fields, fate: 'pending' };
+  #add(node: SimNode, fields: Omit<TrackedConfiguration, 'fate'>): void {
+    const entry: TrackedConfiguration = { ...fields, fate: 'pending' };
     this.#checkRules(node, entry, this.#newestAt(node, entry.index - 1));
     this.#entries.push(entry);
     this.#entries.sort((one, other) => other.index - one.index);
@@ -164,7 +164,11 @@ export class Configurations {
     this.#decide();
   }
 
-  #checkRules({ id, booted }: SimNode, entry: Known, before: Known): void {
+  #checkRules(
+    { id, booted }: SimNode,
+    entry: TrackedConfiguration,
+    before: TrackedConfiguration,
+  ): void {
     const { report } = this.#options;
     const commitIndex = booted?.raft.commitIndex ?? 0;
     const text = `${id} appends ${textOf(entry)} after ${textOf(before)}`;
@@ -185,9 +189,9 @@ export class Configurations {
    * Marks pending entries as committed or discarded where that is known. Returns the newly
    * committed ones.
    */
-  #decide(): Known[] {
+  #decide(): TrackedConfiguration[] {
     if (this.#pending.length === 0) return [];
-    const { clusterHistory, reach } = this.#options;
+    const { clusterHistory, countCoverage } = this.#options;
     const newestTerm = clusterHistory.committedTerm(clusterHistory.commitIndex) ?? 0;
     const decided = this.#pending.filter(({ index, term }) => {
       return index <= clusterHistory.commitIndex || term < newestTerm;
@@ -197,17 +201,17 @@ export class Configurations {
     for (const entry of decided) {
       entry.fate =
         clusterHistory.committedTerm(entry.index) === entry.term ? 'committed' : 'taken back';
-      if (entry.isProposed) reach(`change ${entry.fate}`);
+      if (entry.isProposed) countCoverage(`change ${entry.fate}`);
       if (entry.fate !== 'committed') continue;
       const hasEnded = this.#committed.configuration.outgoing !== undefined;
-      if (hasEnded && entry.configuration.voters.length === 1) reach('down to one voter');
+      if (hasEnded && entry.configuration.voters.length === 1) countCoverage('down to one voter');
       this.#committed = entry;
       for (const id of idsOf(entry.configuration)) this.everMembers.add(id);
     }
     return decided.filter(({ fate }) => fate === 'committed');
   }
 
-  #checkStored(node: SimNode, index: number, counted: readonly Known[]): void {
+  #checkStored(node: SimNode, index: number, counted: readonly TrackedConfiguration[]): void {
     const { nodes, clusterHistory, report } = this.#options;
     const term = clusterHistory.committedTerm(index);
     const holders = nodes.filter(({ disk: { durable } }) => {
@@ -222,12 +226,12 @@ export class Configurations {
   }
 
   /** Returns the newest configuration at or below index `through` in a node's log or snapshot. */
-  #newestAt(node: SimNode, through = Number.POSITIVE_INFINITY): Known {
+  #newestAt(node: SimNode, through = Number.POSITIVE_INFINITY): TrackedConfiguration {
     const found = this.#entries.find((entry) => entry.index <= through && this.#has(node, entry));
-    return found ?? this.#bootstrapping;
+    return found ?? this.#initial;
   }
 
-  #has({ booted, storage }: SimNode, { index, term }: Known): boolean {
+  #has({ booted, storage }: SimNode, { index, term }: TrackedConfiguration): boolean {
     const held = booted?.raft.termAt(index);
     if (held !== undefined) return held === term;
     const isSaved = index <= (storage?.log.snapshotIndex ?? 0);
@@ -242,7 +246,10 @@ function isQuorum({ voters, outgoing }: Configuration, counts: (id: string) => b
   return isMajority(voters) && (outgoing === undefined || isMajority(outgoing));
 }
 
-function votes({ configuration: { voters, outgoing = [] } }: Known, id: string): boolean {
+function votes(
+  { configuration: { voters, outgoing = [] } }: TrackedConfiguration,
+  id: string,
+): boolean {
   return voters.includes(id) || outgoing.includes(id);
 }
 

@@ -93,21 +93,21 @@ export class Invariants {
     const last = this.#lastTurnOf(node);
     const { currentTerm, commitIndex } = raft;
     const { lastApplied } = replica;
-    this.#rises(node, 'current term', last.currentTerm, currentTerm);
-    this.#rises(node, 'commit index', last.commitIndex, commitIndex);
-    this.#rises(node, 'last applied', last.lastApplied, lastApplied);
+    this.#checkMonotonic(node, 'current term', last.currentTerm, currentTerm);
+    this.#checkMonotonic(node, 'commit index', last.commitIndex, commitIndex);
+    this.#checkMonotonic(node, 'last applied', last.lastApplied, lastApplied);
     if (currentTerm > last.currentTerm) last.matches.clear();
     last.currentTerm = currentTerm;
     this.#followRecords(node, machine.records, last);
     this.restoredFrom = Math.max(this.restoredFrom, last.restoredFrom);
     if (raft.role === 'leader') {
       this.clusterHistory.lead(node.id, currentTerm, storage.log);
-      this.#ownVoteIsStored(node, currentTerm);
+      this.#checkOwnVoteStored(node, currentTerm);
       if (last.ledTerm < currentTerm) this.configurations.elected(node, currentTerm);
       // The id of a learner whose addition failed may be reused for a new node.
       for (const id of last.matches.keys())
         if (!isMember(raft.configuration, id)) last.matches.delete(id);
-      if (node.frames > last.frames) this.#matchesRise(node, last);
+      if (node.frames > last.frames) this.#checkMatchIndexes(node, last);
       last.frames = node.frames;
       const isCommit = last.ledTerm === currentTerm && commitIndex > last.commitIndex;
       if (isCommit && raft.termAt(commitIndex) !== currentTerm) {
@@ -146,7 +146,7 @@ export class Invariants {
       kind === messageCode['request-vote'];
     if (!isPromise) return;
     const message = decodeMessage(frame, node.id, nameOf(frame.destination));
-    if (message !== undefined) this.#promised(node, message);
+    if (message !== undefined) this.#checkDurableBeforeSend(node, message);
   }
 
   #followRecords(node: SimNode, records: Records, last: LastTurn): void {
@@ -163,14 +163,14 @@ export class Invariants {
   /**
    * Checks that a leader's vote for itself is durable, so that it cannot vote again after a crash.
    */
-  #ownVoteIsStored(node: SimNode, term: number): void {
+  #checkOwnVoteStored(node: SimNode, term: number): void {
     const { currentTerm, votedFor } = node.disk.durable.hardState;
     if (currentTerm > term || (currentTerm === term && votedFor === node.id)) return;
     const found = `its disk has ${currentTerm}, ${votedFor ?? 'nobody'}`;
     this.#report('a vote is durable', `${node.id} leads term ${term}, ${found}`);
   }
 
-  #promised(node: SimNode, message: Message): void {
+  #checkDurableBeforeSend(node: SimNode, message: Message): void {
     const { durable } = node.disk;
     if (message.kind === 'append-entries-response') {
       // An acknowledgement to an older leader may refer to entries that have since been replaced.
@@ -213,11 +213,12 @@ export class Invariants {
     if (this.clusterHistory.commitIndex > known) this.configurations.commit(node, raft.commitIndex);
   }
 
-  #matchesRise(node: SimNode, last: LastTurn): void {
+  #checkMatchIndexes(node: SimNode, last: LastTurn): void {
     const progress = node.booted?.raft.status().progress ?? {};
     for (const [id, { matchIndex, nextIndex }] of Object.entries(progress)) {
       const before = last.matches.get(id) ?? 0;
-      if (matchIndex < before) this.#rises(node, `match index of ${id}`, before, matchIndex);
+      if (matchIndex < before)
+        this.#checkMonotonic(node, `match index of ${id}`, before, matchIndex);
       last.matches.set(id, matchIndex);
       if (nextIndex <= matchIndex) {
         const text = `${node.id} has ${matchIndex} and ${nextIndex} for ${id}`;
@@ -226,7 +227,7 @@ export class Invariants {
     }
   }
 
-  #rises(node: SimNode, what: string, before: number, after: number): void {
+  #checkMonotonic(node: SimNode, what: string, before: number, after: number): void {
     if (after >= before) return;
     this.#report(`${what} never decreases`, `${node.id} goes from ${before} to ${after}`);
   }

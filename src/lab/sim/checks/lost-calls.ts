@@ -36,7 +36,7 @@ export function lostCalls(
     const text = `a call got RAFT_SESSION_EXPIRED after ${Math.round(forgottenAfterMs)} ms`;
     return ['a client that waits is not forgotten', text];
   }
-  if (unknown > 0 && isCalm(scenario)) {
+  if (unknown > 0 && isUndisturbed(scenario)) {
     return ['without faults every outcome is known', `${unknown} are unknown`];
   }
   return undefined;
@@ -79,7 +79,7 @@ export function isJump({ fault }: PlannedFault): boolean {
 }
 
 /** Whether the scenario has no faults, no absent nodes and no interrupted calls. */
-function isCalm({ faults, absent, operations, programs = [] }: Scenario): boolean {
+function isUndisturbed({ faults, absent, operations, programs = [] }: Scenario): boolean {
   const endsEarly =
     operations.some(({ earlyEnd }) => earlyEnd) || programs.some(({ kind }) => kind === 'polls');
   return faults.length + absent.length === 0 && !endsEarly;

@@ -29,7 +29,7 @@ export class KeyObserver {
   }
 
   /** Waits for the next change, and then keeps watching in the same way. */
-  goOn(): void {
+  scheduleNext(): void {
     this.#client.do(() => {
       const since = this.#since === undefined ? {} : { since: this.#since };
       const base = { process: this.#process, op: 'watch', key: '' } as const;
@@ -51,6 +51,6 @@ export class KeyObserver {
     // revision.
     if (event.error !== 'RAFT_TIMEOUT') this.#since = event.revision;
     for (const { key } of event.entries ?? []) this.keys.add(key);
-    this.goOn();
+    this.scheduleNext();
   }
 }

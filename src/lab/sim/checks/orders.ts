@@ -75,7 +75,7 @@ export class OrderChecks {
    * Checks that every reported outcome matches what happened. Call this once all changes are
    * settled.
    */
-  checkClaims(): void {
+  checkReportedOutcomes(): void {
     for (const { order, claim, hasHappened } of this.#records) {
       if (claim === undefined || claim.isDone === hasHappened) continue;
       const text = `${claim.by} says that ${JSON.stringify(order)} was ${claim.isDone ? '' : 'not '}done`;

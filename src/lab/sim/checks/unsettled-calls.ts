@@ -80,7 +80,7 @@ export class UnsettledCalls {
   #end(call: OpenCall, answer: OperationResponse): void {
     if (!this.#open.delete(call)) return;
     const said = answer.type === 'ok' ? 'done' : 'not done';
-    this.#world.reach(answer.isSettled ? `settled as ${said}` : 'not settled');
+    this.#world.countCoverage(answer.isSettled ? `settled as ${said}` : 'not settled');
     call.end(answer);
   }
 }

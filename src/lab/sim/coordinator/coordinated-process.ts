@@ -18,12 +18,12 @@ import { OrderChecks } from '../checks/orders.js';
 import type { SimulatedCluster } from '../cluster.js';
 import { FileDisk } from '../disk/file-disk.js';
 import { MembershipDisk } from './membership-disk.js';
-import { ProgramThread } from './program-thread.js';
+import { CoordinatorThread } from './program-thread.js';
 import { SimulatedHost } from './simulated-host.js';
 
 /** The objects that exist for one run of the process. */
 export interface Run {
-  readonly thread: ProgramThread;
+  readonly thread: CoordinatorThread;
   readonly list: MemberList;
   readonly changes: MemberChanges;
 }
@@ -35,7 +35,7 @@ export interface Run {
 const replayMs = [0, 2, 20, 100, 400];
 
 export class CoordinatedProcess {
-  readonly membershipRecords: MembershipDisk;
+  readonly membershipDisk: MembershipDisk;
   readonly checks: OrderChecks;
   /** The nodes whose files were deliberately damaged before a membership call. */
   readonly damaged: Set<string> = new Set();
@@ -50,7 +50,7 @@ export class CoordinatedProcess {
   constructor(world: SimulatedCluster) {
     this.#world = world;
     this.#prng = world.prng.fork('coordinator');
-    this.membershipRecords = new MembershipDisk(world.setup.nodes);
+    this.membershipDisk = new MembershipDisk(world.setup.nodes);
     this.checks = new OrderChecks(world);
     world.onProcess = () => {
       this.run?.thread.kill();
@@ -78,21 +78,21 @@ export class CoordinatedProcess {
   /** Destroys a node's directory, unless a quorum depends on the node. */
   lose(id: string): void {
     if (!this.#canSpare(id)) return;
-    this.#world.reach('directory lost');
+    this.#world.countCoverage('directory lost');
     this.#world.slots.withId(id)?.lose();
-    this.membershipRecords.lose(id);
+    this.membershipDisk.lose(id);
   }
 
   /** Checks the membership invariants, if the process is running. */
   checkMembership(): void {
-    if (this.run !== undefined) this.checks.check(this.run.list, this.membershipRecords.stored);
+    if (this.run !== undefined) this.checks.check(this.run.list, this.membershipDisk.stored);
   }
 
   /** Whether every quorum that a restart may need still exists without this node. */
   #canSpare(id: string): boolean {
     const { operators, slots } = this.#world;
     const without = [id, ...this.damaged];
-    const stored = this.membershipRecords.stored?.configuration;
+    const stored = this.membershipDisk.stored?.configuration;
     const stays = (one: string): boolean =>
       !without.includes(one) && slots.withId(one)?.isRefused === false;
     return operators.hasDisks(without) && (stored === undefined || hasQuorum(stored, stays));
@@ -101,23 +101,23 @@ export class CoordinatedProcess {
   /** Starts a run of the process from the stored membership record. */
   #open(): Run {
     const world = this.#world;
-    const membershipRecord = this.membershipRecords.stored;
+    const membershipRecord = this.membershipDisk.stored;
     const nodes = membershipRecord?.nodes ?? world.setup.nodes;
     const list = new MemberList({ nodes, membershipRecord, isClient: () => false });
     this.checks.check(list, membershipRecord);
-    if (!list.isSettled) world.reach('start with an open change');
+    if (!list.isSettled) world.countCoverage('start with an open change');
     this.#retireAllBut(list);
     for (const id of nodes) {
       const node = world.slots.withId(id) ?? world.makeNode(id);
-      node.isShelved = false;
-      if (!this.membershipRecords.isBootstrapped(id)) node.lose();
+      node.isStoppedUntilRestart = false;
+      if (!this.membershipDisk.isBootstrapped(id)) node.lose();
     }
-    const thread = new ProgramThread(world, this.#prng);
+    const thread = new CoordinatorThread(world, this.#prng);
     thread.onStep = () => {
       this.checkMembership();
       this.onStep();
     };
-    const directories = this.membershipRecords.open(thread, () => this.#retireAllBut(list));
+    const directories = this.membershipDisk.open(thread, () => this.#retireAllBut(list));
     const resolve = this.resolve.bind(this);
     const host = new SimulatedHost({ world, thread, list, directories, resolve });
     host.connection.onProposal = (steps, voters) => this.#checkCopies(steps, voters);

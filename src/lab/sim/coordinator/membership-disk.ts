@@ -18,7 +18,7 @@ import type { StoredMembership } from '../../../storage/directory/members-file.j
 import { FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { dataFormat } from '../../../storage/format.js';
 import { SimulatedDisk } from '../disk/simulated-disk.js';
-import type { ProgramThread } from './program-thread.js';
+import type { CoordinatorThread } from './program-thread.js';
 
 const home = resolve('/simulated');
 const clusterId = 'simulated';
@@ -70,21 +70,21 @@ export class MembershipDisk {
    * Opens the directories for one run of the process. `onRecorded` is called when a majority of
    * them has stored a new membership record.
    */
-  open(thread: ProgramThread, onRecorded: () => void): MemberDirectories {
+  open(thread: CoordinatorThread, onRecorded: () => void): MemberDirectories {
     const { stored, fileSystem: fs } = this;
     const [initialMembers, leaving] = [
-      placesOf(this.#initialMembers),
-      placesOf(stored?.leaving ?? []),
+      directoriesOf(this.#initialMembers),
+      directoriesOf(stored?.leaving ?? []),
     ];
-    const nodes = stored ? placesOf(stored.nodes) : initialMembers;
-    const keeper = new MembershipRecorder(
+    const nodes = stored ? directoriesOf(stored.nodes) : initialMembers;
+    const recorder = new MembershipRecorder(
       { founders: initialMembers, isPerNode: false, stored, leaving },
       nodes,
       storage,
     );
-    keeper.clusterId = clusterId;
+    recorder.clusterId = clusterId;
     let last: Promise<unknown> = Promise.resolve();
-    const inTurn = (steps: Generator<unknown>): Promise<void> => {
+    const enqueue = (steps: Generator<unknown>): Promise<void> => {
       const done = last.then(async () => {
         do await thread.step();
         while (!steps.next().done);
@@ -92,7 +92,7 @@ export class MembershipDisk {
       last = done.catch(() => undefined);
       return done;
     };
-    inTurn(keeper.refresh(fs)).catch(() => undefined);
+    enqueue(recorder.refresh(fs)).catch(() => undefined);
     return {
       checkNew: (id) => {
         if (!this.#disk.exists(identityPath(join(home, id)))) return;
@@ -101,15 +101,15 @@ export class MembershipDisk {
       add: (nodeId, _dataDir, membershipRecord) => {
         const directory = join(home, nodeId);
         this.#disk.makeDirectory(directory);
-        return inTurn(keeper.add(fs, { nodeId, directory }, membershipRecord));
+        return enqueue(recorder.add(fs, { nodeId, directory }, membershipRecord));
       },
-      record: (membershipRecord) => inTurn(keeper.record(fs, membershipRecord)).then(onRecorded),
+      record: (membershipRecord) => enqueue(recorder.record(fs, membershipRecord)).then(onRecorded),
       remove: (id, membershipRecord) =>
-        inTurn(keeper.remove(fs, id, membershipRecord)).then(onRecorded),
+        enqueue(recorder.remove(fs, id, membershipRecord)).then(onRecorded),
     };
   }
 }
 
-function placesOf(ids: readonly string[]): Directories {
+function directoriesOf(ids: readonly string[]): Directories {
   return Object.fromEntries(ids.map((id) => [id, join(home, id)]));
 }

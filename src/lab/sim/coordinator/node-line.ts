@@ -17,7 +17,7 @@ import type { ChangeCondition, ChangeResult } from '../../../replica/membership/
 import type { NodeCall } from '../../../replica/node/node-calls.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
-import type { ProgramThread } from './program-thread.js';
+import type { CoordinatorThread } from './program-thread.js';
 
 export type Call = { [Name in ChangeCallName]: NodeCall<Name> }[ChangeCallName];
 
@@ -28,10 +28,10 @@ export class NodeConnection {
   /** Called with each membership change that a leader has accepted. */
   onProposal: (steps: readonly MemberChange[], voters: readonly string[]) => void = () => {};
   readonly #world: World;
-  readonly #thread: ProgramThread;
+  readonly #thread: CoordinatorThread;
   readonly #queues = new Map<SimNode, (() => void)[]>();
 
-  constructor(world: World, thread: ProgramThread) {
+  constructor(world: World, thread: CoordinatorThread) {
     this.#world = world;
     this.#thread = thread;
   }
@@ -47,13 +47,13 @@ export class NodeConnection {
 
   async #dispatch(node: SimNode, call: Call): Promise<unknown> {
     if (call[0] === 'leaderView')
-      return await this.#at(node, ({ replica }) => replica.changes.view);
+      return await this.#runOnNode(node, ({ replica }) => replica.changes.view);
     if (call[0] === 'proposeChange') {
-      return await this.#at(node, (booted) => this.#propose(node, booted, call[1], call[2]));
+      return await this.#runOnNode(node, (booted) => this.#propose(node, booted, call[1], call[2]));
     }
     const { incarnation } = node;
     const work = node.storage?.verify?.();
-    while (await this.#at(node, () => work?.next().done === false, incarnation));
+    while (await this.#runOnNode(node, () => work?.next().done === false, incarnation));
     return undefined;
   }
 
@@ -75,7 +75,7 @@ export class NodeConnection {
    * Runs `act` on the node between two of its loop iterations. The request and the result each take
    * a random time to travel.
    */
-  #at<T>(
+  #runOnNode<T>(
     node: SimNode,
     act: (booted: BootedReplica) => T,
     incarnation: number = node.incarnation,

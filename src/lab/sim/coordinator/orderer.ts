@@ -1,7 +1,7 @@
 /**
  * Drives the simulator runs that test the real membership coordinator (`balsa sim --coordinator`).
  *
- * `Orderer` issues the scenario's _orders_ (calls such as `addNode` or `resize`) one after the
+ * `OrderRunner` issues the scenario's _orders_ (calls such as `addNode` or `resize`) one after the
  * other. It counts the coordinator's _steps_, the points where it waits for a node or a disk, and
  * injects each planned fault at its step. It also records the outcome that each call reports. After
  * the faults have ended, `finish` checks that those outcomes were true and that the membership can
@@ -27,7 +27,7 @@ type Wait = (isWaiting: () => boolean) => Promise<void>;
  */
 const triesMax = 3;
 
-export class Orderer {
+export class OrderRunner {
   readonly #world: SimulatedCluster;
   readonly #process: CoordinatedProcess;
   readonly #plan: PlannedOrder[];
@@ -35,7 +35,7 @@ export class Orderer {
   /** The calls with an unknown outcome that were made since the process last started. */
   #unknown: { readonly record: OrderRecord; readonly error: RaftError }[] = [];
   /** The faults of the current order, each waiting for its step. */
-  #aimed: readonly StepFault[] = [];
+  #stepFaults: readonly StepFault[] = [];
   #steps = 0;
   #abort = new AbortController();
   #isCalling = false;
@@ -48,23 +48,23 @@ export class Orderer {
     this.#plan = [...plan];
     this.#process = new CoordinatedProcess(world);
     this.#process.onStep = () => {
-      for (const aimed of this.#aimed) {
-        if (aimed.step === this.#steps) world.time.setTimer(0, () => this.#inflict(aimed));
+      for (const stepFault of this.#stepFaults) {
+        if (stepFault.step === this.#steps) world.time.setTimer(0, () => this.#inject(stepFault));
       }
       this.#steps += 1;
     };
     this.#process.onRun = () => {
-      if (this.#isCalling) world.reach('change killed');
+      if (this.#isCalling) world.countCoverage('change killed');
       this.#isCalling = false;
       this.#unknown = [];
       // A call made by a process that has exited can no longer be aborted.
       this.#abort = new AbortController();
-      this.goOn();
+      this.scheduleNext();
     };
   }
 
   /** Schedules the next order. */
-  goOn(): void {
+  scheduleNext(): void {
     const [planned] = this.#plan;
     if (planned === undefined || this.#isWaiting || this.#process.run === undefined) return;
     this.#isWaiting = true;
@@ -76,7 +76,7 @@ export class Orderer {
       // A change in progress has already verified the files, so it could not detect later damage.
       const damaged = run.list.isSettled ? this.#nodesOf(planned.damages ?? []) : [];
       for (const id of damaged) this.#process.damage(id);
-      this.#aimed = planned.faults;
+      this.#stepFaults = planned.faults;
       this.#steps = 0;
       this.#call(run, planned);
     });
@@ -85,7 +85,7 @@ export class Orderer {
   /** Ends all faults, and stops issuing orders. */
   heal(): void {
     this.#isHealed = true;
-    this.#process.membershipRecords.fileSystem.faults = {};
+    this.#process.membershipDisk.fileSystem.faults = {};
     for (const nemesis of this.#nemeses) nemesis.stop();
   }
 
@@ -118,8 +118,8 @@ export class Orderer {
       }
     }
     if (!canGoOn()) return;
-    checks.checkClaims();
-    world.reach('changed after healing');
+    checks.checkReportedOutcomes();
+    world.countCoverage('changed after healing');
   }
 
   /**
@@ -145,19 +145,19 @@ export class Orderer {
     this.#isCalling = true;
     this.#lastError = undefined;
     world.traceEvent(`order: ${JSON.stringify(order)}`);
-    world.stir();
+    world.requestFlush();
     const end = (outcome: string): void => {
       world.traceEvent(`order ends: ${outcome} ${this.#lastError ?? ''}`);
-      world.reach(`order ${outcome}`);
+      world.countCoverage(`order ${outcome}`);
       this.#process.checkMembership();
       this.#isCalling = false;
-      this.goOn();
+      this.scheduleNext();
     };
     const limit = { timeoutMs, signal: this.#abort.signal };
     carryOut(run.changes, order, configuration, limit).then(
       () => {
         // Some calls succeed without changing anything, such as a resize to the current size.
-        if (order.kind !== 'resize' && !isNobody(order))
+        if (order.kind !== 'resize' && !mayMatchNoNode(order))
           record.claim = { isDone: true, by: 'the call' };
         end('done');
       },
@@ -173,7 +173,8 @@ export class Orderer {
       this.#world.report('a change fails with an outcome', String(error), error);
     } else if (outcome === 'rejected') {
       record.claim = { isDone: false, by: 'the call' };
-      if (isRaftError(error, 'RAFT_STORAGE_CORRUPT')) this.#world.reach('damaged copy noticed');
+      if (isRaftError(error, 'RAFT_STORAGE_CORRUPT'))
+        this.#world.countCoverage('damaged copy noticed');
     } else {
       this.#unknown.push({ record, error: error as RaftError });
       this.#settleOutcomes();
@@ -186,34 +187,34 @@ export class Orderer {
    * faults.
    */
   #settleOutcomes(): void {
-    this.#world.stir();
+    this.#world.requestFlush();
     for (const open of this.#unknown) {
       open.error.settle?.().then(
         ({ done }) => {
           open.record.claim = { isDone: done, by: '`settle`' };
           this.#unknown = this.#unknown.filter((other) => other !== open);
-          this.#world.reach(`order settled as ${done ? 'done' : 'not done'}`);
+          this.#world.countCoverage(`order settled as ${done ? 'done' : 'not done'}`);
         },
         () => undefined,
       );
     }
   }
 
-  #inflict({ fault, forMs }: StepFault): void {
+  #inject({ fault, forMs }: StepFault): void {
     const world = this.#world;
-    const { run, membershipRecords } = this.#process;
+    const { run, membershipDisk } = this.#process;
     if (this.#isHealed || run === undefined) return;
     world.traceEvent(`fault at a step, for ${forMs} ms: ${JSON.stringify(fault)}`);
-    world.reach(`fault at a step: ${fault.kind}`);
+    world.countCoverage(`fault at a step: ${fault.kind}`);
     if (fault.kind === 'abort') {
-      world.stir();
+      world.requestFlush();
       this.#abort.abort(new RaftError('RAFT_TIMEOUT', 'the caller has no more time'));
     } else if (fault.kind === 'lose') {
       for (const id of this.#nodesOf(fault.nodes)) this.#process.lose(id);
     } else if (fault.kind === 'roster-errors') {
-      membershipRecords.fileSystem.faults = { errorChance: fault.errorChance, seed: this.#steps };
+      membershipDisk.fileSystem.faults = { errorChance: fault.errorChance, seed: this.#steps };
       world.time.setTimer(forMs, () => {
-        membershipRecords.fileSystem.faults = {};
+        membershipDisk.fileSystem.faults = {};
       });
     } else if (fault.kind === 'freeze') {
       run.thread.freeze(forMs);
@@ -246,6 +247,6 @@ export class Orderer {
 }
 
 /** Whether the order removes nodes by a selector, such as `minority`, that may match no node. */
-function isNobody(order: Order): boolean {
+function mayMatchNoNode(order: Order): boolean {
   return order.kind === 'remove' && (order.who === 'minority' || order.who === 'random follower');
 }

@@ -9,7 +9,7 @@ import type { Prng } from '../../../base/prng.js';
 import { type Clock, sleep, type Timer } from '../../../base/time/clock.js';
 import type { World } from '../world.js';
 
-export class ProgramThread implements Clock {
+export class CoordinatorThread implements Clock {
   /** Called at each _step_: a point at which the coordinator waits for a node or a disk. */
   onStep: () => void = () => {};
   readonly #world: World;
@@ -35,7 +35,7 @@ export class ProgramThread implements Clock {
         timer = time.setTimer(frozenMs, fire);
         return;
       }
-      this.#world.stir();
+      this.#world.requestFlush();
       callback();
     };
     let timer = time.setTimer(delayMs, fire);

@@ -19,11 +19,11 @@ import { leaderOf } from '../checks/agreement.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
 import { type Call, NodeConnection } from './node-line.js';
-import type { ProgramThread } from './program-thread.js';
+import type { CoordinatorThread } from './program-thread.js';
 
 export interface SimulatedHostOptions {
   readonly world: World;
-  readonly thread: ProgramThread;
+  readonly thread: CoordinatorThread;
   readonly list: MemberList;
   /** The nodes' data directories. Absent for an in-memory cluster. */
   readonly directories?: MemberDirectories;
@@ -37,7 +37,7 @@ export interface SimulatedHostOptions {
 }
 
 export class SimulatedHost implements ChangeHost {
-  readonly clock: ProgramThread;
+  readonly clock: CoordinatorThread;
   readonly closing: AbortSignal = new AbortController().signal;
   readonly options: ChangeHost['options'];
   readonly list: MemberList;
@@ -103,7 +103,7 @@ export class SimulatedHost implements ChangeHost {
   async end(id: string, options: { readonly mayHaveVoted: boolean }): Promise<void> {
     const node = this.#world.slots.withId(id);
     // The next process starts the node again if the membership record on disk still lists it.
-    if (this.directories !== undefined) node?.shelve();
+    if (this.directories !== undefined) node?.stopUntilRestart();
     else if (node !== undefined) this.#world.retireNode(node);
     this.list.remove(id, options);
     await this.clock.step();

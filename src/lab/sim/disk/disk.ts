@@ -22,7 +22,7 @@ import {
   saveSnapshot,
 } from '../../../storage/index.js';
 import type { VirtualTime } from '../virtual-time.js';
-import { StorageIncarnation, type StorageWatch } from './storage-incarnation.js';
+import { StorageIncarnation, type StorageObserver } from './storage-incarnation.js';
 
 export interface DiskSizes {
   readonly logBytesMax: number;
@@ -52,7 +52,7 @@ export interface Disk {
 export interface MemoryDiskOptions {
   readonly sizes: DiskSizes;
   readonly time: VirtualTime;
-  readonly watch: StorageWatch;
+  readonly watch: StorageObserver;
   /**
    * Whether writes become durable only with a later sync. If false, they are durable immediately.
    */
@@ -88,7 +88,7 @@ export class MemoryDisk implements Disk {
     if (!isDelayed) return this.#begin(this.#durable, () => {});
     const copy = takeMemory(sizes);
     copyMemory(this.#buffers, copy);
-    return this.#begin(openMemoryStorage(copy), () => giveMemory(copy));
+    return this.#begin(openMemoryStorage(copy), () => releaseMemory(copy));
   }
 
   crash(): void {
@@ -107,7 +107,7 @@ export class MemoryDisk implements Disk {
   discard(): void {
     this.#incarnation?.end(0);
     this.#incarnation = undefined;
-    giveMemory(this.#buffers);
+    releaseMemory(this.#buffers);
   }
 
   #begin(live: Storage, ended: () => void): Storage {
@@ -148,24 +148,24 @@ export class MemoryDisk implements Disk {
  * cost more than a whole run. Clearing the control block is enough, because a storage reads nothing
  * that its control block does not point to.
  */
-const spare = new Map<string, MemoryStorageBuffers[]>();
+const bufferPool = new Map<string, MemoryStorageBuffers[]>();
 
 function takeMemory(sizes: DiskSizes): MemoryStorageBuffers {
-  const taken = spare.get(keyOf(sizes))?.pop();
+  const taken = bufferPool.get(keyOf(sizes))?.pop();
   if (taken === undefined) return createMemory(sizes);
   new Uint8Array(taken.control).fill(0);
   return taken;
 }
 
-function giveMemory(buffers: MemoryStorageBuffers): void {
+function releaseMemory(buffers: MemoryStorageBuffers): void {
   const key = keyOf({
     logBytesMax: buffers.log.maxByteLength,
     entryBytesMax: buffers.entryBytesMax,
     entriesMax: buffers.entriesMax,
     snapshotBytesMax: buffers.snapshots[0].maxByteLength,
   });
-  const list = spare.get(key);
-  if (list === undefined) spare.set(key, [buffers]);
+  const list = bufferPool.get(key);
+  if (list === undefined) bufferPool.set(key, [buffers]);
   else list.push(buffers);
 }
 

@@ -19,7 +19,7 @@ import { recoverState } from '../../../storage/recovery.js';
 import type { Report } from '../checks/cluster-history.js';
 import type { Disk, DiskSizes } from './disk.js';
 import { SimulatedDisk } from './simulated-disk.js';
-import { StorageIncarnation, type StorageWatch, type Write } from './storage-incarnation.js';
+import { StorageIncarnation, type StorageObserver, type Write } from './storage-incarnation.js';
 import { StorageSummary, SummaryHistory } from './storage-summary.js';
 
 export interface FileDiskOptions {
@@ -31,7 +31,7 @@ export interface FileDiskOptions {
   readonly segmentBytes: number;
   /** The capacity of the disk. Default: unlimited. */
   readonly freeBytes?: number;
-  readonly watch: StorageWatch;
+  readonly watch: StorageObserver;
   readonly prng: Prng;
   readonly report: Report;
 }
@@ -48,11 +48,11 @@ export class FileDisk implements Disk {
   #fileSystem: FaultyFileSystem;
   readonly #history = new SummaryHistory();
   /** Whether a fault has ever made the disk return errors. */
-  #isLoud = false;
+  #hasReturnedErrors = false;
   /** Whether a fault has ever reduced the disk's free space. */
   #wasFilled = false;
   /** How many times data was damaged or lost without an error being returned. */
-  #spoiled = 0;
+  #corruptionCount = 0;
   /** The writes that the node had not synced when it last crashed. */
   #unsynced: readonly Write[] = [];
   #incarnation: StorageIncarnation | undefined;
@@ -84,7 +84,7 @@ export class FileDisk implements Disk {
       fileSystem: this.#fileSystem,
     });
     this.#isBootstrapped = true;
-    this.#compare(StorageSummary.of(live.log));
+    this.#checkRecovered(StorageSummary.of(live.log));
     watch.recovered(live.log);
     return this.#begin(live);
   }
@@ -111,7 +111,7 @@ export class FileDisk implements Disk {
   }
 
   /** Ends all faults. Data that was already lost is not restored. */
-  mend(): void {
+  clearFaults(): void {
     this.fail({});
     this.#changesLeft = Number.POSITIVE_INFINITY;
   }
@@ -124,7 +124,7 @@ export class FileDisk implements Disk {
   /** Injects these faults into all further file operations. `{}` ends them. */
   fail(faults: DiskFaults): void {
     const { errorChance = 0, fullChance = 0 } = faults;
-    if (errorChance > 0 || fullChance > 0) this.#isLoud = true;
+    if (errorChance > 0 || fullChance > 0) this.#hasReturnedErrors = true;
     if (faults.freeBytes !== undefined) this.#wasFilled = true;
     this.#fileSystem.faults = faults;
   }
@@ -134,7 +134,7 @@ export class FileDisk implements Disk {
     const [path, length] = this.#pickFile(prng) ?? [];
     if (path === undefined || length === undefined) return false;
     this.#disk.damage(path, prng.int(0, length - 1), 1 << prng.int(0, 7));
-    this.#spoiled += 1;
+    this.#corruptionCount += 1;
     return true;
   }
 
@@ -152,17 +152,22 @@ export class FileDisk implements Disk {
   lose(): void {
     this.#disk = new SimulatedDisk();
     this.#fileSystem = this.#mount();
-    this.#spoiled += 1;
+    this.#corruptionCount += 1;
   }
 
   isExpectedError(error: unknown): boolean {
-    const isSpoiled = this.#isSpoiled;
+    const isCorrupted = this.#isCorrupted;
     if (this.#isPowerless) return true;
-    this.#options.watch.reached(`refused: ${isRaftError(error) ? error.code : 'another error'}`);
+    this.#options.watch.countCoverage(
+      `refused: ${isRaftError(error) ? error.code : 'another error'}`,
+    );
     // A new node has no ballast file yet that it could delete to free space, so it cannot write its
     // first segment to a full disk.
     const isTooFull = !this.#isBootstrapped && this.#wasFilled;
-    return isSpoiled || ((this.#isLoud || isTooFull) && isRaftError(error, 'RAFT_STORAGE_FAILED'));
+    return (
+      isCorrupted ||
+      ((this.#hasReturnedErrors || isTooFull) && isRaftError(error, 'RAFT_STORAGE_FAILED'))
+    );
   }
 
   takeStalledMs(): number {
@@ -199,7 +204,7 @@ export class FileDisk implements Disk {
     this.#changesLeft = Number.POSITIVE_INFINITY;
     this.#disk.losePower(prng.pick(['none', 'some', 'some', 'all']), prng);
     this.#isPowerless = false;
-    watch.reached('power lost');
+    watch.countCoverage('power lost');
   }
 
   #begin(live: Storage): Storage {
@@ -222,8 +227,8 @@ export class FileDisk implements Disk {
     return live;
   }
 
-  get #isSpoiled(): boolean {
-    return this.#spoiled + this.#fileSystem.spoiled > 0;
+  get #isCorrupted(): boolean {
+    return this.#corruptionCount + this.#fileSystem.spoiled > 0;
   }
 
   /**
@@ -235,27 +240,28 @@ export class FileDisk implements Disk {
    * silently corrupted data n times may therefore lose the last n syncs undetectably. That is not a
    * violation, but the node must not rejoin the cluster, so this method throws in that case too.
    */
-  #compare(found: StorageSummary): void {
+  #checkRecovered(found: StorageSummary): void {
     const { nodeId, report, watch } = this.#options;
     const unsynced = this.#unsynced;
     this.#unsynced = [];
     // An unreadable snapshot counts as damaged, and falling back to the previous one is acceptable.
-    const mayFallBack = this.#isSpoiled || this.#isLoud;
+    const mayFallBack = this.#isCorrupted || this.#hasReturnedErrors;
     const state = StorageSummary.of(this.#history.now);
-    const first = state.departureOf(found, mayFallBack);
-    let departure = first;
+    const first = state.differenceFrom(found, mayFallBack);
+    let difference = first;
     let kept = 0;
-    for (; departure !== undefined && kept < unsynced.length; kept += 1) {
+    for (; difference !== undefined && kept < unsynced.length; kept += 1) {
       unsynced[kept]?.(state);
-      departure = state.departureOf(found, mayFallBack);
+      difference = state.differenceFrom(found, mayFallBack);
     }
-    if (departure === undefined) {
+    if (difference === undefined) {
       for (const write of unsynced.slice(0, kept)) this.#history.write(write);
       this.#history.endSync();
       return;
     }
-    const lies = this.#spoiled + this.#fileSystem.spoiled;
-    if (lies > 0 && this.#history.wasLately(found, lies)) watch.reached('end lost without a trace');
+    const corruptions = this.#corruptionCount + this.#fileSystem.spoiled;
+    if (corruptions > 0 && this.#history.matchesRecentState(found, corruptions))
+      watch.countCoverage('end lost without a trace');
     else report('what is durable is found again', `${nodeId} has ${first}`);
     throw new RaftError('RAFT_STORAGE_CORRUPT', `${nodeId} has ${first}`);
   }

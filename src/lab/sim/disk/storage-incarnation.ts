@@ -20,13 +20,13 @@ import type {
 } from '../../../storage/index.js';
 
 /** Callbacks through which the invariant checks observe a node's storage. */
-export interface StorageWatch {
+export interface StorageObserver {
   /** Called before entries are appended to `log`. */
   append(entries: readonly Entry[], log: StoredLog): void;
   /** Called when a starting node has opened the log that its previous incarnation left. */
   recovered(log: StoredLog): void;
   /** Counts a rare event, so that tests can verify that some runs cover it. */
-  reached(what: string): void;
+  countCoverage(what: string): void;
 }
 
 /** A model of the durable state. Writes are applied to it when they become durable. */
@@ -42,7 +42,7 @@ export interface IncarnationOptions {
   readonly live: Storage;
   /** Applies a write to the durable state. */
   readonly persist: (write: Write) => void;
-  readonly watch: StorageWatch;
+  readonly watch: StorageObserver;
   /** False if writes are durable immediately, in which case `persist` is never called. */
   readonly isDelayed: boolean;
   /** Splits an append into parts that each become durable atomically. The parts must be copies. */
@@ -85,7 +85,7 @@ export class StorageIncarnation {
     live.trim = (index) => {
       const { firstIndex } = live.log;
       this.#change([(mirror) => mirror.trim(index)], () => trim(index));
-      if (live.log.firstIndex > firstIndex) watch.reached('log trimmed');
+      if (live.log.firstIndex > firstIndex) watch.countCoverage('log trimmed');
     };
     live.beginSnapshot = (name) => this.#gather(name, beginSnapshot(name));
     live.sync = (done) => this.#sync(done);
@@ -118,8 +118,9 @@ export class StorageIncarnation {
         const result = this.#change([(mirror) => mirror.saveSnapshot({ index, term, bytes })], () =>
           sink.finish(),
         );
-        if (result === 'ok') watch.reached(continues ? 'snapshot taken' : 'snapshot installed');
-        if (result === 'ok' && isCompleting) watch.reached('partial snapshot made whole');
+        if (result === 'ok')
+          watch.countCoverage(continues ? 'snapshot taken' : 'snapshot installed');
+        if (result === 'ok' && isCompleting) watch.countCoverage('partial snapshot made whole');
         return result;
       },
       abandon: () => sink.abandon(),

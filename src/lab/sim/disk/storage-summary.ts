@@ -79,7 +79,7 @@ export class StorageSummary implements Mirror {
    * there is none. With `mayFallBack`, `other` may have an older snapshot, since the newest may be
    * damaged.
    */
-  departureOf(other: StorageSummary, mayFallBack: boolean): string | undefined {
+  differenceFrom(other: StorageSummary, mayFallBack: boolean): string | undefined {
     const { currentTerm, votedFor } = this.hardState;
     const found = other.hardState;
     if (found.currentTerm !== currentTerm || found.votedFor !== votedFor) {
@@ -134,12 +134,12 @@ export class SummaryHistory {
    * Whether `found` matches the durable state just before the last `count` syncs, or at any point
    * since.
    */
-  wasLately(found: StorageSummary, count: number): boolean {
+  matchesRecentState(found: StorageSummary, count: number): boolean {
     const kept = Math.max(0, this.#syncs.length - 1 - count);
     const state = StorageSummary.of(this.#past);
     for (const write of this.#syncs.slice(0, kept).flat()) write(state);
     const later = this.#syncs.slice(kept).flat();
-    const isThis = (): boolean => state.departureOf(found, true) === undefined;
+    const isThis = (): boolean => state.differenceFrom(found, true) === undefined;
     if (isThis()) return true;
     return later.some((write) => {
       write(state);

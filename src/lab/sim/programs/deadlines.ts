@@ -34,7 +34,7 @@ const slackMs = 1.001;
  * The tolerance on an idle cluster. With no other writes, the leader has to commit an entry of its
  * own to delete a key.
  */
-const restSlackMs = 300;
+const idleSlackMs = 300;
 /** The interval at which the main thread checks the wall clock for jumps. */
 const wallClockCheckMs = 1_000;
 const prefix = 'token/';
@@ -74,11 +74,11 @@ export async function deadlines(program: Program): Promise<void> {
 
   await program.healed;
   const thread = program.anyThread();
-  await program.sleep(thread, shortMsMax + 2 * restSlackMs);
-  const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
+  await program.sleep(thread, shortMsMax + 2 * idleSlackMs);
+  const entries = await program.mustSucceed('a cluster at rest serves reads', 'entries', () => {
     return listOf(thread.store.entries({ prefix }, longTimeout));
   });
-  checker.found(entries, program.nowMs - restSlackMs);
+  checker.found(entries, program.nowMs - idleSlackMs);
   await watcher.finish(entries.map((entry) => ({ ...entry, mark: markOf(entry.value) })));
 }
 
@@ -153,7 +153,7 @@ class DeadlineChecker {
       const write = this.#watched.get(key);
       this.#watched.set(key, type === 'set' ? this.#done(value) : undefined);
       if (type === 'set' || write === undefined) continue;
-      this.#program.world.reach('key expired');
+      this.#program.world.countCoverage('key expired');
       const livedMs = nowMs - write.calledMs;
       if (livedMs + this.#movedMs(write, 'ahead') >= write.ttlMs) continue;
       const text = `${key} had ${write.ttlMs} ms, and was gone after ${livedMs.toFixed(3)}`;

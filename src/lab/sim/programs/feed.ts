@@ -36,7 +36,7 @@ export async function feed(program: Program): Promise<void> {
   await program.healed;
   const { store } = program.anyThread();
   const key = 'feed/quiet';
-  const { revision } = await program.demand('a cluster at rest serves writes', key, () => {
+  const { revision } = await program.mustSucceed('a cluster at rest serves writes', key, () => {
     return store.set(key, 0, longTimeout);
   });
   writes.push({ key, mark: 0, revision });

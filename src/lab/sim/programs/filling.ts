@@ -16,7 +16,7 @@ const keyBytes = 64;
 /** The number of small writes made to the full store after the faults have ended. */
 const hitsCount = 40;
 const rejectsWrites = 'a full store refuses additions';
-const empties = 'a full store can be emptied';
+const canBeEmptied = 'a full store can be emptied';
 
 export async function filling(program: Program): Promise<void> {
   const { prng, plan } = program;
@@ -27,10 +27,10 @@ export async function filling(program: Program): Promise<void> {
       const length = prng.int(1, plan.count);
       const results = await Promise.all(Array.from({ length }, () => files.add(store)));
       if (!results.some(isFull) || prng.chance(0.5)) return;
-      program.world.reach('store full');
+      program.world.countCoverage('store full');
       const some = prng.chance(0.5) ? range : { prefix: `file/${prng.int(1, 9)}` };
       const deleted = await program.attempt('delete', store.delete(some));
-      if (isFull(deleted)) program.report(empties, `${deleted}`);
+      if (isFull(deleted)) program.report(canBeEmptied, `${deleted}`);
     }),
     program.repeat(plan.pauseMs, (store) => program.attempt('hit', store.increment('hits'))),
   ]);
@@ -41,13 +41,14 @@ export async function filling(program: Program): Promise<void> {
   for (let left = hitsCount; left > 0; left -= 1) {
     await program.attempt('hit', store.increment('hits'));
   }
-  const { revision } = await program.demand(empties, 'delete', () =>
+  const { revision } = await program.mustSucceed(canBeEmptied, 'delete', () =>
     store.delete(range, longTimeout),
   );
-  await program.demand(empties, 'compact', () => store.compact(revision, longTimeout));
+  await program.mustSucceed(canBeEmptied, 'compact', () => store.compact(revision, longTimeout));
   // Disk space is freed only once the next snapshot is complete.
   const isOpen = async (): Promise<boolean> => !isRaftError(await files.add(store, longTimeout));
-  if (!(await program.until(isOpen))) program.report(empties, 'it is empty, and refuses a set');
+  if (!(await program.until(isOpen)))
+    program.report(canBeEmptied, 'it is empty, and refuses a set');
 }
 
 class Files {
@@ -95,7 +96,7 @@ class Files {
       if (isRaftError(error, 'RAFT_SESSION_EXPIRED')) left += count;
       else if (error !== undefined) program.report(rejectsWrites, `it says ${error}`);
     }
-    const keys = await program.demand(empties, 'keys', () =>
+    const keys = await program.mustSucceed(canBeEmptied, 'keys', () =>
       listOf(store.keys(range, longTimeout)),
     );
     const ghost = keys.find((key) => this.#rejected.has(key));

@@ -26,13 +26,13 @@ const keys = ['user', 'user/ann', 'user/ann/mail', 'user/bob'];
 const ttlMs = 500;
 /** How long a call may run beyond its timeout. */
 const lateMs = 50;
-const apart = 'locks never meet data';
+const separateFromKeys = 'locks never meet data';
 
 export async function locks(program: Program): Promise<void> {
   const { prng, plan } = program;
   const checker = new LockChecker(program);
   const isData = (key: string): void => {
-    if (!keys.includes(key)) program.report(apart, `nobody has written the key ${key}`);
+    if (!keys.includes(key)) program.report(separateFromKeys, `nobody has written the key ${key}`);
   };
   const watcher = new Watcher(program, {
     prefix: 'user',
@@ -61,10 +61,10 @@ export async function locks(program: Program): Promise<void> {
   await program.healed;
   const { store } = program.anyThread();
   const data = keys.map((key) => [key, 0] as const);
-  await program.demand(apart, 'setMany', () => store.setMany(data, longTimeout));
+  await program.mustSucceed(separateFromKeys, 'setMany', () => store.setMany(data, longTimeout));
   for (const name of names) {
     const free = 'a lock that nobody holds is free';
-    const lock = await program.demand(free, name, () =>
+    const lock = await program.mustSucceed(free, name, () =>
       store.lock(name, { ...longTimeout, ttlMs }),
     );
     await program.attempt(`release ${name}`, lock.release());
@@ -115,7 +115,7 @@ class LockChecker {
     for (const { name, token } of listed.filter((info) => names.includes(info.name))) {
       this.#broken.add(token);
       const isBroken = await program.attempt(`break ${token}`, store.breakLock(name, { token }));
-      if (isBroken === true) program.world.reach('lock broken');
+      if (isBroken === true) program.world.countCoverage('lock broken');
     }
   }
 

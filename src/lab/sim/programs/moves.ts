@@ -38,12 +38,16 @@ export async function moves(program: Program): Promise<void> {
 
   await program.healed;
   const { store } = program.anyThread();
-  const { revision } = await program.demand('a cluster at rest serves reads', 'revision', () => {
-    return store.atomic().commit(longTimeout);
-  });
+  const { revision } = await program.mustSucceed(
+    'a cluster at rest serves reads',
+    'revision',
+    () => {
+      return store.atomic().commit(longTimeout);
+    },
+  );
   const found = new Set<unknown>();
   for (const prefix of ['doing/', 'todo/']) {
-    const entries = await program.demand('a cluster at rest serves reads', prefix, () => {
+    const entries = await program.mustSucceed('a cluster at rest serves reads', prefix, () => {
       return listOf(store.entries({ prefix, revision }, longTimeout));
     });
     for (const { key, value } of entries) {

@@ -24,7 +24,7 @@ export async function payments(program: Program): Promise<void> {
     const call = store.increment(key, 1, { once: guard });
     const sum = await program.attempt(`increment ${key}`, call);
     if (isRaftError(sum)) return;
-    if (acknowledged.has(key)) program.world.reach('named write repeated');
+    if (acknowledged.has(key)) program.world.countCoverage('named write repeated');
     acknowledged.add(key);
     if (sum !== 1) program.report(once, `${key} is ${sum}`);
   };
@@ -35,7 +35,7 @@ export async function payments(program: Program): Promise<void> {
   await program.healed;
   const { store } = program.anyThread();
   for (let number = 1; number <= plan.count; number += 1) await pay(store, number);
-  const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
+  const entries = await program.mustSucceed('a cluster at rest serves reads', 'entries', () => {
     return listOf(store.entries({ prefix: 'paid/' }, longTimeout));
   });
   for (const { key, value } of entries) {

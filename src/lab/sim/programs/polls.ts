@@ -57,8 +57,8 @@ export async function polls(program: Program): Promise<void> {
   });
   await program.healed;
   const { store } = program.anyThread();
-  await program.demand('a cluster at rest serves reads', 'count', () =>
+  await program.mustSucceed('a cluster at rest serves reads', 'count', () =>
     store.count({}, longTimeout),
   );
-  program.world.reach('polls ended');
+  program.world.countCoverage('polls ended');
 }

@@ -41,7 +41,7 @@ export type Marked = `${number} ${string}`;
 export const longTimeout = { timeoutMs: 5_000 } as const;
 
 /**
- * The number of attempts that `demand` makes. The nodes may have expired a client's session, in
+ * The number of attempts that `mustSucceed` makes. The nodes may have expired a client's session, in
  * which case its next call uses a new one.
  */
 const triesMax = 4;
@@ -125,7 +125,7 @@ export class Program {
    * Makes a call that must succeed, because the faults have ended. If it fails, reports `invariant`
    * as violated and throws, which ends the program.
    */
-  async demand<T>(invariant: string, what: string, call: () => Promise<T>): Promise<T> {
+  async mustSucceed<T>(invariant: string, what: string, call: () => Promise<T>): Promise<T> {
     for (let tries = 1; ; tries += 1) {
       const result = await this.attempt(what, call());
       if (!isRaftError(result)) return result;

@@ -56,7 +56,7 @@ async function checkWaitOrder(program: Program, thread: SimClient, name: string)
   );
   await program.attempt(`release ${name}`, first.release());
   await Promise.all(waits);
-  if (served.length > 2) program.world.reach('line served');
+  if (served.length > 2) program.world.countCoverage('line served');
   if (served.every((position, at) => position > (served[at - 1] ?? -1))) return;
   program.report('locks are fair', `the waiters for ${name} got it in the order ${served}`);
 }
@@ -82,13 +82,15 @@ async function hasWaiters(
 async function breakWhenHealed(program: Program, store: Client): Promise<void> {
   const name = 'last line';
   const other = program.anyThread().store;
-  const lock = await program.demand(listed, 'lock', () => store.lock(name, lockOptions));
+  const lock = await program.mustSucceed(listed, 'lock', () => store.lock(name, lockOptions));
   const tokenOf = async (): Promise<number | undefined> => {
-    const locks = await program.demand(listed, 'locks', () => other.locks(longTimeout));
+    const locks = await program.mustSucceed(listed, 'locks', () => other.locks(longTimeout));
     return locks.find((info) => info.name === name)?.token;
   };
   const breakWith = (token: number): Promise<boolean> =>
-    program.demand(listed, 'breakLock', () => other.breakLock(name, { ...longTimeout, token }));
+    program.mustSucceed(listed, 'breakLock', () =>
+      other.breakLock(name, { ...longTimeout, token }),
+    );
 
   if (await breakWith(lock.token + 1)) program.report(listed, 'another token has broken a lock');
   if ((await tokenOf()) !== lock.token) program.report(listed, 'a held lock is not listed');

@@ -45,18 +45,18 @@ export async function sweeps(program: Program): Promise<void> {
     const end = prng.pick(['range', 'lease', 'deadline'] as const);
     const group = { prefix, keys, end, isListed: groups.length % 3 === 2 };
     groups.push(group);
-    return comeAndGo(program, thread, group);
+    return createAndDelete(program, thread, group);
   });
 
   await program.healed;
   const { store } = program.anyThread();
   for (const { prefix, end } of groups) {
     const count = (): Promise<number> =>
-      program.demand('a cluster at rest serves reads', prefix, () => {
+      program.mustSucceed('a cluster at rest serves reads', prefix, () => {
         return store.count({ prefix }, longTimeout);
       });
     if (end === 'range') {
-      await program.demand('a cluster at rest serves writes', prefix, () => {
+      await program.mustSucceed('a cluster at rest serves writes', prefix, () => {
         return store.delete({ prefix }, longTimeout);
       });
     }
@@ -68,7 +68,7 @@ export async function sweeps(program: Program): Promise<void> {
   await watcher.finish();
 }
 
-async function comeAndGo(program: Program, thread: SimClient, group: Group): Promise<void> {
+async function createAndDelete(program: Program, thread: SimClient, group: Group): Promise<void> {
   const { store } = thread;
   const { prefix, end } = group;
   const lease =
@@ -84,7 +84,7 @@ async function comeAndGo(program: Program, thread: SimClient, group: Group): Pro
     read(program, group),
     read(program, group),
   ]);
-  program.world.reach(`group ended by ${end}`);
+  program.world.countCoverage(`group ended by ${end}`);
 }
 
 function setAll(store: Client, { keys, end }: Group, expiry: SetOptions): Promise<unknown> {

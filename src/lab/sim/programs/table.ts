@@ -51,7 +51,7 @@ export async function table(program: Program): Promise<void> {
 
   await program.healed;
   const thread = program.anyThread();
-  await program.demand('a cluster at rest serves reads', 'scan', async () => {
+  await program.mustSucceed('a cluster at rest serves reads', 'scan', async () => {
     const rows: Acknowledged[] = [];
     await readSlowly(program, thread, rows);
     scans.push({ rows, after: newest });

@@ -140,6 +140,6 @@ export function checkCompaction(
   error: RaftError,
 ): void {
   const { world } = program;
-  if (revision < world.invariants.restoredFrom) world.reach('reader behind a snapshot');
+  if (revision < world.invariants.restoredFrom) world.countCoverage('reader behind a snapshot');
   else program.report('a reader that keeps reading holds its history', `${reader}: ${error}`);
 }

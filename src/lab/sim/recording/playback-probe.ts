@@ -12,7 +12,7 @@ import type { BootedReplica } from '../../../replica/boot.js';
 import type { BeginRecord } from '../../../replica/input-log/input-log.js';
 import type { StoredLog } from '../../../storage/storage.js';
 import type { RecordedEvent, Recording } from '../../recording/recording.js';
-import { Probe, wordsOf } from './probe.js';
+import { describeFrame, Probe } from './probe.js';
 
 /** One replayed loop iteration of a node. */
 export interface PlayedTurn {
@@ -45,7 +45,7 @@ export class PlaybackProbe {
   begin({ atMs, record }: BeginRecord): void {
     this.#zeroMs ??= atMs;
     for (const { id, actor } of record.members) this.#names.set(actor, id);
-    this.#bury(record.self.id);
+    this.#markDown(record.self.id);
   }
 
   turned({ atMs, id, booted, log, received, sent }: PlayedTurn): void {
@@ -54,11 +54,11 @@ export class PlaybackProbe {
     this.#probe.inspect(at, { id, state: 'running', booted, log });
     for (const frame of sent) {
       const ends = this.#endsOf(frame);
-      if (ends !== undefined) this.#probe.sent(at, nameOf(frame, ends), frame, ends);
+      if (ends !== undefined) this.#probe.sent(at, messageKeyOf(frame, ends), frame, ends);
     }
     for (const frame of received) {
       const ends = this.#endsOf(frame);
-      if (ends !== undefined) this.#arrivals.push({ at, name: nameOf(frame, ends) });
+      if (ends !== undefined) this.#arrivals.push({ at, name: messageKeyOf(frame, ends) });
     }
     this.#deliver(at - slackMs);
   }
@@ -77,7 +77,7 @@ export class PlaybackProbe {
    */
   finish(title: string, seen: readonly RecordedEvent[]): Recording {
     this.#deliver(Number.POSITIVE_INFINITY);
-    for (const id of [...this.#turnedAt.keys()]) this.#bury(id);
+    for (const id of [...this.#turnedAt.keys()]) this.#markDown(id);
     for (const event of seen) this.#probe.add(this.#shifted(event));
     return this.#probe.finish(title);
   }
@@ -95,7 +95,7 @@ export class PlaybackProbe {
   }
 
   /** Marks a node as down from the time of its last loop iteration. */
-  #bury(id: string): void {
+  #markDown(id: string): void {
     const at = this.#turnedAt.get(id);
     this.#turnedAt.delete(id);
     if (at === undefined) return;
@@ -119,7 +119,7 @@ export class PlaybackProbe {
 }
 
 /** Returns a key for a message that is the same on the sender's and on the receiver's side. */
-function nameOf(frame: Frame, [from, to]: readonly [string, string]): string {
-  const { type, text } = wordsOf(frame, from, to);
+function messageKeyOf(frame: Frame, [from, to]: readonly [string, string]): string {
+  const { type, text } = describeFrame(frame, from, to);
   return `${from} ${to} ${type} ${frame.correlationId} ${text}`;
 }

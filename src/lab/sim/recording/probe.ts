@@ -98,7 +98,7 @@ export class Probe {
       kind: 'message',
       from,
       to,
-      ...wordsOf(frame, from, to),
+      ...describeFrame(frame, from, to),
       until: null,
     } as const;
     const others = this.#inFlight.get(name);
@@ -189,7 +189,7 @@ export class Probe {
  * Returns the display name of a frame, such as `AppendEntries`, and its fields as text. Client
  * frames that nodes forward have no fields.
  */
-export function wordsOf(
+export function describeFrame(
   frame: Frame,
   from: string,
   to: string,

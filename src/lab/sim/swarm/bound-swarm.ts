@@ -126,7 +126,7 @@ export function withoutBound(
 }
 
 function changedOf(wanted: SimBounds): Partial<SimBounds> {
-  const bounds = fitted(wanted);
+  const bounds = makeConsistent(wanted);
   const names = Object.keys(bounds) as (keyof SimBounds)[];
   const changed = names.filter((name) => bounds[name] !== simBounds[name]);
   return Object.fromEntries(changed.map((name) => [name, bounds[name]]));
@@ -144,7 +144,7 @@ function withCrowding(bounds: Partial<SimBounds>): Partial<SimBounds> {
 /**
  * Adjusts the limits to preserve the relationships between their defaults that the code relies on.
  */
-function fitted(bounds: SimBounds): SimBounds {
+function makeConsistent(bounds: SimBounds): SimBounds {
   const { allBytes, namedBytes, sessionBytes, leastBytes } = bounds;
   // With these values, the response to a failed condition does not fit. The call then waits until
   // other clients have acknowledged their responses or are considered silent.

@@ -45,7 +45,12 @@ const episodes: readonly ((prng: Prng, span: Span) => PlannedFault[])[] = [
   // A fault occurs while the entries of a change are being replicated.
   (prng, span) => [
     during(span, 0, prng.int(2, 5), span.change()),
-    during(span, prng.pick([0.002, 0.02, 0.2]) * prng.next(), 2 * prng.next(), drawBlow(prng)),
+    during(
+      span,
+      prng.pick([0.002, 0.02, 0.2]) * prng.next(),
+      2 * prng.next(),
+      drawInterruption(prng),
+    ),
   ],
   // Two operators propose changes to two different leaders. The first change is rolled back.
   (prng, span) => [
@@ -75,7 +80,7 @@ const episodes: readonly ((prng: Prng, span: Span) => PlannedFault[])[] = [
 ];
 
 /** Generates a fault that interrupts a change in progress. */
-function drawBlow(prng: Prng): FaultSpec {
+function drawInterruption(prng: Prng): FaultSpec {
   const nodes = prng.pick(['leader', 'leader', 'random', 'majority', 'all'] as const);
   return prng.pick<FaultSpec>([
     { kind: 'crash', nodes },

@@ -82,9 +82,9 @@ export function drawDiskFaults(prng: Prng, draft: DiskDraft): DiskPlan {
   };
   const [power, loud, slow] = [prng.chance(0.6), prng.chance(0.4), prng.chance(0.25)];
   if (power) add('power', 6, (stream) => [drawPowerLoss(stream, draft)]);
-  if (loud) add('loud', 3, (stream) => [drawWindow(stream, draft, drawLoud(stream))]);
+  if (loud) add('loud', 3, (stream) => [drawWindow(stream, draft, drawIoErrors(stream))]);
   if (slow) add('slow', 3, (stream) => [drawWindow(stream, draft, drawStall(stream))]);
-  if (doomed.length > 0) add('silent', 2, (stream) => drawSilent(stream, draft, doomed));
+  if (doomed.length > 0) add('silent', 2, (stream) => drawSilentCorruption(stream, draft, doomed));
   return { faults, doomed };
 }
 
@@ -110,7 +110,7 @@ function drawWindow(prng: Prng, { safetyMs }: DiskDraft, faults: DiskFaults): Pl
   return { at, until: at + prng.int(50, 1_500), fault: { kind: 'disk', nodes, faults } };
 }
 
-function drawLoud(prng: Prng): DiskFaults {
+function drawIoErrors(prng: Prng): DiskFaults {
   const seed = prng.int(0, 2 ** 31);
   if (prng.chance(0.3)) return { seed, fullChance: prng.pick([0.05, 1]) };
   return { seed, errorChance: prng.pick([0.01, 0.1, 1]) };
@@ -125,7 +125,7 @@ function drawStall(prng: Prng): DiskFaults {
  * Generates silent corruption or data loss. A node discovers it only when it restarts, so the node
  * is crashed soon afterwards.
  */
-function drawSilent(
+function drawSilentCorruption(
   prng: Prng,
   { safetyMs }: DiskDraft,
   doomed: readonly string[],

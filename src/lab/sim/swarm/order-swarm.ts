@@ -39,7 +39,7 @@ const faults: readonly ((prng: Prng) => StepFault['fault'])[] = [
 /** The latest step at which an order's first fault starts. Most changes take fewer steps. */
 const stepsMax = 48;
 
-export function drawOrderedScenario(seed: number): Scenario {
+export function drawCoordinatorScenario(seed: number): Scenario {
   const prng = new Prng(seed).fork('ordered');
   const shape = prng.fork('shape');
   const nodes = shape.pick([1, 2, 3, 3, 3, 3, 4, 5]);

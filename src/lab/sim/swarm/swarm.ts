@@ -18,7 +18,7 @@ import { withSmallBounds } from './bound-swarm.js';
 import { drawChanges, drawChangingScenario } from './change-swarm.js';
 import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
 import { drawRestartOptions } from './option-swarm.js';
-import { drawOrderedScenario } from './order-swarm.js';
+import { drawCoordinatorScenario } from './order-swarm.js';
 import { drawOutcomes } from './outcome-swarm.js';
 import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
 import { drawPrograms, withMoves } from './program-swarm.js';
@@ -71,7 +71,7 @@ export function drawScenario(seed: number, kind: SwarmKind = {}): Scenario {
 
 /** Generates a scenario in which the nodes' options never change. */
 function drawSteadyScenario(seed: number, { changes, coordinator }: SwarmKind): Scenario {
-  if (coordinator) return drawOrderedScenario(seed);
+  if (coordinator) return drawCoordinatorScenario(seed);
   if (changes) return drawChangingScenario(seed);
   const fixed = drawFixedScenario(seed);
   if (seed % changing.every !== changing.remainder) return fixed;

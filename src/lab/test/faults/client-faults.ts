@@ -100,6 +100,6 @@ export class ClientFaults {
       details: { outcome: 'unknown', client: thread.id },
     });
     for (const crashed of thread.runs) crashed(error);
-    this.#bed.world.stir();
+    this.#bed.world.requestFlush();
   }
 }

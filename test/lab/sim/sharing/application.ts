@@ -101,14 +101,14 @@ export class Application implements Member {
     const { machine } = this.#stage;
     const peer = await machine.open(this).catch(unlessOfBalsa);
     if (peer === undefined) {
-      machine.world.reach('opening refused');
+      machine.world.countCoverage('opening refused');
       this.kill();
       return;
     }
     this.store = peer.store;
     peer.events.onAny((event) => {
       const { kind } = event;
-      machine.world.reach(kind);
+      machine.world.countCoverage(kind);
       this.#wasCutOff ||= kind === 'takeover-failed' || kind === 'host-stepped-down';
       const isMisfit = kind === 'takeover-failed' && event.message.includes('syncPolicy');
       if (isMisfit) this.#refusal = event.code;
@@ -158,7 +158,7 @@ export class Application implements Member {
     const limits = { ttlMs: 50, timeoutMs: machine.world.setup.options.requestTimeoutMs };
     const lock = await store.lock('l', limits).catch(unlessOfBalsa);
     if (lock === undefined || !this.isActive) return;
-    machine.world.reach('lock taken');
+    machine.world.countCoverage('lock taken');
     const rival = applications.find((other) => other.#lock && other.isActive && !other.wasLost);
     if (rival !== undefined && !this.wasLost) {
       this.#report('one holder of a lock', `process ${rival.process.pid} has it too`);

@@ -64,7 +64,7 @@ export const sharingFaults: Readonly<Record<string, SharingFault>> = {
   },
   cleaner: ({ machine, prng, applications }) => {
     if (machine.places.length > 1 && prng.chance(0.5)) {
-      machine.world.reach('first disk lost');
+      machine.world.countCoverage('first disk lost');
       for (const one of applications) one.wasLost = true;
       return machine.remove(firstDisk);
     }

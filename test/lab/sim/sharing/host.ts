@@ -178,7 +178,7 @@ export class SimulatedHost implements Hosted {
     if (this.isEnded || isSick()) throw cannotOpenFiles();
     this.failures.clear(id);
     world.slots.withId(id)?.start();
-    world.reach('node healed');
+    world.countCoverage('node healed');
   }
 
   onAny(listener: (event: ClusterEvent) => void): Disposable {
@@ -224,7 +224,7 @@ export class SimulatedHost implements Hosted {
     turn: () => unknown,
     peerDown: () => unknown = turn,
   ): { readonly actor: ClientActor; readonly wake: () => void } {
-    const { wiring, guests } = this.parts.world;
+    const { wiring, extraActors } = this.parts.world;
     const mailbox = new Inbox();
     let isWoken = false;
     const wake = (): void => {
@@ -235,8 +235,8 @@ export class SimulatedHost implements Hosted {
         turn();
       });
     };
-    guests.get(id)?.discard();
-    guests.set(id, {
+    extraActors.get(id)?.discard();
+    extraActors.set(id, {
       receive: (frame) => {
         mailbox.put(frame);
         wake();

@@ -141,7 +141,7 @@ export class SharingMachine {
       world.report('one host at a time', text);
     }
     world.traceEvent(`process ${process.pid} is the host`);
-    world.reach(this.host === undefined ? 'first host' : 'takeover');
+    world.countCoverage(this.host === undefined ? 'first host' : 'takeover');
     const host = new SimulatedHost({
       ...{ world, kernel, process, folder, unlock },
       access: role === 'command' ? 'command' : 'shared',

@@ -129,7 +129,7 @@ class SharingSimulation implements FaultStage {
         const victim = (prng.chance(0.7) && host) || prng.pick([undefined, ...this.#active]);
         if (victim === undefined) return;
         this.#world.traceEvent(`fault: ${name}, process ${victim.process.pid}`);
-        this.#world.reach(`fault: ${name}`);
+        this.#world.countCoverage(`fault: ${name}`);
         fault(this, victim);
       });
     }
@@ -199,7 +199,7 @@ class SharingSimulation implements FaultStage {
       });
       await world.runWhile(() => {
         // Every event of the kernel may settle promises.
-        world.stir();
+        world.requestFlush();
         return !isDue;
       });
     }
