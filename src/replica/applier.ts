@@ -243,7 +243,7 @@ export class Applier {
   #finishEntry(commands: number): void {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
-    if (this.#isAwaited) this.writesServed += commands - this.#parts.machine.lastParts;
+    if (this.#isAwaited) this.writesServed += commands - this.#parts.machine.lastCommitPartCount;
     this.#lastApplied += 1;
     const copiedBytes = this.#parts.machine.takeCopiedBytes();
     if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes + copiedBytes);

@@ -15,7 +15,7 @@ import { decodeConfiguration, encodeConfiguration } from '../protocol/configurat
 import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.js';
 import { type HistoryLimits, historyLimitsOf } from '../state-machine/keys/history.js';
 import type { StoreLimits } from '../state-machine/settings.js';
-import { StateMachine, type StoreParts } from '../state-machine/state-machine.js';
+import { StateMachine, type StateMachineOptions } from '../state-machine/state-machine.js';
 import type { Storage } from '../storage/storage.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
@@ -99,11 +99,11 @@ export interface Incarnation
    */
   readonly clients: Iterable<readonly [actor: ActorId, incarnation: number]>;
   /** The custom state machines. Default: none. */
-  readonly machines?: StoreParts['machines'];
+  readonly machines?: StateMachineOptions['machines'];
   /**
    * The shared memory for the store's keys, which other threads read directly. Default: new memory.
    */
-  readonly memory?: StoreParts['memory'];
+  readonly memory?: StateMachineOptions['memory'];
 }
 
 export interface BootedReplica {

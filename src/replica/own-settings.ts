@@ -11,8 +11,8 @@ import { valueByteLength } from '../protocol/value.js';
 import { loggedMachine } from '../state-machine/commands/logged-machine.js';
 import type { Machines } from '../state-machine/machine-host.js';
 import {
+  currentRules,
   type MachineStamp,
-  presentRules,
   type StoreLimits,
   type StoreSettings,
   settingsIn,
@@ -37,7 +37,7 @@ export function leaderSettings(
     hosts,
     ([slot, host]): MachineStamp => [slot, host.name, host.version],
   );
-  const settings = { ...storeLimitsOf(limits), rules: presentRules, machines };
+  const settings = { ...storeLimitsOf(limits), rules: currentRules, machines };
   const byteLength = batchOverheadBytes + valueByteLength(settings);
   if (byteLength <= entryBytesMax) return settings;
   const expected = `at least ${byteLength}, for the names and versions of the state machines`;

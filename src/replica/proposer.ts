@@ -128,7 +128,7 @@ export class Proposer {
     const { machine } = this.#parts;
     for (const batch of machine.deferrals.take()) this.#add(batch, nobody);
     this.#flush();
-    return !machine.deferrals.areDue;
+    return !machine.deferrals.hasPending;
   }
 
   /**

@@ -287,7 +287,9 @@ export class Replica {
     const hasStateWork =
       !isBusy && this.#serveFromState(needsMaintenance || this.#needsMaintenance);
     const hasDeferralMarkers =
-      machine.deferrals.areDue && this.#gate.hasCaughtUp && this.#proposer.proposeDeferralMarkers();
+      machine.deferrals.hasPending &&
+      this.#gate.hasCaughtUp &&
+      this.#proposer.proposeDeferralMarkers();
     const hasChanges = this.watches.serve(isBusy);
     if (needsMaintenance) this.#processReady();
     if (this.#replies.size > 0) this.#replies.flush();

@@ -12,14 +12,14 @@
  * it really takes, including overhead. Even then, the store always accepts `bytesMin` bytes.
  */
 import {
-  commandCapacityOf,
-  costOfKeys,
+  commandRecordAllowanceOf,
   keyMemoryBytes,
+  keyOverheadOf,
   type Quota,
   storeBytesDefault,
 } from '../state-machine/capacity.js';
 import { memoryBytesMax, pageBytes } from '../state-machine/memory/memory.js';
-import { costOfRecords } from '../state-machine/once-sizing.js';
+import { recordOverheadOf } from '../state-machine/once-sizing.js';
 import type { ReplicaOptions } from './parts.js';
 
 /**
@@ -81,11 +81,11 @@ export class StoreLimit {
     const isTight =
       limits.storeBytesBySize !== undefined || records.memory.shared.maxByteLength < memoryBytesMax;
     const { commandBytes } = records.once;
-    this.commandCapacityBytes = commandCapacityOf(bytesMax, { isTight });
+    this.commandCapacityBytes = commandRecordAllowanceOf(bytesMax, { isTight });
     this.exemptBytes = Math.min(commandBytes, this.commandCapacityBytes);
     const excessBytes = commandBytes - this.exemptBytes;
     const byteLength = machine.byteLength - this.exemptBytes;
-    const keysBytes = records.countedBytes + costOfKeys(keyBytes, records);
+    const keysBytes = records.countedBytes + keyOverheadOf(keyBytes, records);
     this.#peakBytes = Math.max(this.#peakBytes, keysBytes + commandBytes);
     const otherBytes = machine.byteLength - records.byteLength;
     const costBytes =
@@ -102,7 +102,7 @@ export class StoreLimit {
     this.ratio = Math.min(leastShare, share);
     if (excessBytes > 0 && this.ratio >= 1) this.quota = { ...this.quota, isOverdrawn: true };
     if (records.once.count > 0) {
-      const overheadBytes = costOfRecords(keyBytes, records.once.count);
+      const overheadBytes = recordOverheadOf(keyBytes, records.once.count);
       // As for `ratio`, the more generous of the two limits applies.
       this.onceGrowth = Math.max(
         this.#growthWithin({ freeBytes: bytesMin - byteLength, overheadBytes: 0 }),

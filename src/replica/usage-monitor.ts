@@ -227,7 +227,7 @@ export class UsageMonitor {
     const { memory, size } = this.#options.machine.records;
     const bytesMax = memory.shared.maxByteLength;
     const used = (memory.usedBytes + deleteBytes * size) / (0.875 * bytesMax);
-    return memory.wideBytes < bytesMax / 16 ? Math.max(1, used) : used;
+    return memory.contiguousFreeBytes < bytesMax / 16 ? Math.max(1, used) : used;
   }
 
   /**

@@ -40,7 +40,7 @@ export interface Quota {
   readonly bytesMin: number;
   /**
    * True if the idempotency records of custom state machine commands have used up both their
-   * separate allowance (`commandCapacityOf`) and the store's own space.
+   * separate allowance (`commandRecordAllowanceOf`) and the store's own space.
    */
   readonly isOverdrawn?: boolean;
 }
@@ -48,7 +48,7 @@ export interface Quota {
 export const noQuota: Quota = { bytesMax: Number.POSITIVE_INFINITY, keyBytes: 0, bytesMin: 0 };
 
 /** Returns the number of bytes by which these keys lower a limit. See `Quota.keyBytes`. */
-export function costOfKeys(
+export function keyOverheadOf(
   keyBytes: number,
   keys: { readonly size: number; readonly leased: { readonly size: number } },
 ): number {
@@ -83,7 +83,7 @@ export function withReserve(storeBytesMax: number): number {
  * custom state machine commands. `isTight` means that the process has a limit on memory or address
  * space.
  */
-export function commandCapacityOf(
+export function commandRecordAllowanceOf(
   storeBytesMax: number,
   { isTight }: { readonly isTight: boolean },
 ): number {

@@ -8,7 +8,7 @@
 import { type ByteRange, copyBytes } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
 import { firstDeadlineId } from '../protocol/entry.js';
-import { commandCapacityOf, costOfKeys, noQuota, type Quota } from './capacity.js';
+import { commandRecordAllowanceOf, keyOverheadOf, noQuota, type Quota } from './capacity.js';
 import { type KeyLimits, Records } from './keys/records.js';
 import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
@@ -75,7 +75,7 @@ export class Contents {
   get bytesMax(): number {
     const { quota } = this;
     if (quota.keyBytes === 0) return quota.bytesMax;
-    return Math.max(quota.bytesMin, quota.bytesMax - costOfKeys(quota.keyBytes, this.records));
+    return Math.max(quota.bytesMin, quota.bytesMax - keyOverheadOf(quota.keyBytes, this.records));
   }
 
   /**
@@ -84,7 +84,9 @@ export class Contents {
    */
   get exemptBytes(): number {
     const { bytesMax, keyBytes, isOverdrawn } = this.quota;
-    const availableBytes = isOverdrawn ? 0 : commandCapacityOf(bytesMax, { isTight: keyBytes > 0 });
+    const availableBytes = isOverdrawn
+      ? 0
+      : commandRecordAllowanceOf(bytesMax, { isTight: keyBytes > 0 });
     return Math.min(this.records.once.commandBytes, availableBytes);
   }
 

@@ -21,9 +21,9 @@ import { BatchReader, op } from '../protocol/command.js';
 import { submitRules } from '../protocol/custom-machine.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
 import { beginFormat2Term } from './commands/clock-commands.js';
-import { doCommand } from './commands/dispatch.js';
+import { applyCommand } from './commands/dispatch.js';
 import { hasLongResult } from './commands/machine-command.js';
-import { doPlainSet } from './commands/plain-set.js';
+import { applyPlainSet } from './commands/plain-set.js';
 import { trackReserve } from './commands/reserve.js';
 import { expire, nextExpiryMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
@@ -31,12 +31,12 @@ import { capacityFor, ResponseMeter } from './sessions/deferral.js';
 import { assertNeedsNoMarker } from './sessions/deferral-notes.js';
 import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
-import { presentRules } from './settings.js';
+import { currentRules } from './settings.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
 
 /** Operations that the cluster logs for its own use. They do not count as client commands. */
-const ownOps: readonly number[] = [op.clock, op.limit, op.skip, op.deferral];
+const internalOps: readonly number[] = [op.clock, op.limit, op.skip, op.deferral];
 
 /** The position of an entry in the Raft log. */
 export interface EntryPosition {
@@ -67,7 +67,7 @@ interface OpenEntry extends EntryPosition {
 /** Applies one entry at a time, taking each of its batches through the stages of `OpenEntry`. */
 export class EntryApplier {
   /** The number of commands in the last entry that were parts of a commit (an atomic group). */
-  parts = 0;
+  commitPartCount = 0;
   /** The encoded errors that custom state machines threw in the batch being responded to. */
   causes: readonly Buffer[] | undefined;
   readonly #recentCauses = new RecentCauses();
@@ -112,7 +112,7 @@ export class EntryApplier {
     // Prefetching parses every command, so a malformed payload throws before it has any effect.
     this.#state.contents.records.prefetch(this.#reader);
     this.#lastApplied = index;
-    this.parts = 0;
+    this.commitPartCount = 0;
     this.#reader.reset(payload);
     const entry: OpenEntry = {
       index,
@@ -155,7 +155,7 @@ export class EntryApplier {
       } else if (entry.stage === 'open') {
         entry.work = this.#openBatch(entry);
       } else if (entry.stage === 'commands') {
-        entry.work = this.#doNext(entry) ?? this.#endBatch(entry);
+        entry.work = this.#applyCommands(entry) ?? this.#endBatch(entry);
       } else {
         entry.stage = 'next';
         entry.onResponse?.(entry.response as Uint8Array);
@@ -173,7 +173,7 @@ export class EntryApplier {
     entry.stage = 'open';
     state.hasRejectedAsFull = false;
     entry.commands += batch.count;
-    batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || presentRules;
+    batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || currentRules;
     trackReserve(state, batch);
     time.advance(batch.timeMs);
     const isFormat2Term = entry.term > state.term && time.run === undefined;
@@ -248,7 +248,7 @@ export class EntryApplier {
     ) {
       this.#state.deferrals.add(entry.index, batch, applied);
     }
-    if (count === 1 && ownOps.includes(batch.op)) entry.commands -= 1;
+    if (count === 1 && internalOps.includes(batch.op)) entry.commands -= 1;
     entry.response = response;
     entry.stage = 'answer';
     return this.#publisher.publish();
@@ -261,7 +261,7 @@ export class EntryApplier {
   #earlierResponse(session: Session | undefined, index: number): Uint8Array | undefined {
     const batch = this.#reader;
     if (session === undefined) return this.#reject(batch, index, outcome.sessionExpired);
-    if (batch.firstSerial >= session.floor) return session.recall(batch.firstSerial);
+    if (batch.firstSerial >= session.floor) return session.cachedResponse(batch.firstSerial);
     return this.#reject(batch, index, outcome.answeredLongAgo);
   }
 
@@ -278,7 +278,7 @@ export class EntryApplier {
    * Executes commands until the batch ends or stops early, and then returns `undefined`. If it
    * reaches work that may pause, or runs out of budget, it returns the work to finish first.
    */
-  #doNext(entry: OpenEntry): Work | undefined {
+  #applyCommands(entry: OpenEntry): Work | undefined {
     const { index, session } = entry;
     const batch = this.#reader;
     const response = this.#response;
@@ -292,11 +292,11 @@ export class EntryApplier {
         );
       }
       if (entry.meter !== undefined && !entry.meter.admits(batch)) break;
-      if (doPlainSet(state.contents, batch)) {
+      if (applyPlainSet(state.contents, batch)) {
         response.push(outcome.ok);
       } else {
-        if (batch.op === op.atomic) this.parts += batch.partCount;
-        const work = doCommand(state, batch, index, response);
+        if (batch.op === op.atomic) this.commitPartCount += batch.partCount;
+        const work = applyCommand(state, batch, index, response);
         if (work) return work;
       }
       if (state.budget.spend()) return pause();

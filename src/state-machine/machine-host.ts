@@ -100,7 +100,7 @@ export class MachineHost {
   /** The number of snapshots that are being read for a checkpoint or an export. */
   #openSnapshots = 0;
   /** The snapshot that `checksum` is reading, if any. */
-  #checked: Iterator<Uint8Array> | undefined;
+  #checksumPieces: Iterator<Uint8Array> | undefined;
   readonly #machine: Machine;
 
   /**
@@ -130,7 +130,7 @@ export class MachineHost {
   }
 
   /** Applies the command at the reader's position. Throws only if the command cannot be decoded. */
-  do(command: BatchReader, logged: LoggedCommand): CommandResult {
+  apply(command: BatchReader, logged: LoggedCommand): CommandResult {
     const { index, valueBytesMax } = logged;
     const value = commandAt(command, index);
     this.unmeasuredBytes += 1 + command.valueEnd - command.keyEnd;
@@ -216,8 +216,8 @@ export class MachineHost {
    */
   *checksum(): Work<number | undefined> {
     if (this.#openSnapshots > 0) return undefined;
-    const pieces = this.#ownPieces();
-    this.#checked = pieces;
+    const pieces = this.#uncopiedPieces();
+    this.#checksumPieces = pieces;
     let sum = 0;
     try {
       for (const piece of pieces) {
@@ -228,12 +228,12 @@ export class MachineHost {
       // The next checkpoint will report this error. Until then, replicas still compare their keys.
       return 0;
     }
-    return this.#checked === pieces ? sum : undefined;
+    return this.#checksumPieces === pieces ? sum : undefined;
   }
 
   #cancelChecksum(): void {
-    this.#checked?.return?.();
-    this.#checked = undefined;
+    this.#checksumPieces?.return?.();
+    this.#checksumPieces = undefined;
   }
 
   /** Returns the whole current state, in the form that `restore` accepts. */
@@ -266,7 +266,7 @@ export class MachineHost {
     this.unmeasuredBytes = 0;
     this.#openSnapshots += 1;
     try {
-      for (const piece of this.#ownPieces()) yield new Uint8Array(piece);
+      for (const piece of this.#uncopiedPieces()) yield new Uint8Array(piece);
     } finally {
       this.#openSnapshots -= 1;
     }
@@ -275,7 +275,7 @@ export class MachineHost {
   /**
    * Yields the pieces of the snapshot without copying. Any failure becomes `RAFT_MACHINE_FAILED`.
    */
-  *#ownPieces(): Generator<Uint8Array, undefined> {
+  *#uncopiedPieces(): Generator<Uint8Array, undefined> {
     let byteLength = 0;
     try {
       for (const piece of piecesOf(this.#machine.snapshot())) {

@@ -3,12 +3,12 @@
  * idempotency record is a key in which the store keeps the result of a write that used the `once`
  * option, so that a retry is not applied again.
  */
-import { costOfKeys, keyMemoryBytes } from './capacity.js';
+import { keyMemoryBytes, keyOverheadOf } from './capacity.js';
 import type { OnceUsage } from './keys/once-usage.js';
 
 /** The memory overhead of `count` records. Every record is a key with a TTL. */
-export function costOfRecords(keyBytes: number, count: number): number {
-  return costOfKeys(keyBytes, { size: count, leased: { size: count } });
+export function recordOverheadOf(keyBytes: number, count: number): number {
+  return keyOverheadOf(keyBytes, { size: count, leased: { size: count } });
 }
 
 /** Returns the sizing formula, with the average size of the stored records, and the remedy. */
@@ -16,7 +16,7 @@ export function onceSizingAdvice(records: Pick<OnceUsage, 'count' | 'byteLength'
   const recordBytes = Math.round(records.byteLength / records.count);
   return (
     'Idempotency records need calls per second × TTL in seconds × bytes per record (currently ' +
-    `about ${recordBytes}, plus ${costOfRecords(keyMemoryBytes, 1)} if storeBytesMax is derived ` +
+    `about ${recordBytes}, plus ${recordOverheadOf(keyMemoryBytes, 1)} if storeBytesMax is derived ` +
     "from a container's memory limit). The default TTL is one day. Set a shorter one with " +
     "once: { key, ttlMs }, or raise storeBytesMax or the container's memory limit. Each record " +
     'also counts toward the limit on keys, which cannot be raised.'

@@ -13,7 +13,7 @@ import type { Work } from './work.js';
 export class Publisher {
   readonly #state: State;
   /** How many changes the next `tidy` may discard in order to keep pace with the writes. */
-  #unforgotten = 0;
+  #pendingDiscards = 0;
 
   constructor(state: State) {
     this.#state = state;
@@ -28,15 +28,16 @@ export class Publisher {
     const { unpublished } = records;
     const { left } = this.#state.budget;
     const { publishedPerStep, forgottenMin, unforgottenMax } = this.#state.bounds;
-    if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
-    this.#show();
-    this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
+    if (unpublished > publishedPerStep * Math.max(left, forgottenMin))
+      return this.#publishIncrementally();
+    this.#publishRevision();
+    this.#pendingDiscards += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
     // Normally the responses are sent first, and `tidy` discards afterwards. A long entry cannot
     // wait for that.
     const hasBudget = left < Number.POSITIVE_INFINITY;
-    if (hasBudget && this.#unforgotten <= unforgottenMax) return undefined;
-    records.forget(compacted, hasBudget ? this.#unforgotten : left);
-    this.#unforgotten = 0;
+    if (hasBudget && this.#pendingDiscards <= unforgottenMax) return undefined;
+    records.forget(compacted, hasBudget ? this.#pendingDiscards : left);
+    this.#pendingDiscards = 0;
     return undefined;
   }
 
@@ -44,19 +45,19 @@ export class Publisher {
   tidy(): boolean {
     const { records, compacted } = this.#state.contents;
     const extra = records.history.hasMore ? Math.max(this.#state.budget.left, 0) : 0;
-    if (this.#unforgotten + extra > 0) records.forget(compacted, this.#unforgotten + extra);
-    this.#unforgotten = 0;
+    if (this.#pendingDiscards + extra > 0) records.forget(compacted, this.#pendingDiscards + extra);
+    this.#pendingDiscards = 0;
     return records.defragmenter.step(this.#state.budget.left) || records.history.hasMore;
   }
 
-  *#publishSlowly(): Work {
+  *#publishIncrementally(): Work {
     const { records, compacted } = this.#state.contents;
     const { publishedPerStep, forgottenMin } = this.#state.bounds;
     while (records.unpublished > 0) {
       records.prepublish(Math.min(records.unpublished, publishedPerStep));
       if (this.#state.budget.spend()) yield;
     }
-    this.#show();
+    this.#publishRevision();
     records.forget(compacted, forgottenMin);
   }
 
@@ -64,7 +65,7 @@ export class Publisher {
    * Publishes the compaction point, the revision and the next expiry time. The expiry time comes
    * last: a reader that sees no expired key must also see the revision that deleted it.
    */
-  #show(): void {
+  #publishRevision(): void {
     const { records, compacted } = this.#state.contents;
     publishCompacted(records.memory, compacted);
     records.publish();

@@ -32,9 +32,9 @@ import { isSequenceUnchanged } from '../base/memory/fences.js';
 import { deadlineOf, firstDeadlineId } from '../protocol/entry.js';
 import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.js';
 import {
-  beforeOf,
   createRevisionOf,
   leaseOf,
+  previousVersionOf,
   revisionOf,
   valueBytesOf,
   valueStartOf,
@@ -152,7 +152,7 @@ export class StoreReader {
    * future change. Lagging nodes report less, so this is the maximum over all nodes.
    */
   get newestRevision(): number {
-    this.#follow();
+    this.#refreshNodes();
     let newest = 0;
     for (const node of this.#nodes) newest = Math.max(newest, newestRevision(node));
     return newest;
@@ -188,7 +188,7 @@ export class StoreReader {
    * Whether any key has expired but is not deleted yet. Check this after `begin`. If it is false,
    * the next `begin` chooses a revision in which all expired keys are deleted.
    */
-  get hasDueKey(): boolean {
+  get hasExpiredKey(): boolean {
     const leader = this.#leader;
     return leader === undefined || this.#isDue(leader, firstDeadlineOf(leader));
   }
@@ -211,7 +211,7 @@ export class StoreReader {
    */
   begin(past = 0): boolean {
     if (this.isCutOff) return false;
-    this.#follow();
+    this.#refreshNodes();
     for (let tries = 0; tries < triesMax; tries += 1) {
       const leader = this.#leader ?? this.#findLeader();
       if (leader === undefined) return false;
@@ -219,7 +219,7 @@ export class StoreReader {
       const present = readableRevision(leader);
       if (!this.#isLeader(leader, term)) {
         this.#leader = undefined;
-      } else if (!this.#isPassed(present)) {
+      } else if (!this.#isAnyNodeAhead(present)) {
         this.#term = term;
         this.present = present;
         this.revision = past || present;
@@ -251,7 +251,7 @@ export class StoreReader {
         key === 0
           ? 0
           : versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);
-      const length = version > 0 ? this.#take(leader, version) : isAbsent;
+      const length = version > 0 ? this.#copyVersion(leader, version) : isAbsent;
       // The fence in this call also orders the next two checks after the copy.
       const isConsistent =
         isSequenceUnchanged(leader.words, part, sequence) && (sequence & 1) === 0;
@@ -264,7 +264,7 @@ export class StoreReader {
     return isUnreadable;
   }
 
-  #follow(): void {
+  #refreshNodes(): void {
     const source = this.#source;
     if (source !== undefined && source.version !== this.#version) this.#takeFrom(source);
   }
@@ -280,7 +280,7 @@ export class StoreReader {
     this.#leader = undefined;
   }
 
-  #take(leader: MemoryView, version: number): number {
+  #copyVersion(leader: MemoryView, version: number): number {
     const length = valueBytesOf(leader, version);
     const { head } = this;
     head.revision = revisionOf(leader, version);
@@ -311,7 +311,7 @@ export class StoreReader {
   }
 
   /** Returns whether any node has published a newer revision than this one. */
-  #isPassed(revision: number): boolean {
+  #isAnyNodeAhead(revision: number): boolean {
     for (const node of this.#nodes) if (newestRevision(node) > revision) return true;
     return false;
   }
@@ -363,7 +363,7 @@ function versionAt(
   for (let passed = 0; passed < versionsMax; passed += 1) {
     if (version < 0 || version > last) return isBeyondView;
     if (version === 0 || revisionOf(leader, version) <= revision) return version;
-    version = beforeOf(leader, version);
+    version = previousVersionOf(leader, version);
   }
   return isTooDeep;
 }

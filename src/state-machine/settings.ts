@@ -51,7 +51,7 @@ export interface StoreSettings extends StoreLimits {
  * added or its result changes. Entries logged under earlier rules must keep their results, even
  * rejections, which `test/state-machine/rules.test.ts` checks.
  */
-export const presentRules = 7;
+export const currentRules = 7;
 
 /** Logs before data format 4 were written with these defaults, so they must never change. */
 const limits = {
@@ -78,11 +78,11 @@ export function storeLimitsOf(given: Partial<StoreLimits> = {}): StoreLimits {
  */
 export function settingsIn(command: BatchReader): StoreSettings | undefined {
   const settings = command.valueEnd > command.keyEnd ? decode(command) : undefined;
-  if (settings === undefined || settings.rules <= presentRules) return settings;
+  if (settings === undefined || settings.rules <= currentRules) return settings;
   throw new RaftError(
     'RAFT_STORAGE_NEWER',
     `the log has entries of data format ${settings.rules}; this release of balsa applies formats ` +
-      `up to ${presentRules}. Use the release that wrote them, or a later one`,
+      `up to ${currentRules}. Use the release that wrote them, or a later one`,
     { details: { version: settings.rules } },
   );
 }

@@ -63,7 +63,7 @@ import { FullStoreHint } from './usage/full-store-hint.js';
 import { Budget, finish, type Work } from './work.js';
 
 /** The resources and options that one incarnation (one start) of a node gives its state machine. */
-export interface StoreParts {
+export interface StateMachineOptions {
   /** The memory for the keys, shared with readers in other threads. Default: new memory. */
   readonly memory?: SharedArrayBuffer | undefined;
   /** The custom state machines, by name. Default: none. */
@@ -94,13 +94,13 @@ export class StateMachine {
   /**
    * The contents that a restore in progress is building, in the same memory as the current ones.
    */
-  #coming: Contents | undefined;
+  #restoring: Contents | undefined;
 
   /**
    * `initial` holds the limits for entries and snapshots that were written before settings were
    * logged (`settings.ts`). It is a property of the log, not an option that may be changed.
    */
-  constructor(initial?: Partial<StoreLimits>, parts: StoreParts = {}) {
+  constructor(initial?: Partial<StoreLimits>, parts: StateMachineOptions = {}) {
     const {
       memory,
       machines = new Map(),
@@ -171,8 +171,8 @@ export class StateMachine {
   }
 
   /** The number of commands in the last entry that were parts of a commit (an atomic group). */
-  get lastParts(): number {
-    return this.#applier.parts;
+  get lastCommitPartCount(): number {
+    return this.#applier.commitPartCount;
   }
 
   /**
@@ -238,14 +238,14 @@ export class StateMachine {
     state.lastRun = undefined;
     this.abandonRestore();
     const contents = this.#newContents();
-    this.#coming = contents;
+    this.#restoring = contents;
     const settings = this.#initial;
     return snapshotReaderOf({ ...state, settings, contents }, (restored) => {
       const old = state.contents;
-      this.#coming = undefined;
+      this.#restoring = undefined;
       Object.assign(state, restored);
       this.#applier.reset();
-      contents.records.history.takeOver(old.records.history);
+      contents.records.history.inheritFrom(old.records.history);
       contents.records.publishAll();
       old.records.clear();
     });
@@ -253,8 +253,8 @@ export class StateMachine {
 
   /** Frees the memory of a `restore` that will not be finished. */
   abandonRestore(): void {
-    this.#coming?.records.clear();
-    this.#coming = undefined;
+    this.#restoring?.records.clear();
+    this.#restoring = undefined;
   }
 
   /**

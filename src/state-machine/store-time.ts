@@ -10,14 +10,14 @@
  *   the time between two runs.
  * - `sessionMs` is for the expiry of client sessions. It counts only time that has certainly
  *   passed.
- * - `calendarMs` is for custom state machines. It follows the wall clock.
+ * - `wallClockMs` is for custom state machines. It follows the wall clock.
  *
  * None of the three ever decreases. Logs of data format 2 have no runs: their batches carry the
  * wall-clock time, and all three times are equal.
  */
 
 /**
- * `calendarMs` slows down to let a wall clock that was set back catch up, unless it is ahead by
+ * `wallClockMs` slows down to let a wall clock that was set back catch up, unless it is ahead by
  * more than this.
  */
 const aheadMsMax = 60_000;
@@ -80,7 +80,7 @@ export class StoreTime {
   }
 
   /** The wall-clock time for custom state machines, in integer milliseconds since 1970. */
-  get calendarMs(): number {
+  get wallClockMs(): number {
     return this.run === undefined ? this.nowMs : Math.floor(this.#wallClockMs);
   }
 

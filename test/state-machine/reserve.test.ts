@@ -2,7 +2,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { BatchReader, commandFlag } from '../../src/protocol/command.js';
-import { presentRules } from '../../src/state-machine/settings.js';
+import { currentRules } from '../../src/state-machine/settings.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
@@ -85,7 +85,7 @@ test('a reserve passes the limit of keys by a thirty-second, and no further', (t
 const [kibi, mebi] = [2 ** 10, 2 ** 20];
 
 /** A store of 4 MiB, whose leader logs a limit. */
-function storeOf(bytesMax: number, rules = presentRules) {
+function storeOf(bytesMax: number, rules = currentRules) {
   let [machine, index] = [new StateMachine(), 0];
   const run = (...commands) => apply(machine, ++index, { commands })[0].outcome;
   const lead = (...commands) => {

@@ -1,13 +1,13 @@
 /**
  * A stored log must give the same answers in every later release. If this test fails, keep its
- * figure: raise `presentRules` (`src/state-machine/settings.ts`), and change only entries of the new rules.
+ * figure: raise `currentRules` (`src/state-machine/settings.ts`), and change only entries of the new rules.
  */
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { commandFlag, firstFlagsOffset, op } from '../../src/protocol/command.js';
 import { storeBounds } from '../../src/state-machine/bounds.js';
-import { presentRules } from '../../src/state-machine/settings.js';
+import { currentRules } from '../../src/state-machine/settings.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, type Command, clock, del, move, payloadOf, set } from '../protocol/batches.js';
 
@@ -133,7 +133,7 @@ test('a log of data format 6 has the same batches deferred as in its release', (
 
 test('the first entry of this release makes all commands known, and an older log can be recovered', (t) => {
   const machine = new StateMachine({}, { replayFormat: 3 });
-  const begin = { ...clock('run'), value: { ...limits, rules: presentRules, machines: [] } };
+  const begin = { ...clock('run'), value: { ...limits, rules: currentRules, machines: [] } };
   const last = Object.keys(op).at(-1);
   const commit = [{ kind: 'atomic', key: '' }, set('a/1', 1), move('b/', 'c/', 1)];
   const outcomeOf = (index, ...commands) => apply(machine, index, { commands })[0].outcome;

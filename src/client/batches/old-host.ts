@@ -9,7 +9,7 @@
  */
 import { RaftError } from '../../base/errors.js';
 import { BatchReader, unknownOp } from '../../protocol/command.js';
-import { presentRules } from '../../state-machine/settings.js';
+import { currentRules } from '../../state-machine/settings.js';
 import type { Batch } from './batch.js';
 
 /**
@@ -17,7 +17,7 @@ import type { Batch } from './batch.js';
  * `hostFormat` supports all of its commands.
  */
 export function unsupportedByHost(batch: Batch, hostFormat: number): RaftError | undefined {
-  if (hostFormat >= presentRules || batch.options.isRead) return undefined;
+  if (hostFormat >= currentRules || batch.options.isRead) return undefined;
   const reader = new BatchReader();
   reader.format = hostFormat;
   reader.reset({ bytes: batch.memory, start: 0, end: batch.byteLength });

@@ -35,7 +35,7 @@ import {
   rejectionReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
-import { presentRules } from '../../state-machine/settings.js';
+import { currentRules } from '../../state-machine/settings.js';
 import { type ClientBounds, clientBounds } from '../bounds.js';
 import type { ClientCounters } from '../client.js';
 import type { ClientActor } from '../client-actor.js';
@@ -129,7 +129,7 @@ export class Requests {
     this.bounds = bounds;
     this.pool = new BatchPool(bounds);
     this.#hasHost = peer?.hasHost ?? (() => true);
-    this.hostFormat = peer?.hostFormat ?? (() => presentRules);
+    this.hostFormat = peer?.hostFormat ?? (() => currentRules);
     this.#isShared = peer !== undefined;
     this.limits = resolveClientOptions(options);
     const counter = (kind: CallKind): OutstandingBytes =>

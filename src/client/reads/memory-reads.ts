@@ -259,8 +259,8 @@ export class MemoryReads {
     const reader = this.#reader;
     if (reader === undefined) return undefined;
     // The second `begin` yields a revision that is at least as new as the expiry time that
-    // `hasDueKey` read.
-    const isProven = reader.begin(past) && !reader.hasDueKey && reader.begin(past);
+    // `hasExpiredKey` read.
+    const isProven = reader.begin(past) && !reader.hasExpiredKey && reader.begin(past);
     return isProven ? reader.present : undefined;
   }
 

@@ -9,7 +9,7 @@ import { checkOption, checkOptions, integer, text } from '../../base/options/opt
 import { waitOptions } from '../../base/time/waiting.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
-import { commandCapacityOf } from '../../state-machine/capacity.js';
+import { commandRecordAllowanceOf } from '../../state-machine/capacity.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
 import type { ResolvedOptions } from '../options.js';
 import { isAddressSpaceLimited } from '../reservation.js';
@@ -45,7 +45,7 @@ export async function importSnapshot(
   if (missing !== undefined) throw lacksMachine(path, missing);
   const { storeBytesMax: snapshotBytesMax, valueBytesMax } = cluster;
   const isTight = cluster.memoryLimit !== undefined || isAddressSpaceLimited();
-  const commandCapacityBytes = commandCapacityOf(snapshotBytesMax, { isTight });
+  const commandCapacityBytes = commandRecordAllowanceOf(snapshotBytesMax, { isTight });
   const limits = { snapshotBytesMax, commandCapacityBytes, valueBytesMax, timeoutMs, signal };
   const index = await importState({ machines, parts: backup.parts() }, { client, ...limits });
   return { index, byteLength: backup.byteLength };

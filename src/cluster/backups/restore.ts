@@ -14,7 +14,11 @@ import { isRaftError, RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
-import { commandCapacityOf, snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
+import {
+  commandRecordAllowanceOf,
+  snapshotBytesFor,
+  withReserve,
+} from '../../state-machine/capacity.js';
 import { skipEntry } from '../../state-machine/commands/revision-skip.js';
 import { headerIn, withoutMembership } from '../../state-machine/snapshot/snapshot-header.js';
 import type { Identity } from '../../storage/descriptions.js';
@@ -72,7 +76,7 @@ export async function restoreCluster(
   // have little space there, and a snapshot has none to spare.
   const recordsBytesMax = isAddressSpaceLimited()
     ? 0
-    : commandCapacityOf(storeBytesMax, { isTight: false });
+    : commandRecordAllowanceOf(storeBytesMax, { isTight: false });
   const keysBytes = reserveStart === undefined ? storeBytesMax : withReserve(storeBytesMax);
   const availableBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
   if (backup.byteLength > snapshotBytesFor(availableBytes, { sessionBytes })) {

@@ -4,7 +4,7 @@
  */
 import { RaftError } from '../../base/errors.js';
 import { ownerOf } from '../../protocol/frames.js';
-import { isLocalLeaseId } from '../../state-machine/leases/lease-row.js';
+import { isLockRequest } from '../../state-machine/leases/lease-row.js';
 import { type BegunCall, featureOf, placedText } from './calls/call.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
@@ -86,7 +86,7 @@ const unknownWait = 'waits for a promise that nothing inside the simulation sett
  */
 function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): string {
   const rows = method === 'lock' ? (leader?.machine.leases.rows ?? []) : [];
-  const line = rows.filter(isLocalLeaseId).filter(({ lock }) => lock === args[0]);
+  const line = rows.filter(isLockRequest).filter(({ lock }) => lock === args[0]);
   const [first] = line.sort((one, other) => one.token - other.token);
   const holder = first && threads.find((one) => one.owns(ownerOf(first.owner).actor));
   return holder === undefined ? '' : `, which ${holder.id} has not released`;

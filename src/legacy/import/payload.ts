@@ -14,7 +14,7 @@ import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { EncodedValue } from '../../protocol/value.js';
 import { storeBounds } from '../../state-machine/bounds.js';
 import { Contents } from '../../state-machine/contents.js';
-import { isOfCommand, isRecordKey } from '../../state-machine/keys/once-usage.js';
+import { isCommandRecordKey, isRecordKey } from '../../state-machine/keys/once-usage.js';
 import { valueBytesOf, valueStartOf } from '../../state-machine/keys/version.js';
 import { MachineHost, type Machines } from '../../state-machine/machine-host.js';
 import { Pages, reserveStoreMemory } from '../../state-machine/memory/memory.js';
@@ -128,7 +128,8 @@ function* setsOf(
     const version = records.newest(key);
     if (version === 0) continue;
     const leaseId = records.leaseOf(version);
-    const isCommandRecord = leaseId !== 0 && isRecordKey(memory, key) && isOfCommand(memory, key);
+    const isCommandRecord =
+      leaseId !== 0 && isRecordKey(memory, key) && isCommandRecordKey(memory, key);
     if (isCommandRecord !== ofCommands) continue;
     const endsAtMs =
       leaseId < firstDeadlineId ? leases.get(leaseId)?.endsAtMs : deadlineOf(leaseId);

@@ -12,7 +12,7 @@ import {
   type LocalLeaseState,
   writeLeaseUpdates,
 } from '../../protocol/lease-update.js';
-import type { LocalLeaseRow } from '../../state-machine/leases/lease-row.js';
+import type { LockRequestRow } from '../../state-machine/leases/lease-row.js';
 import type { NodeBounds } from '../bounds.js';
 import type { Replies } from '../replies.js';
 
@@ -30,7 +30,7 @@ export class LockNotifier {
     this.#run = run;
   }
 
-  add({ owner, ticket: localLeaseId = 0, token }: LocalLeaseRow, state: LocalLeaseState): void {
+  add({ owner, ticket: localLeaseId = 0, token }: LockRequestRow, state: LocalLeaseState): void {
     const updates = this.#byOwner.get(owner) ?? [];
     updates.push({ localLeaseId, token, state });
     this.#byOwner.set(owner, updates);

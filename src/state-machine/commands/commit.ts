@@ -6,7 +6,7 @@
  *     op.atomic | lock guards | other guards | operations | op.once or op.move
  *
  * A first pass (`evaluate`) checks all commands without changing anything. A second pass then
- * either applies all of them (`change`) or rejects all of them (`rejectCommands`). The response has one
+ * either applies all of them (`applyCommands`) or rejects all of them (`rejectCommands`). The response has one
  * outcome for the whole commit, followed by one for each command. `op.once` makes the commit
  * idempotent (`once-command.ts`), and `op.move` renames keys (`move-command.ts`).
  *
@@ -21,23 +21,23 @@ import { onceFlags } from '../../protocol/once-record.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import type { Address } from '../memory/memory.js';
-import { explain } from '../queries/explain.js';
+import { pushFailure } from '../queries/explain.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
-import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './key-commands.js';
-import { type Head, headOf, lengthening, moveKeys } from './move-command.js';
+import { changeKey, createsKey, deleteSpan, isSpanUnchanged, problemWith } from './key-commands.js';
+import { addedKeyBytes, type MoveSelection, moveKeys, selectKeysToMove } from './move-command.js';
 import {
   isUsed,
-  keepRecord,
   recordOfFailure,
   recordOfSuccess,
+  storeRecord,
   wantsDetail,
 } from './once-command.js';
-import { exceeds, leaseBytes, rejectAsFull } from './quota.js';
+import { exceedsQuota, leaseBytes, rejectAsFull } from './quota.js';
 import { addGrowth, admitCommit } from './reserve.js';
 
 /** The state of one commit, carried across passes and pauses. */
-interface Progress {
+interface CommitProgress {
   /** The reader's position before the first command, to which it returns for each pass. */
   readonly place: number;
   readonly commandsLeft: number;
@@ -49,7 +49,7 @@ interface Progress {
   /** True if the store is full, so that the commit can succeed only by using reserved space. */
   needsReserve: boolean;
   /** The keys selected by the commit's `op.move`, if it has one. */
-  head: Head | undefined;
+  head: MoveSelection | undefined;
   /** The number of new keys so far. Counted only if the store may run out of space. */
   added: number;
   /** The outcome with which the commit is rejected, or `undefined` if nothing has failed so far. */
@@ -71,7 +71,7 @@ interface Progress {
  * Applies or rejects a commit. The reader starts at `op.atomic`, and ends at the commit's last
  * command. If the commit has to pause, this returns the remaining work.
  */
-export function doCommit(
+export function applyCommit(
   state: State,
   batch: BatchReader,
   response: ResponseWriter,
@@ -86,10 +86,10 @@ export function doCommit(
     return setAll(state, batch, progress) ? undefined : setRest(state, batch, progress);
   }
   if (!evaluate(state, batch, progress)) return evaluateRest(state, batch, response, progress);
-  return carryOut(state, batch, response, progress);
+  return applyOrReject(state, batch, response, progress);
 }
 
-function* setRest(state: State, batch: BatchReader, progress: Progress): Work {
+function* setRest(state: State, batch: BatchReader, progress: CommitProgress): Work {
   do yield;
   while (!setAll(state, batch, progress));
 }
@@ -98,7 +98,7 @@ function* evaluateRest(
   state: State,
   batch: BatchReader,
   response: ResponseWriter,
-  progress: Progress,
+  progress: CommitProgress,
 ): Work {
   const { contents, budget } = state;
   do {
@@ -107,20 +107,20 @@ function* evaluateRest(
       progress.problem = outcome.mismatch;
     }
     if (isMoveOf(batch, progress) && progress.problem === undefined) {
-      evaluateMove(contents, batch, progress, yield* headOf(contents, batch, budget));
+      evaluateMove(contents, batch, progress, yield* selectKeysToMove(contents, batch, budget));
     }
     if (budget.spend()) yield;
   } while (!evaluate(state, batch, progress));
-  const rest = carryOut(state, batch, response, progress);
+  const rest = applyOrReject(state, batch, response, progress);
   if (rest) yield* rest;
 }
 
 /** Applies or rejects a commit that has been evaluated. */
-function carryOut(
+function applyOrReject(
   state: State,
   batch: BatchReader,
   response: ResponseWriter,
-  progress: Progress,
+  progress: CommitProgress,
 ): Work | undefined {
   const { place, commandsLeft } = progress;
   batch.returnTo(place, commandsLeft);
@@ -131,27 +131,27 @@ function carryOut(
   if (progress.problem !== undefined) return rejectAll(state, batch, response, progress);
   progress.commitOutcomeAt = response.reserve();
   state.contents.records.revision += 1;
-  return change(state, batch, response, progress)
+  return applyCommands(state, batch, response, progress)
     ? undefined
-    : changeRest(state, batch, response, progress);
+    : applyRest(state, batch, response, progress);
 }
 
 function* rejectAll(
   state: State,
   batch: BatchReader,
   response: ResponseWriter,
-  progress: Progress,
+  progress: CommitProgress,
 ): Work {
   if (progress.problem === outcome.full) rejectAsFull(state, response);
   else response.push(progress.problem as Outcome);
   while (!rejectCommands(state, batch, response, progress)) yield;
 }
 
-function* changeRest(
+function* applyRest(
   state: State,
   batch: BatchReader,
   response: ResponseWriter,
-  progress: Progress,
+  progress: CommitProgress,
 ): Work {
   const { contents, budget } = state;
   do {
@@ -165,10 +165,10 @@ function* changeRest(
       response.push(asPart(code, progress), contents.result);
     }
     if (budget.spend()) yield;
-  } while (!change(state, batch, response, progress));
+  } while (!applyCommands(state, batch, response, progress));
 }
 
-function progressOf(atomic: BatchReader, contents: Contents): Progress {
+function progressOf(atomic: BatchReader, contents: Contents): CommitProgress {
   const { reserveBytes } = atomic;
   const needsReserve = reserveBytes !== undefined && atomic.has(commandFlag.isFull);
   return {
@@ -191,19 +191,19 @@ function progressOf(atomic: BatchReader, contents: Contents): Progress {
   };
 }
 
-function nextPart(batch: BatchReader, { othersLeft }: Progress): boolean {
+function nextPart(batch: BatchReader, { othersLeft }: CommitProgress): boolean {
   return batch.commandsLeft > othersLeft && batch.nextCommand();
 }
 
 /**
  * Returns whether the reader is at the commit's `op.once`, which does nothing unless it is last.
  */
-function isOnceOf(batch: BatchReader, { othersLeft }: Progress): boolean {
+function isOnceOf(batch: BatchReader, { othersLeft }: CommitProgress): boolean {
   return batch.op === op.once && batch.commandsLeft === othersLeft;
 }
 
 /** Returns whether the reader is at the commit's `op.move`, which is rejected unless it is last. */
-function isMoveOf(batch: BatchReader, { othersLeft }: Progress): boolean {
+function isMoveOf(batch: BatchReader, { othersLeft }: CommitProgress): boolean {
   return batch.op === op.move && batch.commandsLeft === othersLeft;
 }
 
@@ -216,7 +216,11 @@ function hasCapacityFor(batch: BatchReader, { records, keysMax, bytesMax }: Cont
   return records.size + batch.count <= keysMax && wanted <= Math.min(bytesMax, stateBytesMax);
 }
 
-function setAll({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
+function setAll(
+  { contents, budget }: State,
+  batch: BatchReader,
+  progress: CommitProgress,
+): boolean {
   const { records } = contents;
   while (nextPart(batch, progress)) {
     const { keyStart, keyEnd, valueEnd } = batch;
@@ -227,7 +231,11 @@ function setAll({ contents, budget }: State, batch: BatchReader, progress: Progr
 }
 
 /** The first pass: checks the commands, and sets `progress.problem` if the commit must fail. */
-function evaluate({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
+function evaluate(
+  { contents, budget }: State,
+  batch: BatchReader,
+  progress: CommitProgress,
+): boolean {
   while (nextPart(batch, progress)) {
     if (batch.op === op.checkSpan || isMoveOf(batch, progress)) return false;
     if (isOnceOf(batch, progress)) evaluateOnce(contents, batch, progress);
@@ -239,9 +247,9 @@ function evaluate({ contents, budget }: State, batch: BatchReader, progress: Pro
   return true;
 }
 
-function evaluatePart(contents: Contents, part: BatchReader, progress: Progress): void {
+function evaluatePart(contents: Contents, part: BatchReader, progress: CommitProgress): void {
   progress.problem = problemWithPart(contents, part, progress.added);
-  if (!progress.hasCapacity && isNew(contents, part)) progress.added += 1;
+  if (!progress.hasCapacity && createsKey(contents, part)) progress.added += 1;
   if (progress.problem === outcome.full) markStoreFull(progress);
   if (progress.problem === undefined) return;
   progress.isLockLost = part.op === op.checkLock;
@@ -251,11 +259,11 @@ function evaluatePart(contents: Contents, part: BatchReader, progress: Progress)
 function evaluateMove(
   { records, bytesMax }: Contents,
   move: BatchReader,
-  progress: Progress,
-  head: Head | undefined,
+  progress: CommitProgress,
+  head: MoveSelection | undefined,
 ): void {
   progress.head = head;
-  const added = head ? lengthening(move, head) : 0;
+  const added = head ? addedKeyBytes(move, head) : 0;
   if (head === undefined) progress.problem = outcome.refused;
   else if (head.tooLongBytes > 0) progress.problem = outcome.keyTooLong;
   else if (added > 0 && records.countedBytes + added > Math.min(bytesMax, stateBytesMax)) {
@@ -267,12 +275,12 @@ function evaluateMove(
  * Records that the store lacks space for a command. With `reserveBytes`, the decision is postponed
  * until the end, because a later command may free enough space.
  */
-function markStoreFull(progress: Progress): void {
+function markStoreFull(progress: CommitProgress): void {
   progress.needsReserve = progress.reserveBytes !== undefined;
   progress.problem = progress.needsReserve ? undefined : outcome.full;
 }
 
-function evaluateReserve(state: State, batch: BatchReader, progress: Progress): void {
+function evaluateReserve(state: State, batch: BatchReader, progress: CommitProgress): void {
   const { contents, budget } = state;
   const growth = { bytes: 0, keys: 0, writes: 0 };
   while (nextPart(batch, progress)) {
@@ -286,7 +294,7 @@ function evaluateReserve(state: State, batch: BatchReader, progress: Progress): 
  * Evaluates `op.once`. A retry gets the original result, whatever has happened to the keys since.
  * Only a lost lock takes precedence.
  */
-function evaluateOnce(contents: Contents, once: BatchReader, progress: Progress): void {
+function evaluateOnce(contents: Contents, once: BatchReader, progress: CommitProgress): void {
   const { problem } = progress;
   if (progress.isLockLost) return;
   if (isUsed(contents, once)) progress.problem = outcome.repeated;
@@ -306,7 +314,9 @@ function problemWithPart(
   part: BatchReader,
   added: number,
 ): Outcome | undefined {
-  return problemWith(contents, part, added) ?? (exceeds(part, contents) ? outcome.full : undefined);
+  return (
+    problemWith(contents, part, added) ?? (exceedsQuota(part, contents) ? outcome.full : undefined)
+  );
 }
 
 function isFailedGuard(problem: Outcome): boolean {
@@ -325,18 +335,19 @@ function rejectCommands(
   { contents, time, budget }: State,
   batch: BatchReader,
   response: ResponseWriter,
-  progress: Progress,
+  progress: CommitProgress,
 ): boolean {
   const isRepeat = progress.problem === outcome.repeated;
   while (nextPart(batch, progress)) {
     const isOnce = isOnceOf(batch, progress);
-    if (isRepeat ? isOnce : isCheck(batch)) explain(contents, outcome.mismatch, batch, response);
+    if (isRepeat ? isOnce : isCheck(batch))
+      pushFailure(contents, outcome.mismatch, batch, response);
     else if (isMoveOf(batch, progress) && progress.problem === outcome.keyTooLong) {
       response.push(outcome.keyTooLong, numbersAsBytes(progress.head?.tooLongBytes ?? 0));
     } else response.push(problemWith(contents, batch) ?? outcome.refused);
     if (isOnce && progress.problem === outcome.recorded) {
       contents.records.revision += 1;
-      keepRecord(contents, batch, time, progress.record);
+      storeRecord(contents, batch, time, progress.record);
     }
     if (budget.spend()) return false;
   }
@@ -344,17 +355,17 @@ function rejectCommands(
 }
 
 /** The second pass of a successful commit: applies the commands and appends their outcomes. */
-function change(
+function applyCommands(
   state: State,
   batch: BatchReader,
   response: ResponseWriter,
-  progress: Progress,
+  progress: CommitProgress,
 ): boolean {
   const { contents, time, budget } = state;
   while (nextPart(batch, progress)) {
     if (batch.op === op.deleteSpan || isMoveOf(batch, progress)) return false;
     if (isOnceOf(batch, progress)) {
-      keepRecord(contents, batch, time, completed(batch, progress));
+      storeRecord(contents, batch, time, completedRecordOf(batch, progress));
       response.push(asPart(outcome.ok, progress));
     } else {
       const code = changeKey(contents, batch, time);
@@ -372,7 +383,10 @@ function change(
  * Returns the idempotency record, completed with the number of deleted keys or the result of the
  * increment. Returns `undefined` if the record that the client sent is already complete.
  */
-function completed(once: BatchReader, { deleted, total }: Progress): Uint8Array | undefined {
+function completedRecordOf(
+  once: BatchReader,
+  { deleted, total }: CommitProgress,
+): Uint8Array | undefined {
   if (wantsDetail(once, onceFlags.deleted)) return recordOfSuccess(once, deleted);
   if (total === undefined || !wantsDetail(once, onceFlags.total)) return undefined;
   return recordOfSuccess(once, numberAt(total, 0, total.length) ?? 0);
@@ -382,7 +396,7 @@ function completed(once: BatchReader, { deleted, total }: Progress): Uint8Array 
  * Returns the outcome to report for one command of a commit. `ok` means that a revision was taken,
  * and all commands share one, so only the commit's own outcome is `ok` and theirs is `done`.
  */
-function asPart(code: Outcome, progress: Progress): Outcome {
+function asPart(code: Outcome, progress: CommitProgress): Outcome {
   if (code !== outcome.ok) return code;
   progress.isChanged = true;
   return outcome.done;

@@ -10,16 +10,20 @@
 import type { ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
-import { explain } from '../queries/explain.js';
+import { pushFailure } from '../queries/explain.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { setClock } from './clock-commands.js';
-import { doCommit } from './commit.js';
+import { applyCommit } from './commit.js';
 import { adoptImport, stagePart } from './import-commands.js';
-import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js';
-import { doForLeases, isForLeases } from './lease-commands.js';
-import { doForMachine, doKeyedCommand, isKeyedCommand } from './machine-command.js';
-import { exceeds, rejectAsFull } from './quota.js';
+import { changeKey, deleteSpan, isKeyCommand, problemWith } from './key-commands.js';
+import { applyLeaseCommand, isLeaseCommand } from './lease-commands.js';
+import {
+  applyIdempotentCommand,
+  applyMachineCommand,
+  isIdempotentCommand,
+} from './machine-command.js';
+import { exceedsQuota, rejectAsFull } from './quota.js';
 import { register } from './register-command.js';
 import { skipRevisions } from './revision-skip.js';
 
@@ -28,7 +32,7 @@ import { skipRevisions } from './revision-skip.js';
  * command that may have to pause, this returns pausable work that the caller must run instead.
  * `index` is the log index of the command's entry.
  */
-export function doCommand(
+export function applyCommand(
   state: State,
   command: BatchReader,
   index: number,
@@ -36,20 +40,21 @@ export function doCommand(
 ): Work | undefined {
   const { contents } = state;
   const mayExceed = contents.bytesMax < Number.POSITIVE_INFINITY || command.op === op.full;
-  if (mayExceed && exceeds(command, contents)) rejectAsFull(state, response);
-  else if (command.op === op.command) doForMachine(state, command, index, response);
-  else if (command.op === op.set || isForKeys(command)) doForKey(state, command, response);
-  else if (isKeyedCommand(command)) doKeyedCommand(state, command, index, response);
-  else return doOther(state, command, index, response);
+  if (mayExceed && exceedsQuota(command, contents)) rejectAsFull(state, response);
+  else if (command.op === op.command) applyMachineCommand(state, command, index, response);
+  else if (command.op === op.set || isKeyCommand(command))
+    applyKeyCommand(state, command, response);
+  else if (isIdempotentCommand(command)) applyIdempotentCommand(state, command, index, response);
+  else return applyOtherCommand(state, command, index, response);
   return undefined;
 }
 
-function doForKey(state: State, command: BatchReader, response: ResponseWriter): void {
+function applyKeyCommand(state: State, command: BatchReader, response: ResponseWriter): void {
   const { contents, time } = state;
   const problem = problemWith(contents, command);
   if (problem !== undefined) {
     if (problem === outcome.full) rejectAsFull(state, response);
-    else explain(contents, problem, command, response);
+    else pushFailure(contents, problem, command, response);
     return;
   }
   contents.records.revision += 1;
@@ -58,15 +63,15 @@ function doForKey(state: State, command: BatchReader, response: ResponseWriter):
   response.push(code, contents.result);
 }
 
-function doOther(
+function applyOtherCommand(
   state: State,
   command: BatchReader,
   index: number,
   response: ResponseWriter,
 ): Work | undefined {
-  if (isForLeases(command)) return doForLeases(state, command, response);
-  if (command.op === op.atomic) return doCommit(state, command, response);
-  if (command.op === op.deleteSpan) return doForSpan(state, command, response);
+  if (isLeaseCommand(command)) return applyLeaseCommand(state, command, response);
+  if (command.op === op.atomic) return applyCommit(state, command, response);
+  if (command.op === op.deleteSpan) return applyDeleteSpan(state, command, response);
   if (command.op === op.clock || command.op === op.calendar)
     return setClock(state, command, response);
   if (command.op === op.adopt) return adoptImport(state, command, index, response);
@@ -83,7 +88,7 @@ function doOther(
   return undefined;
 }
 
-function* doForSpan(
+function* applyDeleteSpan(
   { contents, budget }: State,
   command: BatchReader,
   response: ResponseWriter,

@@ -19,7 +19,7 @@ import { numberAt, writeNumberLike } from '../../protocol/number.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.js';
-import { isLocalLeaseId } from '../leases/lease-row.js';
+import { isLockRequest } from '../leases/lease-row.js';
 import type { StoreTime } from '../store-time.js';
 import type { Budget, Work } from '../work.js';
 
@@ -41,12 +41,12 @@ const pairBytes = Buffer.allocUnsafeSlow(2 ** 16 + 32);
 const pair = { bytes: pairBytes, view: viewOf(pairBytes) };
 
 /** Returns whether `changeKey` handles this command. */
-export function isForKeys(command: BatchReader): boolean {
+export function isKeyCommand(command: BatchReader): boolean {
   return keyOps.has(command.op);
 }
 
 /** Returns whether a command of a commit would create a key. */
-export function isNew(contents: Contents, command: BatchReader): boolean {
+export function createsKey(contents: Contents, command: BatchReader): boolean {
   const isWrite = command.op === op.set || command.op === op.update || command.op === op.increment;
   return isWrite && contents.records.newest(contents.keyOf(command)) === 0;
 }
@@ -116,7 +116,7 @@ export function changeKey(contents: Contents, command: BatchReader, time: StoreT
         leaseFor(contents, command.argument(2), time) || command.argument(1),
       );
     case op.update:
-      return set(contents, command, presentLease(contents, command));
+      return set(contents, command, currentLease(contents, command));
     case op.expire:
       return expire(contents, command, time);
     case op.cas:
@@ -144,7 +144,7 @@ export function* deleteSpan(
   command: BatchReader,
   budget: Budget,
 ): Work<Outcome> {
-  if (isOfOneKey(command)) {
+  if (isSingleKeySpan(command)) {
     const code = deleteKey(contents, command);
     contents.result = numbersAsBytes(code === outcome.ok ? 1 : 0);
     return code;
@@ -194,7 +194,7 @@ export function* isSpanUnchanged(
  * Returns whether a range can contain only its first key, because it ends at the next possible key.
  * A hash table lookup is then faster than a search in the sorted index.
  */
-export function isOfOneKey(span: BatchReader): boolean {
+export function isSingleKeySpan(span: BatchReader): boolean {
   const { bytes, keyStart, keyEnd, valueEnd } = span;
   const length = keyEnd - keyStart;
   if (span.has(commandFlag.isOpen) || valueEnd - keyEnd !== length + 1) return false;
@@ -204,7 +204,7 @@ export function isOfOneKey(span: BatchReader): boolean {
 
 function isHeld({ leases }: Contents, command: BatchReader): boolean {
   const holder = leases.get(leases.locks.holderOf(command.key()));
-  return holder !== undefined && isLocalLeaseId(holder) && holder.token === command.argument(0);
+  return holder !== undefined && isLockRequest(holder) && holder.token === command.argument(0);
 }
 
 /**
@@ -271,7 +271,7 @@ function set(contents: Contents, command: BatchReader, leaseId: number): Outcome
   return outcome.ok;
 }
 
-function presentLease({ records }: Contents, command: BatchReader): number {
+function currentLease({ records }: Contents, command: BatchReader): number {
   const version = records.newest(records.keyOf(command));
   return version === 0 ? 0 : records.leaseOf(version);
 }
@@ -281,7 +281,7 @@ function presentLease({ records }: Contents, command: BatchReader): number {
  * a TTL or a lease can have it removed.
  */
 function mayExpire(contents: Contents, command: BatchReader): boolean {
-  if (command.argument(0) === 0) return presentLease(contents, command) !== 0;
+  if (command.argument(0) === 0) return currentLease(contents, command) !== 0;
   return contents.records.newest(contents.keyOf(command)) !== 0;
 }
 

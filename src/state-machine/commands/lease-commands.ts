@@ -15,7 +15,7 @@ import { localLeaseState, writeLeaseUpdates } from '../../protocol/lease-update.
 import { outcome } from '../../protocol/outcome.js';
 import { readUtf8 } from '../../protocol/text.js';
 import { endLease } from '../expiry.js';
-import type { LeaseRow, LocalLeaseRow } from '../leases/lease-row.js';
+import type { LeaseRow, LockRequestRow } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
@@ -35,14 +35,14 @@ const leaseOps: ReadonlySet<number> = new Set([
   op.leave,
 ]);
 
-export function isForLeases(command: BatchReader): boolean {
+export function isLeaseCommand(command: BatchReader): boolean {
   return leaseOps.has(command.op);
 }
 
 /**
  * Applies a lease or lock command and appends its outcome, or returns pausable work that does so.
  */
-export function doForLeases(
+export function applyLeaseCommand(
   state: State,
   command: BatchReader,
   response: ResponseWriter,
@@ -129,11 +129,11 @@ function joinWaitQueue(
   const { leases, records } = contents;
   const owner = readUtf8(command.bytes, command.keyEnd, command.valueEnd);
   const localLeaseId = command.argument(1);
-  const known = leases.byLocalId(owner, localLeaseId) as LocalLeaseRow | undefined;
+  const known = leases.byLocalId(owner, localLeaseId) as LockRequestRow | undefined;
   if (known === undefined) records.revision += 1;
   const row =
     known ??
-    leases.open<LocalLeaseRow>(time.nowMs, {
+    leases.open<LockRequestRow>(time.nowMs, {
       ttlMs: command.argument(0),
       owner,
       isOfWrite: false,
@@ -146,7 +146,7 @@ function joinWaitQueue(
 
 function* breakLock(state: State, command: BatchReader, response: ResponseWriter): Work {
   const { leases } = state.contents;
-  const holder = leases.get(leases.locks.holderOf(command.key())) as LocalLeaseRow | undefined;
+  const holder = leases.get(leases.locks.holderOf(command.key())) as LockRequestRow | undefined;
   const token = command.argument(0);
   if (holder === undefined || (token !== 0 && token !== holder.token)) {
     response.push(outcome.absent);

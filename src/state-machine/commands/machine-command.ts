@@ -24,9 +24,9 @@ import { revisionOf } from '../keys/version.js';
 import { type CommandResult, commandResult } from '../machine-host.js';
 import type { State } from '../state.js';
 import { loggedMachine } from './logged-machine.js';
-import { keepRecord, recordOfSuccess, storedIn } from './once-command.js';
+import { recordOfSuccess, storedIn, storeRecord } from './once-command.js';
 import { firstUseInRecord, firstUseInSession } from './once-sessions.js';
-import { exceeds, rejectAsFull } from './quota.js';
+import { exceedsQuota, rejectAsFull } from './quota.js';
 
 /**
  * The cost of a thrown error in budget steps. Formatting a stack trace is slow, and a burst of
@@ -38,7 +38,7 @@ const dayMs = 86_400_000;
 /**
  * Returns whether the reader is at the `op.atomic` that begins a command with an idempotency key.
  */
-export function isKeyedCommand(call: BatchReader): boolean {
+export function isIdempotentCommand(call: BatchReader): boolean {
   if (call.op !== op.atomic || call.nextOp !== op.command) return false;
   return call.format >= submitRules && call.partCount === 2;
 }
@@ -48,12 +48,12 @@ export function isKeyedCommand(call: BatchReader): boolean {
  * client of such a call also understands error details (causes) and partly deferred batches.
  */
 export function hasLongResult(call: BatchReader): boolean {
-  if (call.op !== op.command) return isKeyedCommand(call);
+  if (call.op !== op.command) return isIdempotentCommand(call);
   return call.format >= submitRules && call.has(commandFlag.hasArguments);
 }
 
 /** Applies a single `op.command`, and appends its outcome and result to the response. */
-export function doForMachine(
+export function applyMachineCommand(
   state: State,
   command: BatchReader,
   index: number,
@@ -70,7 +70,7 @@ export function doForMachine(
  * Applies a command with an idempotency key. The reader starts at `op.atomic`, and ends at
  * `op.once`.
  */
-export function doKeyedCommand(
+export function applyIdempotentCommand(
   state: State,
   batch: BatchReader,
   index: number,
@@ -93,7 +93,7 @@ function mayApply(state: State, batch: BatchReader, response: ResponseWriter): b
   const { contents } = state;
   const { records } = contents;
   batch.nextCommand();
-  const isTooLong = exceeds(batch, contents);
+  const isTooLong = exceedsQuota(batch, contents);
   batch.nextCommand();
   if (batch.op === op.once) {
     if (respondToRetry(state, batch, response)) return false;
@@ -144,7 +144,7 @@ function applyAndRecord(
   // Applications written for earlier releases raise `sessionTtlMs` to keep the idempotency keys of
   // their commands for longer.
   const ttlMs = batch.argument(0) || Math.max(dayMs, state.settings.sessionTtlMs);
-  keepRecord(contents, batch, time, recordOfSuccess(batch, [index, code, bytes]), ttlMs);
+  storeRecord(contents, batch, time, recordOfSuccess(batch, [index, code, bytes]), ttlMs);
   response.push(code === outcome.failed ? outcome.recorded : outcome.ok);
   pushResult(state, response, result);
   response.push(outcome.done);
@@ -159,10 +159,10 @@ function apply(
   const logged = loggedMachine(state, command.key(), index);
   if (logged === undefined) return commandResult(outcome.refused);
   const isLong = hasLongResult(command);
-  const result = logged.host.do(command, {
+  const result = logged.host.apply(command, {
     index,
     position: response.count,
-    nowMs: state.time.calendarMs,
+    nowMs: state.time.wallClockMs,
     version: logged.version,
     valueBytesMax: isLong ? command.argument(0) : 0,
   });

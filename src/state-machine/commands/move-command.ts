@@ -2,7 +2,7 @@
  * The state machine's handler for `op.move`, which renames the first keys under one prefix by
  * giving them another prefix. Values, leases and TTLs are preserved.
  *
- * A move is the last command of an atomic commit (`commit.ts`), and runs in two phases: `headOf`
+ * A move is the last command of an atomic commit (`commit.ts`), and runs in two phases: `selectKeysToMove`
  * selects the keys while the commit is evaluated, and `moveKeys` moves them. The result is a
  * number, which is 1 if more keys remain under the prefix, followed by the moved entries.
  */
@@ -26,7 +26,7 @@ import { addEntry } from '../queries/range-read.js';
 import type { Budget, Work } from '../work.js';
 
 /** The keys selected for a move: the first ones under the source prefix. */
-export interface Head {
+export interface MoveSelection {
   readonly keys: Address[];
   hasMore: boolean;
   /** The length of the first renamed key that would be too long, or 0 if there is none. */
@@ -39,7 +39,7 @@ const keyBytesMax = 0xffff;
 const blockSteps = 32;
 
 /** A scratch buffer for joining a new key and its value. Longer pairs get their own buffer. */
-const short = sourceOf(keyBytesMax + 1);
+const scratch = sourceOf(keyBytesMax + 1);
 /**
  * A scratch buffer for the result. All nodes on a thread share it, so work must not pause while
  * using it.
@@ -50,11 +50,11 @@ let response = new PieceBuffer(2 ** 12);
  * Selects the keys to move, up to the limits on their number and bytes. Returns `undefined` if the
  * prefixes are invalid, which no client sends.
  */
-export function* headOf(
+export function* selectKeysToMove(
   { records }: Contents,
   move: BatchReader,
   budget: Budget,
-): Work<Head | undefined> {
+): Work<MoveSelection | undefined> {
   const from = move.bytes.subarray(move.keyStart, move.keyEnd);
   const to = move.bytes.subarray(move.keyEnd, move.valueEnd);
   if (!isMovable(from) || !isMovable(to) || overlap(from, to)) return undefined;
@@ -63,9 +63,9 @@ export function* headOf(
   const longer = to.length - from.length;
   const end = bufferOf(afterPrefix(from) as Uint8Array);
   const range = { start: records.from(from).start, end: records.from(end).start };
-  const head: Head = { keys: [], hasMore: false, tooLongBytes: 0 };
+  const head: MoveSelection = { keys: [], hasMore: false, tooLongBytes: 0 };
   for (let bytesLeft = moveBytesMax; ; ) {
-    while (!records.passDeleted(range)) if (budget.spend(blockSteps)) yield;
+    while (!records.skipDeleted(range)) if (budget.spend(blockSteps)) yield;
     const key = records.next(range);
     if (key === 0) return head;
     const keyBytes = records.keyBytes(key) + longer;
@@ -79,17 +79,25 @@ export function* headOf(
 }
 
 /** Returns the total number of bytes by which the move lengthens the keys. May be negative. */
-export function lengthening({ keyStart, keyEnd, valueEnd }: BatchReader, { keys }: Head): number {
+export function addedKeyBytes(
+  { keyStart, keyEnd, valueEnd }: BatchReader,
+  { keys }: MoveSelection,
+): number {
   return keys.length * (valueEnd - keyEnd - (keyEnd - keyStart));
 }
 
 /** Returns the existing key that `key` would be moved onto, or 0. That key may be a deleted one. */
 export function targetOf(records: Records, move: BatchReader, key: Address): Address {
-  return records.find(short, 0, writeNewKey(records, move, key, short));
+  return records.find(scratch, 0, writeNewKey(records, move, key, scratch));
 }
 
 /** Moves the keys as part of the current revision. The result is left in `contents.result`. */
-export function* moveKeys(contents: Contents, move: BatchReader, head: Head, budget: Budget): Work {
+export function* moveKeys(
+  contents: Contents,
+  move: BatchReader,
+  head: MoveSelection,
+  budget: Budget,
+): Work {
   const { records } = contents;
   const targets: Address[] = [];
   for (const key of head.keys) {
@@ -115,7 +123,7 @@ function copyKey(contents: Contents, move: BatchReader, key: Address): Address {
   const version = records.newest(key);
   const valueBytes = valueBytesOf(records.memory, version);
   const capacity = records.keyBytes(key) + move.valueEnd - move.keyEnd + valueBytes;
-  const pair = capacity <= short.bytes.length ? short : sourceOf(capacity);
+  const pair = capacity <= scratch.bytes.length ? scratch : sourceOf(capacity);
   const at = writeNewKey(records, move, key, pair);
   const start = valueStartOf(version);
   records.memory.bytes.copy(pair.bytes, at, start, start + valueBytes);

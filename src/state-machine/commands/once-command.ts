@@ -40,7 +40,7 @@ import type { StoreTime } from '../store-time.js';
 import { leaseFor } from './key-commands.js';
 
 /** A scratch buffer for joining a key and its record. Longer pairs get their own buffer. */
-const short = sourceOf(2 ** 11);
+const scratch = sourceOf(2 ** 11);
 
 /**
  * Returns whether the client requested this detail, one of the `onceFlags` flags, in the record.
@@ -100,7 +100,7 @@ export function recordOfFailure(
 /**
  * Stores a record as part of the current revision. `record` defaults to the one the client sent.
  */
-export function keepRecord(
+export function storeRecord(
   contents: Contents,
   once: BatchReader,
   time: StoreTime,
@@ -117,7 +117,7 @@ export function keepRecord(
   }
   const at = keyEnd - keyStart;
   const end = at + record.length;
-  const pair = end <= short.bytes.length ? short : sourceOf(end);
+  const pair = end <= scratch.bytes.length ? scratch : sourceOf(end);
   copyBytes({ bytes: once.bytes, start: keyStart, end: keyEnd }, pair.bytes, 0);
   pair.bytes.set(record, at);
   records.set(key, pair, 0, at, at, end, leaseId);

@@ -10,7 +10,7 @@ import { leaseBytes } from './quota.js';
  * Applies a `set` without arguments, provided that the store is not near a limit, which is the only
  * reason it could be rejected. Otherwise returns false, and `dispatch.ts` handles the command.
  */
-export function doPlainSet(contents: Contents, command: BatchReader): boolean {
+export function applyPlainSet(contents: Contents, command: BatchReader): boolean {
   if (command.op !== op.set || command.has(commandFlag.hasArguments)) return false;
   const { records } = contents;
   const { keyStart, keyEnd, valueEnd } = command;

@@ -60,7 +60,7 @@ export function mayAdd(command: BatchReader): boolean {
 /**
  * Returns whether a command would take the keys and values above their limit, or further above it.
  */
-export function exceeds(command: BatchReader, { records, bytesMax }: Contents): boolean {
+export function exceedsQuota(command: BatchReader, { records, bytesMax }: Contents): boolean {
   if (command.op === op.full) return true;
   const { keyStart, keyEnd, valueEnd } = command;
   const byteLength = records.countedBytes;

@@ -23,7 +23,7 @@ export function register(
   if (command.format >= ownerRules && valueEnd > keyEnd) {
     // If the given session no longer exists, the client finds out with its next batch.
     const clientId = command.argument(0) || sessions.register('', time.sessionMs).clientId;
-    sessions.own(clientId, readUtf8(bytes, keyEnd, valueEnd));
+    sessions.setOwner(clientId, readUtf8(bytes, keyEnd, valueEnd));
     response.push(outcome.registered, numbersAsBytes(clientId, 0));
     return;
   }

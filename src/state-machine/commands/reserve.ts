@@ -21,8 +21,8 @@ import type { Records } from '../keys/records.js';
 import { valueBytesOf, versionBytes, versionHeadBytes } from '../keys/version.js';
 import type { Address } from '../memory/memory.js';
 import type { State } from '../state.js';
-import { incrementedBytes, isOfOneKey } from './key-commands.js';
-import { type Head, lengthening, targetOf } from './move-command.js';
+import { incrementedBytes, isSingleKeySpan } from './key-commands.js';
+import { addedKeyBytes, type MoveSelection, targetOf } from './move-command.js';
 import { leaseBytes } from './quota.js';
 
 /** The net growth that a commit causes: what it adds, less what it removes. */
@@ -113,18 +113,18 @@ export function addGrowth(
   growth: Growth,
   contents: Contents,
   part: BatchReader,
-  head: Head | undefined,
+  head: MoveSelection | undefined,
 ): void {
   const { records } = contents;
   if (part.op === op.move && head) {
-    growth.bytes += lengthening(part, head);
+    growth.bytes += addedKeyBytes(part, head);
     growth.writes += head.keys.length;
-    for (const key of head.keys) takeAway(growth, records, targetOf(records, part, key));
-  } else if (part.op === op.delete || (part.op === op.deleteSpan && isOfOneKey(part))) {
-    takeAway(growth, records, contents.keyOf(part));
+    for (const key of head.keys) subtractKey(growth, records, targetOf(records, part, key));
+  } else if (part.op === op.delete || (part.op === op.deleteSpan && isSingleKeySpan(part))) {
+    subtractKey(growth, records, contents.keyOf(part));
   } else if (isSetting(part)) {
     const key = contents.keyOf(part);
-    takeAway(growth, records, key);
+    subtractKey(growth, records, key);
     const valueBytes =
       part.op === op.increment ? incrementedBytes(contents, part) : part.valueEnd - part.keyEnd;
     growth.bytes += versionHeadBytes + part.keyEnd - part.keyStart + valueBytes;
@@ -138,7 +138,7 @@ function isSetting({ op: code }: BatchReader): boolean {
   return code === op.set || code === op.update || code === op.increment || code === op.once;
 }
 
-function takeAway(growth: Growth, records: Records, key: Address): void {
+function subtractKey(growth: Growth, records: Records, key: Address): void {
   const version = records.newest(key);
   if (version === 0) return;
   const valueBytes = valueBytesOf(records.memory, version);

@@ -60,7 +60,7 @@ function* digestParts(state: State, scope: Scope): Work<string | undefined> {
   const { records } = state.contents;
   const digest = new Digest();
   digest.text(JSON.stringify(state.settings));
-  for (const ms of [time.nowMs, time.sessionMs, time.calendarMs]) digest.number(Math.floor(ms));
+  for (const ms of [time.nowMs, time.sessionMs, time.wallClockMs]) digest.number(Math.floor(ms));
   const sessions = digestSessions(state.sessions, digest, scope);
   const machines = scope.hasMachines ? state.machines : new Map();
   const contents = digestContents(state.contents, machines, scope.pieceBytes);

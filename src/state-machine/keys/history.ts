@@ -169,7 +169,7 @@ export class History {
   }
 
   /** Inherits the limits and the held revision of the history that this one replaces. */
-  takeOver(previous: History): void {
+  inheritFrom(previous: History): void {
     this.limits = previous.limits;
     this.#held = previous.#held;
   }
@@ -221,7 +221,7 @@ export class History {
   }
 
   /** Returns the version that the change replaced, or 0. */
-  beforeOf(change: ChangeNumber): Address {
+  previousVersionOf(change: ChangeNumber): Address {
     return this.#word(change, column.before);
   }
 

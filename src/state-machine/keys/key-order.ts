@@ -123,7 +123,7 @@ export class KeyOrder {
    * A block that holds only deleted keys is marked and then skipped, so its keys are read only
    * once, however often the first key of a range is requested.
    */
-  passDeleted(
+  skipDeleted(
     position: KeyPosition,
     end: KeyPosition,
     isDeleted: (key: Address) => boolean,

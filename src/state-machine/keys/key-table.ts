@@ -38,7 +38,7 @@ const slotBitsMin = 2;
 const slotBitsKept = 6;
 const slotBitsMax = 32 - partBits;
 /**
- * A table with up to this many keys fits into the CPU caches, so `addLater` adds them immediately.
+ * A table with up to this many keys fits into the CPU caches, so `addBuffered` adds them immediately.
  */
 const laterMin = 4_096;
 /**
@@ -102,12 +102,12 @@ export class KeyTable {
   readonly #pages: Pages;
   readonly #slab: Slab;
   /**
-   * The keys buffered by `addLater`. Each part has a row: the offset of its last pair, an unused
+   * The keys buffered by `addBuffered`. Each part has a row: the offset of its last pair, an unused
    * word, and pairs of hash and address.
    */
   #waiting: Int32Array | undefined;
-  /** The number of `addLater` calls since the last `settle`. */
-  #laterCount = 0;
+  /** The number of `addBuffered` calls since the last `flush`. */
+  #bufferedCallCount = 0;
 
   constructor(pages: Pages, slab: Slab) {
     this.#pages = pages;
@@ -160,12 +160,12 @@ export class KeyTable {
 
   /**
    * Like `add`, but for bulk loading a table that no reader uses yet. The key may not be found
-   * until `settle` is called. Keys are buffered and inserted one part at a time, because nearby
+   * until `flush` is called. Keys are buffered and inserted one part at a time, because nearby
    * slots are much faster to reach.
    */
-  addLater(hash: number, key: Address): void {
-    this.#laterCount += 1;
-    if (this.#laterCount <= laterMin) {
+  addBuffered(hash: number, key: Address): void {
+    this.#bufferedCallCount += 1;
+    if (this.#bufferedCallCount <= laterMin) {
       this.add(hash, key);
       return;
     }
@@ -179,11 +179,11 @@ export class KeyTable {
     if (end + 2 === waitingWords) this.#addRow(waiting, row);
   }
 
-  /** Inserts all keys that `addLater` has buffered. */
-  settle(): void {
+  /** Inserts all keys that `addBuffered` has buffered. */
+  flush(): void {
     const waiting = this.#waiting;
     this.#waiting = undefined;
-    this.#laterCount = 0;
+    this.#bufferedCallCount = 0;
     if (waiting === undefined) return;
     for (let row = 0; row < waiting.length; row += waitingWords) this.#addRow(waiting, row);
   }

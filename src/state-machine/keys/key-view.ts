@@ -6,7 +6,7 @@
  * any store memory, such as one left behind by a node that has exited.
  */
 import type { Address, MemoryView } from '../memory/memory.js';
-import { beforeOf, deleted, revisionOf, valueBytesOf } from './version.js';
+import { deleted, previousVersionOf, revisionOf, valueBytesOf } from './version.js';
 
 /** The size of the header that precedes a key's bytes. `key-table.ts` shows its layout. */
 export const keyHeadBytes = 12;
@@ -31,7 +31,7 @@ export class KeyView<Memory extends MemoryView = MemoryView> {
   at(key: Address, revision: number): Address {
     let version = key === 0 ? 0 : (this.memory.words[2 * key] ?? 0);
     while (version !== 0 && revisionOf(this.memory, version) > revision) {
-      version = beforeOf(this.memory, version);
+      version = previousVersionOf(this.memory, version);
     }
     return version === 0 || valueBytesOf(this.memory, version) === deleted ? 0 : version;
   }

@@ -31,7 +31,7 @@ export class OnceUsage {
  * Returns whether a record's key belongs to a custom state machine command. Such a key has a suffix
  * that starts with the byte 0xff, which cannot occur in an idempotency key because that is text.
  */
-export function isOfCommand({ bytes, words }: MemoryView, key: Address): boolean {
+export function isCommandRecordKey({ bytes, words }: MemoryView, key: Address): boolean {
   const at = (words[2 * key + 1] ?? 0) - machineSuffixBytes;
   return at >= onceStart.length && bytes[8 * key + keyHeadBytes + at] === 0xff;
 }

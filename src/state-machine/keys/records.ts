@@ -35,13 +35,13 @@ import { type ChangeNumber, column, History, type RowVisitor, rowWords } from '.
 import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
 import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
 import { KeyView, keyHeadBytes } from './key-view.js';
-import { isOfCommand, isRecordKey, OnceUsage } from './once-usage.js';
+import { isCommandRecordKey, isRecordKey, OnceUsage } from './once-usage.js';
 import {
-  beforeOf,
   createRevisionOf,
   deadlineAt,
   deleted,
   leaseOf,
+  previousVersionOf,
   valueAt,
   valueBytesOf,
   valueStartOf,
@@ -93,9 +93,9 @@ export class Records extends KeyView<Pages> {
   readonly #table: KeyTable;
   readonly #order: KeyOrder;
   /** Called with the lease id whenever a key is detached from a lease. */
-  readonly #onLeft: (leaseId: number) => void;
+  readonly #onLeaseDetached: (leaseId: number) => void;
 
-  constructor(memory: Pages, bounds: KeyLimits, onLeft: (leaseId: number) => void) {
+  constructor(memory: Pages, bounds: KeyLimits, onLeaseDetached: (leaseId: number) => void) {
     super(memory);
     this.#prefetched = new Int32Array(bounds.prefetchedMax);
     this.history = new History(firstRevision);
@@ -104,7 +104,7 @@ export class Records extends KeyView<Pages> {
     this.#order = new KeyOrder(new ByteOrdering(memory), bounds.blockKeysMax);
     this.leased = new LeasedKeys(memory, bounds.blockKeysMax);
     this.defragmenter = new Defragmenter(this, this.#slab);
-    this.#onLeft = onLeft;
+    this.#onLeaseDetached = onLeaseDetached;
   }
 
   /** The address of the hash table. */
@@ -134,7 +134,7 @@ export class Records extends KeyView<Pages> {
 
   /** Directs readers to these records, in place of any others that were in the same memory. */
   publishAll(): void {
-    this.#table.settle();
+    this.#table.flush();
     this.prepublish(this.unpublished);
     publishTable(this.memory, this.#table.root);
     this.#publishOldest();
@@ -325,10 +325,10 @@ export class Records extends KeyView<Pages> {
 
   /**
    * Skips deleted keys at the start of a cursor. Returns false if there may be more. See
-   * `KeyOrder.passDeleted`.
+   * `KeyOrder.skipDeleted`.
    */
-  passDeleted({ start, end }: KeyCursor): boolean {
-    return this.#order.passDeleted(start, end, this.#isDeleted);
+  skipDeleted({ start, end }: KeyCursor): boolean {
+    return this.#order.skipDeleted(start, end, this.#isDeleted);
   }
 
   readonly #isDeleted = (key: Address): boolean => this.newest(key) === 0;
@@ -462,16 +462,16 @@ export class Records extends KeyView<Pages> {
     }
     this.byteLength += versionBytes(0, leaseId) - versionBytes(0, leaseBefore);
     if (isRecordKey(memory, key)) {
-      const bytesBefore = this.#leasedBytes(key, beforeOf(memory, version), leaseBefore);
+      const bytesBefore = this.#leasedBytes(key, previousVersionOf(memory, version), leaseBefore);
       const bytesNow = this.#leasedBytes(key, version, leaseId);
       this.once.recordChange(bytesBefore, bytesNow);
-      if (isOfCommand(memory, key)) this.once.commandBytes += bytesNow - bytesBefore;
+      if (isCommandRecordKey(memory, key)) this.once.commandBytes += bytesNow - bytesBefore;
     }
     const hasLeft = leaseBefore !== 0 && leaseBefore !== leaseId;
     if (hasLeft) leased.remove(key, leaseBefore);
     memory.words[2 * key] = version;
     if (leaseId !== 0 && leaseId !== leaseBefore) leased.add(key, leaseId);
-    if (hasLeft) this.#onLeft(leaseBefore);
+    if (hasLeft) this.#onLeaseDetached(leaseBefore);
   }
 
   /**
@@ -510,11 +510,11 @@ export class Records extends KeyView<Pages> {
   #restoreKey(source: ByteSource, start: number, end: number): Address {
     const key = this.#writeKey(source, start, end);
     if (this.#order.append(key)) {
-      this.#table.addLater(hashOf(source, start, end), key);
+      this.#table.addBuffered(hashOf(source, start, end), key);
       return key;
     }
     this.#slab.free(key);
-    this.#table.settle();
+    this.#table.flush();
     return this.find(source, start, end) || this.#addKey(source, start, end);
   }
 

@@ -25,7 +25,7 @@ export function versionBytes(valueBytes: number, leaseId: number): number {
   return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);
 }
 
-export function beforeOf({ words }: MemoryView, version: Address): Address {
+export function previousVersionOf({ words }: MemoryView, version: Address): Address {
   return words[2 * version] ?? 0;
 }
 

@@ -24,13 +24,13 @@ export interface LeaseRow {
 }
 
 /** A lease that holds a lock, or waits in its queue. */
-export interface LocalLeaseRow extends LeaseRow {
+export interface LockRequestRow extends LeaseRow {
   readonly lock: string;
   /** The fencing token: the revision at which the lease joined the queue. */
   readonly token: number;
 }
 
 /** Returns whether a lease is a lock request. */
-export function isLocalLeaseId(lease: LeaseRow): lease is LocalLeaseRow {
+export function isLockRequest(lease: LeaseRow): lease is LockRequestRow {
   return 'lock' in lease;
 }

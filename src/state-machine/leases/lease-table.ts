@@ -16,7 +16,7 @@ import { firstDeadlineId } from '../../protocol/entry.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { type LocalLeaseState, localLeaseState } from '../../protocol/lease-update.js';
 import type { Budget, Work } from '../work.js';
-import { isLocalLeaseId, type LeaseRow, type LocalLeaseRow } from './lease-row.js';
+import { isLockRequest, type LeaseRow, type LockRequestRow } from './lease-row.js';
 import { LockTable } from './lock-table.js';
 
 const leaseIdMax = firstDeadlineId - 1;
@@ -24,7 +24,7 @@ const leaseIdMax = firstDeadlineId - 1;
 type Opening<Row> = Omit<Row, 'leaseId' | 'endsAtMs'>;
 
 /** The leases of one owner thread. */
-interface Holdings {
+interface OwnerLeases {
   /**
    * Maps local lease ids to lease ids. A lease without a local id is stored under its negated id.
    */
@@ -42,10 +42,10 @@ export class LeaseTable {
   /** A counter that increases whenever a thread without leases acquires one. */
   ownersAdded = 0;
   /** Called when a waiter acquires its lock, or when a holder's lock is forcibly released. */
-  onUpdate: ((localLeaseId: LocalLeaseRow, state: LocalLeaseState) => void) | undefined;
+  onUpdate: ((localLeaseId: LockRequestRow, state: LocalLeaseState) => void) | undefined;
   /** All leases by id, in the order in which they were opened. */
   readonly #leases = new Map<number, LeaseRow>();
-  readonly #owners = new Map<string, Holdings>();
+  readonly #owners = new Map<string, OwnerLeases>();
   /**
    * A min-heap of expiry times, each with the lease id as its `sequence`. Items of renewed or
    * removed leases become stale, and are dropped lazily.
@@ -100,7 +100,7 @@ export class LeaseTable {
   }
 
   /** Returns how many lock requests a thread has, and how many of them hold their lock. */
-  countsOf(owner: string): Readonly<Pick<Holdings, 'localLeaseIds' | 'held'>> {
+  countsOf(owner: string): Readonly<Pick<OwnerLeases, 'localLeaseIds' | 'held'>> {
     return this.#owners.get(owner) ?? { localLeaseIds: 0, held: 0 };
   }
 
@@ -114,7 +114,7 @@ export class LeaseTable {
    */
   restore(lease: LeaseRow): void {
     this.#leases.set(lease.leaseId, lease);
-    if (isLocalLeaseId(lease)) this.locks.join(lease);
+    if (isLockRequest(lease)) this.locks.join(lease);
     this.#own(lease);
     this.#addExpiry(lease);
   }
@@ -172,7 +172,7 @@ export class LeaseTable {
    * request that is waiting for a lock leaves the queue immediately instead.
    */
   orphan(sinceMs: number, lease: LeaseRow): void {
-    if (isLocalLeaseId(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
+    if (isLockRequest(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
     else if (lease.owner !== '') this.renew(sinceMs, lease.leaseId, '');
   }
 
@@ -185,27 +185,27 @@ export class LeaseTable {
     if (lease === undefined) return;
     this.#disown(lease);
     this.#leases.delete(leaseId);
-    if (!isLocalLeaseId(lease)) return;
+    if (!isLockRequest(lease)) return;
     const next = this.#leases.get(this.locks.leave(lease));
     if (next === undefined) return;
     const holdings = this.#owners.get(next.owner);
     if (holdings) holdings.held += 1;
-    this.onUpdate?.(next as LocalLeaseRow, localLeaseState.held);
+    this.onUpdate?.(next as LockRequestRow, localLeaseState.held);
   }
 
   #firstExpiry(): Due | undefined {
     const ends = this.#expiries;
-    while (ends.first !== undefined && !this.#isTrue(ends.first)) ends.pop();
+    while (ends.first !== undefined && !this.#isCurrent(ends.first)) ends.pop();
     return ends.first;
   }
 
   #addExpiry({ leaseId, endsAtMs }: LeaseRow): void {
     if (endsAtMs === Number.POSITIVE_INFINITY) return;
-    if (this.#expiries.size > 2 * this.size + this.#staleMax) this.#expiries.split(this.#isTrue);
+    if (this.#expiries.size > 2 * this.size + this.#staleMax) this.#expiries.split(this.#isCurrent);
     this.#expiries.push({ dueMs: endsAtMs, sequence: leaseId });
   }
 
-  readonly #isTrue = ({ dueMs, sequence }: Due): boolean =>
+  readonly #isCurrent = ({ dueMs, sequence }: Due): boolean =>
     this.#leases.get(sequence)?.endsAtMs === dueMs;
 
   #own(lease: LeaseRow): void {
@@ -234,8 +234,8 @@ export class LeaseTable {
     if (holdings.leaseIds.size === 0) this.#owners.delete(lease.owner);
   }
 
-  #count(holdings: Holdings, lease: LeaseRow, change: 1 | -1): void {
-    if (!isLocalLeaseId(lease)) return;
+  #count(holdings: OwnerLeases, lease: LeaseRow, change: 1 | -1): void {
+    if (!isLockRequest(lease)) return;
     holdings.localLeaseIds += change;
     if (this.locks.isHolder(lease)) holdings.held += change;
   }

@@ -6,7 +6,7 @@
  * lease. Each queue is a doubly linked list, so joining and leaving take constant time.
  */
 import { type LeaseUpdate, localLeaseState } from '../../protocol/lease-update.js';
-import type { LocalLeaseRow } from './lease-row.js';
+import type { LockRequestRow } from './lease-row.js';
 
 /** A held lock: its name, the holder's fencing token, and the number of waiters. */
 export type LockRow = readonly [name: string, token: number, waiters: number];
@@ -81,18 +81,18 @@ export class LockTable {
     return { token: queue.first.token, length: queue.length, leaseIds };
   }
 
-  isHolder({ leaseId }: LocalLeaseRow): boolean {
+  isHolder({ leaseId }: LockRequestRow): boolean {
     const link = this.#links.get(leaseId);
     return link !== undefined && link.before === undefined;
   }
 
   /** Returns the status to report to the thread that made a request: holding or waiting. */
-  updateOf(row: LocalLeaseRow): LeaseUpdate {
+  updateOf(row: LockRequestRow): LeaseUpdate {
     const state = this.isHolder(row) ? localLeaseState.held : localLeaseState.waiting;
     return { localLeaseId: row.ticket ?? 0, token: row.token, state };
   }
 
-  join({ lock, leaseId, token }: LocalLeaseRow): void {
+  join({ lock, leaseId, token }: LockRequestRow): void {
     const queues = this.#shardFor(lock);
     const queue = queues.get(lock);
     const link: Link = { leaseId, token, before: queue?.last, after: undefined };
@@ -109,7 +109,7 @@ export class LockTable {
   /**
    * Removes a request from its queue. Returns the lease that acquires the lock as a result, or 0.
    */
-  leave({ lock, leaseId }: LocalLeaseRow): number {
+  leave({ lock, leaseId }: LockRequestRow): number {
     const queues = this.#shardFor(lock);
     const queue = queues.get(lock) as WaitQueue;
     const { before, after } = this.#links.get(leaseId) as Link;

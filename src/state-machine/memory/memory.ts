@@ -80,7 +80,7 @@ export class Pages extends MemoryView {
   }
 
   /** The free bytes in contiguous stretches that are long enough for any value. */
-  get wideBytes(): number {
+  get contiguousFreeBytes(): number {
     return this.shared.maxByteLength - (this.#next - this.#free.longPages) * pageBytes;
   }
 

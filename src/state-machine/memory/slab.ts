@@ -52,7 +52,7 @@ const classUnits: readonly number[] = [
 export class Slab {
   readonly #pages: Pages;
   /** The block that each page belongs to. */
-  readonly #own: (Block | undefined)[] = [];
+  readonly #blockByPage: (Block | undefined)[] = [];
   readonly #withSpace: readonly Block[][] = classUnits.map(() => []);
   #draining: Block[] = [];
 
@@ -80,9 +80,9 @@ export class Slab {
   }
 
   free(address: Address): void {
-    const block = this.#own[address >>> pageBits] as Block;
+    const block = this.#blockByPage[address >>> pageBits] as Block;
     block.live -= 1;
-    if (block.live === 0 && this.#isSpare(block)) {
+    if (block.live === 0 && this.#mayRelease(block)) {
       this.#removeBlock(block);
       return;
     }
@@ -107,7 +107,7 @@ export class Slab {
   }
 
   isDraining(address: Address): boolean {
-    return this.#own[address >>> pageBits]?.listedAt === draining;
+    return this.#blockByPage[address >>> pageBits]?.listedAt === draining;
   }
 
   /** Ends draining. Blocks that still have records accept new ones again. */
@@ -118,7 +118,7 @@ export class Slab {
 
   /** Frees all records. Each stretch of consecutive pages is released in one call. */
   clear(): void {
-    const own = this.#own;
+    const own = this.#blockByPage;
     let first = 0;
     for (let page = 0; page <= own.length; page += 1) {
       if (own[page] !== undefined) continue;
@@ -134,7 +134,7 @@ export class Slab {
    * Returns whether an empty block may be released. The last block with space in a class of small
    * records is kept, because such records are allocated and freed all the time.
    */
-  #isSpare({ sizeClass, slotUnits, listedAt }: Block): boolean {
+  #mayRelease({ sizeClass, slotUnits, listedAt }: Block): boolean {
     const row = this.#withSpace[sizeClass] as Block[];
     if (slotUnits > shortUnitsMax || listedAt === draining) return true;
     return row.length > (listedAt === unlisted ? 0 : 1);
@@ -168,14 +168,14 @@ export class Slab {
       unused,
       listedAt: unlisted,
     };
-    for (let at = page; at < page + pages; at += 1) this.#own[at] = block;
+    for (let at = page; at < page + pages; at += 1) this.#blockByPage[at] = block;
     return block;
   }
 
   #removeBlock(block: Block): void {
     const { page, pages } = block;
     if (block.listedAt >= 0) this.#unlist(block);
-    this.#own.fill(undefined, page, page + pages);
+    this.#blockByPage.fill(undefined, page, page + pages);
     this.#pages.give(page, pages);
   }
 

@@ -8,7 +8,7 @@
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { isDueLease } from '../../protocol/entry.js';
 import { isOnceKey, onceStart } from '../../protocol/once-keys.js';
-import { isOfOneKey } from '../commands/key-commands.js';
+import { isSingleKeySpan } from '../commands/key-commands.js';
 import type { Records } from '../keys/records.js';
 import type { Address } from '../memory/memory.js';
 import type { State } from '../state.js';
@@ -19,22 +19,22 @@ import type { State } from '../state.js';
  * read of the past, which ignores expiry. `receivedMs` is the time at which the node received the
  * read.
  */
-export function beginOf(query: BatchReader, receivedMs: number): number {
+export function readStartMsOf(query: BatchReader, receivedMs: number): number {
   if (query.op === op.get && query.argument(0) === 0) return receivedMs;
   const isPresent = query.argument(1) === 0 || query.argument(2) !== 0;
   return query.op === op.page && isPresent ? receivedMs - query.argument(3) : -Infinity;
 }
 
 /** Returns whether a read's key or range includes a key that had expired when the read began. */
-export function touchesDueKey(
+export function touchesExpiredKey(
   { contents, bounds }: State,
   query: BatchReader,
   receivedMs: number,
 ): boolean {
   const { records } = contents;
-  const beganMs = beginOf(query, receivedMs);
+  const beganMs = readStartMsOf(query, receivedMs);
   if (records.leased.nextDeadlineMs > beganMs) return false;
-  if (query.op === op.get || isOfOneKey(query)) {
+  if (query.op === op.get || isSingleKeySpan(query)) {
     const version = records.newest(contents.keyOf(query));
     return version !== 0 && isDueLease(records.leaseOf(version), beganMs);
   }

@@ -26,7 +26,7 @@ const entryBytesKept = 2 ** 16;
 let entry = new PieceBuffer(entryBytesFirst);
 
 /** Appends the failure outcome `problem` to the response, together with its details. */
-export function explain(
+export function pushFailure(
   contents: Contents,
   problem: Outcome,
   command: BatchReader,

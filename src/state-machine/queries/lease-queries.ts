@@ -8,7 +8,7 @@ import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
 import type { Contents } from '../contents.js';
-import { isLocalLeaseId } from '../leases/lease-row.js';
+import { isLockRequest } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { StoreTime } from '../store-time.js';
 
@@ -41,7 +41,7 @@ export function readLocalLeases(
   const updates: LeaseUpdate[] = [];
   for (let at = 2; query.argument(at) !== 0; at += 1) {
     const row = leases.byLocalId(owner, query.argument(at));
-    if (row !== undefined && isLocalLeaseId(row)) updates.push(leases.locks.updateOf(row));
+    if (row !== undefined && isLockRequest(row)) updates.push(leases.locks.updateOf(row));
   }
   response.push(outcome.ok, writeLeaseUpdates(updates));
 }

@@ -16,8 +16,8 @@ import type { Contents } from '../contents.js';
 import { firstRevision } from '../keys/records.js';
 import { valueBytesOf, valueStartOf } from '../keys/version.js';
 import type { State } from '../state.js';
-import { beginOf, touchesDueKey } from './expired-keys.js';
-import { explain } from './explain.js';
+import { readStartMsOf, touchesExpiredKey } from './expired-keys.js';
+import { pushFailure } from './explain.js';
 import { readLocalLeases, readLocks, readTimeLeft } from './lease-queries.js';
 import { readPage } from './range-read.js';
 
@@ -50,7 +50,8 @@ export class Queries {
     const reader = this.#queries;
     reader.reset(request);
     reader.nextBatch();
-    while (reader.nextCommand()) if (touchesDueKey(this.#state, reader, receivedMs)) return true;
+    while (reader.nextCommand())
+      if (touchesExpiredKey(this.#state, reader, receivedMs)) return true;
     return false;
   }
 
@@ -104,7 +105,7 @@ function read(
   }
   const problem = problemWithRevision(contents, query);
   const receivedMs = (clock?.receivedMs ?? -Infinity) + time.shiftMs;
-  if (problem !== undefined) explain(contents, problem, query, serve);
+  if (problem !== undefined) pushFailure(contents, problem, query, serve);
   else if (query.op === op.page) page(state, query, serve, receivedMs);
   else if (query.op === op.get) get(contents, query, serve);
   else serve.push(outcome.refused);
@@ -120,9 +121,9 @@ function page(
   serve: ResponseWriter,
   receivedMs: number,
 ): void {
-  const beganMs = query.argument(1) === 0 ? -Infinity : beginOf(query, receivedMs);
+  const beganMs = query.argument(1) === 0 ? -Infinity : readStartMsOf(query, receivedMs);
   if (readPage(query, contents.records, serve, beganMs, bounds)) return;
-  explain(contents, outcome.compacted, query, serve);
+  pushFailure(contents, outcome.compacted, query, serve);
 }
 
 function get(contents: Contents, query: BatchReader, serve: ResponseWriter): void {

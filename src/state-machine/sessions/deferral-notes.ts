@@ -30,7 +30,7 @@ export class DeferralMarkers {
   /** The number of applied commands for each marker that `readAhead` has found. */
   readonly #ahead = new Map<string, number>();
 
-  get areDue(): boolean {
+  get hasPending(): boolean {
     return this.#unproposed.size > 0;
   }
 

@@ -30,7 +30,7 @@ export interface SessionsSnapshot extends Iterable<SessionRow> {
 }
 
 /** An LRU set of sessions that share their limits: either all named or all anonymous ones. */
-class Group {
+class SessionGroup {
   /** The sessions by client id, from least to most recently used. A Map keeps insertion order. */
   readonly sessions: Map<number, Session> = new Map();
   readonly named: Map<string, Session> = new Map();
@@ -89,7 +89,7 @@ class Group {
     this.owners.remove(session);
   }
 
-  own(session: Session, owner: string): void {
+  setOwner(session: Session, owner: string): void {
     this.owners.add(session, owner);
     this.#watch(session);
   }
@@ -166,23 +166,23 @@ export class SessionTable {
   /** The last client id that was assigned. Ids are assigned in order from 1, and never reused. */
   lastClientId = 0;
   readonly #bounds: StoreBounds;
-  readonly #unnamed: Group;
+  readonly #unnamed: SessionGroup;
   /**
    * Applications rely on a named session for days, so anonymous sessions never cause its eviction.
    */
-  readonly #named: Group;
+  readonly #named: SessionGroup;
 
   constructor(settings?: Partial<StoreSettings>, bounds: StoreBounds = storeBounds) {
     this.#bounds = bounds;
-    this.#unnamed = new Group(bounds);
-    this.#named = new Group(bounds, ({ name, lastSerial: serial, usedAtMs }) => {
+    this.#unnamed = new SessionGroup(bounds);
+    this.#named = new SessionGroup(bounds, ({ name, lastSerial: serial, usedAtMs }) => {
       if (serial > 0) this.evicted.add(name, { serial, usedAtMs });
     });
     this.#limits = storeLimitsOf(settings);
-    this.#follow(settings?.rules);
+    this.#applyRules(settings?.rules);
   }
 
-  #follow(rules = 0): void {
+  #applyRules(rules = 0): void {
     this.#defers = rules >= deferringRules;
     for (const group of [this.#unnamed, this.#named]) {
       group.bytesMax = this.#defers ? Infinity : this.#crowdedBytesOf(group);
@@ -207,7 +207,7 @@ export class SessionTable {
    */
   *limitTo(limits: StoreSettings, nowMs: number, budget: Budget): Work {
     this.#limits = limits;
-    this.#follow(limits.rules);
+    this.#applyRules(limits.rules);
     const { evictedAtOnce } = this.#bounds;
     const sinceMs = nowMs - limits.sessionTtlMs;
     for (const group of [this.#unnamed, this.#named]) {
@@ -278,7 +278,7 @@ export class SessionTable {
     const session = this.#named.named.get(name);
     const { usedAtMs = -Infinity } = session ?? this.evicted.find(name) ?? {};
     if (usedAtMs < nowMs - this.#limits.sessionTtlMs) return undefined;
-    return session?.floor === 1 ? session.recall(1) : 'forgotten';
+    return session?.floor === 1 ? session.cachedResponse(1) : 'forgotten';
   }
 
   get owners(): SessionOwners {
@@ -288,9 +288,9 @@ export class SessionTable {
   /**
    * Sets a session's owner thread. Does nothing if the session has an owner, is named, or is gone.
    */
-  own(clientId: number, owner: string): void {
+  setOwner(clientId: number, owner: string): void {
     const session = this.#unnamed.sessions.get(clientId);
-    if (session) this.#unnamed.own(session, owner);
+    if (session) this.#unnamed.setOwner(session, owner);
   }
 
   /**
@@ -360,15 +360,15 @@ export class SessionTable {
     const session =
       group.sessions.get(row.clientId) ??
       group.add(Object.assign(new Session(row), { floor, highest }), usedAtMs);
-    group.own(session, row.owner ?? '');
+    group.setOwner(session, row.owner ?? '');
     for (const [firstSerial, response] of row.answers) group.keep(session, firstSerial, response);
   }
 
-  #crowdedBytesOf(group: Group): number {
+  #crowdedBytesOf(group: SessionGroup): number {
     return group === this.#named ? this.#bounds.namedBytes : this.#bounds.allBytes;
   }
 
-  #groupOf(name: string): Group {
+  #groupOf(name: string): SessionGroup {
     return name === '' ? this.#unnamed : this.#named;
   }
 }

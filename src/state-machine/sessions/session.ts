@@ -135,7 +135,7 @@ export class Session {
   }
 
   /** Returns the cached response to a batch, or `undefined` if the batch is new. */
-  recall(firstSerial: number): Uint8Array | undefined {
+  cachedResponse(firstSerial: number): Uint8Array | undefined {
     return firstSerial === this.#newestSerial ? this.#newest : this.#responses.get(firstSerial);
   }
 

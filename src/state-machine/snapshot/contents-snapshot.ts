@@ -58,7 +58,7 @@ export interface PieceLimits {
 export const pieceLimits: PieceLimits = { pieceBytes, pieceLooksMax: 4_096 };
 
 /** The number of keys that are prefetched from memory together. */
-const takenKeys = 64;
+const prefetchedKeys = 64;
 
 /** The progress of a snapshot through the keys. */
 interface KeyWalk extends PieceLimits {
@@ -69,7 +69,7 @@ interface KeyWalk extends PieceLimits {
 }
 
 /** The metadata with which the contents begin. */
-interface Numbers {
+interface ContentsMetadata {
   readonly revision: number;
   /** The revision as of which the keys are written. The changes after it follow them. */
   readonly from: number;
@@ -124,11 +124,11 @@ export function contentsSnapshotOf(
   const unused = Math.min(bytesMax, contents.bytesMax) - records.byteLength;
   const changesBytesMax = Math.min(changesShare * bytesMax, Math.max(changesBytesMin, unused / 2));
   const from = Math.max(compacted, records.history.snapshotStart(changesBytesMax));
-  const numbers = { revision, from, compacted, lastLeaseId, leases: rows.length, machines: names };
+  const metadata = { revision, from, compacted, lastLeaseId, leases: rows.length, machines: names };
   const { staged } = contents;
-  const head: Numbers = staged
-    ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
-    : numbers;
+  const head: ContentsMetadata = staged
+    ? { ...metadata, staged: { ...staged, parts: staged.parts.length } }
+    : metadata;
   const { quota } = contents;
   const stated = quota.keyBytes > 0 || quota.isOverdrawn ? quota : { bytesMax: quota.bytesMax };
   const limit = Number.isFinite(quota.bytesMax) && stated;
@@ -173,7 +173,7 @@ function* entriesOf(
   const piece = new PieceBuffer(2 ** 12 + Math.min(bytesMax, 2 * records.byteLength));
   const { history } = records;
   const walk: KeyWalk = {
-    keys: new Uint32Array(takenKeys),
+    keys: new Uint32Array(prefetchedKeys),
     next: Buffer.alloc(0),
     entries: 0,
     pieceBytes: bytesMax,
@@ -234,32 +234,32 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
   /** The readers of the custom state machines, in the order in which their states were written. */
   let parts: readonly MachineReader[] = [];
   let partsLeft = 0;
-  let numbers: Numbers | undefined;
+  let metadata: ContentsMetadata | undefined;
   let leasesLeft = 0;
   let count = 0;
   let isComplete = false;
   const readValues = (cursor: PieceCursor): boolean => {
-    if (numbers === undefined) {
-      numbers = cursor.value() as Numbers | undefined;
-      if (numbers === undefined) return false;
-      const { versions = [] } = numbers;
-      parts = numbers.machines.map((name, at) =>
+    if (metadata === undefined) {
+      metadata = cursor.value() as ContentsMetadata | undefined;
+      if (metadata === undefined) return false;
+      const { versions = [] } = metadata;
+      parts = metadata.machines.map((name, at) =>
         machineNamed(name, machines).snapshotReader(versions[at] ?? ''),
       );
       partsLeft = parts.length;
-      leases.lastLeaseId = numbers.lastLeaseId;
-      leasesLeft = numbers.leases;
-      contents.compacted = numbers.compacted;
-      const { bytesMax = Number.POSITIVE_INFINITY, keyBytes = 0, bytesMin = 0 } = numbers;
+      leases.lastLeaseId = metadata.lastLeaseId;
+      leasesLeft = metadata.leases;
+      contents.compacted = metadata.compacted;
+      const { bytesMax = Number.POSITIVE_INFINITY, keyBytes = 0, bytesMin = 0 } = metadata;
       contents.quota = {
         bytesMax,
         keyBytes,
         bytesMin,
-        ...(numbers.isOverdrawn && { isOverdrawn: true }),
+        ...(metadata.isOverdrawn && { isOverdrawn: true }),
       };
-      contents.staged = numbers.staged && { ...numbers.staged, parts: [] };
-      records.history.oldest = numbers.from;
-      records.history.gaps = numbers.gaps ?? [];
+      contents.staged = metadata.staged && { ...metadata.staged, parts: [] };
+      records.history.oldest = metadata.from;
+      records.history.gaps = metadata.gaps ?? [];
     }
     for (; leasesLeft > 0; leasesLeft -= 1) {
       const row = cursor.value() as LeaseRow | undefined;
@@ -267,7 +267,7 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
       leases.restore(row);
     }
     const { staged } = contents;
-    while (staged !== undefined && staged.parts.length < (numbers.staged?.parts ?? 0)) {
+    while (staged !== undefined && staged.parts.length < (metadata.staged?.parts ?? 0)) {
       const part = cursor.value() as Uint8Array | undefined;
       if (part === undefined) return false;
       staged.parts.push(part);
@@ -289,7 +289,7 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
     },
     finish: () => {
       if (!isComplete) throw corruptSnapshot('its end is missing');
-      records.revision = numbers?.revision ?? 0;
+      records.revision = metadata?.revision ?? 0;
       for (const part of parts) part.finish();
     },
   };

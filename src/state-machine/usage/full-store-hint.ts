@@ -21,7 +21,7 @@ const namedQueuesMax = 3;
  * For each job state, how to describe its jobs and what to advise. `queue` is inserted into a shell
  * command as one word.
  */
-const ofJobs: Record<StoredJobState, readonly [string, (queue: string) => string]> = {
+const jobAdvice: Record<StoredJobState, readonly [string, (queue: string) => string]> = {
   failed: [
     'failed jobs',
     (queue) =>
@@ -42,7 +42,7 @@ const ofJobs: Record<StoredJobState, readonly [string, (queue: string) => string
   active: ['active jobs', () => 'let them end, or start a worker if theirs has died'],
 };
 
-const ofCaches =
+const cacheAdvice =
   ': "balsa cache list" shows the caches, and "balsa cache clear NAME" frees the room of one';
 
 export class FullStoreHint {
@@ -70,10 +70,10 @@ function sentenceOf(occupant: Occupant): string[] {
   const taken = `About ${Math.min(100, Math.round(100 * occupant.share))} % of its room is taken by`;
   if (occupant.kind === 'prefix') {
     const prefix = textOf(occupant.prefix);
-    const advice = prefix === 'balsa-cache/' ? ofCaches : '';
+    const advice = prefix === 'balsa-cache/' ? cacheAdvice : '';
     return prefix === undefined ? [] : [`${taken} keys that begin with '${prefix}'${advice}`];
   }
-  const [jobs, advice] = ofJobs[occupant.state];
+  const [jobs, advice] = jobAdvice[occupant.state];
   const names = occupant.queues.slice(0, namedQueuesMax).flatMap((name) => nameOf(name) ?? []);
   const isOne = occupant.queues.length === 1;
   const others = occupant.queues.length > names.length ? ' and others' : '';

@@ -147,7 +147,7 @@ export const clients: readonly Mutant[] = [
     edits: [
       {
         file: 'state-machine/entry-applier.js',
-        find: 'return session.recall(batch.firstSerial);',
+        find: 'return session.cachedResponse(batch.firstSerial);',
         replace: 'return undefined;',
       },
     ],

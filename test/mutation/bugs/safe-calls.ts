@@ -82,7 +82,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'once-forgets-result',
     title: 'the repeat of an increment or a delete does not get the first result',
     seen: design,
-    edits: [commit('time, completed(batch, progress));', 'time);')],
+    edits: [commit('time, completedRecordOf(batch, progress));', 'time);')],
   },
   {
     id: 'once-forgets-failure',
@@ -169,7 +169,7 @@ export const safeCalls: readonly Mutant[] = [
     title: 'a key that is set with `keepTtl` loses its TTL',
     seen: design,
     edits: [
-      keys('set(contents, command, presentLease(contents, command))', 'set(contents, command, 0)'),
+      keys('set(contents, command, currentLease(contents, command))', 'set(contents, command, 0)'),
     ],
   },
   {

@@ -77,7 +77,7 @@ export const store: readonly Mutant[] = [
       },
       {
         file: 'state-machine/reader.js',
-        find: '!this.#isPassed(present)',
+        find: '!this.#isAnyNodeAhead(present)',
         replace: 'true',
       },
     ],

@@ -16,7 +16,7 @@ function running(): StoreTime {
 
 /** How far deadlines, sessions and the calendar move by a deed. */
 function movesOf(time: StoreTime, deed: () => void): number[] {
-  const read = (): number[] => [time.nowMs, time.sessionMs, time.calendarMs];
+  const read = (): number[] => [time.nowMs, time.sessionMs, time.wallClockMs];
   const before = read();
   deed();
   return read().map((ms, at) => ms - (before[at] ?? 0));
@@ -75,7 +75,7 @@ test('after the wall clock is set back a little, time runs at half speed until i
     [600, 600, 300],
   );
   time.advance(3_000);
-  t.is(time.calendarMs, epochMs - 400 + 3_000);
+  t.is(time.wallClockMs, epochMs - 400 + 3_000);
 });
 
 test('no time ever goes back, and a snapshot has all that decides it', (t) => {

@@ -39,7 +39,7 @@ test('records that come and go never overlap, and all pages are one run at the e
   slab.clear();
 
   t.true(live.every(([start], at) => start >= (live[at - 1]?.[1] ?? 0)));
-  t.is(pages.wideBytes, 2 ** 28 - 2 ** 16);
+  t.is(pages.contiguousFreeBytes, 2 ** 28 - 2 ** 16);
   t.is(pages.take(257), 1);
 });
 

@@ -6,7 +6,7 @@ import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js'
 import { outcome, outcomeName } from '../../../src/protocol/outcome.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import { Session } from '../../../src/state-machine/sessions/session.js';
-import { presentRules } from '../../../src/state-machine/settings.js';
+import { currentRules } from '../../../src/state-machine/settings.js';
 import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { clock, payloadOf, set } from '../../protocol/batches.js';
 
@@ -22,7 +22,7 @@ class Nodes {
   outcomes = 0;
   #index = 0;
 
-  constructor(names: string[], rules = presentRules) {
+  constructor(names: string[], rules = currentRules) {
     this.#apply({ commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
     this.#apply({ commands: [set('long', new Uint8Array(mebi / 2 - 200))] });
     for (const key of names) this.#apply({ commands: [{ kind: 'register', key, args: [] }] });
@@ -88,7 +88,7 @@ test('above 4 MiB all batches of a session are deferred, until it has confirmed 
 
 test('neither a client nor a log of an earlier release gets a deferral', (t) => {
   for (const [rules, isOld] of [
-    [presentRules, true],
+    [currentRules, true],
     [5, false],
   ]) {
     const nodes = new Nodes([''], rules);

@@ -25,7 +25,7 @@ test('a response is kept until its client has it, whatever batches arrive in wha
       session.open({ firstSerial, count, lowestSerial }, windowMax);
       assert(session.floor <= Math.max(firstSerial, lowestSerial, session.floor));
       if (firstSerial < session.floor) continue;
-      assert.equal(session.recall(firstSerial) === answer, answered.has(firstSerial));
+      assert.equal(session.cachedResponse(firstSerial) === answer, answered.has(firstSerial));
       session.keep(firstSerial, answer);
       answered.add(firstSerial);
     }
