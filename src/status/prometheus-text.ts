@@ -7,7 +7,7 @@
  * Defines one metric: its name, its help text, and a function that reads its value from a subject
  * such as a node. A name that ends in `_total` is a counter, and any other is a gauge.
  */
-export type Figure<Subject> = readonly [
+export type MetricDefinition<Subject> = readonly [
   name: string,
   help: string,
   of: (subject: Subject) => number | undefined,
@@ -17,9 +17,9 @@ export type Figure<Subject> = readonly [
  * Formats one metric family: its `HELP` and `TYPE` lines, and one sample for each subject that has
  * a value.
  */
-export function familyOf<Subject>(
+export function formatMetricFamily<Subject>(
   prefix: string,
-  [name, help, of]: Figure<Subject>,
+  [name, help, of]: MetricDefinition<Subject>,
   measured: readonly { readonly labels: readonly string[]; readonly subject: Subject }[],
 ): string {
   const full = prefix + name;

@@ -3,12 +3,12 @@
  * Cluster-wide metrics have the prefix `balsa_`. Per-node metrics have the prefix `balsa_node_` and
  * a `node` label.
  */
-import { type Figure, familyOf, quoted } from './prometheus-text.js';
+import { formatMetricFamily, type MetricDefinition, quoted } from './prometheus-text.js';
 import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './status.js';
 
 type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id' | 'isLearner' | 'isDiverged'>;
 
-const nodeFigures: readonly Figure<Node>[] = [
+const nodeMetricDefinitions: readonly MetricDefinition<Node>[] = [
   ['up', 'Whether the node runs: 1 or 0.', ({ state }) => Number(state === 'running')],
   ['is_learner', 'Whether the node has no vote: 1 or 0.', (node) => Number(node.isLearner)],
   ['diverged', 'Whether its state differs: 1 or 0.', (node) => Number(node.isDiverged === true)],
@@ -32,7 +32,9 @@ const nodeFigures: readonly Figure<Node>[] = [
   ['frames_refused_total', 'Messages refused by a full mailbox.', (node) => node.refusedFull],
 ];
 
-const clusterFigures: readonly Figure<ClusterMetrics & Omit<ClusterStatus, 'nodes'>>[] = [
+const clusterMetricDefinitions: readonly MetricDefinition<
+  ClusterMetrics & Omit<ClusterStatus, 'nodes'>
+>[] = [
   ['uptime_seconds', 'Time since the cluster was created.', ({ uptimeMs }) => uptimeMs / 1_000],
   ['has_leader', 'Whether a node leads: 1 or 0.', ({ leaderId }) => Number(leaderId !== undefined)],
   ['voters', 'Nodes that vote.', ({ voters }) => voters],
@@ -64,7 +66,11 @@ export function prometheusText(
     return counted === undefined ? [] : [{ labels, subject: { ...counted, ...node } }];
   });
   return [
-    ...clusterFigures.map((figure) => familyOf('balsa_', figure, [whole])),
-    ...nodeFigures.map((figure) => familyOf('balsa_node_', figure, nodes)),
+    ...clusterMetricDefinitions.map((definition) =>
+      formatMetricFamily('balsa_', definition, [whole]),
+    ),
+    ...nodeMetricDefinitions.map((definition) =>
+      formatMetricFamily('balsa_node_', definition, nodes),
+    ),
   ].join('');
 }

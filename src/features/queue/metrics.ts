@@ -5,7 +5,7 @@
  */
 
 import type { BalsaStore } from '../../api/balsa-store.js';
-import { familyOf, quoted } from '../../status/prometheus-text.js';
+import { formatMetricFamily, quoted } from '../../status/prometheus-text.js';
 import { nowMs } from '../shared/ambient.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
@@ -71,18 +71,18 @@ export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: strin
   );
   const age = 'For how long the oldest due job has waited.';
   return [
-    familyOf('balsa_queue_', ['jobs', 'Jobs in each state.', (count) => count], jobs),
-    familyOf(
+    formatMetricFamily('balsa_queue_', ['jobs', 'Jobs in each state.', (count) => count], jobs),
+    formatMetricFamily(
       'balsa_queue_',
       ['completed_total', 'Jobs that were completed.', (one) => one.completedTotal],
       measured,
     ),
-    familyOf(
+    formatMetricFamily(
       'balsa_queue_',
       ['failed_total', 'Jobs that have failed for good.', (one) => one.failedTotal],
       measured,
     ),
-    familyOf(
+    formatMetricFamily(
       'balsa_queue_',
       ['oldest_due_seconds', age, (one) => one.oldestDueMs / 1_000],
       measured,
