@@ -39,7 +39,7 @@ import {
   rawOptionsOf,
 } from '../cluster/shared/operator.js';
 import { type CopyAtRest, copyAtRest, isNodeFile } from '../storage/directory/directory-copy.js';
-import { hasOtherOwner, otherOwner } from '../storage/directory/directory-owner.js';
+import { hasOtherOwner, otherOwnerError } from '../storage/directory/directory-owner.js';
 import { dataFormat } from '../storage/format.js';
 import { openWithChildHost } from './host-process.js';
 
@@ -128,7 +128,7 @@ export async function openExclusively(dataDir: string, given: ClusterOptions): P
   checkUpgrade(dataDir, stored, { mayUpgrade: true });
   // Root cannot switch to the files' owner here, because this process has another store open.
   const foreign = stored.nodes.find(({ directory }) => hasOtherOwner(directory));
-  if (foreign !== undefined) throw otherOwner(foreign.directory);
+  if (foreign !== undefined) throw otherOwnerError(foreign.directory);
   return await openRaw(optionsOf(stored, given));
 }
 
@@ -198,7 +198,7 @@ async function openCopy(dataDir: string, opening: OpenDirectoryOptions): Promise
   const operator = await openPrivately(onCopy(options, files.directories), opening).catch(
     async (error: unknown) => {
       await files[Symbol.asyncDispose]();
-      throw files.aboutOriginals(error);
+      throw files.withOriginalPaths(error);
     },
   );
   const [closing, outdated] = [new AbortController(), new AbortController()];

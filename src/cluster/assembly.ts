@@ -37,7 +37,7 @@ import type { Access } from '../sharing/gateway/record.js';
 import { type ClusterEvent, eventKinds } from '../status/event.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
-import { withRecovery } from '../storage/storage-error.js';
+import { withRecoveryAdvice } from '../storage/storage-error.js';
 import { restoreCluster } from './backups/restore.js';
 import { saveBeforeClose } from './closing-snapshots.js';
 import { CorruptionMonitor } from './corruption-monitor.js';
@@ -343,7 +343,7 @@ export class Assembly implements AsyncDisposable {
     const { ids, configuration } = this.members.table;
     const startErrors = await this.#startErrorsOf(ids);
     const [first] = startErrors.values();
-    if (!hasQuorum(configuration, (id) => !startErrors.has(id))) throw withRecovery(first);
+    if (!hasQuorum(configuration, (id) => !startErrors.has(id))) throw withRecoveryAdvice(first);
   }
 
   /**

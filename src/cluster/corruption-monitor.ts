@@ -21,7 +21,7 @@ import type { ReplicaLimits } from '../replica/parts.js';
 import { MemoryView } from '../state-machine/memory/memory.js';
 import { withdrawState } from '../state-machine/memory/published.js';
 import type { ClusterEvent } from '../status/event.js';
-import { diverged, withRepair } from '../storage/storage-error.js';
+import { divergedError, withRepairAdvice } from '../storage/storage-error.js';
 import type { NodeDirectories } from './directories/node-directories.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 
@@ -109,7 +109,7 @@ export class CorruptionMonitor {
   #stop(node: MemberNode, index: number): void {
     const { supervisor, data } = this.#cluster;
     const { id: nodeId } = node;
-    const error = withAdvice(diverged(nodeId, index), data?.of(nodeId)?.directory);
+    const error = withAdvice(divergedError(nodeId, index), data?.of(nodeId)?.directory);
     const memory = new MemoryView(node.storeMemory);
     this.#divergenceErrors.set(node, error);
     withdrawState(memory);
@@ -128,7 +128,7 @@ export class CorruptionMonitor {
 }
 
 function withAdvice(error: RaftError, directory: string | undefined): unknown {
-  if (directory !== undefined) return withRepair(error, directory);
+  if (directory !== undefined) return withRepairAdvice(error, directory);
   const { code, message, details } = error;
   return new RaftError(code, `${message}. Replace the node with \`replaceNode\``, { details });
 }

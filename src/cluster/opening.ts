@@ -132,7 +132,7 @@ async function tryOnCopy(options: ResolvedOptions): Promise<void> {
   await using copy = await copyDirectories(dataDir).catch(ignoreDiskError);
   if (copy === undefined) return;
   await using trial = new Assembly(onCopy(options, copy.directories), () => undefined);
-  await trial.start().catch((error: unknown) => ignoreDiskError(copy.aboutOriginals(error)));
+  await trial.start().catch((error: unknown) => ignoreDiskError(copy.withOriginalPaths(error)));
 }
 
 /** Ignores `RAFT_STORAGE_FAILED`, and rethrows any other error. */

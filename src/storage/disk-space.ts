@@ -28,11 +28,11 @@ import type { DiskUsage } from './storage.js';
 import { attempt } from './storage-error.js';
 import { type SegmentRequest, type SpareOptions, segmentBytesMin } from './wal/spare-segment.js';
 import { voteSpaceBytes, type Wal } from './wal/wal.js';
-import { preparedName } from './wal/wal-segment.js';
+import { spareSegmentName } from './wal/wal-segment.js';
 
 export const ballastName = 'ballast';
 /** The names of temporary and placeholder files, which recovery never reads. */
-export const draftNames: readonly string[] = [preparedName, partName, ballastName];
+export const draftNames: readonly string[] = [spareSegmentName, partName, ballastName];
 
 const mebi = 2 ** 20;
 /**
@@ -243,7 +243,7 @@ export class DiskSpace implements DiskUsage {
     if (this.isExhausted) this.#exhaustedCalls -= 1;
     if (this.segments.lengthOfNext === undefined) return false;
     if (mayUseSpace && !this.#hasBallast) this.#owner.useLog(() => this.#addBallast());
-    if (!this.#isScarce) return this.#leaveLongSegment();
+    if (!this.#isScarce) return this.#leaveOversizedSegment();
     // Allow a segment sized for the largest entry, or it would be discarded and recreated
     // repeatedly.
     const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;
@@ -251,7 +251,10 @@ export class DiskSpace implements DiskUsage {
     const limits = { bytesMax, spaceBytes: this.reserveBytes };
     // Enter a large spare segment only if the disk has space for the small one that must follow it.
     return this.#owner.useLog((wal) => {
-      return wal.shorten(limits) || (this.#queryFreeBytes() >= mebi && wal.enterLongSpare(limits));
+      return (
+        wal.shorten(limits) ||
+        (this.#queryFreeBytes() >= mebi && wal.rollIntoOversizedSpare(limits))
+      );
     });
   }
 
@@ -267,7 +270,7 @@ export class DiskSpace implements DiskUsage {
    * Switches to a smaller segment if the current one is far larger than needed. A small store with
    * few writes would otherwise fill it with obsolete entries that every startup has to verify.
    */
-  #leaveLongSegment(): boolean {
+  #leaveOversizedSegment(): boolean {
     const bytesMax = 2 * this.#enoughBytes;
     if (bytesMax >= segmentBytes.first) return false;
     return this.#owner.useLog((wal) => wal.shorten({ bytesMax, spaceBytes: this.reserveBytes }));
@@ -327,7 +330,7 @@ export function makeSpaceToOpen(fs: FileSystem, { directory }: FileStorageOption
       if (name === partName || isEarlyDraft) remove(join(directory, name));
     }
     if (hasSpace() || readIdentity(fs, directory)?.format === dataFormat) return;
-    remove(join(directory, preparedName));
+    remove(join(directory, spareSegmentName));
     if (hasSpace() || listSnapshots(fs, directory).length < 2) return;
     const sound = recoverState(fs, directory)?.snapshot.index ?? 0;
     for (const name of listSnapshots(fs, directory)) {

@@ -25,7 +25,7 @@ import type { Entry, HardState } from '../raft/index.js';
 import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';
-import { type FileSystem, holding, nodeFileSystem } from './file-system/file-system.js';
+import { disposeOnError, type FileSystem, nodeFileSystem } from './file-system/file-system.js';
 import { readBack } from './read-back.js';
 import { type RecoveredState, recoverState } from './recovery.js';
 import {
@@ -41,10 +41,10 @@ import type {
   StorageResult,
   StorageUsage,
 } from './storage.js';
-import { lost, storageFailure, withRepair } from './storage-error.js';
+import { logLostError, storageFailure, withRepairAdvice } from './storage-error.js';
 import { DiskLog } from './wal/disk-log.js';
 import { Wal } from './wal/wal.js';
-import { corrupt, segmentPath } from './wal/wal-segment.js';
+import { corruptionError, segmentPath } from './wal/wal-segment.js';
 
 const mebi = 2 ** 20;
 /**
@@ -145,7 +145,9 @@ class FileStorage implements Storage {
     if (this.log.snapshotIndex === wal.bounds.snapshotIndex) return;
     // The newest snapshot was damaged and recovery fell back to an older one. Record that in the
     // log.
-    holding(wal, () => this.#attempt('opening it', () => this.#logBounds({ continues: true })));
+    disposeOnError(wal, () =>
+      this.#attempt('opening it', () => this.#logBounds({ continues: true })),
+    );
   }
 
   get usage(): StorageUsage {
@@ -201,7 +203,7 @@ class FileStorage implements Storage {
     });
     this.#writer = undefined;
     this.#isOwnSnapshot = this.log.termAt(name.index) === name.term;
-    this.#save(() => {
+    this.#runSnapshotStep(() => {
       this.#writer = new SnapshotFileWriter(this.#fs, this.#options, name);
     });
     return this.#writer === undefined ? sinkWithoutSpace : this.#sinkOf(this.#writer, name);
@@ -218,13 +220,13 @@ class FileStorage implements Storage {
       write: (bytes) => {
         this.#assertUsable();
         if (writer.byteLength + bytes.byteLength > this.#snapshotBytesMax) abandon();
-        return writer.isAbandoned ? 'full' : this.#save(() => writer.write(bytes));
+        return writer.isAbandoned ? 'full' : this.#runSnapshotStep(() => writer.write(bytes));
       },
       finish: () => {
         this.#assertUsable();
         if (writer.isAbandoned) return 'full';
         if (name.index <= this.log.snapshotIndex) abandon();
-        else if (this.#save(() => writer.finish()) === 'full') return 'full';
+        else if (this.#runSnapshotStep(() => writer.finish()) === 'full') return 'full';
         else this.#adopt(writer, name);
         return 'ok';
       },
@@ -236,7 +238,7 @@ class FileStorage implements Storage {
    * Runs one step of writing a snapshot. If the disk is full, only the snapshot is abandoned and
    * the storage keeps working, because the log still has the entries.
    */
-  #save(action: () => void): StorageResult {
+  #runSnapshotStep(action: () => void): StorageResult {
     return this.#attempt(writingSnapshot, () => {
       try {
         action();
@@ -363,7 +365,7 @@ class FileStorage implements Storage {
       return this.#open();
     } catch (error) {
       const { directory, mustExist = false } = this.#options;
-      throw mustExist ? withRepair(error, directory) : error;
+      throw mustExist ? withRepairAdvice(error, directory) : error;
     }
   }
 
@@ -375,12 +377,12 @@ class FileStorage implements Storage {
     const beforeRoll = (): void => this.#assertInPlace();
     const options = { fs, directory, ...this.disk.segments, beforeRoll, bounds };
     if (state === undefined) {
-      if (this.#options.mustExist === true) throw lost(directory);
+      if (this.#options.mustExist === true) throw logLostError(directory);
       return { wal: Wal.create(options, directoryId), log: this.#logOf(undefined) };
     }
     if (state.wal.directoryId !== directoryId) {
       const path = segmentPath(directory, state.wal.segments[0]?.sequence ?? 1);
-      throw corrupt(path, 16, 'this log belongs to another directory');
+      throw corruptionError(path, 16, 'this log belongs to another directory');
     }
     this.#snapshotBytes = state.snapshotBytes;
     this.#fallbackIndex = state.fallbackIndex;

@@ -15,9 +15,9 @@ import {
   SnapshotFileWriter,
 } from './snapshot/snapshot-files.js';
 import type { SnapshotName } from './storage.js';
-import { attempt, lost } from './storage-error.js';
+import { attempt, logLostError } from './storage-error.js';
 import { Wal } from './wal/wal.js';
-import { corrupt, segmentPath } from './wal/wal-segment.js';
+import { corruptionError, segmentPath } from './wal/wal-segment.js';
 
 export interface NodeContents {
   readonly currentTerm: number;
@@ -36,7 +36,7 @@ export interface NodeContents {
  */
 export function readContents(fs: FileSystem, directory: string, identity: Identity): NodeContents {
   const state = attempt('reading it', directory, () => recoverState(fs, directory));
-  if (state === undefined) throw lost(directory);
+  if (state === undefined) throw logLostError(directory);
   const { wal } = state;
   // The format 1 release misreads commands of later formats, so its snapshot of a mixed log is used
   // only if the log is incomplete.
@@ -45,7 +45,7 @@ export function readContents(fs: FileSystem, directory: string, identity: Identi
   const location = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
   if (wal.directoryId !== location.directoryId) {
     const path = segmentPath(directory, wal.segments[0]?.sequence ?? 1);
-    throw corrupt(path, 16, 'this log belongs to another directory');
+    throw corruptionError(path, 16, 'this log belongs to another directory');
   }
   const rows = wal.rows.filter(({ index }) => index > name.index);
   const { index, term } = rows.at(-1) ?? name;

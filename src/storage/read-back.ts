@@ -22,7 +22,12 @@ import {
   recordType,
   type SegmentName,
 } from './wal/wal-record.js';
-import { corrupt, readSegmentHeader, segmentHeaderBytes, segmentPath } from './wal/wal-segment.js';
+import {
+  corruptionError,
+  readSegmentHeader,
+  segmentHeaderBytes,
+  segmentPath,
+} from './wal/wal-segment.js';
 
 /** The files to verify: what was durable at one point in time. */
 export interface StoredFiles {
@@ -123,7 +128,8 @@ function* readSegment(
       }
       at = record.end;
     }
-    if (at === 0) throw corrupt(file.path, offset, 'a record that had been durable is damaged');
+    if (at === 0)
+      throw corruptionError(file.path, offset, 'a record that had been durable is damaged');
     offset += at;
   }
   return previousEnd;

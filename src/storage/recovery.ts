@@ -19,7 +19,7 @@ import {
 import type { SnapshotName } from './storage.js';
 import type { RecoveredRow } from './wal/wal-record.js';
 import { type RecoveredWal, recoverWal } from './wal/wal-recovery.js';
-import { corrupt, segmentPath } from './wal/wal-segment.js';
+import { corruptionError, segmentPath } from './wal/wal-segment.js';
 
 export interface RecoveredState {
   readonly wal: RecoveredWal;
@@ -50,7 +50,7 @@ export function recoverState(fs: FileSystem, directory: string): RecoveredState 
   const candidates = snapshotIndex === 0 ? [beginning] : [newest, ...older];
   let damage: unknown;
   for (const snapshot of candidates) {
-    if (snapshot !== newest && !reachesFrom(wal, snapshot)) continue;
+    if (snapshot !== newest && !continuesFrom(wal, snapshot)) continue;
     try {
       const { directoryId } = wal;
       const snapshotBytes = verifySnapshot(fs, { directory, directoryId }, snapshot);
@@ -69,12 +69,12 @@ export function recoverState(fs: FileSystem, directory: string): RecoveredState 
   throw damage;
 
   function fallback(): number {
-    return older.find((name) => reachesFrom(wal as RecoveredWal, name))?.index ?? snapshotIndex;
+    return older.find((name) => continuesFrom(wal as RecoveredWal, name))?.index ?? snapshotIndex;
   }
 }
 
 /** Whether the log on disk continues after a snapshot without a gap. */
-function reachesFrom({ rows, bounds }: RecoveredWal, { index }: SnapshotName): boolean {
+function continuesFrom({ rows, bounds }: RecoveredWal, { index }: SnapshotName): boolean {
   const first = rows[0]?.index ?? bounds.lastIndex + 1;
   return first <= index + 1 && index <= bounds.lastIndex;
 }
@@ -82,7 +82,7 @@ function reachesFrom({ rows, bounds }: RecoveredWal, { index }: SnapshotName): b
 function verifySnapshot(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName): number {
   if (name.index === 0) return 0;
   const path = snapshotPath(location.directory, name);
-  if (!fs.exists(path)) throw corrupt(path, 0, 'this snapshot is gone');
+  if (!fs.exists(path)) throw corruptionError(path, 0, 'this snapshot is gone');
   using reader = new SnapshotFileReader(fs, location, name);
   reader.verify();
   return reader.byteLength;
@@ -101,7 +101,7 @@ function startOf(
   const first = rows[0]?.index ?? bounds.lastIndex + 1;
   if (first <= firstIndex) return { firstIndex, termBeforeFirst };
   const missing = segmentPath(directory, (segments[0]?.sequence ?? 1) - 1);
-  throw corrupt(missing, 0, `this is gone, with entries ${firstIndex} to ${first - 1}`);
+  throw corruptionError(missing, 0, `this is gone, with entries ${firstIndex} to ${first - 1}`);
 }
 
 /**

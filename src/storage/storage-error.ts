@@ -10,16 +10,16 @@ import { messageWithFlag } from '../base/runtime/permission.js';
 import { codeOf } from '../base/system/system.js';
 
 /** The error for a node whose log is missing. The message names the command that repairs it. */
-export function lost(directory: string): RaftError {
+export function logLostError(directory: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
-    `the log in ${directory} is gone, and with it the votes of its node. ${repairOf(directory)}`,
+    `the log in ${directory} is gone, and with it the votes of its node. ${repairAdviceFor(directory)}`,
     { details: { directory } },
   );
 }
 
 /** The error for a file that was removed or replaced while its node was running. */
-export function removed(file: string): RaftError {
+export function fileRemovedError(file: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
     `${file} was removed, moved or replaced while its node ran. The node has stopped, because ` +
@@ -31,7 +31,7 @@ export function removed(file: string): RaftError {
 /**
  * The error for a node whose state differs from the majority's, according to the corruption check.
  */
-export function diverged(nodeId: string, index: number): RaftError {
+export function divergedError(nodeId: string, index: number): RaftError {
   const message = `${nodeId} has diverged: its state at index ${index} is not that of the majority`;
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, divergedAt: index } });
 }
@@ -40,19 +40,22 @@ const replacing =
   'Replace the node (`replaceNode`, `balsa member replace`), or close the cluster and';
 
 /** Returns instructions for repairing a node whose directory is missing or damaged. */
-export function repairOf(directory: string): string {
+export function repairAdviceFor(directory: string): string {
   return `${replacing} run: balsa log rebuild ${directory} OTHER...`;
 }
 
 /** Appends repair instructions to a corruption error. Returns any other error unchanged. */
-export function withRepair(error: unknown, directory: string): unknown {
+export function withRepairAdvice(error: unknown, directory: string): unknown {
   if (!(error instanceof RaftError) || error.code !== 'RAFT_STORAGE_CORRUPT') return error;
   const { code, message, details } = error;
-  return new RaftError(code, `${message}. ${repairOf(directory)}`, { cause: error, details });
+  return new RaftError(code, `${message}. ${repairAdviceFor(directory)}`, {
+    cause: error,
+    details,
+  });
 }
 
 /** Whether the error may mean permanent data loss, unlike a full disk or a missing permission. */
-export function isLoss({ code, details }: RaftError): boolean {
+export function isDataLoss({ code, details }: RaftError): boolean {
   const losses = ['RAFT_STORAGE_LOST', 'RAFT_STORAGE_CORRUPT', 'EIO', 'ENOTDIR', 'EEXIST'];
   return [...losses, 'ENODEV', 'ENXIO'].some((loss) => loss === code || loss === details['code']);
 }
@@ -61,8 +64,8 @@ export function isLoss({ code, details }: RaftError): boolean {
  * Adapts one node's data loss error to a cluster that has no majority. Such a cluster cannot
  * replace a node, so the message recommends `balsa member recover` instead.
  */
-export function withRecovery(error: unknown): unknown {
-  if (!isRaftError(error) || !isLoss(error)) return error;
+export function withRecoveryAdvice(error: unknown): unknown {
+  if (!isRaftError(error) || !isDataLoss(error)) return error;
   const { code, message, details } = error;
   const advice =
     'No majority can start. If the disks are lost for good, run `balsa member recover`';

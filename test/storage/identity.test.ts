@@ -5,8 +5,8 @@ import { isRaftError } from '../../src/base/errors.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import type { Identity, MachineNames } from '../../src/storage/descriptions.js';
 import {
-  claimDirectory,
   readIdentity,
+  recordStartInIdentity,
   writeIdentity,
 } from '../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
@@ -28,7 +28,7 @@ function foundedDirectory(t: ExecutionContext): string {
 
 function claims(directory: string, machines: MachineNames): string {
   try {
-    claimDirectory(nodeFileSystem, directory, machines);
+    recordStartInIdentity(nodeFileSystem, directory, machines);
     return 'taken';
   } catch (error) {
     return isRaftError(error) ? error.code : String(error);

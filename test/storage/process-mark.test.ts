@@ -3,7 +3,7 @@ import test from 'ava';
 import {
   markedName,
   markOf,
-  mayLive,
+  mayBeAlive,
   readMarkedName,
 } from '../../src/storage/directory/process-mark.js';
 
@@ -23,7 +23,7 @@ for (const [who, fields, expected] of [
   ['one that has ended, before the machine was renamed', [nobody, '1', pidSpace, boot, 'x'], false],
 ] as const) {
   test(`${who} ${expected ? 'may live' : 'is gone for certain'}`, (t) => {
-    t.is(mayLive(fields.join('~')), expected);
+    t.is(mayBeAlive(fields.join('~')), expected);
   });
 }
 

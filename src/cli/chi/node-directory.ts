@@ -14,7 +14,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
 import { whenFreeSync } from '../../base/system/held-files.js';
-import { markOf, mayLive } from '../../storage/directory/process-mark.js';
+import { markOf, mayBeAlive } from '../../storage/directory/process-mark.js';
 import type { NodeArguments } from './node-arguments.js';
 
 /** Creates and returns the node's directory, and removes those left by brokers that have exited. */
@@ -51,7 +51,7 @@ function portOf(endpoint: string): string {
 function removeOthers(root: string, own: string): void {
   for (const entry of readdirSync(root)) {
     const mark = entry.slice(entry.indexOf('~') + 1);
-    if (entry === own || mayLive(mark)) continue;
+    if (entry === own || mayBeAlive(mark)) continue;
     whenFreeSync(() => rmSync(join(root, entry), { recursive: true, force: true }));
   }
 }

@@ -34,7 +34,7 @@ import { clusterSize } from '../../cluster/options.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
-import { hasData } from '../../storage/directory/restore.js';
+import { hasDataError } from '../../storage/directory/restore.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { exportStoredSnapshot, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import type { CommandMaker } from '../command.js';
@@ -90,7 +90,7 @@ const importCommand = define({
   run: async ({ dataDir, nodes, replace }, { stdout }, file: string) => {
     rejectAddress(dataDir);
     const stored = clusterIn(dataDir);
-    if (stored && (!replace || stored.isPartial)) throw hasData(stored.directory);
+    if (stored && (!replace || stored.isPartial)) throw hasDataError(stored.directory);
     const done = stored ? replaceIn(dataDir, file, stored) : importInto(dataDir, file, nodes);
     stdout.write(`${await done}\n`);
   },

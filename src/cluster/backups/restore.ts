@@ -23,7 +23,7 @@ import { skipEntry } from '../../state-machine/commands/revision-skip.js';
 import { headerIn, withoutMembership } from '../../state-machine/snapshot/snapshot-header.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
-import { checkCodec, checkMachines, leadingNodes } from '../../storage/directory/identity.js';
+import { checkCodec, checkMachines, nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import {
   assertNew,
@@ -128,7 +128,7 @@ export function* replaceWithBackup(
   const nodes = Object.entries(directories).map(([nodeId, directory]) => {
     return { ...findingIn(survey, directory), nodeId };
   });
-  const [known] = leadingNodes(nodes.filter(hasIdentity));
+  const [known] = nodesOfMainCluster(nodes.filter(hasIdentity));
   const cluster = {
     format: dataFormat,
     clusterId,

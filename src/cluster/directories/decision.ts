@@ -16,9 +16,14 @@ import { basename } from 'node:path';
 import { RaftError } from '../../base/errors.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
-import { leadingNodes } from '../../storage/directory/identity.js';
+import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
-import { isLoss, repairOf, withRecovery, withRepair } from '../../storage/storage-error.js';
+import {
+  isDataLoss,
+  repairAdviceFor,
+  withRecoveryAdvice,
+  withRepairAdvice,
+} from '../../storage/storage-error.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
 import { foldersOf } from './found-clusters.js';
 import {
@@ -91,7 +96,7 @@ export function decide(
   const current = found.filter(hasIdentity).filter(({ identity }) => {
     return !stored?.supersedes.includes(identity.clusterId);
   });
-  const leading = leadingNodes(current);
+  const leading = nodesOfMainCluster(current);
   const [first] = leading;
   if (first === undefined) return decideWithoutNodes(survey, places, found);
   const { clusterId, nodes: initialMembers } = first.identity;
@@ -115,7 +120,7 @@ export function decide(
   // the other nodes are available to upgrade it.
   const cause = errors.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? errors[0];
   const error = cause
-    ? (withRecovery(cause) as RaftError)
+    ? (withRecoveryAdvice(cause) as RaftError)
     : recordMismatchError(membershipRecord, best ?? first);
   return { kind: 'recover', error, clusterId, leading, nodes };
 }
@@ -139,7 +144,7 @@ export function initialVerdictOf(
   failures: Failures,
 ): NodeVerdict {
   const finding = findingIn(survey, directory);
-  const error = finding.error && (withRepair(finding.error, directory) as RaftError);
+  const error = finding.error && (withRepairAdvice(finding.error, directory) as RaftError);
   const refusal = failures.get(nodeId) ?? error;
   return { ...finding, nodeId, refusal, ...(refusal && { identity: undefined }) };
 }
@@ -182,7 +187,7 @@ function directoryErrorOf(
     const message =
       `${directory} is empty, or has no identity.json; expected ${nodeId} of cluster ` +
       `${clusterId}, which has run: what it voted for and stored is gone. ${hint}`;
-    return new RaftError('RAFT_STORAGE_LOST', message + repairOf(directory), { details });
+    return new RaftError('RAFT_STORAGE_LOST', message + repairAdviceFor(directory), { details });
   }
   const name = (id: string, cluster: string, nodes: readonly NodeId[]): string =>
     `${id} of cluster ${cluster} (${formatNodeList(nodes)})`;
@@ -193,7 +198,7 @@ function directoryErrorOf(
     return new RaftError('RAFT_STORAGE_CORRUPT', message, { details });
   }
   if (identity.format1Log !== undefined) return notUpgraded(directory);
-  return logError && (withRepair(logError, directory) as RaftError);
+  return logError && (withRepairAdvice(logError, directory) as RaftError);
 }
 
 /** Decides the case in which no directory holds a node of a cluster that has run. */
@@ -207,7 +212,7 @@ function decideWithoutNodes(
   for (const { refusal, error } of found) {
     if (refusal === undefined) continue;
     const cause = error?.code === 'RAFT_STORAGE_CORRUPT' ? error : refusal;
-    return reject(isLoss(cause) ? withoutOthers(cause) : cause);
+    return reject(isDataLoss(cause) ? withoutOthers(cause) : cause);
   }
   const unfinished = found.find(({ identity }) => identity?.state === 'restoring');
   if (unfinished !== undefined) return reject(interruptedRestore(unfinished.directory));
@@ -250,7 +255,7 @@ function findEarlierCluster(
   if (nameless)
     return earlierClusterError(root, `a log without a sound identity in ${nameless.directory}`);
   // Clusters whose nodes have different names can share a directory.
-  const stray = leadingNodes(foldersOf(survey).filter(hasIdentity).filter(hasOneOf(ids)))[0];
+  const stray = nodesOfMainCluster(foldersOf(survey).filter(hasIdentity).filter(hasOneOf(ids)))[0];
   if (stray === undefined) return undefined;
   const { nodeId, nodes } = stray.identity;
   if (basename(stray.directory) === nodeId) return nodeMismatchError(ids, root, nodes);
@@ -327,7 +332,7 @@ function staleCopyError({
 }: DirectoryWithLog): RaftError {
   const message =
     `${directory} is an old copy: its log still has the voters ` +
-    `${formatNodeList(votersOf(configuration))}, who have agreed to a change since. ${repairOf(directory)}`;
+    `${formatNodeList(votersOf(configuration))}, who have agreed to a change since. ${repairAdviceFor(directory)}`;
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, directory } });
 }
 

@@ -17,7 +17,7 @@
  */
 import { isAbsolute, join, resolve } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
-import { leadingNodes } from '../../storage/directory/identity.js';
+import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
 import {
   type Directories,
@@ -75,7 +75,7 @@ export function clustersIn(survey: Survey): FoundCluster[] {
     families.set(key, [...(families.get(key) ?? []), seed]);
   }
   const all = Array.from(families.values(), (family) => {
-    const [first] = [...leadingNodes(family.filter(hasIdentity)), ...family];
+    const [first] = [...nodesOfMainCluster(family.filter(hasIdentity)), ...family];
     return clusterOf(survey, family, namesOf(first as Finding));
   });
   // Clusters can share a directory only if their initial members have different names. If names
@@ -212,7 +212,9 @@ function leadingIdOf(findings: readonly Finding[]): string {
     !superseded.includes(clusterId);
   const known = findings.filter(hasIdentity).filter(({ identity }) => counts(identity));
   return (
-    leadingNodes(known)[0]?.identity.clusterId ?? newestOf(all.filter(counts))?.clusterId ?? ''
+    nodesOfMainCluster(known)[0]?.identity.clusterId ??
+    newestOf(all.filter(counts))?.clusterId ??
+    ''
   );
 }
 

@@ -25,7 +25,7 @@ import {
   type StoredMembership,
   writeMembersFile,
 } from '../../storage/directory/members-file.js';
-import { isOtherFile, isSameDirectory } from '../../storage/directory/real-directories.js';
+import { isNonDirectory, isSameDirectory } from '../../storage/directory/real-directories.js';
 import { ballastName } from '../../storage/disk-space.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
@@ -81,7 +81,7 @@ export function newDirectoryOf(
 
 /** Throws `RAFT_INVALID_OPTION` if the path is not a directory or already contains node files. */
 export function assertUnused(directory: string): void {
-  if (isOtherFile(directory)) throw invalidDirectory(directory, 'is a file');
+  if (isNonDirectory(directory)) throw invalidDirectory(directory, 'is a file');
   const names = tryOrUndefined(() => readOnlyFileSystem.list(directory)) ?? [];
   if (names.some(isNodeFile)) throw invalidDirectory(directory, 'has data');
 }

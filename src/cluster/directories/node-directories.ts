@@ -21,8 +21,11 @@
 import { isRaftError, RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity, StoredCodec } from '../../storage/descriptions.js';
-import { type DirectoryLock, takeDirectory } from '../../storage/directory/directory-lock.js';
-import { Footprint } from '../../storage/directory/footprint.js';
+import {
+  createAndLockDirectory,
+  type DirectoryLock,
+} from '../../storage/directory/directory-lock.js';
+import { StartupFootprint } from '../../storage/directory/footprint.js';
 import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
 import {
   checkCodec,
@@ -38,7 +41,12 @@ import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/f
 import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
-import { attempt, removed, storageFailure, withRepair } from '../../storage/storage-error.js';
+import {
+  attempt,
+  fileRemovedError,
+  storageFailure,
+  withRepairAdvice,
+} from '../../storage/storage-error.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
 import {
   type Decision,
@@ -126,7 +134,7 @@ export class NodeDirectories {
   #changing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
   #codec: StoredCodec | undefined;
-  #footprint: Footprint | undefined;
+  #footprint: StartupFootprint | undefined;
   #hasFailed = false;
   #hadPeers = false;
 
@@ -164,7 +172,7 @@ export class NodeDirectories {
    */
   recordFootprint(): void {
     const { directories, newClusterId } = this.#options;
-    this.#footprint = new Footprint(Object.values(directories), newClusterId);
+    this.#footprint = new StartupFootprint(Object.values(directories), newClusterId);
   }
 
   /**
@@ -310,7 +318,7 @@ export class NodeDirectories {
     return inSteps(work, () => {
       this.checkClaims();
       const files = [...this.#nodes.keys()].flatMap((id) => this.claimFileOf(id) ?? []);
-      if (files[0] && !files.some(readOnlyFileSystem.exists)) throw removed(files[0]);
+      if (files[0] && !files.some(readOnlyFileSystem.exists)) throw fileRemovedError(files[0]);
     });
   }
 
@@ -341,9 +349,9 @@ export class NodeDirectories {
   }
 
   async #lock(nodeId: NodeId, directory: string): Promise<void> {
-    const lock = await takeDirectory(directory);
+    const lock = await createAndLockDirectory(directory);
     this.#locks.set(nodeId, lock);
-    lock.onLost(() => this.onLost(nodeId, removed(lock.file)));
+    lock.onLost(() => this.onLost(nodeId, fileRemovedError(lock.file)));
   }
 
   async close(): Promise<void> {
@@ -520,7 +528,7 @@ export class NodeDirectories {
       if (failure === undefined) continue;
       this.#failures.set(
         nodeId,
-        storageFailure(withRepair(failure, directory), 'opening it', directory),
+        storageFailure(withRepairAdvice(failure, directory), 'opening it', directory),
       );
     }
     return hasWritten ? this.#survey(fs) : survey;

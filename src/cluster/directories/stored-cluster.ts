@@ -13,7 +13,7 @@ import { invalidOption } from '../../base/options/options.js';
 import { absentMachineUrl } from '../../replica/node/absent-machine.js';
 import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
-import { leadingNodes } from '../../storage/directory/identity.js';
+import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
@@ -91,7 +91,7 @@ export function clusterIn(path: string): StoredCluster | undefined {
     const node = findingIn(survey, directory);
     return hasIdentity(node) && node.identity.nodeId === id ? [node] : [];
   });
-  const nodes = leadingNodes(found);
+  const nodes = nodesOfMainCluster(found);
   const [first] = nodes;
   if (first === undefined) throw damageIn(survey) ?? allNodesLostError(cluster);
   // Merge the state machine names of all nodes, because a node that missed a start may lack a state
@@ -154,7 +154,7 @@ function assertEmpty(path: string, survey: Survey): undefined {
   }
   const damage = damageIn(survey);
   if (damage !== undefined) throw damage;
-  const strays = leadingNodes(foldersOf(survey).filter(hasIdentity));
+  const strays = nodesOfMainCluster(foldersOf(survey).filter(hasIdentity));
   if (strays.length === 0) return undefined;
   const found = strays.map(({ identity, directory }) => `${identity.nodeId} in ${directory}`);
   const expected =

@@ -9,7 +9,7 @@
 import { type CodecName, codecs } from '../../api/codec.js';
 import { tryOrUndefined } from '../../base/errors.js';
 import { BatchReader, op } from '../../protocol/command.js';
-import { leadingNodes } from '../../storage/directory/identity.js';
+import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { readContents } from '../../storage/node-contents.js';
 import { BackupReader, type KnownDirectory } from '../../storage/snapshot/backup-file.js';
@@ -36,7 +36,7 @@ function storedCodecOf({ layout, restoreFrom }: ResolvedOptions): CodecName | un
       return backup.description.codec;
     });
   }
-  return recordedCodec(leadingNodes(layout?.known ?? []));
+  return recordedCodec(nodesOfMainCluster(layout?.known ?? []));
 }
 
 export function recordedCodec(nodes: readonly KnownDirectory[]): CodecName | undefined {

@@ -14,7 +14,7 @@
 import { checkOptions } from '../../base/options/options.js';
 import { storeBytesDefault } from '../../state-machine/capacity.js';
 import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
-import { leadingNodes } from '../../storage/directory/identity.js';
+import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { replayedFormat, settingsFormat } from '../../storage/format.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import { clusterOptions, type ResolvedOptions } from '../options.js';
@@ -43,7 +43,7 @@ export function limitsToRecord(options: ResolvedOptions): StoredLimits | undefin
 
 /** Returns the limits with which a CLI command should open these nodes. */
 export function recordedLimits(nodes: readonly { readonly identity: Identity }[]): StoredLimits {
-  const records = leadingNodes(nodes).map(({ identity }) => identity.limits ?? {});
+  const records = nodesOfMainCluster(nodes).map(({ identity }) => identity.limits ?? {});
   const limits = Object.entries(mostCommon(records) ?? {});
   // Drop unknown names, because a later release may record more limits.
   return Object.fromEntries(limits.filter(([name]) => names.some((known) => known === name)));

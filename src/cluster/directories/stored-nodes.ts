@@ -9,7 +9,7 @@
 import { tryOrUndefined } from '../../base/errors.js';
 import { checkOption, integer } from '../../base/options/options.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
-import { hasData } from '../../storage/directory/restore.js';
+import { hasDataError } from '../../storage/directory/restore.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { fitToProcess } from '../fitting.js';
 import {
@@ -61,7 +61,7 @@ export function resolveStored(
 /** Validates the options against the initial members, and then substitutes the current nodes. */
 function withCurrentNodes(given: ClusterOptions, changed: ChangedCluster): ResolvedOptions {
   const { stored, founders: initialMembers, directories, leaving } = changed;
-  if (given.restoreFrom != null) throw hasData(homeOf(initialMembers));
+  if (given.restoreFrom != null) throw hasDataError(homeOf(initialMembers));
   const { nodes } = stored;
   const bootstrapping = { nodes: stored.founders, size: undefined, threads: undefined };
   const options = withDefaults(overlaid(given, { ...bootstrapping, dataDir: initialMembers }));

@@ -24,7 +24,7 @@ import {
   readMembersFile,
   type StoredMembership,
 } from '../../storage/directory/members-file.js';
-import { placeOf } from '../../storage/directory/real-directories.js';
+import { canonicalIdOf } from '../../storage/directory/real-directories.js';
 import { finishedFiles, stagedIdentity } from '../../storage/directory/replacement.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { type NodeContents, readContents } from '../../storage/node-contents.js';
@@ -174,7 +174,7 @@ function findingAt(fs: FileSystem, directory: string): Finding {
   const membershipRecords = (files === fs ? names : files.list(directory))
     .filter(isSignpostName)
     .map((name) => membershipRecordAt(files, join(directory, name)));
-  const place = placeOf(directory);
+  const place = canonicalIdOf(directory);
   return { directory, place, names, listError, identity, error, staged, membershipRecords };
 }
 

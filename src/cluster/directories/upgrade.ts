@@ -32,7 +32,7 @@ import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { mostUpToDate, type NodeContents, readContents } from '../../storage/node-contents.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
-import { storageFailure, withRepair } from '../../storage/storage-error.js';
+import { storageFailure, withRepairAdvice } from '../../storage/storage-error.js';
 import type { Directories } from './layout.js';
 import { type Finding, findingIn, surveyOf } from './survey.js';
 
@@ -126,7 +126,7 @@ export function* upgradeNodes(
     try {
       readable.push({ ...node, contents: readContents(fs, node.directory, node.identity) });
     } catch (error) {
-      damage ??= withRepair(error, node.directory);
+      damage ??= withRepairAdvice(error, node.directory);
     }
     yield;
   }

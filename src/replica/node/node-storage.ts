@@ -11,7 +11,7 @@ import { type ErrorRecord, isRaftError, unpackError } from '../../base/errors.js
 import { systemClock } from '../../base/time/clock.js';
 import type { MachineNames, RecordedStart } from '../../storage/descriptions.js';
 import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
-import { claimDirectory } from '../../storage/directory/identity.js';
+import { recordStartInIdentity } from '../../storage/directory/identity.js';
 import { draftNames, makeSpaceToOpen } from '../../storage/disk-space.js';
 import { FaultyFileSystem } from '../../storage/file-system/faulty.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
@@ -79,7 +79,7 @@ export function openNodeStorage(
       const stall = queue ? (ms: number) => queue.stall(ms, systemClock.setTimer) : block;
       const disk = new FaultyFileSystem(queue ?? inner, stall);
       makeSpaceToOpen(disk, options);
-      claimDirectory(disk, options.directory, machines, storage.recorded);
+      recordStartInIdentity(disk, options.directory, machines, storage.recorded);
       const opened = openFileStorage({
         ...options,
         nowMs: () => systemClock.nowMs(),

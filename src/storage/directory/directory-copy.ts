@@ -18,7 +18,7 @@ export interface DirectoryCopy extends AsyncDisposable {
   /** The path of each copied directory, keyed by node id. */
   readonly directories: Readonly<Record<string, string>>;
   /** Rewrites an error's message to name the original paths instead of the copies. */
-  aboutOriginals(error: unknown): unknown;
+  withOriginalPaths(error: unknown): unknown;
 }
 
 export interface CopyAtRest extends DirectoryCopy {
@@ -49,8 +49,8 @@ export async function copyDirectories(originals: Originals): Promise<DirectoryCo
  * `RAFT_STORAGE_LOCKED` if one is running, or if a file changed during the copy.
  */
 export async function copyAtRest(originals: Originals): Promise<CopyAtRest> {
-  const before = await stampOf(originals);
-  const isOutdated = async (): Promise<boolean> => (await stampOf(originals)) !== before;
+  const before = await fingerprintOf(originals);
+  const isOutdated = async (): Promise<boolean> => (await fingerprintOf(originals)) !== before;
   const assertAtRest = async (): Promise<void> => {
     if (await isOutdated()) throw inUse(existing(originals).join(', '));
   };
@@ -69,7 +69,7 @@ export async function copyAtRest(originals: Originals): Promise<CopyAtRest> {
  * Returns a fingerprint that changes with any write to these nodes' files. Rejects if a process has
  * locked one of the directories.
  */
-async function stampOf(originals: Originals): Promise<string> {
+async function fingerprintOf(originals: Originals): Promise<string> {
   const stamps: string[] = [];
   for (const directory of existing(originals)) {
     try {
@@ -101,7 +101,7 @@ async function copyUnder(
   let root: string | undefined;
   const dispose = async (): Promise<void> => {
     locks?.[Symbol.dispose]();
-    if (root !== undefined) await removeFolder(root);
+    if (root !== undefined) await removeDirectory(root);
   };
   const nodes: { nodeId: string; from: string; to: string }[] = [];
   try {
@@ -117,7 +117,7 @@ async function copyUnder(
   }
   return {
     directories: Object.fromEntries(nodes.map(({ nodeId, to }) => [nodeId, to])),
-    aboutOriginals: (error) => {
+    withOriginalPaths: (error) => {
       if (!(error instanceof Error)) return error;
       for (const { from, to } of nodes) error.message = error.message.replaceAll(to, () => from);
       return error;
@@ -135,6 +135,6 @@ async function copyFiles(from: string, to: string): Promise<void> {
   }
 }
 
-function removeFolder(path: string): Promise<void> {
+function removeDirectory(path: string): Promise<void> {
   return whenFree(() => rm(path, { recursive: true, force: true }));
 }

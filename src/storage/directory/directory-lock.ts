@@ -39,7 +39,7 @@ export function assertSyncAllowed(directory: string): void {
 }
 
 /** Locks a directory, creating it if it is missing. Rejects with a `RaftError`. */
-export async function takeDirectory(directory: string): Promise<DirectoryLock> {
+export async function createAndLockDirectory(directory: string): Promise<DirectoryLock> {
   try {
     const disk = new QueuedFileSystem();
     disk.makeDirectory(directory);
@@ -57,7 +57,7 @@ export async function lockDirectories(directories: readonly string[]): Promise<D
     for (const lock of locks) lock[Symbol.dispose]();
   };
   try {
-    for (const directory of directories) locks.push(await takeDirectory(directory));
+    for (const directory of directories) locks.push(await createAndLockDirectory(directory));
   } catch (error) {
     unlock();
     throw error;

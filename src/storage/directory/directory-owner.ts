@@ -35,13 +35,13 @@ export function actAsOwner(directory: string, needed: readonly (string | URL)[])
     for (const path of [identityPath(directory), ...needed]) closeSync(openSync(path, 'r'));
   } catch (cause) {
     restore();
-    throw otherOwner(directory, cause);
+    throw otherOwnerError(directory, cause);
   }
   return { [Symbol.dispose]: restore };
 }
 
 /** The error for a directory whose owner this process cannot act as. */
-export function otherOwner(directory: string, cause?: unknown): RaftError {
+export function otherOwnerError(directory: string, cause?: unknown): RaftError {
   const why = cause instanceof Error ? ` (${cause.message})` : '';
   const { uid } = statSync(identityPath(directory));
   return new RaftError(

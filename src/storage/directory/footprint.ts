@@ -17,7 +17,7 @@ import { identityPath, readIdentity, writeIdentity } from './identity.js';
 
 const nodeFile = /\.(?:wal|snapshot|snapshot-part)$/;
 
-export class Footprint {
+export class StartupFootprint {
   readonly #directories: readonly string[];
   readonly #clusterId: string;
   /** The directories that did not exist before startup, each listed before its parent. */

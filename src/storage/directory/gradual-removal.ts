@@ -19,7 +19,7 @@ const stepBytesMax = 2 ** 22;
 /** No more files are held once this many bytes are waiting, as the steps are not keeping up. */
 const heldBytesMax = 2 ** 28;
 /** The pause between two steps of `run`, which leaves the disk free for syncs of the log. */
-const restMs = 10;
+const pauseMs = 10;
 
 interface HeldFile {
   readonly descriptor: number;
@@ -31,7 +31,7 @@ export class GradualRemoval {
   #files: HeldFile[] = [];
   /** The step in progress. Its file is not in `#files` while it runs. */
   #step: Promise<void> | undefined;
-  #isHurried = false;
+  #isClosing = false;
   #freed: Promise<void> = Promise.resolve();
 
   /** Whether all held files have been freed. */
@@ -64,7 +64,7 @@ export class GradualRemoval {
     const isGone = tryOrUndefined(() => fstatSync(file.descriptor).nlink) === 0;
     const freed = isGone ? Math.min(Math.ceil(bytesWanted), stepBytesMax, file.byteLength) : 0;
     file.byteLength -= freed;
-    this.#isHurried = false;
+    this.#isClosing = false;
     this.#step = this.#shorten(file, freed > 0 && file.byteLength > 0).then(() => {
       this.#step = undefined;
     });
@@ -91,7 +91,7 @@ export class GradualRemoval {
   async close(): Promise<void> {
     const files = this.#files;
     this.#files = [];
-    this.#isHurried = true;
+    this.#isClosing = true;
     await Promise.all([this.#step, ...files.map((file) => this.#shorten(file, false))]);
   }
 
@@ -99,7 +99,7 @@ export class GradualRemoval {
     while (!this.isDone) {
       this.free(stepBytesMax);
       await this.#step;
-      if (!this.isDone) await sleep(systemClock, restMs);
+      if (!this.isDone) await sleep(systemClock, pauseMs);
     }
   }
 
@@ -111,7 +111,7 @@ export class GradualRemoval {
     const { descriptor, byteLength } = file;
     const isShorter =
       hasRest && (await new Promise((done) => ftruncate(descriptor, byteLength, done))) === null;
-    if (isShorter && !this.#isHurried) this.#files.unshift(file);
+    if (isShorter && !this.#isClosing) this.#files.unshift(file);
     else await closeInBackground(descriptor);
   }
 }

@@ -25,9 +25,9 @@ import {
   settingsFormat,
   writtenVersions,
 } from '../format.js';
-import { attempt, diverged } from '../storage-error.js';
-import { corrupt } from '../wal/wal-segment.js';
-import { checksumOf, readMembers, writeChecked } from './checked-json.js';
+import { attempt, divergedError } from '../storage-error.js';
+import { corruptionError } from '../wal/wal-segment.js';
+import { checksumOf, readJsonObject, writeChecked } from './checked-json.js';
 
 /**
  * The 32-bit id stamped on a node's log and snapshot files, to tell them from those of other nodes.
@@ -58,14 +58,16 @@ export function readIdentity(fs: FileSystem, directory: string): Identity | unde
 function readAsWritten(fs: FileSystem, directory: string): Identity | undefined {
   const path = identityPath(directory);
   if (!fs.exists(path)) return undefined;
-  const members = attempt('reading its identity', directory, () => readMembers(fs, path, bytesMax));
+  const members = attempt('reading its identity', directory, () =>
+    readJsonObject(fs, path, bytesMax),
+  );
   const { checksum, ...identity } = members;
   const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
   const { format } = identity;
   if (writtenVersions.some((one) => one === format && one >= settingsFormat && isSoundAs(one))) {
     const { divergedAt, nodeId } = identity as unknown as Identity;
     // Throwing here ensures that no startup, export or repair uses the state of a diverged node.
-    if (divergedAt !== undefined) throw diverged(nodeId, divergedAt);
+    if (divergedAt !== undefined) throw divergedError(nodeId, divergedAt);
     return identity as unknown as Identity;
   }
   if (format === 3 && isSoundAs(format)) return format3IdentityOf(identity as unknown as Identity);
@@ -76,7 +78,7 @@ function readAsWritten(fs: FileSystem, directory: string): Identity | undefined 
   if (typeof format === 'number' && !isDamage(format)) rejectNewerFormat(path, format);
   const old = format === 1 ? oldIdentityOf(members, checksumOf) : undefined;
   if (old !== undefined) return old;
-  throw corrupt(path, 0, 'the file does not say whose directory this is');
+  throw corruptionError(path, 0, 'the file does not say whose directory this is');
 }
 
 /** Atomically replaces the identity, in the current format. The file is durable on return. */
@@ -97,7 +99,7 @@ export function writeIdentity(fs: FileSystem, directory: string, identity: Ident
  * `RAFT_STORAGE_CORRUPT` if the identity is damaged, and `RAFT_STORAGE_FAILED` if it cannot be
  * written.
  */
-export function claimDirectory(
+export function recordStartInIdentity(
   fs: FileSystem,
   directory: string,
   machines: MachineNames,
@@ -150,7 +152,9 @@ export function isBootstrapped({ state }: Identity): boolean {
  * cluster that has the most. Nodes that missed an upgrade cannot outvote upgraded ones, and nodes
  * of a superseded cluster cannot outvote the cluster that was recovered from it.
  */
-export function leadingNodes<T extends { readonly identity: Identity }>(nodes: readonly T[]): T[] {
+export function nodesOfMainCluster<T extends { readonly identity: Identity }>(
+  nodes: readonly T[],
+): T[] {
   const formerIds = nodes.map(({ identity }) => identity.formerClusterId);
   const superseded = nodes.flatMap(({ identity }) => identity.supersedes ?? []);
   const ids = nodes

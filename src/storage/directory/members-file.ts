@@ -11,8 +11,8 @@ import type { Configuration, NodeId } from '../../raft/index.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { mayBeFlipped, rejectNewerFormat } from '../format.js';
 import { attempt } from '../storage-error.js';
-import { corrupt } from '../wal/wal-segment.js';
-import { checksumOf, readMembers, writeChecked } from './checked-json.js';
+import { corruptionError } from '../wal/wal-segment.js';
+import { checksumOf, readJsonObject, writeChecked } from './checked-json.js';
 
 /**
  * The contents of `members.json`. The fields from `founders` onward are documented in
@@ -65,13 +65,13 @@ export function membersFilePath(directory: string): string {
  */
 export function readMembersFile(fs: FileSystem, path: string): StoredMembership | undefined {
   if (!fs.exists(path)) return undefined;
-  const read = (): Record<string, unknown> => readMembers(fs, path, bytesMax);
+  const read = (): Record<string, unknown> => readJsonObject(fs, path, bytesMax);
   const { checksum, format, ...record } = attempt('reading its members', path, read);
   const isSound = checksum === checksumOf({ format: membersFileFormat, ...record });
   if (isSound && format === membersFileFormat) return record as unknown as StoredMembership;
   if (typeof format === 'number' && !(isSound && mayBeFlipped(format)))
     rejectNewerFormat(path, format);
-  throw corrupt(path, 0, 'the file does not say which nodes the cluster has');
+  throw corruptionError(path, 0, 'the file does not say which nodes the cluster has');
 }
 
 /** Atomically replaces the file. The file is durable on return. */

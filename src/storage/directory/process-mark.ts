@@ -59,7 +59,7 @@ export type Verdict = 'alive' | 'dead' | 'unknown';
  * the host name ties a pid to this machine, so the caller must know that the mark did not come from
  * another machine.
  */
-export function lookUp(system: System, mark: ProcessIdentity): Verdict {
+export function lookUpProcess(system: System, mark: ProcessIdentity): Verdict {
   const now = system.markOf(mark.pid);
   const isHere = mark.boot === now.boot && (mark.boot !== undefined || mark.host === now.host);
   // On another machine or in another container, the same pid belongs to a different process.
@@ -74,17 +74,17 @@ export function lookUp(system: System, mark: ProcessIdentity): Verdict {
  * boot id with the same host name is taken to mean a reboot. That is only a guess, so this function
  * is never used to decide who owns a directory.
  */
-export function mayLive(text: string): boolean {
+export function mayBeAlive(text: string): boolean {
   const [mark, own] = [readMark(text), nodeSystem.markOf()];
   if (mark.boot !== own.boot && mark.boot && own.boot) return mark.host !== own.host;
-  return lookUp(nodeSystem, mark) !== 'dead';
+  return lookUpProcess(nodeSystem, mark) !== 'dead';
 }
 
 /** Removes the unfinished files (`NAME.part`) left behind by processes that were killed. */
 export function removeLeftovers(directory: string): void {
   for (const { name } of nodeSystem.files.list(directory)) {
     const { what = '', mark = '' } = readMarkedName(name) ?? {};
-    if (!what.endsWith('.part') || mayLive(mark)) continue;
+    if (!what.endsWith('.part') || mayBeAlive(mark)) continue;
     // In a sticky directory such as /tmp, another user's file cannot be removed.
     tryOrUndefined(() => nodeSystem.files.remove(join(directory, name)));
   }

@@ -9,16 +9,16 @@ import { nodeFiles } from '../../base/system/node-files.js';
 
 /** Whether two paths lead to the same directory, for example through a symbolic link or a mount. */
 export function isSameDirectory(one: string, other: string): boolean {
-  return one === other || placeOf(one) === placeOf(other);
+  return one === other || canonicalIdOf(one) === canonicalIdOf(other);
 }
 
 /** An identifier that is the same for all paths to one directory. */
-export function placeOf(path: string): string {
+export function canonicalIdOf(path: string): string {
   return tryOrUndefined(() => nodeFiles.idOf(path)) ?? path;
 }
 
 /** Whether something other than a directory exists at this path. */
-export function isOtherFile(path: string): boolean {
+export function isNonDirectory(path: string): boolean {
   return statsOf(path)?.isDirectory() === false;
 }
 

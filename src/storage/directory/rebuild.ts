@@ -22,7 +22,7 @@ import type { Identity } from '../descriptions.js';
 import type { FileStorageOptions } from '../file-storage-options.js';
 import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
 import { mostUpToDate, type NodeContents, readContents, writeContents } from '../node-contents.js';
-import { attempt, withRepair } from '../storage-error.js';
+import { attempt, withRepairAdvice } from '../storage-error.js';
 import { lockDirectories } from './directory-lock.js';
 import { directoryIdOf, isBootstrapped, readIdentity, writeIdentity } from './identity.js';
 import { membersFilePath, readMembersFile, type StoredMembership } from './members-file.js';
@@ -39,7 +39,7 @@ export interface Rebuilt {
   readonly setAside: string | undefined;
 }
 
-interface Other {
+interface OtherNode {
   readonly directory: string;
   readonly identity: Identity;
 }
@@ -79,7 +79,7 @@ export function rebuildFrom(
 /** Which node is missing, and the identities of the others. */
 interface Plan {
   readonly nodeId: string;
-  readonly others: readonly Other[];
+  readonly others: readonly OtherNode[];
 }
 
 function planRebuild(fs: FileSystem, directory: string, paths: readonly string[]): Plan {
@@ -87,9 +87,9 @@ function planRebuild(fs: FileSystem, directory: string, paths: readonly string[]
   const others = paths.map((path) => ({ directory: path, identity: identityOf(fs, path) }));
   const membershipRecord = newestMembershipRecord(fs, others);
   const nodeId = missingNode(others, directory, membershipRecord);
-  if (membershipRecord !== undefined) assertWitnessed(membershipRecord, nodeId);
+  if (membershipRecord !== undefined) assertHasOtherVoter(membershipRecord, nodeId);
   fs.makeDirectory(directory);
-  assertNobodyElses(fs, directory, others[0]?.identity, nodeId);
+  assertNotAnotherNode(fs, directory, others[0]?.identity, nodeId);
   return { nodeId, others };
 }
 
@@ -118,11 +118,11 @@ function rebuild(
   return { nodeId, source: source.directory, currentTerm, lastIndex, setAside };
 }
 
-function contentsOf(fs: FileSystem, { directory, identity }: Other): NodeContents {
+function contentsOf(fs: FileSystem, { directory, identity }: OtherNode): NodeContents {
   try {
     return readContents(finishedFiles(fs, directory, identity), directory, identity);
   } catch (error) {
-    throw withRepair(error, directory);
+    throw withRepairAdvice(error, directory);
   }
 }
 
@@ -138,7 +138,7 @@ function identityOf(fs: FileSystem, directory: string): Identity {
 
 function newestMembershipRecord(
   fs: FileSystem,
-  others: readonly Other[],
+  others: readonly OtherNode[],
 ): StoredMembership | undefined {
   const records = others.flatMap(({ directory, identity }) => {
     return (
@@ -152,7 +152,7 @@ function newestMembershipRecord(
  * Throws if the node may have been the only voter, because it could then have committed entries
  * that no other node has.
  */
-function assertWitnessed({ configuration, isSettled }: StoredMembership, nodeId: string): void {
+function assertHasOtherVoter({ configuration, isSettled }: StoredMembership, nodeId: string): void {
   if (isSettled && configuration.voters.some((id) => id !== nodeId)) return;
   const found = isSettled
     ? 'has only learners'
@@ -165,7 +165,7 @@ function assertWitnessed({ configuration, isSettled }: StoredMembership, nodeId:
 
 /** Returns the id of the one missing node. Throws unless every other node appears exactly once. */
 function missingNode(
-  others: readonly Other[],
+  others: readonly OtherNode[],
   directory: string,
   membershipRecord?: StoredMembership,
 ): string {
@@ -197,7 +197,7 @@ function missingNode(
 /**
  * Throws if `directory` belongs to a different node, as when the arguments are in the wrong order.
  */
-function assertNobodyElses(
+function assertNotAnotherNode(
   fs: FileSystem,
   directory: string,
   other: Identity | undefined,

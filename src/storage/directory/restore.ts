@@ -56,13 +56,13 @@ export function* restoreDirectories(
     rejectNewerFiles(fs, paths);
     for (const directory of paths) assertNew(fs, directory);
     for (const directory of paths) fs.makeDirectory(directory);
-    yield* found(backup, { clusterId, directories }, { ...options, fileSystem: fs });
+    yield* bootstrap(backup, { clusterId, directories }, { ...options, fileSystem: fs });
   } catch (error) {
     throw storageFailure(error, 'restoring a backup', paths.join(', '));
   }
 }
 
-function* found(
+function* bootstrap(
   backup: RestoredState,
   { clusterId, directories }: NewCluster,
   options: Partial<FileStorageOptions> & { readonly fileSystem: FileSystem },
@@ -144,13 +144,13 @@ export function* fillStorages(
  * count.
  */
 export function assertNew(fs: FileSystem, directory: string): void {
-  if (fs.exists(membersFilePath(directory))) throw hasData(directory);
+  if (fs.exists(membersFilePath(directory))) throw hasDataError(directory);
   if (filesIn(fs, directory).length === 0) return;
   if (readIdentity(fs, directory)?.state === 'restoring') return;
-  throw hasData(directory);
+  throw hasDataError(directory);
 }
 
-export function hasData(directory: string): RaftError {
+export function hasDataError(directory: string): RaftError {
   return new RaftError(
     'RAFT_INVALID_OPTION',
     `${directory} has data; expected a new directory: a backup is restored into a new cluster. ` +

@@ -50,11 +50,11 @@ export class FaultyFileSystem implements FileSystem {
    * True until faults are first set. This enables a fast path, because every write of a node passes
    * through here and most disks never get a fault.
    */
-  #isSound = true;
+  #isFaultFree = true;
   #isFull = false;
   #freeBytes = Number.POSITIVE_INFINITY;
   #silent = 0;
-  #spoiled = 0;
+  #corruptedWrites = 0;
   /**
    * The length of each file opened here as of all calls so far, or 0 if it was removed. A queued
    * inner file system may still show an earlier state.
@@ -70,7 +70,7 @@ export class FaultyFileSystem implements FileSystem {
   /** Sets how the disk fails from now on; `{}` repairs it. */
   set faults(faults: DiskFaults) {
     this.#faults = faults;
-    this.#isSound = false;
+    this.#isFaultFree = false;
     this.#prng = new Prng(faults.seed ?? 0);
     this.#isFull = false;
     this.#freeBytes = faults.freeBytes ?? Number.POSITIVE_INFINITY;
@@ -78,8 +78,8 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   /** The number of writes that have been silently corrupted so far. */
-  get spoiled(): number {
-    return this.#spoiled;
+  get corruptedWrites(): number {
+    return this.#corruptedWrites;
   }
 
   open(path: string, mode: 'existing' | 'create'): OpenFile {
@@ -164,7 +164,7 @@ export class FaultyFileSystem implements FileSystem {
         return file.read(target, at);
       },
       write: (bytes, at) => {
-        if (this.#isSound) file.write(bytes, at);
+        if (this.#isFaultFree) file.write(bytes, at);
         else this.#write(file, bytes, at);
         const length = this.#lengths.get(file.path) ?? 0;
         this.#lengths.set(file.path, Math.max(length, at + bytes.byteLength));
@@ -199,19 +199,19 @@ export class FaultyFileSystem implements FileSystem {
     if (isSpared) {
       file.write(bytes, at);
     } else if (bytes.byteLength > 0 && this.#prng.chance(flipChance)) {
-      this.#spoil();
+      this.#countCorruption();
       file.write(this.#flipped(bytes), at);
     } else if (this.#prng.chance(misdirectChance)) {
-      this.#spoil();
+      this.#countCorruption();
       file.write(bytes, this.#elsewhere(file, bytes, at));
     } else {
       file.write(bytes, at);
     }
   }
 
-  #spoil(): void {
+  #countCorruption(): void {
     this.#silent += 1;
-    this.#spoiled += 1;
+    this.#corruptedWrites += 1;
   }
 
   #flipped(bytes: Uint8Array): Uint8Array {
@@ -228,13 +228,13 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   #mayStall(): void {
-    if (this.#isSound) return;
+    if (this.#isFaultFree) return;
     const { stallChance = 0, stallMs = 0 } = this.#faults;
     if (this.#prng.chance(stallChance)) this.#stall(stallMs);
   }
 
   #mayFail(call: string, path: string): void {
-    if (this.#isSound) return;
+    if (this.#isFaultFree) return;
     const { errorChance = 0 } = this.#faults;
     if (this.#prng.chance(errorChance)) throw failure('EIO', 'input/output error', call, path);
   }

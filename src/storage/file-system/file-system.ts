@@ -24,7 +24,7 @@ import {
   whenFreeSync,
 } from '../../base/system/held-files.js';
 import { codeOf } from '../../base/system/system.js';
-import { removed } from '../storage-error.js';
+import { fileRemovedError } from '../storage-error.js';
 
 /** A file that is open for reading and writing, until it is disposed. */
 export interface OpenFile extends Disposable {
@@ -54,7 +54,7 @@ export interface OpenFile extends Disposable {
 }
 
 /** Returns the result of `use`. Disposes `open` only if `use` throws. */
-export function holding<T extends Disposable, R>(open: T, use: (open: T) => R): R {
+export function disposeOnError<T extends Disposable, R>(open: T, use: (open: T) => R): R {
   try {
     return use(open);
   } catch (error) {
@@ -186,7 +186,7 @@ function removeFile(path: string): void {
  */
 export const readOnlyFileSystem: FileSystem = {
   ...nodeFileSystem,
-  open: (path) => new WatchedFile(path, O_RDONLY),
+  open: (path) => new ConcurrentlyWrittenFile(path, O_RDONLY),
   rename: (from) => rejectChange(from),
   remove: (path) => rejectChange(path),
   makeDirectory: (path) => rejectChange(path),
@@ -323,8 +323,8 @@ class NodeFile implements OpenFile {
     // While this file is open, no other file can reuse its inode number.
     const named = fs.statSync(this.path, { bigint: true, throwIfNoEntry: false });
     const isOnOtherDisk = platform.statReportsDevice && named?.dev !== this.#stats.dev;
-    if (named?.ino !== this.#stats.ino || isOnOtherDisk) throw removed(this.path);
-    for (const path of others) if (!fs.existsSync(path)) throw removed(path);
+    if (named?.ino !== this.#stats.ino || isOnOtherDisk) throw fileRemovedError(this.path);
+    for (const path of others) if (!fs.existsSync(path)) throw fileRemovedError(path);
   }
 
   [Symbol.dispose](): void {
@@ -342,7 +342,7 @@ const pageBytes = 4_096;
  * any byte that is seen, everything written before it is seen as well. The result is a state that a
  * crash at some moment could have left.
  */
-class WatchedFile extends NodeFile {
+class ConcurrentlyWrittenFile extends NodeFile {
   override read(target: Uint8Array, at: number): number {
     let end = Math.min(target.byteLength, Math.max(0, this.size() - at));
     const byteLength = end;

@@ -34,7 +34,7 @@ interface Step {
   /** Called instead of `run` if an error causes the step to be dropped. */
   readonly giveUp?: WhenDone;
   /** Whether the step runs even after an error, for example to close a file. */
-  readonly isCertain?: boolean;
+  readonly runsAfterError?: boolean;
 }
 
 /** Preloads a directory's files into the operating system's page cache, using the thread pool. */
@@ -100,7 +100,7 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   /** The current path of the file that will have `path` once the queue has drained. */
-  presentPath(path: string): string {
+  currentPath(path: string): string {
     return this.#renamed.get(path)?.find((earlier) => this.inner.exists(earlier)) ?? path;
   }
 
@@ -161,13 +161,13 @@ export class QueuedFileSystem implements FileSystem {
   /** Drops the queued operations, as a crash would. */
   drop(reason: Error = new Error('the node that used this disk was killed')): void {
     this.#failure ??= reason;
-    this.#queue = this.#queue.filter(({ isCertain }) => isCertain);
+    this.#queue = this.#queue.filter(({ runsAfterError }) => runsAfterError);
     this.#endStall?.();
   }
 
   /** Runs an action after all earlier operations, even if they failed. */
   finally(action: () => void): void {
-    this.#add({ run: action, isCertain: true });
+    this.#add({ run: action, runsAfterError: true });
   }
 
   /** Resolves when all earlier operations have finished or been dropped. */
@@ -199,7 +199,7 @@ export class QueuedFileSystem implements FileSystem {
         isDone = true;
         this.#isBusy = false;
         if (error !== undefined) this.#fail(error);
-        this.#goOn();
+        this.#drain();
       });
       // The callback can run synchronously, as when the Node.js permission model rejects a sync.
       if (!isDone) this.#isBusy = true;
@@ -252,7 +252,7 @@ export class QueuedFileSystem implements FileSystem {
       .then(() => {
         onEnd();
         this.#isBusy = false;
-        this.#goOn();
+        this.#drain();
       });
   }
 
@@ -261,7 +261,7 @@ export class QueuedFileSystem implements FileSystem {
     else this.#queue.push(step);
   }
 
-  #goOn(): void {
+  #drain(): void {
     while (!this.#isBusy && this.#queue.length > 0) {
       try {
         this.#queue.shift()?.run();
@@ -274,7 +274,7 @@ export class QueuedFileSystem implements FileSystem {
   #fail(error: unknown): void {
     this.#failure ??= error;
     const left = this.#queue;
-    this.#queue = left.filter(({ isCertain }) => isCertain);
+    this.#queue = left.filter(({ runsAfterError }) => runsAfterError);
     for (const { giveUp } of left) giveUp?.(error);
   }
 }
@@ -312,7 +312,7 @@ class QueuedFile implements OpenFile {
   #reading(read: (file: OpenFile) => number): number {
     if (this.#file !== undefined) return read(this.#file);
     const { inner } = this.#disk;
-    const path = this.#disk.presentPath(this.path);
+    const path = this.#disk.currentPath(this.path);
     if (this.#isNew || !inner.exists(path)) return 0;
     using file = inner.open(path, 'existing');
     return read(file);

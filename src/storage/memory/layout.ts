@@ -79,7 +79,7 @@ export const nodeIdLengthMax = 64;
 export const rowCells = 4;
 
 /** The location of a double-buffered record in the `control` buffer. */
-export interface SwitchedLocation {
+export interface RecordLocation {
   /** The position of the sequence word that selects the current slot, in 32-bit words. */
   readonly word: number;
   /** The position of slot 0, in 8-byte cells. Slot 1 follows it. */
@@ -92,10 +92,10 @@ export interface SwitchedLocation {
  * The hard state: term, length of the vote, and the vote. The first 8 cells hold the sequence
  * words.
  */
-export const hardStateLocation: SwitchedLocation = { word: 0, at: 8, length: 2 + nodeIdLengthMax };
+export const hardStateLocation: RecordLocation = { word: 0, at: 8, length: 2 + nodeIdLengthMax };
 
 /** The log bounds, with one cell for each field of `Bounds`. */
-export const boundsLocation: SwitchedLocation = {
+export const boundsLocation: RecordLocation = {
   word: 1,
   at: 8 + 2 * hardStateLocation.length,
   length: 8,

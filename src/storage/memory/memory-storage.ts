@@ -7,7 +7,7 @@
  * are the log's index range together with the location of the newest snapshot:
  *
  * 1. Values that must change together (the term with the vote, and all of the bounds) are kept in a
- *    `SwitchedRecord`, where one atomic store makes the new values valid.
+ *    `DoubleBufferedRecord`, where one atomic store makes the new values valid.
  * 2. Index rows, payloads and snapshots are written only to memory outside the current bounds.
  * 3. Growing therefore publishes last, and shrinking publishes first. `append` writes payloads and
  *    rows before the new bounds, and trimmed or conflicting entries leave the bounds before their
@@ -36,9 +36,9 @@ import {
   assertFollows,
   assertSane,
   type Bounds,
-  boundsForm,
-  hardStateForm,
-  SwitchedRecord,
+  boundsCodec,
+  DoubleBufferedRecord,
+  hardStateCodec,
 } from './record.js';
 import { type KeptTail, Segments } from './segments.js';
 import { SharedMemory, SlotSink } from './shared-memory.js';
@@ -59,8 +59,8 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   readonly log: StoredLog = this;
   readonly snapshots: StoredSnapshots = this;
   readonly #memory: SharedMemory;
-  readonly #hardState: SwitchedRecord<HardState>;
-  readonly #bounds: SwitchedRecord<Bounds>;
+  readonly #hardState: DoubleBufferedRecord<HardState>;
+  readonly #bounds: DoubleBufferedRecord<Bounds>;
   readonly #index: IndexTable;
   readonly #segments: Segments;
   readonly #cursor: { bytes: Buffer; start: number; end: number };
@@ -74,8 +74,8 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   constructor(memory: SharedMemory) {
     const { log, segmentBytes } = memory.buffers;
     this.#memory = memory;
-    this.#hardState = new SwitchedRecord(memory, hardStateForm);
-    this.#bounds = new SwitchedRecord(memory, boundsForm);
+    this.#hardState = new DoubleBufferedRecord(memory, hardStateCodec);
+    this.#bounds = new DoubleBufferedRecord(memory, boundsCodec);
     assertSane(this.#bounds.current, memory.buffers.entriesMax);
     this.#index = new IndexTable(memory);
     this.#segments = new Segments({ logBytes: log.maxByteLength, segmentBytes });

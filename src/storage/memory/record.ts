@@ -19,41 +19,41 @@ import {
   boundsLocation,
   hardStateLocation,
   nodeIdLengthMax,
+  type RecordLocation,
   type SnapshotSlot,
-  type SwitchedLocation,
 } from './layout.js';
 import type { SharedMemory } from './shared-memory.js';
 
 /** Where a record is stored, and how it is converted to and from float64 cells. */
-interface Form<T> {
-  readonly location: SwitchedLocation;
+interface RecordCodec<T> {
+  readonly location: RecordLocation;
   encode(record: T): readonly number[];
   /** Must also handle untouched memory, which is all zeros. */
   decode(cells: readonly number[]): T;
 }
 
 /** A double-buffered record: two slots, the sequence word that selects one, and a local copy. */
-export class SwitchedRecord<T> {
+export class DoubleBufferedRecord<T> {
   readonly #memory: SharedMemory;
-  readonly #form: Form<T>;
+  readonly #codec: RecordCodec<T>;
   /** A thread-local copy of the current value. Only `save` may change it. */
   current: T;
 
-  constructor(memory: SharedMemory, form: Form<T>) {
+  constructor(memory: SharedMemory, codec: RecordCodec<T>) {
     this.#memory = memory;
-    this.#form = form;
-    const at = this.#slotAt(memory.published(form.location.word));
-    const cells = memory.cells.subarray(at, at + form.location.length);
-    this.current = form.decode(Array.from(cells, asInteger));
+    this.#codec = codec;
+    const at = this.#slotAt(memory.published(codec.location.word));
+    const cells = memory.cells.subarray(at, at + codec.location.length);
+    this.current = codec.decode(Array.from(cells, asInteger));
   }
 
   /** Atomically replaces the record. */
   save(next: T): void {
-    const { word } = this.#form.location;
+    const { word } = this.#codec.location;
     // The word wraps at 32 bits. Only its parity matters, and that keeps alternating.
     const sequence = (this.#memory.published(word) + 1) | 0;
     let at = this.#slotAt(sequence);
-    for (const value of this.#form.encode(next)) {
+    for (const value of this.#codec.encode(next)) {
       this.#memory.write(this.#memory.cells, at++, value);
     }
     this.#memory.publish(word, sequence);
@@ -61,7 +61,7 @@ export class SwitchedRecord<T> {
   }
 
   #slotAt(sequence: number): number {
-    const { at, length } = this.#form.location;
+    const { at, length } = this.#codec.location;
     return at + (sequence & 1) * length;
   }
 }
@@ -69,7 +69,7 @@ export class SwitchedRecord<T> {
 /**
  * Encodes the term, the length of `votedFor` (0 if none), and then one UTF-16 code unit per cell.
  */
-export const hardStateForm: Form<HardState> = {
+export const hardStateCodec: RecordCodec<HardState> = {
   location: hardStateLocation,
   encode: ({ currentTerm, votedFor = '' }) => {
     const units = Array.from({ length: votedFor.length }, (_, at) => votedFor.charCodeAt(at));
@@ -123,7 +123,7 @@ export interface Bounds {
   readonly isPartial: boolean;
 }
 
-export const boundsForm: Form<Bounds> = {
+export const boundsCodec: RecordCodec<Bounds> = {
   location: boundsLocation,
   encode: (bounds) => [
     bounds.firstIndex,

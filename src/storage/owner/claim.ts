@@ -23,7 +23,7 @@ import { readFormat1Lock } from '../../legacy/format-1-lock.js';
 import { readMark, readMarkedName, textOfMark } from '../directory/process-mark.js';
 
 /** A directory and its disk, as one process sees them. */
-export interface Place {
+export interface ClaimSite {
   readonly system: System;
   readonly directory: string;
   readonly disk: Disk;
@@ -56,7 +56,7 @@ export interface Claim {
 const socketNameMax = 75;
 const stray = /^(?:owner~[0-9a-f]{16}(?:\.\w+)?|holder\.part~.*)$/;
 
-export function placeOf(system: System, directory: string): Place {
+export function claimSiteOf(system: System, directory: string): ClaimSite {
   const disk = system.diskOf(directory);
   const scopeId = disk.scope === undefined ? undefined : hashOf(disk.scope).slice(0, 6);
   // On other file systems, a directory's inode number may change while it is in use.
@@ -70,7 +70,7 @@ export function placeOf(system: System, directory: string): Place {
  * created.
  */
 export function newClaim(
-  { system, disk, placeId }: Place,
+  { system, disk, placeId }: ClaimSite,
   { hasSocket }: { readonly hasSocket: boolean },
 ): Claim {
   const id = (placeId ?? system.randomHex(5)) + system.randomHex(3);
@@ -80,7 +80,7 @@ export function newClaim(
 }
 
 /** Lists all claims in a directory, including those of dead processes. */
-export function claimsIn({ system, directory }: Pick<Place, 'system' | 'directory'>): Claim[] {
+export function claimsIn({ system, directory }: Pick<ClaimSite, 'system' | 'directory'>): Claim[] {
   const entries = system.files.list(directory);
   const claims = entries.flatMap((entry) => readClaim(entry) ?? []);
   const paired = new Set(claims.map(({ kind, socket }) => kind === 'file' && socket));
@@ -100,7 +100,7 @@ export function claimsIn({ system, directory }: Pick<Place, 'system' | 'director
  * Removes a claim, starting with the file. A file without its socket would look like a live claim
  * whose socket was deleted by a temporary-file cleaner.
  */
-export function removeClaim({ system, directory }: Place, { name, socket }: Claim): void {
+export function removeClaim({ system, directory }: ClaimSite, { name, socket }: Claim): void {
   system.files.remove(join(directory, name));
   if (socket !== undefined) system.files.remove(join(directory, socket));
 }
@@ -109,7 +109,7 @@ export function removeClaim({ system, directory }: Place, { name, socket }: Clai
  * Lists the sockets and temporary files that are not claims on their own. A process leaves them
  * behind if it is killed before it creates its claim file.
  */
-export function straysIn({ system, directory }: Place): string[] {
+export function straysIn({ system, directory }: ClaimSite): string[] {
   const names = system.files.list(directory).map(({ name }) => name);
   return names.filter((name) => stray.test(name));
 }

@@ -15,7 +15,7 @@ import {
   nodeFileSystem,
   type OpenFile,
 } from '../file-system/file-system.js';
-import { removed } from '../storage-error.js';
+import { fileRemovedError } from '../storage-error.js';
 
 export class Fence {
   /** The wrapped file system, which checks that the claim file exists before each modification. */
@@ -44,7 +44,7 @@ export class Fence {
    * exists, the new owner will see the write.
    */
   get loss(): Error | undefined {
-    return this.#inner.exists(this.#claimFile) ? undefined : removed(this.#claimFile);
+    return this.#inner.exists(this.#claimFile) ? undefined : fileRemovedError(this.#claimFile);
   }
 
   #assertOwned(): void {

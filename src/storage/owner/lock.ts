@@ -13,8 +13,15 @@ import { platform } from '../../base/runtime/platform.js';
 import { nodeSystem } from '../../base/system/node-system.js';
 import type { System } from '../../base/system/system.js';
 import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
-import { type Claim, claimsIn, type Place, placeOf, removeClaim, straysIn } from './claim.js';
-import { type OwnClaim, showClaim } from './own-claim.js';
+import {
+  type Claim,
+  type ClaimSite,
+  claimSiteOf,
+  claimsIn,
+  removeClaim,
+  straysIn,
+} from './claim.js';
+import { type OwnClaim, publishClaim } from './own-claim.js';
 import { evaluateClaim, probeSocket } from './verdict.js';
 
 export interface DirectoryLock extends Disposable {
@@ -52,12 +59,12 @@ export async function lockDirectory(
   directory: string,
   system: System = nodeSystem,
 ): Promise<DirectoryLock> {
-  const place = placeOf(system, directory);
+  const place = claimSiteOf(system, directory);
   for (let tries = 0; tries < triesMax; tries += 1) {
     const [holder] = await rivalsIn(place);
-    if (holder !== undefined) throw lockedBy(place, holder);
+    if (holder !== undefined) throw lockedError(place, holder);
     await removeStrays(place);
-    const own = await showClaim(place);
+    const own = await publishClaim(place);
     if (own === undefined) continue;
     try {
       // Read the format 1 lock first. If another process then takes the next lock number, `hold`
@@ -81,10 +88,10 @@ export async function whyLocked(
   system: System = nodeSystem,
 ): Promise<RaftError | undefined> {
   if (!system.files.exists(directory)) return undefined;
-  const place = placeOf(system, directory);
+  const place = claimSiteOf(system, directory);
   for (const claim of claimsIn(place)) {
     const verdict = await evaluateClaim(place, claim);
-    if (verdict !== 'dead') return lockedBy(place, { claim, verdict });
+    if (verdict !== 'dead') return lockedError(place, { claim, verdict });
   }
   return undefined;
 }
@@ -93,7 +100,7 @@ export async function whyLocked(
  * Lists the claims of other processes, starting with those known to be alive. Removes the claims of
  * dead processes along the way.
  */
-export async function rivalsIn(place: Place, own?: Claim): Promise<Rival[]> {
+export async function rivalsIn(place: ClaimSite, own?: Claim): Promise<Rival[]> {
   const rivals: Rival[] = [];
   for (const claim of claimsIn(place)) {
     if (claim.name === own?.name) continue;
@@ -111,11 +118,11 @@ export async function rivalsIn(place: Place, own?: Claim): Promise<Rival[]> {
  * so it never prevents another process from locking the directory.
  */
 export async function removeDeadClaims(directory: string): Promise<void> {
-  const place = placeOf(nodeSystem, directory);
+  const place = claimSiteOf(nodeSystem, directory);
   if ((await rivalsIn(place)).length === 0) await removeStrays(place);
 }
 
-async function removeStrays(place: Place): Promise<void> {
+async function removeStrays(place: ClaimSite): Promise<void> {
   const { disk, scopeId } = place;
   for (const name of straysIn(place)) {
     const isInScope = name.startsWith('owner') ? name.startsWith(`owner~${scopeId}`) : disk.isUsual;
@@ -127,7 +134,7 @@ async function removeStrays(place: Place): Promise<void> {
  * Removes a dead socket unless it has a claim file. Its process may have added the file just before
  * it exited, and the socket is then needed to prove that the claim is dead.
  */
-function removeLoneSocket(place: Place, name: string): void {
+function removeLoneSocket(place: ClaimSite, name: string): void {
   const hasFile = claimsIn(place).some(({ kind, socket }) => kind === 'file' && socket === name);
   if (!hasFile) place.system.files.remove(join(place.directory, name));
 }
@@ -137,7 +144,7 @@ function removeLoneSocket(place: Place, name: string): void {
  * directory has one. Returns `undefined` if the claim was revoked or another process got there
  * first.
  */
-function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock | undefined {
+function hold(place: ClaimSite, own: OwnClaim, earlier?: Format1Lock): DirectoryLock | undefined {
   const { system, directory, disk } = place;
   const { files } = system;
   const { name, socket, mark } = own.claim;
@@ -176,14 +183,17 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
   };
   const state: DirectoryLock['state'] = () => {
     if (!files.exists(file)) return 'gone';
-    const isCopy = placeOf(system, directory).placeId !== place.placeId || own.hasOtherSocket();
+    const isCopy = claimSiteOf(system, directory).placeId !== place.placeId || own.hasOtherSocket();
     return wasMissed || isCopy ? 'void' : 'intact';
   };
   return { file, onLost, check, state, [Symbol.dispose]: unlock };
 }
 
 /** Builds the `RAFT_STORAGE_LOCKED` error that names the process holding the directory. */
-export function lockedBy({ system, directory }: Place, { claim, verdict }: Rival): RaftError {
+export function lockedError(
+  { system, directory }: ClaimSite,
+  { claim, verdict }: Rival,
+): RaftError {
   const { pid, host, pidSpace, boot } = claim.mark;
   const own = system.markOf();
   const isOwn = pid === own.pid && pidSpace === own.pidSpace && boot === own.boot;

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
 import { listenPersistently } from '../../base/system/lasting-listener.js';
 import { codeOf } from '../../base/system/system.js';
-import { type Claim, claimsIn, newClaim, type Place, removeClaim } from './claim.js';
-import { isShortage } from './verdict.js';
+import { type Claim, type ClaimSite, claimsIn, newClaim, removeClaim } from './claim.js';
+import { isResourceShortage } from './verdict.js';
 
 export interface OwnClaim extends Disposable {
   readonly claim: Claim;
@@ -26,7 +26,7 @@ export interface OwnClaim extends Disposable {
  * before the file, so a file without a socket never belongs to a process that is still setting up.
  * Returns `undefined` if the caller should retry.
  */
-export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
+export async function publishClaim(place: ClaimSite): Promise<OwnClaim | undefined> {
   const { system, directory } = place;
   let claim = newClaim(place, { hasSocket: true });
   const held: Disposable[] = [];
@@ -41,7 +41,7 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
     if (codeOf(error) === 'ENOENT') return undefined;
     // Fall back to a claim without a socket, unless the error is temporary or this is Windows,
     // where a claim without its named pipe would be considered dead.
-    if (isShortage(error) || !system.hasSocketFiles) throw error;
+    if (isResourceShortage(error) || !system.hasSocketFiles) throw error;
     claim = newClaim(place, { hasSocket: false });
   }
   const withdraw = (): void => {
@@ -70,12 +70,12 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
  * The socket file's inode identity. Returns `undefined` except on the common local Linux file
  * systems, because others may change a file's inode number while it is in use.
  */
-function idOfSocket({ system, disk }: Place, { socket }: Claim): string | undefined {
+function idOfSocket({ system, disk }: ClaimSite, { socket }: Claim): string | undefined {
   if (socket === undefined || !disk.isUsual) return undefined;
   return tryOrUndefined(() => system.files.idOf(join(disk.path, socket)));
 }
 
-function listen(place: Place, claim: Claim, onReturn: () => void): Promise<Disposable> {
+function listen(place: ClaimSite, claim: Claim, onReturn: () => void): Promise<Disposable> {
   const { system, disk } = place;
   const [path, file] = [join(disk.path, claim.socket ?? ''), join(disk.path, claim.name)];
   // The socket is public so that the directory's owner can probe one that root left behind.

@@ -15,11 +15,11 @@ import { codeOf, type ProcessIdentity, type System } from '../../base/system/sys
 import { readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
 import { draftNames } from '../disk-space.js';
 import type { FileSystem } from '../file-system/file-system.js';
-import { listSegments, preparedName, segmentPath } from '../wal/wal-segment.js';
-import { type Claim, type Place, placeOf, removeClaim } from './claim.js';
+import { listSegments, segmentPath, spareSegmentName } from '../wal/wal-segment.js';
+import { type Claim, type ClaimSite, claimSiteOf, removeClaim } from './claim.js';
 import { Fence } from './fence.js';
-import { lockedBy, rivalsIn } from './lock.js';
-import { showClaim } from './own-claim.js';
+import { lockedError, rivalsIn } from './lock.js';
+import { publishClaim } from './own-claim.js';
 
 const revokedSuffix = '~revoked';
 
@@ -33,16 +33,16 @@ export async function revokeClaims(
   directory: string,
   disk: FileSystem,
 ): Promise<ProcessIdentity[]> {
-  const place = placeOf(system, directory);
+  const place = claimSiteOf(system, directory);
   // Hold a claim during the revocation. Otherwise an application could start while a second, slower
   // revocation is still running.
-  let own = await showClaim(place);
-  while (own === undefined) own = await showClaim(place);
+  let own = await publishClaim(place);
+  while (own === undefined) own = await publishClaim(place);
   using _own = own;
   const rivals = await rivalsIn(place, own.claim);
   const [first] = rivals;
   if (first === undefined) return [];
-  if (first.verdict === 'alive') throw lockedBy(place, first);
+  if (first.verdict === 'alive') throw lockedError(place, first);
   const revoked = rivals.map(({ claim }) => revoke(place, claim));
   // Use a fence, because a second revocation may revoke this claim while this process is suspended,
   // and let an application in.
@@ -58,7 +58,7 @@ export async function revokeClaims(
   return rivals.map(({ claim }) => claim.mark);
 }
 
-function revoke({ system, directory }: Place, claim: Claim): Claim {
+function revoke({ system, directory }: ClaimSite, claim: Claim): Claim {
   if (claim.kind !== 'file' || claim.name.endsWith(revokedSuffix)) return claim;
   const name = claim.name + revokedSuffix;
   try {
@@ -79,7 +79,7 @@ function detachFiles(fs: FileSystem, directory: string): void {
   for (const name of drafts) fs.remove(join(directory, name));
   // Copy the last two segments, because a log writes to both while it rolls over.
   for (const sequence of listSegments(fs, directory).slice(-2)) {
-    const [path, draft] = [segmentPath(directory, sequence), join(directory, preparedName)];
+    const [path, draft] = [segmentPath(directory, sequence), join(directory, spareSegmentName)];
     {
       using from = fs.open(path, 'existing');
       using to = fs.open(draft, 'create');

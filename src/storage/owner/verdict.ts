@@ -14,10 +14,10 @@
  */
 import { join } from 'node:path';
 import { codeOf } from '../../base/system/system.js';
-import { lookUp, type Verdict } from '../directory/process-mark.js';
-import type { Claim, Place } from './claim.js';
+import { lookUpProcess, type Verdict } from '../directory/process-mark.js';
+import type { Claim, ClaimSite } from './claim.js';
 
-export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict> {
+export async function evaluateClaim(place: ClaimSite, claim: Claim): Promise<Verdict> {
   const { system, directory, disk, scopeId, placeId } = place;
   const { kind, id, mark } = claim;
   const probeResult = await probeSocket(place, claim.socket);
@@ -39,7 +39,7 @@ export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict
     const hasRestarted = boot !== undefined && mark.boot !== undefined && boot !== mark.boot;
     if (isCopy || hasRestarted) return 'dead';
   }
-  return boot !== undefined || disk.isLocal ? lookUp(system, mark) : 'unknown';
+  return boot !== undefined || disk.isLocal ? lookUpProcess(system, mark) : 'unknown';
 }
 
 /**
@@ -47,7 +47,7 @@ export async function evaluateClaim(place: Place, claim: Claim): Promise<Verdict
  * inconclusive. Rejects if this process is out of file descriptors or memory.
  */
 export async function probeSocket(
-  { system, disk }: Place,
+  { system, disk }: ClaimSite,
   name: string | undefined,
 ): Promise<'accepted' | 'refused' | 'silent'> {
   if (name === undefined) return 'silent';
@@ -55,13 +55,13 @@ export async function probeSocket(
     (await system.connect(join(disk.path, name))).destroy();
     return 'accepted';
   } catch (error) {
-    if (isShortage(error)) throw error;
+    if (isResourceShortage(error)) throw error;
     if (codeOf(error) === 'EAGAIN') return 'accepted';
     return codeOf(error) === 'ECONNREFUSED' ? 'refused' : 'silent';
   }
 }
 
 /** Whether a call failed because of a temporary shortage of file descriptors or memory. */
-export function isShortage(error: unknown): boolean {
+export function isResourceShortage(error: unknown): boolean {
   return ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'].includes(codeOf(error) ?? '');
 }

@@ -17,7 +17,7 @@ import { type FileSystem, nodeFileSystem, readOnlyFileSystem } from '../file-sys
 import { dataFormat } from '../format.js';
 import type { SnapshotName } from '../storage.js';
 import { attempt, storageFailure } from '../storage-error.js';
-import { corrupt } from '../wal/wal-segment.js';
+import { corruptionError } from '../wal/wal-segment.js';
 import { type FilePaths, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
 import { listSnapshots, SnapshotFileReader } from './snapshot-files.js';
 
@@ -88,7 +88,7 @@ function requireBackup(head: FoundHead | undefined, path: string): FoundHead {
       },
     );
   }
-  if (!head.isSound) throw corrupt(path, 0, 'its header is damaged');
+  if (!head.isSound) throw corruptionError(path, 0, 'its header is damaged');
   return head;
 }
 

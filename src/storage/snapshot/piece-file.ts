@@ -15,10 +15,10 @@
 import { dirname } from 'node:path';
 import { asInteger } from '../../base/memory/integer.js';
 import { crc32 } from '../../base/runtime/builtins.js';
-import { type FileSystem, holding, type OpenFile } from '../file-system/file-system.js';
+import { disposeOnError, type FileSystem, type OpenFile } from '../file-system/file-system.js';
 import type { SnapshotName } from '../storage.js';
 import { attempt } from '../storage-error.js';
-import { corrupt } from '../wal/wal-segment.js';
+import { corruptionError } from '../wal/wal-segment.js';
 
 const headerBytes = 48;
 const crcAt = 40;
@@ -177,7 +177,7 @@ function readHead(file: OpenFile, magic: string): FoundHead | undefined {
 }
 
 /** The file that a reader expects. `require` validates the header and returns it, or throws. */
-interface Wanted {
+interface ExpectedFile {
   readonly magic: string;
   readonly require: (head: FoundHead | undefined, path: string) => FoundHead;
 }
@@ -198,9 +198,9 @@ export class PieceReader implements Disposable {
   /** The buffer for reads that span several pieces. */
   #joined: Buffer | undefined;
 
-  constructor(fs: FileSystem, path: string, { magic, require }: Wanted) {
+  constructor(fs: FileSystem, path: string, { magic, require }: ExpectedFile) {
     this.#file = attempt(reading, path, () => fs.open(path, 'existing'));
-    this.head = holding(this.#file, (file) => {
+    this.head = disposeOnError(this.#file, (file) => {
       return attempt(reading, path, () => require(readHead(file, magic), path));
     });
     this.#buffer = Buffer.allocUnsafeSlow(Math.min(pieceBytes, this.byteLength) + crcBytes);
@@ -265,7 +265,7 @@ export class PieceReader implements Disposable {
       this.#buffered = number;
       return bytes;
     }
-    throw corrupt(this.#file.path, at, 'this piece of the snapshot is damaged');
+    throw corruptionError(this.#file.path, at, 'this piece of the snapshot is damaged');
   }
 }
 

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import type { FileSystem } from '../file-system/file-system.js';
 import { dataFormat, isKnownVersion, rejectNewerFormat } from '../format.js';
 import type { SnapshotBytes, SnapshotName, StoredSnapshots } from '../storage.js';
-import { corrupt } from '../wal/wal-segment.js';
+import { corruptionError } from '../wal/wal-segment.js';
 import { type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
 
 const magic = 'balsaSNP';
@@ -60,16 +60,16 @@ export class SnapshotFileWriter extends PieceWriter {
 export class SnapshotFileReader extends PieceReader {
   constructor(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName) {
     const require = (head: FoundHead | undefined, path: string): FoundHead => {
-      if (!head?.isSound) throw corrupt(path, 0, 'the file does not begin as a snapshot');
+      if (!head?.isSound) throw corruptionError(path, 0, 'the file does not begin as a snapshot');
       rejectNewerFormat(path, head.version);
       if (!isKnownVersion(head.version)) {
-        throw corrupt(path, 8, `it has version ${head.version}, which no release writes`);
+        throw corruptionError(path, 8, `it has version ${head.version}, which no release writes`);
       }
       if (!head.metadata.equals(metadataOf(location))) {
-        throw corrupt(path, 0, 'this snapshot belongs to another directory');
+        throw corruptionError(path, 0, 'this snapshot belongs to another directory');
       }
       if (head.name.index !== name.index || head.name.term !== name.term) {
-        throw corrupt(path, 16, `it is the snapshot of entry ${head.name.index}`);
+        throw corruptionError(path, 16, `it is the snapshot of entry ${head.name.index}`);
       }
       return head;
     };

@@ -26,11 +26,11 @@ import {
   type StoredPayload,
   saveSnapshot,
 } from '../storage.js';
-import { removed, withRepair } from '../storage-error.js';
+import { fileRemovedError, withRepairAdvice } from '../storage-error.js';
 import { LogRows } from './log-rows.js';
 import { notCached, PayloadCache } from './payload-cache.js';
 import { isEntryAt, type PayloadPlace, payloadOffset } from './wal-record.js';
-import { corrupt, segmentPath } from './wal-segment.js';
+import { corruptionError, segmentPath } from './wal-segment.js';
 
 export interface DiskLogOptions extends Pick<StorageUsage, 'logBytesMax' | 'entriesMax'> {
   readonly entryBytesMax: number;
@@ -202,15 +202,19 @@ export class DiskLog implements StoredLog {
         window.bytes = Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(end - start)));
       }
       const path = segmentPath(directory, sequence);
-      if (!fs.exists(path)) throw removed(path);
+      if (!fs.exists(path)) throw fileRemovedError(path);
       using file = fs.open(path, 'existing');
       file.read(window.bytes.subarray(0, end - start), start);
       Object.assign(window, { sequence, start, end });
     }
     const record = window.bytes.subarray(start - window.start, endOf(row) - window.start);
     if (isEntryAt(record, row, directoryId)) return row.start - window.start;
-    const damage = corrupt(segmentPath(directory, sequence), start, `entry ${index} is damaged`);
-    throw withRepair(damage, directory);
+    const damage = corruptionError(
+      segmentPath(directory, sequence),
+      start,
+      `entry ${index} is damaged`,
+    );
+    throw withRepairAdvice(damage, directory);
   }
 
   /**

@@ -6,7 +6,7 @@
 
 import type { HardState } from '../../raft/index.js';
 import type { Identity } from '../descriptions.js';
-import { parseMembers } from '../directory/checked-json.js';
+import { parseJsonObject } from '../directory/checked-json.js';
 import { directoryIdOf, readIdentity } from '../directory/identity.js';
 import { rejectNewerFiles } from '../directory/newer-files.js';
 import { finishedFiles } from '../directory/replacement.js';
@@ -18,7 +18,7 @@ import {
   SnapshotFileReader,
 } from '../snapshot/snapshot-files.js';
 import type { SnapshotName } from '../storage.js';
-import { lost, storageFailure } from '../storage-error.js';
+import { logLostError, storageFailure } from '../storage-error.js';
 import {
   type LogBounds,
   type RecordPosition,
@@ -29,7 +29,7 @@ import {
   recordType,
 } from './wal-record.js';
 import { type RecoveredWal, recoverWal } from './wal-recovery.js';
-import { corrupt, listSegments, segmentPath } from './wal-segment.js';
+import { corruptionError, listSegments, segmentPath } from './wal-segment.js';
 
 /** One decoded log record, as plain data. */
 export interface LogLine {
@@ -78,7 +78,7 @@ export function inspectLog(
     last = { segment, offset };
     visit(line);
   };
-  return whileFilesCome(fs, directory, (files) => inspectOnce(files, directory, visitOnce));
+  return retryWhileFilesChange(fs, directory, (files) => inspectOnce(files, directory, visitOnce));
 }
 
 /** The maximum number of attempts to read a directory whose files keep changing. */
@@ -89,7 +89,11 @@ const triesMax = 100;
  * removes files after they were listed, so it is retried whenever the list of files has changed. If
  * the list is unchanged, the error is real.
  */
-function whileFilesCome<T>(fs: FileSystem, directory: string, read: (files: FileSystem) => T): T {
+function retryWhileFilesChange<T>(
+  fs: FileSystem,
+  directory: string,
+  read: (files: FileSystem) => T,
+): T {
   rejectNewerFiles(fs, [directory]);
   for (let tries = 1; ; tries++) {
     let before = '';
@@ -135,7 +139,7 @@ function inspectOnce(
   });
   const identity = readIdentity(fs, directory);
   if (wal === undefined) {
-    if (identity?.state === 'founded') throw lost(directory);
+    if (identity?.state === 'founded') throw logLostError(directory);
     return undefined;
   }
   assertOwn(directory, wal, identity);
@@ -158,7 +162,7 @@ function assertOwn(directory: string, wal: RecoveredWal, identity: Identity | un
   const { clusterId, nodeId } = identity;
   if (wal.directoryId === directoryIdOf(clusterId, nodeId)) return;
   const path = segmentPath(directory, wal.segments[0]?.sequence ?? 1);
-  throw corrupt(path, 16, `this log is not that of ${nodeId} of cluster ${clusterId}`);
+  throw corruptionError(path, 16, `this log is not that of ${nodeId} of cluster ${clusterId}`);
 }
 
 /**
@@ -169,7 +173,7 @@ export function verifyLog(
   directory: string,
   fs: FileSystem = readOnlyFileSystem,
 ): LogSummary | undefined {
-  return whileFilesCome(fs, directory, (files) => verifyOnce(files, directory));
+  return retryWhileFilesChange(fs, directory, (files) => verifyOnce(files, directory));
 }
 
 function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {
@@ -179,7 +183,7 @@ function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {
   if (summary !== undefined && state?.snapshot.index !== summary.bounds.snapshotIndex) {
     const newest = listSegments(fs, directory).at(-1) ?? 0;
     const path = segmentPath(directory, newest);
-    throw corrupt(path, 0, `the snapshot of entry ${summary.bounds.snapshotIndex} is gone`);
+    throw corruptionError(path, 0, `the snapshot of entry ${summary.bounds.snapshotIndex} is gone`);
   }
   return summary;
 }
@@ -206,7 +210,7 @@ function fieldsOf(position: RecordPosition, bytes: Buffer): Record<string, unkno
     case recordType.entry: {
       const { index, term, kind, byteLength, start } = readEntryRow(position, bytes, 0);
       if (kind !== 'configuration') return { index, term, kind, byteLength };
-      const configuration = parseMembers(bytes.toString('utf8', start, start + byteLength));
+      const configuration = parseJsonObject(bytes.toString('utf8', start, start + byteLength));
       return { index, term, kind, byteLength, ...('voters' in configuration && { configuration }) };
     }
     default:

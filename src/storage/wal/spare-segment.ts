@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { isOutOfSpace } from '../../base/system/system.js';
 import type { OpenFile } from '../file-system/file-system.js';
 import type { SegmentName } from './wal-record.js';
-import { preparedName, SegmentMaker, type SegmentOptions } from './wal-segment.js';
+import { SegmentMaker, type SegmentOptions, spareSegmentName } from './wal-segment.js';
 
 /** Describes the segment to create. */
 export interface SegmentRequest {
@@ -56,7 +56,7 @@ export class SpareSegment implements Disposable {
    */
   inherit(name: SegmentName): void {
     const { fs, directory, lengthOfNext } = this.#options;
-    const path = join(directory, preparedName);
+    const path = join(directory, spareSegmentName);
     if (lengthOfNext === undefined || !fs.exists(path)) return;
     using file = fs.open(path, 'existing');
     const segmentBytes = file.size();
@@ -114,7 +114,7 @@ export class SpareSegment implements Disposable {
   /** Removes the spare file to free its space. */
   discard(): void {
     const { fs, directory } = this.#options;
-    const path = join(directory, preparedName);
+    const path = join(directory, spareSegmentName);
     this[Symbol.dispose]();
     this.#maker = undefined;
     if (fs.exists(path)) fs.remove(path);

@@ -152,7 +152,7 @@ export function scanRecords(
   }
   const zeroFrom = zerosBegin(bytes, end);
   if (zeroFrom === end) return { offset: end, kind: 'clean', zeroFrom, durableOffset };
-  const isClaimed = hasClaimBeyond(bytes, end, zeroFrom, segment);
+  const isClaimed = isProvenDurable(bytes, end, zeroFrom, segment);
   return { offset: end, kind: isClaimed ? 'corrupt' : 'torn', zeroFrom, durableOffset };
 }
 
@@ -160,7 +160,12 @@ export function scanRecords(
  * Whether a record after the damage says that the damaged location was durable. A record at the
  * wrong offset also proves that the disk is at fault, whatever its durable offset.
  */
-function hasClaimBeyond(bytes: Buffer, damage: number, end: number, segment: SegmentName): boolean {
+function isProvenDurable(
+  bytes: Buffer,
+  damage: number,
+  end: number,
+  segment: SegmentName,
+): boolean {
   for (let at = damage; at < end; at += 8) {
     const position = readAnyRecord(bytes, at, segment);
     if (position === undefined) continue;

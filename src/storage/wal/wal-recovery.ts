@@ -27,7 +27,7 @@ import {
   scanRecords,
 } from './wal-record.js';
 import {
-  corrupt,
+  corruptionError,
   listSegments,
   readSegment,
   segmentBytesOf,
@@ -100,13 +100,17 @@ class Recovery {
     const path = segmentPath(this.#directory, sequence);
     const expected = (this.#segments.at(-1)?.sequence ?? sequence - 1) + 1;
     if (sequence !== expected) {
-      throw corrupt(segmentPath(this.#directory, expected), 0, 'this segment of the log is gone');
+      throw corruptionError(
+        segmentPath(this.#directory, expected),
+        0,
+        'this segment of the log is gone',
+      );
     }
     using file = this.#fs.open(path, 'existing');
     // Reuse the previous segment's buffer, because allocating one costs more than reading the file.
     const { bytes, name } = readSegment(file, sequence, this.#active?.bytes);
     if (this.#segments.length > 0 && name.directoryId !== this.#directoryId) {
-      throw corrupt(path, 16, 'this segment belongs to another directory');
+      throw corruptionError(path, 16, 'this segment belongs to another directory');
     }
     this.#directoryId = name.directoryId;
     const known: KnownSegment = { sequence, byteLength: segmentBytesOf(bytes), highestIndex: 0 };
@@ -120,7 +124,7 @@ class Recovery {
       this.#take(position, bytes, known, path);
     });
     if (end.kind === 'corrupt') {
-      throw corrupt(path, end.offset, 'a record that had been durable is damaged');
+      throw corruptionError(path, end.offset, 'a record that had been durable is damaged');
     }
     this.#assertPlausible(count, sequence, path);
     this.#segments.push(known);
@@ -131,7 +135,11 @@ class Recovery {
     const active = this.#active as RecoveredWal['active'];
     if (this.#rolledAt !== undefined) {
       const next = (this.#segments.at(-1)?.sequence ?? 0) + 1;
-      throw corrupt(segmentPath(this.#directory, next), 0, 'the newest segment of the log is gone');
+      throw corruptionError(
+        segmentPath(this.#directory, next),
+        0,
+        'the newest segment of the log is gone',
+      );
     }
     return {
       directoryId: this.#directoryId,
@@ -150,7 +158,7 @@ class Recovery {
    */
   #begin(position: RecordPosition, bytes: Buffer, path: string): void {
     if (position.type !== recordType.head) {
-      throw corrupt(path, position.offset, 'the segment does not begin with its head');
+      throw corruptionError(path, position.offset, 'the segment does not begin with its head');
     }
     const { previousEnd, hardState, bounds } = readHead(
       bytes,
@@ -165,7 +173,11 @@ class Recovery {
       this.#lastIndex = bounds.lastIndex;
     } else if (previous.end.offset < previousEnd) {
       const before = segmentPath(this.#directory, this.#segments.at(-1)?.sequence ?? 0);
-      throw corrupt(before, previous.end.offset, 'a record that had been durable is damaged');
+      throw corruptionError(
+        before,
+        previous.end.offset,
+        'a record that had been durable is damaged',
+      );
     }
   }
 
@@ -176,7 +188,7 @@ class Recovery {
   #assertPlausible(count: number, sequence: number, path: string): void {
     const isFirst = this.#active === undefined;
     if (this.#active?.isEmpty !== true && !(isFirst && count === 0 && sequence > 1)) return;
-    throw corrupt(
+    throw corruptionError(
       path,
       segmentHeaderBytes,
       'the head of this segment, or of the one before, is gone',
@@ -215,7 +227,7 @@ class Recovery {
     const { index } = row;
     if (index > this.#lastIndex + 1 || index <= this.#bounds.snapshotIndex) {
       const expected = `${this.#bounds.snapshotIndex + 1} to ${this.#lastIndex + 1}`;
-      throw corrupt(path, position.offset, `entry ${index} in the position of ${expected}`);
+      throw corruptionError(path, position.offset, `entry ${index} in the position of ${expected}`);
     }
     const first = this.#rows[0]?.index ?? index;
     if (index < first) this.#rows = [];

@@ -23,7 +23,7 @@ export const segmentHeaderBytes = 32;
 const magic = 'balsaWAL';
 const crcAt = 24;
 const nameDigits = 10;
-export const preparedName = 'next.wal';
+export const spareSegmentName = 'next.wal';
 /** The number of bytes written per step when a segment is preallocated. */
 const stepBytes = 2 ** 20;
 
@@ -70,17 +70,21 @@ export function readSegmentHeader(
     bytes.length >= segmentHeaderBytes &&
     bytes.toString('latin1', 0, magic.length) === magic &&
     bytes.readUInt32LE(crcAt) === crc32(bytes.subarray(0, crcAt));
-  if (!isHeader) throw corrupt(path, 0, 'the file does not begin as a segment of a log');
+  if (!isHeader) throw corruptionError(path, 0, 'the file does not begin as a segment of a log');
   const found = { version: bytes.readUInt32LE(8), sequence: bytes.readUInt32LE(12) };
   rejectNewerFormat(path, found.version);
   if (!isKnownVersion(found.version)) {
-    throw corrupt(path, 8, `it has version ${found.version}, which no release writes`);
+    throw corruptionError(path, 8, `it has version ${found.version}, which no release writes`);
   }
   if (found.sequence !== sequence) {
-    throw corrupt(path, 12, `it is segment ${found.sequence} under the name of ${sequence}`);
+    throw corruptionError(
+      path,
+      12,
+      `it is segment ${found.sequence} under the name of ${sequence}`,
+    );
   }
   if (fileBytes < segmentBytesOf(bytes)) {
-    throw corrupt(path, fileBytes, 'the file ends here and not where its segment does');
+    throw corruptionError(path, fileBytes, 'the file ends here and not where its segment does');
   }
   return { sequence, directoryId: bytes.readUInt32LE(16) };
 }
@@ -101,7 +105,7 @@ export function withVersion(segment: Buffer, version: number): Buffer {
 /**
  * Builds the error for damage other than a torn tail. The node must not serve from this directory.
  */
-export function corrupt(file: string, offset: number, found: string): RaftError {
+export function corruptionError(file: string, offset: number, found: string): RaftError {
   return new RaftError('RAFT_STORAGE_CORRUPT', `${file}, offset ${offset}: ${found}`, {
     details: { file, offset },
   });
@@ -148,7 +152,7 @@ export class SegmentMaker implements Disposable {
     this.#directory = directory;
     this.#segmentBytes = segmentBytes;
     this.#name = name;
-    this.#file = fs.open(join(directory, preparedName), mode);
+    this.#file = fs.open(join(directory, spareSegmentName), mode);
   }
 
   get segmentBytes(): number {
@@ -196,7 +200,7 @@ export class SegmentMaker implements Disposable {
     while (!this.step());
     const path = segmentPath(this.#directory, this.#name.sequence);
     this[Symbol.dispose]();
-    this.#fs.rename(join(this.#directory, preparedName), path);
+    this.#fs.rename(join(this.#directory, spareSegmentName), path);
     this.#fs.syncDirectory(this.#directory);
     return this.#fs.open(path, 'existing');
   }

@@ -20,7 +20,7 @@
 import { platform } from '../../base/runtime/platform.js';
 import type { Entry, HardState } from '../../raft/index.js';
 import { type StorageLimits, storageLimits } from '../bounds.js';
-import { holding, type OpenFile } from '../file-system/file-system.js';
+import { disposeOnError, type OpenFile } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
 import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-segment.js';
 import {
@@ -58,7 +58,7 @@ export interface WalOptions extends SpareOptions {
 /** The space kept free at the end of a segment, for one mark record and one roll record. */
 const reserveBytes = 2 * recordBytes(0);
 /** An upper bound on a segment's overhead: its header, its head record and `reserveBytes`. */
-const beginningBytes = 512;
+const segmentOverheadBytes = 512;
 /** Enough space for the vote and bounds records of a few dozen restarts. */
 export const voteSpaceBytes: number = 2 ** 14;
 
@@ -109,7 +109,7 @@ export class Wal implements Disposable {
     const name = { sequence: 1, directoryId };
     using maker = new SegmentMaker(options, name);
     const begun = { file: maker.finish(), end: segmentHeaderBytes, state: emptyLog };
-    return holding(new Wal(options, name, begun), (wal) => {
+    return disposeOnError(new Wal(options, name, begun), (wal) => {
       wal.#writeHead(0);
       wal.sync();
       return wal;
@@ -131,7 +131,7 @@ export class Wal implements Disposable {
     const file = fs.open(segmentPath(directory, sequence), 'existing');
     const { offset, zeroFrom, durableOffset } = active.end;
     const found = { file, end: offset, state: { hardState, bounds } };
-    return holding(new Wal(options, { sequence, directoryId }, found), (wal) => {
+    return disposeOnError(new Wal(options, { sequence, directoryId }, found), (wal) => {
       wal.#segments.splice(0, 1, ...segments.map((segment) => ({ ...segment })));
       active.bytes.fill(0, offset, zeroFrom);
       file.write(active.bytes.subarray(durableOffset, zeroFrom), durableOffset);
@@ -175,9 +175,9 @@ export class Wal implements Disposable {
   append(entry: Entry): PayloadPlace {
     const { index: lastIndex, payload, byteLength } = entry;
     const bodyBytes = entryHeadBytes + payload.length;
-    const at = this.#begin(bodyBytes);
+    const at = this.#beginRecord(bodyBytes);
     writeEntry(this.#staging, at, entry);
-    this.#end(recordType.entry, bodyBytes);
+    this.#endRecord(recordType.entry, bodyBytes);
     this.#lastIndex = lastIndex;
     const segment = this.#segments.at(-1);
     if (segment) segment.highestIndex = Math.max(segment.highestIndex, lastIndex);
@@ -214,7 +214,7 @@ export class Wal implements Disposable {
     const keepsSpare = this.#options.lengthOfNext !== undefined && this.#name.sequence > 1;
     const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#request(0), mayUseSpace);
     if (!this.#isMarked && this.isDurable) {
-      this.#place(recordType.mark);
+      this.#addEmptyRecord(recordType.mark);
       this.write();
     }
     return hasMore;
@@ -283,7 +283,13 @@ export class Wal implements Disposable {
    * segment has less than `spaceBytes` left, and without further writes it would stay forever.
    * Returns whether the log rolled over.
    */
-  enterLongSpare({ bytesMax, spaceBytes }: { bytesMax: number; spaceBytes: number }): boolean {
+  rollIntoOversizedSpare({
+    bytesMax,
+    spaceBytes,
+  }: {
+    bytesMax: number;
+    spaceBytes: number;
+  }): boolean {
     if (this.spare.byteLength <= bytesMax || this.spaceBytes >= spaceBytes) return false;
     if (!this.spare.complete(this.#request(0))) return false;
     this.#roll(0);
@@ -331,7 +337,7 @@ export class Wal implements Disposable {
    */
   seal(): void {
     this.sync();
-    if (!this.#isMarked) this.#place(recordType.mark);
+    if (!this.#isMarked) this.#addEmptyRecord(recordType.mark);
     this.sync();
   }
 
@@ -348,7 +354,7 @@ export class Wal implements Disposable {
   /** Describes the next segment, which must be large enough for a record of `recordBytes`. */
   #request(recordBytes: number): SegmentRequest {
     const name = { ...this.#name, sequence: this.#name.sequence + 1 };
-    const bytesMin = recordBytes === 0 ? 0 : recordBytes + beginningBytes;
+    const bytesMin = recordBytes === 0 ? 0 : recordBytes + segmentOverheadBytes;
     return { name, bytesBefore: this.#segmentBytes, bytesMin };
   }
 
@@ -361,8 +367,8 @@ export class Wal implements Disposable {
     this.sync();
     const { file: next, byteLength } = this.spare.take(this.#request(recordBytes));
     const end = this.#writtenTo;
-    holding(next, () => {
-      this.#place(recordType.roll);
+    disposeOnError(next, () => {
+      this.#addEmptyRecord(recordType.roll);
       this.sync();
     });
     this.#file[Symbol.dispose]();
@@ -380,29 +386,29 @@ export class Wal implements Disposable {
   }
 
   #record(type: number, body: Uint8Array): void {
-    const at = this.#begin(body.length);
+    const at = this.#beginRecord(body.length);
     this.#staging.set(body, at);
-    this.#end(type, body.length);
+    this.#endRecord(type, body.length);
   }
 
   /** Adds a record without a body (a mark or a roll). It may use the segment's reserved space. */
-  #place(type: number): void {
+  #addEmptyRecord(type: number): void {
     this.#makeSpace(recordBytes(0));
-    this.#end(type, 0);
+    this.#endRecord(type, 0);
   }
 
   /**
    * Makes space for a record, rolling over if the current segment is full. Returns the offset in
    * `#staging` at which its body goes.
    */
-  #begin(bodyBytes: number): number {
+  #beginRecord(bodyBytes: number): number {
     const size = recordBytes(bodyBytes);
     if (size > this.spaceBytes) this.#roll(size);
     this.#makeSpace(size);
     return this.#staged + recordHeaderBytes;
   }
 
-  #end(type: number, bodyBytes: number): void {
+  #endRecord(type: number, bodyBytes: number): void {
     const offset = this.#writtenTo + this.#staged;
     const record = { type, bodyBytes, offset, durableOffset: this.#durableTo };
     sealRecord(this.#staging, this.#staged, record, this.#name);

@@ -25,7 +25,7 @@ import {
   rebuildDirectory,
   verifyLog,
 } from '../../../storage/index.js';
-import { lost, repairOf } from '../../../storage/storage-error.js';
+import { logLostError, repairAdviceFor } from '../../../storage/storage-error.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
@@ -110,7 +110,7 @@ function verify(directory: string, { stdout, stderr }: Terminal): number {
     try {
       if (problem !== undefined) throw problem;
       const summary = verifyLog(node);
-      if (summary === undefined) throw id === '' ? noLogError(node) : lost(node);
+      if (summary === undefined) throw id === '' ? noLogError(node) : logLostError(node);
       if (!isNode(node)) throw withoutIdentity(node);
       stdout.write(`${sentence(summary)}\n`);
     } catch (error) {
@@ -126,7 +126,7 @@ function verify(directory: string, { stdout, stderr }: Terminal): number {
 }
 
 function withoutIdentity(directory: string): RaftError {
-  const text = `${directory} has a log, but no identity.json. ${repairOf(directory)}`;
+  const text = `${directory} has a log, but no identity.json. ${repairAdviceFor(directory)}`;
   return new RaftError('RAFT_STORAGE_LOST', text, { details: { directory } });
 }
 

@@ -16,7 +16,7 @@ import { lookUp } from '../../../cluster/directories/lookup.js';
 import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
 import { findingIn, type Survey } from '../../../cluster/directories/survey.js';
 import { hasMissedUpgrade, isInterrupted } from '../../../cluster/directories/upgrade.js';
-import { leadingNodes } from '../../../storage/directory/identity.js';
+import { nodesOfMainCluster } from '../../../storage/directory/identity.js';
 import { rejectNewerFiles } from '../../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-system.js';
 
@@ -110,7 +110,7 @@ function isRepairedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Ver
  */
 function fallbackPlaces(survey: Survey): NodeLocations[] {
   const folders = foldersOf(survey);
-  const nodes = leadingNodes(folders.filter(hasIdentity));
+  const nodes = nodesOfMainCluster(folders.filter(hasIdentity));
   const numbered = nodes.filter(({ directory }) => /^\d+-/.test(basename(directory)));
   const damaged = folders.filter(({ error }) => error).map(({ directory }) => basename(directory));
   const paths = (nodes[0]?.identity.nodes ?? damaged).map((id) => {

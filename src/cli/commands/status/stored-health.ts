@@ -7,7 +7,7 @@ import { pathIn } from '../../../cluster/directories/layout.js';
 import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
 import { findingIn } from '../../../cluster/directories/survey.js';
 import { verifyLog } from '../../../storage/index.js';
-import { lost } from '../../../storage/storage-error.js';
+import { logLostError } from '../../../storage/storage-error.js';
 import { storedNodesIn } from '../log/stored-nodes.js';
 import { type Health, healthOf, nodeHealth, type Problem, problemOf } from './health.js';
 
@@ -19,7 +19,7 @@ export function closedHealth(dataDir: string): Health {
     try {
       if (problem !== undefined) throw problem;
       const summary = verifyLog(directory);
-      if (summary === undefined) throw lost(directory);
+      if (summary === undefined) throw logLostError(directory);
       const { hardState, bounds } = summary;
       return nodeHealth(node, { term: hardState.currentTerm, lastLogIndex: bounds.lastIndex });
     } catch (error) {
@@ -41,6 +41,6 @@ export function missingFilesIn(dataDir: string): (nodeId: string) => Problem | u
     if (directory === undefined) return undefined;
     const { identity, error, names } = findingIn(survey, directory);
     const isThere = identity !== undefined && names.some((name) => /^\d+\.wal$/.test(name));
-    return isThere ? undefined : problemOf(error ?? lost(directory));
+    return isThere ? undefined : problemOf(error ?? logLostError(directory));
   };
 }

@@ -14,7 +14,7 @@ import type {
 import type { MemberList, ReportedMembership } from '../../../cluster/membership/member-list.js';
 import type { Selector } from '../../../network/selector.js';
 import type { NodeState } from '../../../status/status.js';
-import { lost } from '../../../storage/storage-error.js';
+import { logLostError } from '../../../storage/storage-error.js';
 import { leaderOf } from '../checks/agreement.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
@@ -74,7 +74,7 @@ export class SimulatedHost implements ChangeHost {
   }
 
   failureOf(id: string): Error | undefined {
-    return this.#world.slots.withId(id)?.isRefused ? lost(id) : undefined;
+    return this.#world.slots.withId(id)?.isRefused ? logLostError(id) : undefined;
   }
 
   checkCapacity(): void {}

@@ -228,7 +228,7 @@ export class FileDisk implements Disk {
   }
 
   get #isCorrupted(): boolean {
-    return this.#corruptionCount + this.#fileSystem.spoiled > 0;
+    return this.#corruptionCount + this.#fileSystem.corruptedWrites > 0;
   }
 
   /**
@@ -259,7 +259,7 @@ export class FileDisk implements Disk {
       this.#history.endSync();
       return;
     }
-    const corruptions = this.#corruptionCount + this.#fileSystem.spoiled;
+    const corruptions = this.#corruptionCount + this.#fileSystem.corruptedWrites;
     if (corruptions > 0 && this.#history.matchesRecentState(found, corruptions))
       watch.countCoverage('end lost without a trace');
     else report('what is durable is found again', `${nodeId} has ${first}`);
