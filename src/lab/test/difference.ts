@@ -15,11 +15,11 @@ export interface Difference {
    * Whether only keys and values differ, while the same methods were called and finished at the
    * same times.
    */
-  readonly isOfValues: boolean;
+  readonly isOnlyInValues: boolean;
   readonly text: string;
 }
 
-const inModule =
+const moduleStateHint =
   'The likely cause is state that an earlier run has left in a module or outside the function, ' +
   'such as a counter, a cache, a queue or a pool of random bytes. Make it anew in each run.';
 
@@ -27,7 +27,7 @@ const inModule =
  * A hint for the error message. It is always included, because calls to a saved real function
  * cannot be detected.
  */
-export const keptEarly: string =
+export const importOrderHint: string =
   'A module that was loaded before balsa/test may also have kept the real Math.random or Date.now, ' +
   "as lodash does. Then make 'balsa/test' the first import.";
 
@@ -36,19 +36,19 @@ export const keptEarly: string =
  * passed.
  */
 export function differenceOf(first: SeedResult, second: SeedResult): Difference | undefined {
-  const cause = `${inModule}${first.timersLeft > 0 ? ` ${timerLeft}` : ''}\n${keptEarly}`;
+  const cause = `${moduleStateHint}${first.timersLeft > 0 ? ` ${pendingTimerHint}` : ''}\n${importOrderHint}`;
   if (second.failure !== undefined) {
     const text = `it passed, and failed when it ran again: ${messageOf(second.failure.error)}`;
-    return { isOfValues: false, text: `${text}${originText(second.failure.error)}\n${cause}` };
+    return { isOnlyInValues: false, text: `${text}${originText(second.failure.error)}\n${cause}` };
   }
   const ofCalls = firstChange(first, second, shapeOf);
   const found = ofCalls ?? firstChange(first, second, (call) => call.text);
   if (found === undefined) return undefined;
   const text = `two runs of it differ:\n${found}\n${cause}`;
-  return { isOfValues: ofCalls === undefined, text };
+  return { isOnlyInValues: ofCalls === undefined, text };
 }
 
-export const timerLeft: string =
+export const pendingTimerHint: string =
   'An earlier run has ended while a timer was pending. That timer never fires, and a throttle or ' +
   'a queue at the top of a module may still wait for it.';
 

@@ -29,14 +29,16 @@ interface MemberMethods {
 const limit = { timeoutMs: Number.MAX_SAFE_INTEGER };
 
 export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMethods {
-  const { world, held } = bed;
+  const { world, manuallyStoppedNodes } = bed;
   const list = new MemberList({
     nodes: world.setup.nodes,
     isClient: (name) => bed.isReserved(name) || bed.named.has(name),
   });
   const thread = new CoordinatorThread(world, world.prng.fork('coordinator'));
   const resolve = resolver.nodes.bind(resolver);
-  const changes = new MemberChanges(new SimulatedHost({ world, thread, list, resolve, held }));
+  const changes = new MemberChanges(
+    new SimulatedHost({ world, thread, list, resolve, held: manuallyStoppedNodes }),
+  );
   void changes.coordinator.resume();
   /** Returns the next default node name. Nodes with custom names also count towards the number. */
   const nextName = (): string => list.nextName([`n${world.slots.ever.length}`]);

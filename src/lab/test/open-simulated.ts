@@ -31,11 +31,11 @@ export function openSimulated(
     const expected = `'${codec}', or the same codec in the options of simulate`;
     throw invalidOption('codec', 'is not that of the simulation', expected);
   }
-  const usual = thread.settings;
-  const { retry, exactlyOnce, requestTimeoutMs = usual.requestTimeoutMs } = given;
+  const defaults = thread.settings;
+  const { retry, exactlyOnce, requestTimeoutMs = defaults.requestTimeoutMs } = given;
   const settings = {
-    retry: checkOption(flag(usual.retry), 'retry', retry),
-    exactlyOnce: checkOption(flag(usual.exactlyOnce), 'exactlyOnce', exactlyOnce),
+    retry: checkOption(flag(defaults.retry), 'retry', retry),
+    exactlyOnce: checkOption(flag(defaults.exactlyOnce), 'exactlyOnce', exactlyOnce),
     requestTimeoutMs: checkOption(
       clusterOptions.requestTimeoutMs as Option<number>,
       'requestTimeoutMs',
@@ -47,5 +47,5 @@ export function openSimulated(
   // given options and not `settings`, because the test's own store always has `exactlyOnce`.
   if (isAddress || retry || exactlyOnce) bed.isOnEtcd = true;
   if (thread !== bed.test) bed.limits.recordTimeout(settings.requestTimeoutMs);
-  return trackedStore(bed, thread, thread === bed.test ? usual : settings);
+  return trackedStore(bed, thread, thread === bed.test ? defaults : settings);
 }

@@ -23,7 +23,7 @@ import {
   type FaultName,
   faultNames,
   faultsNamedBy,
-  isOfProgram,
+  isEtcdFault,
 } from './faults/names.js';
 
 /** The options of `simulate`. All of them have defaults. */
@@ -147,7 +147,7 @@ export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
   return {
     ...settings,
     faults: drawn,
-    faultsIfOnEtcd: drawn.filter((name) => isOfProgram(name) && !requested.includes(name)),
+    faultsIfOnEtcd: drawn.filter((name) => isEtcdFault(name) && !requested.includes(name)),
     seed,
     checkRepeat: settings.checkRepeat ?? seed === undefined,
   };

@@ -35,7 +35,7 @@ export class Polls {
   }
 
   /** Restores the normal interval of all slowed polls. Called whenever a fault begins or ends. */
-  hurry(): void {
+  resetIntervals(): void {
     this.#faultAtMs = this.#time.nowMs();
     for (const poll of this.#slowed) {
       this.#clear(poll);

@@ -28,10 +28,10 @@ export class SecondClient extends SimClient {
   }
 
   override receive(frame: SimFrame): void {
-    if (this.#thread.receives(frame)) super.receive(frame);
+    if (this.#thread.acceptFrame(frame)) super.receive(frame);
   }
 
   override endTick(): boolean {
-    return this.hasUnsentCalls && this.#thread.sends(() => super.endTick());
+    return this.hasUnsentCalls && this.#thread.trySend(() => super.endTick());
   }
 }

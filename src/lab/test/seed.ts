@@ -25,8 +25,8 @@ import {
   messageOf,
   originText,
 } from './simulation-error.js';
-import { isHopeless, outsideOf, stuckError } from './stuck.js';
-import { type Kept, type SimulationSetup, TestBed } from './test-bed.js';
+import { isDeadlocked, realWorkOf, stuckError } from './stuck.js';
+import { type RecordingLevel, type SimulationSetup, TestBed } from './test-bed.js';
 
 /** The function that `simulate` runs for each seed. */
 export type SimulatedTest = (sim: Sim) => unknown;
@@ -36,7 +36,7 @@ export interface SeedPlan {
   readonly seed: number;
   readonly faults: FaultSource;
   /** What to record for later inspection. Default: nothing. */
-  readonly keeps?: Kept | undefined;
+  readonly keeps?: RecordingLevel | undefined;
 }
 
 export interface SeedResult {
@@ -66,7 +66,7 @@ export interface SeedResult {
 /** The number of steps between checks of whether the application can still make progress. */
 const deadlockCheckEvery = 256;
 /** How often a run with a `signal` yields to the event loop, in real ms. */
-const turnEveryMs = 20;
+const yieldEveryMs = 20;
 
 /**
  * Runs the test once. A failure of the test is part of the result. If the signal is aborted,
@@ -80,7 +80,7 @@ export async function runSeed(
   setup.signal?.throwIfAborted();
   const run = new SeedRun(setup, plan);
   try {
-    const result = await run.to(test);
+    const result = await run.execute(test);
     setup.signal?.throwIfAborted();
     return result;
   } finally {
@@ -90,8 +90,8 @@ export async function runSeed(
 
 class SeedRun {
   readonly bed: TestBed;
-  readonly #drawn: SeededFaults;
-  readonly #byHand: FaultLog;
+  readonly #randomFaults: SeededFaults;
+  readonly #manualFaults: FaultLog;
   #steps = 0;
   /** The steps that count towards `stepsMax`: those during which no random fault was active. */
   #ownSteps = 0;
@@ -99,16 +99,16 @@ class SeedRun {
 
   constructor(setup: SimulationSetup, { seed, faults, keeps }: SeedPlan) {
     this.bed = new TestBed(setup, seed, keeps);
-    this.#drawn = new SeededFaults(this.bed, faults);
-    this.bed.faults = this.#drawn;
-    this.#byHand = new FaultLog(this.bed, 'by hand');
+    this.#randomFaults = new SeededFaults(this.bed, faults);
+    this.bed.faults = this.#randomFaults;
+    this.#manualFaults = new FaultLog(this.bed, 'by hand');
   }
 
-  async to(test: SimulatedTest): Promise<SeedResult> {
+  async execute(test: SimulatedTest): Promise<SeedResult> {
     const { bed } = this;
     // The nodes run the user's state machines within the driver, so it needs virtual time as well.
     await inside(bed.test, () => this.#drive(test));
-    const outside = outsideOf(bed);
+    const outside = realWorkOf(bed);
     // Real work fails even a test that passed, because the simulation did not wait for that work.
     const isStuck = this.#end === undefined || (this.#end === 'passed' && outside.length > 0);
     const stuck = isStuck ? { error: this.#whyStuck() } : undefined;
@@ -123,8 +123,8 @@ class SeedRun {
     return {
       failure,
       call,
-      faults: this.#drawn.begun,
-      sentences: this.#drawn.log.sentences,
+      faults: this.#randomFaults.begun,
+      sentences: this.#randomFaults.log.sentences,
       outside,
       warnings: [...notes, ...bed.features.warnings],
       steps: this.#steps,
@@ -171,7 +171,7 @@ class SeedRun {
     if (world.violation !== undefined) return;
     bed.test.do(async () => {
       try {
-        await test(simOf(bed, this.#byHand));
+        await test(simOf(bed, this.#manualFaults));
         this.#end = 'passed';
       } catch (error) {
         this.#end = { error };
@@ -192,13 +192,13 @@ class SeedRun {
   async #runProgram(): Promise<void> {
     const { world, setup } = this.bed;
     const { signal } = setup;
-    if (signal === undefined) return await world.runWhile(() => this.#isGoingOn());
+    if (signal === undefined) return await world.runWhile(() => this.#shouldContinue());
     for (;;) {
-      const turnAtMs = systemClock.nowMs() + turnEveryMs;
+      const turnAtMs = systemClock.nowMs() + yieldEveryMs;
       let isTurnDue = false;
       await world.runWhile(() => {
         isTurnDue = systemClock.nowMs() >= turnAtMs;
-        return !isTurnDue && !signal.aborted && this.#isGoingOn();
+        return !isTurnDue && !signal.aborted && this.#shouldContinue();
       });
       if (!isTurnDue) return;
       await nextTurn();
@@ -206,15 +206,15 @@ class SeedRun {
   }
 
   /** Called before each step. Counts the step, and returns false if the run should stop. */
-  #isGoingOn(): boolean {
+  #shouldContinue(): boolean {
     const { bed } = this;
     if (this.#end !== undefined || bed.uncaught !== undefined) return false;
     this.#steps += 1;
-    if (!this.#drawn.step()) this.#ownSteps += 1;
+    if (!this.#randomFaults.step()) this.#ownSteps += 1;
     bed.spin.peeks = 0;
     bed.spin.retries = 0;
     if (this.#ownSteps > bed.setup.stepsMax) return false;
-    return this.#steps % deadlockCheckEvery !== 0 || !isHopeless(bed);
+    return this.#steps % deadlockCheckEvery !== 0 || !isDeadlocked(bed);
   }
 
   #whyStuck(): unknown {
@@ -226,6 +226,6 @@ class SeedRun {
       return new RaftError('RAFT_BROKEN_INVARIANT', text, { cause: violation.error });
     }
     const isEndless = this.#ownSteps > bed.setup.stepsMax;
-    return stuckError(bed, { isEndless, inForce: this.#byHand.inForce });
+    return stuckError(bed, { isEndless, activeFaults: this.#manualFaults.activeFaults });
   }
 }

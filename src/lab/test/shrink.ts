@@ -10,7 +10,7 @@ import type { SeedResult } from './seed.js';
 export type Rerun = (faults: readonly DrawnFault[]) => Promise<SeedResult>;
 
 /** The step budget for all runs together, as a multiple of the limit for one seed. */
-const seedsOfStepsMax = 2;
+const stepBudgetFactor = 2;
 
 /** Resolves to the failing run with the fewest faults that was found within the step budget. */
 export async function shrinkFaults(
@@ -19,7 +19,7 @@ export async function shrinkFaults(
   stepsMax: number,
 ): Promise<SeedResult> {
   if (first.faults.length === 0) return first;
-  let stepsLeft = seedsOfStepsMax * stepsMax - first.steps;
+  let stepsLeft = stepBudgetFactor * stepsMax - first.steps;
   const runWith = async (faults: readonly DrawnFault[]): Promise<SeedResult> => {
     const result = await rerun(faults);
     stepsLeft -= result.steps;

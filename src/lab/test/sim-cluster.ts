@@ -15,8 +15,8 @@ import type { Selector } from '../../network/selector.js';
 import type { NodeReport } from '../faults/nemesis.js';
 import { trackedStore } from './calls/noted-store.js';
 import type { FaultLog } from './faults/fault-log.js';
-import { NetworkByHand } from './faults/network-by-hand.js';
-import { NodesByHand } from './faults/nodes-by-hand.js';
+import { ManualNetworkFaults } from './faults/network-by-hand.js';
+import { ManualNodeFaults } from './faults/nodes-by-hand.js';
 import { memberMethodsOf } from './member-methods.js';
 import { openSimulated } from './open-simulated.js';
 import type { TestBed } from './test-bed.js';
@@ -76,8 +76,8 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     ownerOf: (id) => named.get(id)?.store.owner,
     prng: world.prng.fork('by hand'),
   });
-  const nodes = new NodesByHand(bed, log, resolver);
-  const network = new NetworkByHand(bed, log, resolver);
+  const nodes = new ManualNodeFaults(bed, log, resolver);
+  const network = new ManualNetworkFaults(bed, log, resolver);
   const methods: Omit<SimCluster, keyof Client> = {
     nodes: [],
     status: () => world.status(),

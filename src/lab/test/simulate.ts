@@ -15,7 +15,7 @@ import { loadMachineFactory } from '../../replica/node/machine-module.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
 import { assertTimersAreVirtual } from './ambient/self-check.js';
-import { differenceOf, keptEarly, timerLeft } from './difference.js';
+import { differenceOf, importOrderHint, pendingTimerHint } from './difference.js';
 import { drawnFaults, listedFaults } from './faults/draw.js';
 import type { FaultName } from './faults/names.js';
 import { MachineCheck } from './machines/machine-check.js';
@@ -152,7 +152,7 @@ function compareRuns(seed: number, first: SeedResult, second: SeedResult): void 
   const difference = differenceOf(first, second);
   if (difference === undefined) return;
   const text = `seed ${seed} depends on more than its seed; ${difference.text}`;
-  if (!difference.isOfValues) throw errorWithoutFaults(text, seed, second.failure?.error);
+  if (!difference.isOnlyInValues) throw errorWithoutFaults(text, seed, second.failure?.error);
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_DIFFERS' });
 }
 
@@ -206,7 +206,7 @@ async function explain(
   if (outside.length > 0 && !isStuck) {
     notes.push(`Virtual time has not waited for what is outside: ${outside.join(', ')}`);
   }
-  if (isStuck && hasLeftTimers && sentences.length === 0) notes.push(timerLeft);
+  if (isStuck && hasLeftTimers && sentences.length === 0) notes.push(pendingTimerHint);
   const cause = failure?.error;
   const error = simulationError({ seed, cause, faults: sentences, page, notes }, call);
   // After one of its own assertions fails, ava shows no other error, so print the message.
@@ -224,6 +224,6 @@ function notesOnRerun(first: SeedResult, second: SeedResult): string[] {
   return [
     `It ${how} when it ran again. So it depends on more than its seed, such as on a variable that ` +
       'an earlier run has changed.',
-    keptEarly,
+    importOrderHint,
   ];
 }

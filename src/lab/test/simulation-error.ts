@@ -9,7 +9,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { isRaftError, packError, RaftError } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
-import { type BegunCall, placedText } from './calls/call.js';
+import { type BegunCall, callTextWithLine } from './calls/call.js';
 import { framesText, userFramesOf } from './calls/call-site.js';
 
 /** The maximum number of errors to follow along a chain of causes. */
@@ -45,7 +45,9 @@ export function messageOf(thrown: unknown): string {
  */
 export function failureText(thrown: unknown, call: BegunCall | undefined): string {
   const message = messageOf(thrown);
-  return call === undefined ? message : `${call.client} calls ${placedText(call)}: ${message}`;
+  return call === undefined
+    ? message
+    : `${call.client} calls ${callTextWithLine(call)}: ${message}`;
 }
 
 /** Returns a thrown value and its causes, outermost first. */

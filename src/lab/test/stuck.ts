@@ -5,7 +5,7 @@
 import { RaftError } from '../../base/errors.js';
 import { ownerOf } from '../../protocol/frames.js';
 import { isLockRequest } from '../../state-machine/leases/lease-row.js';
-import { type BegunCall, featureOf, placedText } from './calls/call.js';
+import { type BegunCall, callTextWithLine, featureOf } from './calls/call.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
@@ -21,7 +21,7 @@ const threadsShownMax = 8;
  * Waiting for the cluster to go idle would not work, because a client that waits for a lock polls
  * forever.
  */
-export function isHopeless(bed: TestBed): boolean {
+export function isDeadlocked(bed: TestBed): boolean {
   const nowMs = bed.world.time.nowMs();
   if (nowMs < bed.activeAtMs + bed.setup.requestTimeoutMs + responseTimeoutMs) return false;
   if (!bed.isSettled) return false;
@@ -42,27 +42,27 @@ export function isHopeless(bed: TestBed): boolean {
 }
 
 /** Describes the real work, such as file reads, that the application started. */
-export function outsideOf({ threads }: TestBed): string[] {
-  return [...new Set(threads.flatMap(({ outsides }) => [...outsides].map(({ what }) => what)))];
+export function realWorkOf({ threads }: TestBed): string[] {
+  return [...new Set(threads.flatMap(({ realWork }) => [...realWork].map(({ what }) => what)))];
 }
 
 export interface StuckDetails {
   /** Whether the run exceeded `stepsMax`. */
   readonly isEndless: boolean;
   /** Descriptions of the faults that the test injected and has not healed. */
-  readonly inForce: readonly string[];
+  readonly activeFaults: readonly string[];
 }
 
 /** Builds the error for a run that cannot finish. */
-export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): RaftError {
+export function stuckError(bed: TestBed, { isEndless, activeFaults }: StuckDetails): RaftError {
   const { threads, setup, world } = bed;
-  const outside = outsideOf(bed);
+  const outside = realWorkOf(bed);
   const waits = threads.flatMap((thread) => waitOf(thread, bed));
   const more = waits.length - threadsShownMax;
   const lines = [
     ...waits.slice(0, threadsShownMax),
     ...(more > 0 ? [`${more} more wait`] : []),
-    ...inForce.map((fault) => `the test has not healed this: ${fault}`),
+    ...activeFaults.map((fault) => `the test has not healed this: ${fault}`),
   ];
   let head = 'the program waits, but nothing is left that could wake it';
   if (isEndless) {
@@ -93,14 +93,15 @@ function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): 
 }
 
 function waitOf(thread: SimThread, bed: TestBed): string[] {
-  const { id, calls, featureCalls, timers, runs, outsides, hasCrashed } = thread;
+  const { id, calls, featureCalls, timers, runs, realWork, hasCrashed } = thread;
   const call = [...calls].find((one) => !featureOf(one)) ?? [...featureCalls][0];
   const [feature] = Array.from(calls, featureOf);
   if (hasCrashed) return [];
-  if (call !== undefined) return [`${id} waits for ${placedText(call)}${holderText(call, bed)}`];
+  if (call !== undefined)
+    return [`${id} waits for ${callTextWithLine(call)}${holderText(call, bed)}`];
   if (feature !== undefined) return [`${id} waits inside ${feature}`];
   if (timers.size > 0) return [`${id} waits for a timer`];
-  return thread === bed.test || runs.size === 0 || outsides.size > 0
+  return thread === bed.test || runs.size === 0 || realWork.size > 0
     ? []
     : [`${id} ${unknownWait}`];
 }

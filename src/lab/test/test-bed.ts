@@ -24,8 +24,8 @@ import { Probe } from '../sim/recording/probe.js';
 import type { ScenarioOptions } from '../sim/scenario.js';
 import type { BegunCall, EndedCall } from './calls/call.js';
 import { Features } from './calls/features.js';
-import { noFaults, type Occasions } from './faults/occasions.js';
-import { ProgramLimits } from './faults/program-limits.js';
+import { type FaultHooks, noFaults } from './faults/occasions.js';
+import { FaultDurations } from './faults/program-limits.js';
 import type { MachineCheck } from './machines/machine-check.js';
 import { SeedMachines } from './machines/seed-machines.js';
 import type { SimulateSettings } from './options.js';
@@ -44,7 +44,7 @@ export interface SimulationSetup extends SimulateSettings {
 }
 
 /** What to record during a run: only its calls, or everything that the replay page needs. */
-export type Kept = 'calls' | 'recording';
+export type RecordingLevel = 'calls' | 'recording';
 
 const mebibyte = 2 ** 20;
 const settlingMs = 10_000;
@@ -115,9 +115,9 @@ export class TestBed implements ThreadHost {
   readonly test: SimThread;
   /** The current thread of each named client. */
   readonly named: Map<string, SimThread> = new Map();
-  faults: Occasions = noFaults;
+  faults: FaultHooks = noFaults;
   open: ThreadHost['open'] = () => undefined;
-  readonly limits: ProgramLimits;
+  readonly limits: FaultDurations;
   readonly polls: Polls;
   readonly features: Features;
   readonly machines: SeedMachines;
@@ -138,7 +138,7 @@ export class TestBed implements ThreadHost {
   /** The virtual time at which the application was last active, in ms. */
   activeAtMs = 0;
   /** The number of active faults that will heal automatically. */
-  healing = 0;
+  temporaryFaultCount = 0;
   /** The virtual time at which a fault last healed, in ms. */
   healedAtMs = 0;
   /**
@@ -150,7 +150,7 @@ export class TestBed implements ThreadHost {
     retries: 0,
   };
   /** The nodes that the test has crashed or paused. Random faults leave them alone. */
-  readonly held: Set<string> = new Set();
+  readonly manuallyStoppedNodes: Set<string> = new Set();
   /**
    * Whether the application has shown that it targets etcd, by using an etcd address, `retry` or
    * `exactlyOnce`. This enables the etcd-only faults.
@@ -162,7 +162,7 @@ export class TestBed implements ThreadHost {
   readonly #busyMsMax: number;
   readonly #reader: StoreReader;
 
-  constructor(setup: SimulationSetup, seed: number, keeps: Kept | undefined) {
+  constructor(setup: SimulationSetup, seed: number, keeps: RecordingLevel | undefined) {
     this.setup = setup;
     this.isOnEtcd = setup.retry || setup.exactlyOnce;
     this.isTraced = keeps !== undefined;
@@ -187,7 +187,7 @@ export class TestBed implements ThreadHost {
       probe: keeps === 'recording' ? new Probe() : undefined,
     });
     this.polls = new Polls(this.world.time, this.world.wiring.network);
-    this.limits = new ProgramLimits({
+    this.limits = new FaultDurations({
       requestTimeoutMs,
       wallClockMs: () => this.world.host.wallClockMs,
       leases: () => this.leader?.machine.leases.rows ?? [],
@@ -197,7 +197,7 @@ export class TestBed implements ThreadHost {
     this.world.onClientFrame = ({ kind, source, bytes, start }) => {
       // A batch without a session id only opens a session, so it does not count as a write.
       if (kind !== clientFrame.write || !bytes.readDoubleLE(start + batchField.clientId)) return;
-      for (const thread of this.named.values()) if (thread.owns(source)) thread.writes();
+      for (const thread of this.named.values()) if (thread.owns(source)) thread.runBeforeWrite();
     };
     this.test = this.#add(ownNames[0], longTimeoutSettings);
   }
@@ -244,7 +244,7 @@ export class TestBed implements ThreadHost {
     this.#countClient();
     const { retry, exactlyOnce, requestTimeoutMs } = this.setup;
     const thread = this.#add(name, { retry, exactlyOnce, requestTimeoutMs });
-    if (known !== undefined) thread.succeed(known);
+    if (known !== undefined) thread.takeOverFrom(known);
     this.named.set(name, thread);
     return thread;
   }
@@ -282,7 +282,7 @@ export class TestBed implements ThreadHost {
    * respond, if it is able to.
    */
   get isSettled(): boolean {
-    return this.healing === 0 && this.world.time.nowMs() > this.healedAtMs + settlingMs;
+    return this.temporaryFaultCount === 0 && this.world.time.nowMs() > this.healedAtMs + settlingMs;
   }
 
   fail(error: unknown): void {

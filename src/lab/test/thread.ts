@@ -64,7 +64,7 @@ const immediateMs = 0.05;
  */
 const partsPerMs = 1_024;
 /** The frame kinds whose arrival is a point at which a random fault may begin. */
-const news: ReadonlySet<number> = new Set([
+const injectionFrameKinds: ReadonlySet<number> = new Set([
   clientFrame.writeReply,
   clientFrame.partOfReply,
   clientFrame.lockNews,
@@ -75,7 +75,7 @@ export class SimThread extends SimClient implements SimulationContext {
   /** The settings of the store that `sim.run` provides. */
   readonly settings: StoreSettings;
   /** The calls that a `slow-call` fault is delaying. */
-  readonly held: HeldCalls = new HeldCalls(this.clock);
+  readonly heldCalls: HeldCalls = new HeldCalls(this.clock);
   lastCall: BegunCall | undefined;
   /**
    * Whether `lastCall` is a write whose outcome can remain unknown, because its store neither
@@ -109,7 +109,7 @@ export class SimThread extends SimClient implements SimulationContext {
   /** The application's pending timers. */
   readonly timers: Set<{ readonly isRef: () => boolean }> = new Set();
   /** The real work, such as file reads, that the application has started. */
-  readonly outsides: Set<{ readonly what: string }> = new Set();
+  readonly realWork: Set<{ readonly what: string }> = new Set();
   /** One-shot callbacks. The first is removed and called just before the next write is sent. */
   readonly beforeWrite: (() => void)[] = [];
   /** One-shot callbacks, which are all called as soon as no store call is pending. */
@@ -121,7 +121,7 @@ export class SimThread extends SimClient implements SimulationContext {
   /** The actions that became due during a pause and have not run yet. */
   readonly #overdue: (() => void)[] = [];
   readonly #random: Prng;
-  #cuts = new Set<{ speak: () => void }>();
+  #cuts = new Set<{ endSilence: () => void }>();
   #pauses = 0;
   #silences = 0;
   #hasReportedSend = false;
@@ -227,7 +227,7 @@ export class SimThread extends SimClient implements SimulationContext {
    * time, because that would depend on the real clock.
    */
   outside(what: string): Disposable {
-    this.outsides.add({ what });
+    this.realWork.add({ what });
     return { [Symbol.dispose]: () => {} };
   }
 
@@ -235,7 +235,7 @@ export class SimThread extends SimClient implements SimulationContext {
 
   /** Pauses the thread, and returns a function that resumes it. Pauses may overlap. */
   pause(): () => void {
-    const speak = this.silence();
+    const endSilence = this.silence();
     this.#pauses += 1;
     // A paused client is not waiting for the nodes, so they may become quiescent. The client
     // reverses this when it next runs.
@@ -250,7 +250,7 @@ export class SimThread extends SimClient implements SimulationContext {
         this.#catchUp();
         this.stir();
       }
-      speak();
+      endSilence();
     };
   }
 
@@ -261,19 +261,19 @@ export class SimThread extends SimClient implements SimulationContext {
 
   /** Like `silence`, but also applies to any thread that replaces this one after a crash. */
   silenceName(): () => void {
-    const cut = { speak: this.silence() };
+    const cut = { endSilence: this.silence() };
     this.#cuts.add(cut);
     return () => {
       this.#cuts.delete(cut);
-      cut.speak();
+      cut.endSilence();
     };
   }
 
   /** Takes over the clock skew and the active cut-offs of the crashed thread with the same name. */
-  succeed(crashed: SimThread): void {
+  takeOverFrom(crashed: SimThread): void {
     this.skewMs = crashed.skewMs;
     this.#cuts = crashed.#cuts;
-    for (const cut of this.#cuts) cut.speak = this.silence();
+    for (const cut of this.#cuts) cut.endSilence = this.silence();
   }
 
   /** Makes the nodes treat the thread as unreachable until the returned function is called. */
@@ -296,7 +296,7 @@ export class SimThread extends SimClient implements SimulationContext {
   }
 
   /** Called just before a write is sent. */
-  writes(): void {
+  runBeforeWrite(): void {
     this.beforeWrite.shift()?.();
   }
 
@@ -308,20 +308,20 @@ export class SimThread extends SimClient implements SimulationContext {
   }
 
   override receive(frame: SimFrame): void {
-    if (this.receives(frame)) super.receive(frame);
+    if (this.acceptFrame(frame)) super.receive(frame);
   }
 
   override endTick(): boolean {
-    return this.hasUnsentCalls && this.sends(() => super.endTick());
+    return this.hasUnsentCalls && this.trySend(() => super.endTick());
   }
 
   /**
    * Called when a frame arrives for one of the thread's clients. Discards the frame and returns
    * false if the thread has crashed.
    */
-  receives(frame: SimFrame): boolean {
+  acceptFrame(frame: SimFrame): boolean {
     if (this.hasCrashed) frame.freeCapacity();
-    else if (news.has(frame.kind)) this.#host.faults.moment(this, 'hears');
+    else if (injectionFrameKinds.has(frame.kind)) this.#host.faults.moment(this, 'hears');
     return !this.hasCrashed;
   }
 
@@ -329,7 +329,7 @@ export class SimThread extends SimClient implements SimulationContext {
    * Called when one of the thread's clients has calls to send. Runs `send`, or returns false if the
    * thread is paused.
    */
-  sends(send: () => boolean): boolean {
+  trySend(send: () => boolean): boolean {
     if (!this.#hasReportedSend) this.#host.faults.moment(this, 'sends');
     this.#hasReportedSend = this.isPaused;
     return !this.isPaused && inside(this, send);

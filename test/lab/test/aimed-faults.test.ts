@@ -1,10 +1,10 @@
 /** The faults that a seed aims at clients which have something to lose. */
 import test from 'ava';
 import { drawnFaults } from '../../../src/lab/test/faults/draw.js';
-import { type FaultName, usualFaultNames } from '../../../src/lab/test/faults/names.js';
+import { defaultFaultNames, type FaultName } from '../../../src/lab/test/faults/names.js';
 
 /** For each of 200 seeds without stalls, the faults of 12 moments that only these stakes bring. */
-function aimed(stakes: object, names: readonly FaultName[] = usualFaultNames) {
+function aimed(stakes: object, names: readonly FaultName[] = defaultFaultNames) {
   const faultsOf = (seed: number, own: object) => {
     const source = drawnFaults(seed, names, 3);
     return Array.from({ length: 12 }, (_, at) => source({ id: `${at}`, rank: at + 1, ...own }));
@@ -26,14 +26,14 @@ test('most seeds take away once what a client holds', (t) => {
 
 test('some seeds stall a client that acts on a claim, before any other fault hits it', (t) => {
   const firsts = Array.from({ length: 200 }, (_, seed) => {
-    const source = drawnFaults(seed, usualFaultNames, 3);
+    const source = drawnFaults(seed, defaultFaultNames, 3);
     const moments = [1, 2, 3, 4, 5, 6].map((rank) => ({ id: `${rank}`, rank, acts: true }));
     const faults = moments.flatMap(source);
     return faults.some(({ isStall }) => isStall) ? faults.slice(0, 1) : [];
   }).flat();
 
   t.true(firsts.length > 40 && firsts.every(({ isStall }) => isStall));
-  t.deepEqual(new Set(firsts.map(({ moment }) => moment)), new Set('12345'));
+  t.deepEqual(new Set(firsts.map(({ point }) => point)), new Set('12345'));
 });
 
 test('many seeds lose the reply to a write', (t) => {

@@ -22,15 +22,15 @@ import { areTimersFake } from '../../../base/time/fake-time.js';
 import { type Simulations, simulations, simulationsKey } from '../../../base/time/real-timers.js';
 import {
   current,
-  type Owned,
   type SimulationContext,
   simulationContextKey,
+  type TaggedResource,
   within,
 } from './context.js';
-import { CoverSet, coverForGood, unlessCovered } from './covers.js';
-import { fakes } from './fakes.js';
+import { ProxySet, proxyPermanently, unlessProxied } from './covers.js';
+import { timerFunctions } from './fakes.js';
 import { LiveStores } from './live-stores.js';
-import { dateClass, readings } from './readings.js';
+import { clockAndRandomFunctions, dateClass } from './readings.js';
 import { RealWork } from './real-work.js';
 import {
   followTick,
@@ -83,33 +83,37 @@ export function inside<T>(simulationContext: SimulationContext, run: () => T): T
  */
 class Installation implements Simulations {
   holders = 0;
-  readonly #covers = new CoverSet([...dateClass, ...readings.map(unlessCovered), ...fakes]);
+  readonly #proxies = new ProxySet([
+    ...dateClass,
+    ...clockAndRandomFunctions.map(unlessProxied),
+    ...timerFunctions,
+  ]);
   readonly #realWork = new RealWork();
   readonly #liveStores = new LiveStores();
   readonly #rejections = divertRejections();
   readonly #hook = createHook({
-    init: (id, type, _trigger, resource) => this.#made(id, type, resource),
-    before: () => this.#entered(),
+    init: (id, type, _trigger, resource) => this.#onResourceCreated(id, type, resource),
+    before: () => this.#beforeCallback(),
   }).enable();
   /**
    * Whether only simulated code has run since the proxies were installed. Other code may have
    * installed fake timers, which then need proxies too.
    */
-  #isCovered = false;
+  #areProxiesInstalled = false;
 
   constructor() {
     Object.defineProperty(globalThis, simulationsKey, { value: this, configurable: true });
   }
 
   cover(): void {
-    this.#covers.put();
+    this.#proxies.install();
     this.#liveStores.guard();
-    this.#isCovered = true;
+    this.#areProxiesInstalled = true;
   }
 
   uncover(): void {
-    this.#covers.remove();
-    this.#isCovered = false;
+    this.#proxies.remove();
+    this.#areProxiesInstalled = false;
   }
 
   leave<T>(run: () => T): T {
@@ -130,7 +134,7 @@ class Installation implements Simulations {
     this.#rejections[Symbol.dispose]();
     this.#realWork.stop();
     this.#liveStores.remove();
-    this.#covers.remove();
+    this.#proxies.remove();
     unpark();
   }
 
@@ -138,7 +142,7 @@ class Installation implements Simulations {
    * The `init` hook: tags a new async resource with the current context, and takes it over if it is
    * a timer.
    */
-  #made(id: number, type: string, resource: Owned): void {
+  #onResourceCreated(id: number, type: string, resource: TaggedResource): void {
     const simulationContext = current();
     if (simulationContext === undefined) return;
     // Refreshing an existing real timer also calls this hook, and must not change the timer's
@@ -161,14 +165,14 @@ class Installation implements Simulations {
    * The `before` hook: installs or removes the proxies, depending on whether simulated code is
    * about to run.
    */
-  #entered(): void {
-    const resource: Owned = executionAsyncResource();
+  #beforeCallback(): void {
+    const resource: TaggedResource = executionAsyncResource();
     if (resource[simulationContextKey] !== undefined) {
-      if (!this.#isCovered) this.cover();
+      if (!this.#areProxiesInstalled) this.cover();
     } else if ('callback' in resource || resource instanceof AsyncResource) {
       // Leave the proxies in place for a tick or an `AsyncResource` scope. The simulation's driver
       // waits for a tick after every step, and a scope may return to simulated code.
-      this.#isCovered = false;
+      this.#areProxiesInstalled = false;
     } else {
       // Restore the globals, so that other tests find them as they left them.
       this.uncover();
@@ -186,7 +190,7 @@ function divertRejections(): Disposable {
   function divert(this: unknown, ...args: unknown[]): boolean {
     const [event] = args;
     const isRejection = event === 'unhandledRejection' || event === 'rejectionHandled';
-    const promise = isRejection && simulations() ? (args.at(-1) as Owned) : undefined;
+    const promise = isRejection && simulations() ? (args.at(-1) as TaggedResource) : undefined;
     const simulationContext = promise?.[simulationContextKey];
     if (!promise || !simulationContext) return Reflect.apply(emit, this, args);
     if (event === 'unhandledRejection') simulationContext.unhandled.set(promise, args[1]);
@@ -212,10 +216,10 @@ function divertRejections(): Disposable {
  * `syncBuiltinESMExports`. That call updates all named exports together, so it would also make a
  * test's fakes permanent. Fakes are least likely to be installed while modules are loading.
  */
-function coverReadings(): void {
+function proxyClocksAndRandom(): void {
   if (!isNodeJs || simulations()) return;
-  coverForGood(readings);
+  proxyPermanently(clockAndRandomFunctions);
   if (!areTimersFake()) syncBuiltinESMExports();
 }
 
-coverReadings();
+proxyClocksAndRandom();

@@ -68,18 +68,18 @@ export const simulationContextKey: unique symbol = Symbol.for('balsa.surrounding
  * An async resource, such as a promise, a timer or an I/O request, that may be tagged with a
  * context.
  */
-export interface Owned {
+export interface TaggedResource {
   [simulationContextKey]?: SimulationContext | undefined;
 }
 
 /** Returns the context of the running code, or `undefined` if the code is not simulated. */
 export function current(): SimulationContext | undefined {
-  return (executionAsyncResource() as Owned)[simulationContextKey];
+  return (executionAsyncResource() as TaggedResource)[simulationContextKey];
 }
 
 /** Runs `run`, and all asynchronous work that it starts, in this context. */
 export function within<T>(simulationContext: SimulationContext | undefined, run: () => T): T {
-  const resource: Owned = executionAsyncResource();
+  const resource: TaggedResource = executionAsyncResource();
   const outer = resource[simulationContextKey];
   resource[simulationContextKey] = simulationContext;
   try {

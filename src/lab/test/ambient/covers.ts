@@ -12,7 +12,7 @@ import { current, type SimulationContext } from './context.js';
 import type { Callback } from './timers.js';
 
 /** A function to proxy: the property that holds it, and what simulated code calls instead. */
-export interface Place {
+export interface ProxyTarget {
   /**
    * Returns the object that holds the function. It is looked up each time, because fake timers
    * replace some of these objects too.
@@ -22,49 +22,49 @@ export interface Place {
   readonly call: (
     simulationContext: SimulationContext,
     args: unknown[],
-    covered: Callback,
+    unwrapped: Callback,
   ) => unknown;
   /** For a class: returns the arguments to pass to the real constructor. */
   readonly construct?: (simulationContext: SimulationContext, args: unknown[]) => unknown[];
   /** The replacement for the function's `util.promisify` variant. */
-  readonly promisified?: Place['call'];
+  readonly promisified?: ProxyTarget['call'];
   /** Whether the function that was found needs no proxy. */
-  readonly isFine?: (found: Callback) => boolean;
+  readonly needsNoProxy?: (found: Callback) => boolean;
 }
 
 type Owner = Record<string | symbol, Callback | undefined>;
 
-interface Placed {
+interface InstalledProxy {
   readonly owner: Owner;
   readonly name: string;
   readonly isOwn: boolean;
 }
 
-const coverOf = new WeakMap<Callback, Callback>();
+const proxies = new WeakMap<Callback, Callback>();
 
 /** A group of proxies that are installed and removed together. */
-export class CoverSet {
-  readonly #places: readonly Place[];
+export class ProxySet {
+  readonly #places: readonly ProxyTarget[];
   /** The value of each property when it was last checked. */
   #seen: unknown[] = [];
-  #placed: Placed[] = [];
+  #placed: InstalledProxy[] = [];
 
-  constructor(places: readonly Place[]) {
+  constructor(places: readonly ProxyTarget[]) {
     this.#places = places;
   }
 
   /**
    * Wraps every function that has no proxy, or has lost it. This is cheap if nothing has changed.
    */
-  put(): void {
+  install(): void {
     for (let index = 0; index < this.#places.length; index += 1) {
-      const place = this.#places[index] as Place;
+      const place = this.#places[index] as ProxyTarget;
       const owner = place.owner() as Owner | undefined;
       const found = owner?.[place.name];
       if (found === this.#seen[index] || owner === undefined) continue;
-      if (typeof found === 'function' && !place.isFine?.(found)) {
+      if (typeof found === 'function' && !place.needsNoProxy?.(found)) {
         this.#placed.push({ owner, name: place.name, isOwn: Object.hasOwn(owner, place.name) });
-        if (!covered(found)) Reflect.set(owner, place.name, cover(found, place));
+        if (!unwrapped(found)) Reflect.set(owner, place.name, createProxy(found, place));
       }
       this.#seen[index] = owner[place.name];
     }
@@ -74,7 +74,7 @@ export class CoverSet {
   remove(): void {
     if (this.#placed.length === 0) return;
     for (const { owner, name, isOwn } of this.#placed) {
-      const original = covered(owner[name]);
+      const original = unwrapped(owner[name]);
       if (original === undefined) continue;
       if (!isOwn) Reflect.deleteProperty(owner, name);
       if (owner[name] !== original) Reflect.set(owner, name, original);
@@ -88,30 +88,30 @@ export class CoverSet {
  * Wraps these functions permanently. Replaces any proxies from other copies of balsa, which under
  * Jest belong to an earlier test file.
  */
-export function coverForGood(places: readonly Place[]): void {
+export function proxyPermanently(places: readonly ProxyTarget[]): void {
   for (const place of places) {
     const owner = place.owner() as Owner | undefined;
     const found = owner?.[place.name];
     if (owner === undefined || typeof found !== 'function') continue;
-    Reflect.set(owner, place.name, cover(covered(found) ?? found, place));
+    Reflect.set(owner, place.name, createProxy(unwrapped(found) ?? found, place));
   }
 }
 
 /**
- * Adapts a permanently proxied function for a `CoverSet`, which then leaves the existing proxy
+ * Adapts a permanently proxied function for a `ProxySet`, which then leaves the existing proxy
  * alone and wraps only a function that has replaced it.
  */
-export function unlessCovered(place: Place): Place {
-  return { ...place, isFine: (found) => covered(found) !== undefined };
+export function unlessProxied(place: ProxyTarget): ProxyTarget {
+  return { ...place, needsNoProxy: (found) => unwrapped(found) !== undefined };
 }
 
 /** Returns the wrapped function if `found` is one of these proxies, and otherwise `undefined`. */
-function covered(found: Callback | undefined): Callback | undefined {
+function unwrapped(found: Callback | undefined): Callback | undefined {
   return (found as Owner | undefined)?.[coveredKey];
 }
 
-function cover(found: Callback, { call, construct, promisified }: Place): Callback {
-  const known = coverOf.get(found);
+function createProxy(found: Callback, { call, construct, promisified }: ProxyTarget): Callback {
+  const known = proxies.get(found);
   if (known !== undefined) return known;
   const proxy: Callback = new Proxy(found, {
     get(target, key, receiver): unknown {
@@ -133,6 +133,6 @@ function cover(found: Callback, { call, construct, promisified }: Place): Callba
       return Reflect.construct(target, given, subclass === proxy ? target : subclass);
     },
   });
-  coverOf.set(found, proxy);
+  proxies.set(found, proxy);
   return proxy;
 }

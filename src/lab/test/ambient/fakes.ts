@@ -13,7 +13,7 @@ import { inMicrotask } from '../../../base/runtime/promises.js';
 import { mainProcess } from '../../../base/time/clock.js';
 import { afterDelay, afterInput, realScheduler, unfaked } from '../../../base/time/real-timers.js';
 import type { SimulationContext } from './context.js';
-import type { Place } from './covers.js';
+import type { ProxyTarget } from './covers.js';
 import { processes } from './readings.js';
 import type { Callback } from './timers.js';
 
@@ -30,7 +30,7 @@ interface WaitOptions {
 let timerClasses: Classes | undefined;
 const nextTick = unfaked(mainProcess, 'nextTick');
 
-const withCallbacks: Record<string, Place['call']> = {
+const withCallbacks: Record<string, ProxyTarget['call']> = {
   setTimeout: (_, args) => newTimeout(args, { repeats: false }),
   setInterval: (_, args) => newTimeout(args, { repeats: true }),
   setImmediate: (_, [callback, ...args]) => new (classes().Immediate)(checked(callback), args),
@@ -55,34 +55,36 @@ const withPromises = preferReal(promises, {
 });
 
 /** The timer functions that may be faked, each with its replacement for simulated code. */
-export const fakes: readonly Place[] = [
-  ...placesOf(globalThis, withCallbacks).map(withPromisified),
-  ...placesOf(timers, withCallbacks).map(withPromisified),
-  ...placesOf(promises, withPromises),
+export const timerFunctions: readonly ProxyTarget[] = [
+  ...targetsOf(globalThis, withCallbacks).map(withPromisified),
+  ...targetsOf(timers, withCallbacks).map(withPromisified),
+  ...targetsOf(promises, withPromises),
   // A Sinon fake that a module has saved calls these methods of Sinon's clock.
-  ...Object.entries(withCallbacks).map(([name, call]): Place => {
+  ...Object.entries(withCallbacks).map(([name, call]): ProxyTarget => {
     return { owner: () => (globalThis.setTimeout as { clock?: object }).clock, name, call };
   }),
-  ...placesOf(promises.scheduler, {
+  ...targetsOf(promises.scheduler, {
     wait: (_, [delayMs, options]) => realScheduler.wait(delayMs as number, options as WaitOptions),
     yield: () => realScheduler.yield(),
   }),
-  ...placesOf(AbortSignal, preferReal(AbortSignal, { timeout: timeoutSignal })),
+  ...targetsOf(AbortSignal, preferReal(AbortSignal, { timeout: timeoutSignal })),
   ...processes.flatMap((owner) =>
-    placesOf(owner, { nextTick: (_, [callback, ...args]) => nextTick(checked(callback), ...args) }),
+    targetsOf(owner, {
+      nextTick: (_, [callback, ...args]) => nextTick(checked(callback), ...args),
+    }),
   ),
   // Replace even the real `queueMicrotask`, because no hook can catch what its callback throws.
   { owner: () => globalThis, name: 'queueMicrotask', call: microtask },
 ];
 
-function placesOf(owner: object, calls: Record<string, Place['call']>): Place[] {
+function targetsOf(owner: object, calls: Record<string, ProxyTarget['call']>): ProxyTarget[] {
   return Object.entries(calls).map(([name, call]) => {
     const real = realOf(owner, name);
-    return { owner: () => owner, name, call, isFine: (found) => found === real };
+    return { owner: () => owner, name, call, needsNoProxy: (found) => found === real };
   });
 }
 
-function withPromisified(place: Place): Place {
+function withPromisified(place: ProxyTarget): ProxyTarget {
   const { name } = place;
   const hasOne = name === 'setTimeout' || name === 'setImmediate';
   return hasOne ? { ...place, promisified: withPromises[name] } : place;
@@ -104,8 +106,8 @@ function realOf(owner: object, name: string): Callback | undefined {
  */
 function preferReal<Name extends string>(
   owner: object,
-  calls: Record<Name, Place['call']>,
-): Record<Name, Place['call']> {
+  calls: Record<Name, ProxyTarget['call']>,
+): Record<Name, ProxyTarget['call']> {
   const chosen = { ...calls };
   for (const name of Object.keys(calls) as Name[]) {
     const real = realOf(owner, name);

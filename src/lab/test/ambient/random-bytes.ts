@@ -6,7 +6,7 @@
 import crypto from 'node:crypto';
 import { unfaked } from '../../../base/time/real-timers.js';
 import type { SimulationContext } from './context.js';
-import type { Place } from './covers.js';
+import type { ProxyTarget } from './covers.js';
 import type { Callback } from './timers.js';
 
 type Draw = (simulationContext: SimulationContext, args: unknown[], real: Callback) => unknown;
@@ -18,7 +18,7 @@ const randomFillSync = unfaked(crypto, 'randomFillSync');
 
 const bytes: Draw = (simulationContext, args, real) => fill(simulationContext, real(...args));
 
-const part: Draw = (simulationContext, args) => {
+const fillRange: Draw = (simulationContext, args) => {
   const [target, offset = 0, size] = args as [ArrayBufferView, number?, number?];
   Reflect.apply(randomFillSync, crypto, args);
   const unit = (target as Partial<Uint8Array>).BYTES_PER_ELEMENT ?? 1;
@@ -34,10 +34,10 @@ const integer: Draw = (simulationContext, args, real) => {
 };
 
 /** The functions to intercept, each with its replacement. */
-export const draws: readonly Place[] = [
+export const cryptoFunctions: readonly ProxyTarget[] = [
   { owner: () => crypto, name: 'randomBytes', call: withCallback(bytes) },
-  { owner: () => crypto, name: 'randomFillSync', call: part },
-  { owner: () => crypto, name: 'randomFill', call: withCallback(part) },
+  { owner: () => crypto, name: 'randomFillSync', call: fillRange },
+  { owner: () => crypto, name: 'randomFill', call: withCallback(fillRange) },
   { owner: () => crypto, name: 'randomInt', call: withCallback(integer) },
   {
     // `getRandomValues` in `node:crypto` delegates to this one.
@@ -52,7 +52,7 @@ export const draws: readonly Place[] = [
  * Adds the callback form to a replacement. The real callback form would use the thread pool, which
  * virtual time cannot wait for, so this one computes synchronously and calls back on the next tick.
  */
-function withCallback(draw: Draw): Place['call'] {
+function withCallback(draw: Draw): ProxyTarget['call'] {
   return (simulationContext, args, real) => {
     const callback = args.at(-1);
     if (typeof callback !== 'function') return draw(simulationContext, args, real);

@@ -8,17 +8,17 @@ import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
 import { mainProcess } from '../../../base/time/clock.js';
 import type { SimulationContext } from './context.js';
-import type { Place } from './covers.js';
-import { draws } from './random-bytes.js';
+import type { ProxyTarget } from './covers.js';
+import { cryptoFunctions } from './random-bytes.js';
 
 /** The `process` objects to patch. There can be two, because Jest gives each test file a copy. */
 export const processes: readonly NodeJS.Process[] = [...new Set([process, mainProcess])];
 
 /** The original `Date` class, which a module may have saved before a test faked it. */
-const firstDate = Date;
+const originalDate = Date;
 
-const date: Pick<Place, 'call' | 'construct'> = {
-  call: (simulationContext) => new firstDate(dateMs(simulationContext)).toString(),
+const date: Pick<ProxyTarget, 'call' | 'construct'> = {
+  call: (simulationContext) => new originalDate(dateMs(simulationContext)).toString(),
   construct: (simulationContext, args) => (args.length === 0 ? [dateMs(simulationContext)] : args),
 };
 
@@ -28,22 +28,22 @@ const nowMs = (simulationContext: SimulationContext): number => simulationContex
  * The `Date` constructor. It is proxied only during a simulation, because a module may compare an
  * object's constructor with the `Date` that it saved.
  */
-export const dateClass: readonly Place[] = [
+export const dateClass: readonly ProxyTarget[] = [
   { owner: () => globalThis, name: 'Date', ...date },
-  { owner: () => firstDate.prototype, name: 'constructor', ...date },
+  { owner: () => originalDate.prototype, name: 'constructor', ...date },
 ];
 
 /** The clock and random functions, which are proxied permanently. */
-export const readings: readonly Place[] = [
+export const clockAndRandomFunctions: readonly ProxyTarget[] = [
   { owner: () => Date, name: 'now', call: dateMs },
-  { owner: () => firstDate, name: 'now', call: dateMs },
+  { owner: () => originalDate, name: 'now', call: dateMs },
   { owner: () => globalThis.performance, name: 'now', call: nowMs },
   { owner: () => mainPerformance, name: 'now', call: nowMs },
   { owner: () => Math, name: 'random', call: (simulationContext) => simulationContext.random() },
   { owner: () => crypto, name: 'randomUUID', call: uuid },
   { owner: () => crypto.webcrypto, name: 'randomUUID', call: uuid },
-  ...draws,
-  ...processes.flatMap((owner): Place[] => [
+  ...cryptoFunctions,
+  ...processes.flatMap((owner): ProxyTarget[] => [
     { owner: () => owner, name: 'hrtime', call: timePair },
     { owner: () => owner.hrtime, name: 'bigint', call: nanoseconds },
     {

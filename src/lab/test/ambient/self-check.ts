@@ -8,7 +8,7 @@
  */
 import { RaftError } from '../../../base/errors.js';
 import { inside } from './ambient.js';
-import { type Owned, type SimulationContext, simulationContextKey } from './context.js';
+import { type SimulationContext, simulationContextKey, type TaggedResource } from './context.js';
 
 /**
  * Throws `RAFT_SIMULATION_FAILED` if timers cannot be moved to virtual time. Requires
@@ -56,7 +56,7 @@ class Trial implements SimulationContext {
       clearInterval(interval);
       clearImmediate(immediate);
     }
-    const isFollowed = (Promise.resolve() as Owned)[simulationContextKey] === this;
+    const isFollowed = (Promise.resolve() as TaggedResource)[simulationContextKey] === this;
     const isInOrder = seen.join() === '20,timeout,30,interval,0,immediate,1';
     return isFollowed && isInOrder && this.#timers.size === 0 && this.error === undefined;
   }

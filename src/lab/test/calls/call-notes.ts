@@ -1,7 +1,7 @@
 /**
  * Tracks each call that the application makes to one store in `simulate`, from start to completion,
  * and applies the faults that target individual calls. `noted-store.ts` intercepts the calls and
- * passes them to `CallTracker.follow`, which:
+ * passes them to `CallTracker.track`, which:
  *
  * - records the call, for error messages, the replay page and deadlock detection;
  * - delays it (`slow-call`) or fails it as a broken etcd connection would (`connection-loss`), if
@@ -27,10 +27,10 @@ import {
   type BegunCall,
   type Call,
   callText,
+  callTextWithLine,
   endedCall,
   errorText,
   isWrite,
-  placedText,
   resultText,
   writtenKeys,
 } from './call.js';
@@ -83,7 +83,7 @@ export class CallTracker {
    * Tracks a call and sends it, possibly with a delay or a fault. Returns the promise that the
    * application gets.
    */
-  follow(made: Call, site: CallSite, send: Send): Promise<unknown> {
+  track(made: Call, site: CallSite, send: Send): Promise<unknown> {
     const [bed, thread] = [this.#bed, this.#thread];
     if (bed.isOver) return this.#rejectAfterRun(made);
     const begunAt = thread.nowMs();
@@ -142,7 +142,7 @@ export class CallTracker {
   }
 
   #send(call: BegunCall, send: Send): Promise<unknown> {
-    const { held } = this.#thread;
+    const { heldCalls } = this.#thread;
     const { signal, once } = optionsOf(call);
     const { retry, exactlyOnce, requestTimeoutMs } = this.#settings;
     const limitMs = call.untilMs === 0 ? requestTimeoutMs : call.untilMs - call.begunAt;
@@ -154,17 +154,17 @@ export class CallTracker {
       delayMsMax: mayWait ? limitMs / 2 : 0,
       mayBreak,
     });
-    const go: Send = loss ? (args) => this.#break({ ...call, args }, loss, send) : send;
-    if (!mayWait || (delayMs === 0 && held.isEmpty)) return go(call.args);
+    const go: Send = loss ? (args) => this.#loseConnection({ ...call, args }, loss, send) : send;
+    if (!mayWait || (delayMs === 0 && heldCalls.isEmpty)) return go(call.args);
     const keys = writtenKeys(call);
-    if (delayMs === 0 && !held.blocks(keys)) return go(call.args);
+    if (delayMs === 0 && !heldCalls.blocks(keys)) return go(call.args);
     const args = this.#copy(call);
     if (args === undefined || (signal as AbortSignal | undefined)?.aborted) {
-      held.flush();
+      heldCalls.flush();
       return go(call.args);
     }
-    const listener = signal instanceof AbortSignal ? onAbort(signal, held.flush) : undefined;
-    return held.hold(keys, delayMs, () => {
+    const listener = signal instanceof AbortSignal ? onAbort(signal, heldCalls.flush) : undefined;
+    return heldCalls.hold(keys, delayMs, () => {
       listener?.[Symbol.dispose]();
       return go(args);
     });
@@ -178,7 +178,7 @@ export class CallTracker {
    * Simulates a write whose connection breaks. Depending on `loss.fate`, the write is applied now,
    * later or never, and the call rejects with an unknown outcome.
    */
-  async #break(call: BegunCall, loss: ConnectionLoss, send: Send): Promise<unknown> {
+  async #loseConnection(call: BegunCall, loss: ConnectionLoss, send: Send): Promise<unknown> {
     const thread = this.#thread;
     // A transaction is always sent immediately, because its callback must not run after the call
     // has rejected.
@@ -207,7 +207,10 @@ export class CallTracker {
     spin.retries += 1;
     if (spin.retries <= retriesMax) return false;
     spin.failure = failure;
-    this.#stuck(`repeats ${placedText(call)} for ever, and it rejects at once`, failure.error);
+    this.#stuck(
+      `repeats ${callTextWithLine(call)} for ever, and it rejects at once`,
+      failure.error,
+    );
     return true;
   }
 

@@ -40,7 +40,7 @@ const framePattern = /\n {4}at .*:\d+:\d+\)?/g;
 
 const sites = new Map<string, CallSite>();
 let lastId = 0;
-let ownFolders: readonly string[] | undefined;
+let ownDirectories: readonly string[] | undefined;
 
 /** Returns the location from which the application called the function `entry`. */
 export function callSiteOf(entry: Entry): CallSite {
@@ -68,10 +68,10 @@ export interface UserStack {
 /** Captures the user's frames in the current stack. */
 export function currentStack(): UserStack {
   const stack = String(capture(currentStack, Error.prepareStackTrace, deepFramesMax));
-  const innermost = stack.match(framePattern)?.find((frame) => !isOfPlatform(frame)) ?? '';
+  const innermost = stack.match(framePattern)?.find((frame) => !isPlatformFile(frame)) ?? '';
   return {
     frames: userFramesOf({ stack }).filter((frame) => !frame.startsWith('async ')),
-    isInLibrary: !isOfProgram(innermost),
+    isInLibrary: !isApplicationFile(innermost),
   };
 }
 
@@ -93,30 +93,30 @@ export function framesText(event: string, frames: readonly string[]): string {
 function frameOf(entry: Entry, depth: number): NodeJS.CallSite | undefined {
   const frames = capture(entry, (_, raw) => raw, depth);
   if (!Array.isArray(frames)) return undefined;
-  return frames.find((one: NodeJS.CallSite) => isOfProgram(one.getFileName() ?? 'node:'));
+  return frames.find((one: NodeJS.CallSite) => isApplicationFile(one.getFileName() ?? 'node:'));
 }
 
 function describe(stack: string): Omit<CallSite, 'id'> {
-  const frames = (stack.match(framePattern) ?? []).filter(isOfProgram);
+  const frames = (stack.match(framePattern) ?? []).filter(isApplicationFile);
   const line = /(?<![^/\\( ])([^/\\( ]+:\d+):\d+\)?$/.exec(frames[0] ?? '')?.[1];
   return { line, frames: frames.join('') };
 }
 
-function isOfProgram(file: string): boolean {
-  return !file.includes('node_modules') && !isOfPlatform(file);
+function isApplicationFile(file: string): boolean {
+  return !file.includes('node_modules') && !isPlatformFile(file);
 }
 
 /** Whether the file belongs to Node.js or to balsa. */
-function isOfPlatform(file: string): boolean {
-  ownFolders ??= findOwnFolders();
-  return /(?:^|[( ])node:/.test(file) || ownFolders.some((folder) => file.includes(folder));
+function isPlatformFile(file: string): boolean {
+  ownDirectories ??= findOwnDirectories();
+  return /(?:^|[( ])node:/.test(file) || ownDirectories.some((folder) => file.includes(folder));
 }
 
 /**
  * Returns balsa's `src` directory, both as loaded and as a source map reports it. It may be outside
  * `node_modules`.
  */
-function findOwnFolders(): string[] {
+function findOwnDirectories(): string[] {
   const [frame] = capture(capture, (_, raw) => raw) as NodeJS.CallSite[];
   const [, line = ''] = String(capture(capture, Error.prepareStackTrace)).split('\n');
   const files = [frame?.getFileName?.() ?? '', line.replace(/^.*?\(/, '')];

@@ -122,7 +122,7 @@ function withPlainHoldings(arg: unknown): unknown {
 }
 
 /** Formats a call with its source location, as in `get 'a' (at shop.js:12)`. */
-export function placedText(call: BegunCall): string {
+export function callTextWithLine(call: BegunCall): string {
   const { line } = call.site;
   return line === undefined ? callText(call) : `${callText(call)} (at ${line})`;
 }
@@ -170,7 +170,7 @@ export function isWrite({ method }: Step): boolean {
 }
 
 /** Returns the call's key without any id: `order/` for `order/17`, and `stock` for `stock`. */
-export function keyKindOf({ args, steps }: Call): string {
+export function keyPrefixOf({ args, steps }: Call): string {
   const [key] = steps?.[0]?.args ?? args;
   return typeof key === 'string' ? (/^[a-z]+(?:[/:.]|$)/i.exec(key)?.[0] ?? '') : '';
 }

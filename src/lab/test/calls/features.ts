@@ -40,7 +40,7 @@ export interface FeatureHost {
  * The maximum number of fault injection points for which a piece of work is spared, so that work
  * which never finishes cannot suppress all faults.
  */
-const sparedMomentsMax = 500;
+const sparedPointsMax = 500;
 /** One in this many seeds spares nothing. */
 const unsparedEvery = 4;
 const warningsMax = 3;
@@ -66,10 +66,10 @@ export class Features {
   observerOf(thread: SimThread, feature: Feature): FeatureObserver {
     this.#known.set(feature.prefix, feature);
     const call: FeatureObserver['call'] = (method, args, run) =>
-      this.#follow(thread, feature, { method, args, site: callSiteOf(call) }, run);
+      this.#track(thread, feature, { method, args, site: callSiteOf(call) }, run);
     return {
       call,
-      methods: (object, label, names) => this.#followMethods(object, label, names, feature, thread),
+      methods: (object, label, names) => this.#trackMethods(object, label, names, feature, thread),
       hide: (run) => this.#within({ feature }, run),
       event: (words, values, how) => this.#recordEvent(thread, () => eventText(words, values), how),
       warn: (words, values) => {
@@ -78,7 +78,7 @@ export class Features {
         return () => this.#warnings.delete(warning);
       },
       spare: (id) => {
-        if (this.#spares) this.#spared.set(id, sparedMomentsMax);
+        if (this.#spares) this.#spared.set(id, sparedPointsMax);
       },
       release: (id) => this.#spared.delete(id),
     };
@@ -106,7 +106,7 @@ export class Features {
   }
 
   /** Counts a fault injection point against each piece of spared work. */
-  countMoment(): void {
+  countInjectionPoint(): void {
     for (const [id, left] of this.#spared) {
       if (left > 0) this.#spared.set(id, left - 1);
       else this.#spared.delete(id);
@@ -131,7 +131,7 @@ export class Features {
     }
   }
 
-  #followMethods(
+  #trackMethods(
     object: object,
     label: string,
     names: readonly string[],
@@ -142,13 +142,13 @@ export class Features {
       const original = Reflect.get(object, name) as Method;
       const entry: Method = (...args) => {
         const made = { method: `${label}.${name}`, args, site: callSiteOf(entry) };
-        return this.#follow(thread, feature, made, () => original.apply(object, args));
+        return this.#track(thread, feature, made, () => original.apply(object, args));
       };
       Object.defineProperty(object, name, { value: entry, writable: true, configurable: true });
     }
   }
 
-  #follow<T>(
+  #track<T>(
     thread: SimThread,
     feature: Feature,
     { method, args, site }: Pick<BegunCall, 'method' | 'args' | 'site'>,

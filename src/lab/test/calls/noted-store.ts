@@ -94,7 +94,7 @@ class TrackedStore {
     });
     this.#wrap(methods, 'transaction', (args) => this.#transaction(args));
     replace(methods, 'close', (close) => () => {
-      thread.held.flush();
+      thread.heldCalls.flush();
       return close();
     });
     // Only `peek` reads shared memory. All other reads are messages, as on etcd, so that a fault
@@ -125,7 +125,7 @@ class TrackedStore {
         if (this.#isInside) return original(...given);
         const made = this.#bed.features.mark(callOf(given));
         const call = hasOwnArguments ? made : this.#withTtl(made);
-        return this.#tracker.follow(call, callSiteOf(entry), (args) => {
+        return this.#tracker.track(call, callSiteOf(entry), (args) => {
           const result = this.#as({ isInside: true }, () =>
             original(...(hasOwnArguments ? given : args)),
           );
@@ -185,7 +185,7 @@ class TrackedStore {
         if (this.#isInside) return original(...args);
         // If a fault is delaying this write's commit, send it now, so that it does not include
         // later steps.
-        if ('commit' in object && this.#isCommitting(steps)) this.#thread.held.flush();
+        if ('commit' in object && this.#isCommitting(steps)) this.#thread.heldCalls.flush();
         const step = this.#withTtl(this.#bed.features.mark({ method, args }));
         steps.push(step);
         return this.#as({ isInside: true }, () => original(...step.args));
@@ -194,7 +194,7 @@ class TrackedStore {
   }
 
   #isCommitting([first]: readonly Step[]): boolean {
-    if (first === undefined || this.#thread.held.isEmpty) return false;
+    if (first === undefined || this.#thread.heldCalls.isEmpty) return false;
     return [...this.#thread.calls].some(({ steps }) => steps?.[0] === first);
   }
 

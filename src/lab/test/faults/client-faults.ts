@@ -32,10 +32,10 @@ export class ClientFaults {
   cutOff(thread: SimThread, forMs: number): Heal {
     const { wiring, members } = this.#bed.world;
     const cut = wiring.network.partition(isolate(members.ids, [thread.id]), { mode: 'drop' });
-    const speak = thread.silenceName();
+    const endSilence = thread.silenceName();
     const undo = (): void => {
       cut.release();
-      speak();
+      endSilence();
     };
     return this.#log.begin(`${thread.id} is cut off`, forMs, undo, { client: thread.id });
   }

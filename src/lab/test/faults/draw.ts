@@ -3,7 +3,7 @@
  * `seeded-faults.ts` then injects them.
  *
  * A test may run for a millisecond or a day of virtual time, so faults cannot be scheduled at fixed
- * times. Instead, a fault begins at an injection point (a `Moment`), or shortly after one. An
+ * times. Instead, a fault begins at an injection point (a `InjectionPoint`), or shortly after one. An
  * injection point occurs when a client makes a call, sends or receives a message, or acquires
  * something. Its probability of a fault falls with the number of similar points before it
  * (`moments.ts`), so a line that runs once, after a thousand writes, is hit as often as the first
@@ -20,13 +20,13 @@
 import { Prng } from '../../../base/prng.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { drawNamedFault } from '../../faults/fault-plan.js';
-import { type FaultName, isOfClient, isOfProgram, type ProgramFaultName } from './names.js';
+import { type EtcdFaultName, type FaultName, isClientFault, isEtcdFault } from './names.js';
 
 /** A generated fault. It is plain data, so that a seed can be rerun with a subset of its faults. */
 export interface DrawnFault {
   readonly name: FaultName;
   /** The `id` of the injection point that triggers the fault. */
-  readonly moment: string;
+  readonly point: string;
   /** The delay between the injection point and the start of the fault. */
   readonly delayMs: number;
   /** The fault's duration. `long` outlasts the store's leases and the client's timeouts. */
@@ -46,7 +46,7 @@ export interface DrawnFault {
  * An injection point: an event at which a fault may begin, with the state of the client at that
  * time.
  */
-export interface Moment {
+export interface InjectionPoint {
   /** An id that stays the same when the seed is rerun with fewer faults. */
   readonly id: string;
   /** 1 for the first point of its kind, 2 for the second, and so on. It may be fractional. */
@@ -57,7 +57,7 @@ export interface Moment {
    * The only fault that applies here. Default: the point is a message, and every fault applies
    * except the etcd-only ones.
    */
-  readonly only?: ProgramFaultName;
+  readonly only?: EtcdFaultName;
   /**
    * Whether the client is the test itself, which gets no client faults. Only node and network
    * faults apply.
@@ -87,7 +87,7 @@ export interface Moment {
 }
 
 /** Returns the faults that an injection point triggers. */
-export type FaultSource = (moment: Moment) => DrawnFault[];
+export type FaultSource = (point: InjectionPoint) => DrawnFault[];
 
 /**
  * The probability of a fault at a new kind of injection point. Each seed picks one of these rates.
@@ -102,7 +102,7 @@ const briefMs = [20, 100, 400, 1_500];
  */
 const delaysMaxMs = [0, 0, 0, 0, 2, 50, 1_000, 15_000];
 /** The probability of a targeted fault at a point where a client has something to lose. */
-const aimedRates = [0, 0.6, 0.4, 0.3, 0.2, 0.1, 0.05, 0.01];
+const targetedRates = [0, 0.6, 0.4, 0.3, 0.2, 0.1, 0.05, 0.01];
 const holderDelaysMaxMs = [0, 0, 50, 1_000];
 const awayMs = [100, 400, 1_500, 4_000];
 /**
@@ -124,7 +124,7 @@ const heldMs = [2, 10, 10, 50, 400, 1_500];
  * The rates of the etcd-only faults. They cost few simulation steps, so they are injected in
  * addition to the others.
  */
-const programDice: Readonly<Record<ProgramFaultName, Dice>> = {
+const etcdRateChoices: Readonly<Record<EtcdFaultName, RateChoices>> = {
   'slow-call': { rates: [0, 0, 0.6, 0.4, 0.2, 0.1], burstsMax: [2, 4, 8] },
   'connection-loss': { rates: [0, 0, 0, 0.5, 0.3, 0.1], burstsMax: [1, 2] },
   'clock-skew': { rates: [0, 0, 0.5, 0.8], burstsMax: [4] },
@@ -133,31 +133,29 @@ const programDice: Readonly<Record<ProgramFaultName, Dice>> = {
 
 /** Returns a source that replays exactly these faults, for shrinking. */
 export function listedFaults(faults: readonly DrawnFault[]): FaultSource {
-  return ({ id }) => faults.filter(({ moment }) => moment === id);
+  return ({ id }) => faults.filter(({ point }) => point === id);
 }
 
 /**
  * Returns the source of a seed's random faults, limited to `names`, for a cluster of `size` nodes.
  */
 export function drawnFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
-  const ofMessages = names.filter((name) => !isOfProgram(name));
+  const ofMessages = names.filter((name) => !isEtcdFault(name));
   const hasStalls = names.includes('client-pause') && seed % stallEvery === 0;
-  const blind = blindFaults(seed, ofMessages, size);
+  const untargeted = untargetedFaults(seed, ofMessages, size);
   const sources = [
     ...(hasStalls
-      ? [withStalls(seed, blind)]
-      : [blind, holderFaults(seed, names), claimantFaults(seed, names)]),
+      ? [withStalls(seed, untargeted)]
+      : [untargeted, holderFaults(seed, names), claimantFaults(seed, names)]),
     readerFaults(seed, names),
     writerFaults(seed, names),
   ];
-  const ofNodes = ofMessages.filter((name) => !isOfClient(name));
-  const ofTest = blindFaults(seed, ofNodes, size, 'faults of the test');
-  const ofProgram = new Map(
-    names.filter(isOfProgram).map((one) => [one, programFaults(seed, one)]),
-  );
-  return (moment) => {
-    if (moment.only !== undefined) return ofProgram.get(moment.only)?.(moment) ?? [];
-    return moment.isTest ? ofTest(moment) : sources.flatMap((source) => source(moment));
+  const ofNodes = ofMessages.filter((name) => !isClientFault(name));
+  const ofTest = untargetedFaults(seed, ofNodes, size, 'faults of the test');
+  const ofProgram = new Map(names.filter(isEtcdFault).map((one) => [one, etcdFaults(seed, one)]));
+  return (point) => {
+    if (point.only !== undefined) return ofProgram.get(point.only)?.(point) ?? [];
+    return point.isTest ? ofTest(point) : sources.flatMap((source) => source(point));
   };
 }
 
@@ -165,23 +163,23 @@ export function drawnFaults(seed: number, names: readonly FaultName[], size: num
  * Generates untargeted faults. Each seed omits some kinds of fault (swarm testing), so that the
  * remaining kinds coincide more often.
  */
-function blindFaults(
+function untargetedFaults(
   seed: number,
   names: readonly FaultName[],
   size: number,
   label = 'faults',
 ): FaultSource {
   const prng = new Prng(seed).fork(label);
-  const isHit = hits(prng, { rates, burstsMax });
-  const some = names.filter((name) => prng.chance(isOfClient(name) ? 0.6 : 0.15));
+  const isHit = createSampler(prng, { rates, burstsMax });
+  const some = names.filter((name) => prng.chance(isClientFault(name) ? 0.6 : 0.15));
   const kinds = some.length > 0 ? some : names;
-  return (moment) => {
-    if (kinds.length === 0 || !isHit(moment)) return [];
+  return (point) => {
+    if (kinds.length === 0 || !isHit(point)) return [];
     const name = prng.pick(kinds);
     const delayMs = name === 'lost-reply' ? 0 : prng.pick(delaysMaxMs) * prng.next();
     const lengthMs = drawLength(name, prng);
-    const drawn = { name, moment: moment.id, delayMs, lengthMs, choice: prng.next() };
-    if (isOfClient(name) || isOfProgram(name)) return [drawn];
+    const drawn = { name, point: point.id, delayMs, lengthMs, choice: prng.next() };
+    if (isClientFault(name) || isEtcdFault(name)) return [drawn];
     return [{ ...drawn, spec: drawNamedFault(name, prng, { seed, size }) }];
   };
 }
@@ -190,12 +188,12 @@ function blindFaults(
 function holderFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of holders');
   const kinds = losses.filter((name) => names.includes(name));
-  const isHit = hits(prng, { rates: aimedRates, burstsMax: [1] });
-  return (moment) => {
-    if (!moment.holds || kinds.length === 0 || !isHit(moment)) return [];
+  const isHit = createSampler(prng, { rates: targetedRates, burstsMax: [1] });
+  return (point) => {
+    if (!point.holds || kinds.length === 0 || !isHit(point)) return [];
     const delayMs = prng.pick(holderDelaysMaxMs) * prng.next();
     const name = prng.pick(kinds);
-    return [{ name, moment: moment.id, delayMs, lengthMs: 'long', choice: prng.next() }];
+    return [{ name, point: point.id, delayMs, lengthMs: 'long', choice: prng.next() }];
   };
 }
 
@@ -206,10 +204,13 @@ function holderFaults(seed: number, names: readonly FaultName[]): FaultSource {
 function claimantFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of claimants');
   const name = 'client-pause';
-  const isHit = hits(prng, { rates: [0, 0.3, 0.2, 0.15, 0.1, 0.05], burstsMax: [1, 2, 3] });
-  return (moment) => {
-    if (!moment.claims || !names.includes(name) || !isHit(moment)) return [];
-    return [{ name, moment: moment.id, delayMs: 0, lengthMs: 'long', choice: prng.next() }];
+  const isHit = createSampler(prng, {
+    rates: [0, 0.3, 0.2, 0.15, 0.1, 0.05],
+    burstsMax: [1, 2, 3],
+  });
+  return (point) => {
+    if (!point.claims || !names.includes(name) || !isHit(point)) return [];
+    return [{ name, point: point.id, delayMs: 0, lengthMs: 'long', choice: prng.next() }];
   };
 }
 
@@ -218,9 +219,9 @@ function claimantFaults(seed: number, names: readonly FaultName[]): FaultSource 
  * runs normally. A pause exposes a bug only if another client takes over and finishes its work in
  * the meantime, which other faults would usually prevent.
  */
-function withStalls(seed: number, blind: FaultSource): FaultSource {
+function withStalls(seed: number, untargeted: FaultSource): FaultSource {
   const prng = new Prng(seed).fork('stalls');
-  const isHit = hits(prng, { rates: [0.4, 0.2], burstsMax: [1] });
+  const isHit = createSampler(prng, { rates: [0.4, 0.2], burstsMax: [1] });
   // The first stall matters most, because the work may be finished before a later one. Untargeted
   // faults are therefore suppressed while it is approaching.
   const turn = seed / stallEvery;
@@ -231,13 +232,13 @@ function withStalls(seed: number, blind: FaultSource): FaultSource {
   const stall = { name: 'client-pause', delayMs: 0, lengthMs: 'long', isStall: true } as const;
   const counts = new Map<string | undefined, number>();
   let hasStalled = false;
-  return (moment) => {
-    const fits = moment.acts && !(wantsContest && moment.isUncontested);
-    if (hasStalled && !(fits && isHit(moment))) return blind(moment);
-    if (fits) counts.set(moment.client, (counts.get(moment.client) ?? 0) + 1);
-    hasStalled ||= counts.get(moment.client) === first;
-    if (!hasStalled) return counts.size > 0 || moment.claims ? [] : blind(moment);
-    return [{ ...stall, moment: moment.id, choice: prng.next() }];
+  return (point) => {
+    const fits = point.acts && !(wantsContest && point.isUncontested);
+    if (hasStalled && !(fits && isHit(point))) return untargeted(point);
+    if (fits) counts.set(point.client, (counts.get(point.client) ?? 0) + 1);
+    hasStalled ||= counts.get(point.client) === first;
+    if (!hasStalled) return counts.size > 0 || point.claims ? [] : untargeted(point);
+    return [{ ...stall, point: point.id, choice: prng.next() }];
   };
 }
 
@@ -248,11 +249,11 @@ function withStalls(seed: number, blind: FaultSource): FaultSource {
 function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of readers');
   const kinds = names.includes('compaction') ? silences.filter((name) => names.includes(name)) : [];
-  const isHit = hits(prng, { rates: aimedRates, burstsMax: [1] });
-  return (moment) => {
-    if (!moment.reads || kinds.length === 0 || !isHit(moment)) return [];
+  const isHit = createSampler(prng, { rates: targetedRates, burstsMax: [1] });
+  return (point) => {
+    if (!point.reads || kinds.length === 0 || !isHit(point)) return [];
     const lengthMs = prng.pick(awayMs);
-    const common = { moment: moment.id, choice: 0 };
+    const common = { point: point.id, choice: 0 };
     return [
       { ...common, name: prng.pick(kinds), delayMs: 0, lengthMs },
       { ...common, name: 'compaction', delayMs: 0.9 * lengthMs, lengthMs: 0 },
@@ -267,26 +268,26 @@ function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
 function writerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of writers');
   const name = 'lost-reply';
-  const isHit = hits(prng, { rates: [0, 0, 0, 0.5, 0.3, 0.1], burstsMax: [1] });
-  return (moment) => {
-    if (!moment.writes || !names.includes(name) || !isHit(moment)) return [];
-    return [{ name, moment: moment.id, delayMs: 0, lengthMs: 'long', choice: 0 }];
+  const isHit = createSampler(prng, { rates: [0, 0, 0, 0.5, 0.3, 0.1], burstsMax: [1] });
+  return (point) => {
+    if (!point.writes || !names.includes(name) || !isHit(point)) return [];
+    return [{ name, point: point.id, delayMs: 0, lengthMs: 'long', choice: 0 }];
   };
 }
 
 /** Generates one kind of etcd-only fault. */
-function programFaults(seed: number, name: ProgramFaultName): FaultSource {
+function etcdFaults(seed: number, name: EtcdFaultName): FaultSource {
   const prng = new Prng(seed).fork(name);
-  const isHit = hits(prng, programDice[name]);
-  return (moment) => {
-    if (!isHit(moment)) return [];
+  const isHit = createSampler(prng, etcdRateChoices[name]);
+  return (point) => {
+    if (!isHit(point)) return [];
     const lengthMs = prng.pick(heldMs);
-    return [{ name, moment: moment.id, delayMs: 0, lengthMs, choice: prng.next() }];
+    return [{ name, point: point.id, delayMs: 0, lengthMs, choice: prng.next() }];
   };
 }
 
 /** Candidate fault rates and burst limits. Each seed picks one value from each list. */
-interface Dice {
+interface RateChoices {
   readonly rates: readonly number[];
   readonly burstsMax: readonly number[];
 }
@@ -294,7 +295,7 @@ interface Dice {
 /** The number of injection points of each kind that get the full probability. */
 const fullRanks = 3;
 /** The number of injection points after which the burst limit allows one more fault. */
-const refillMoments = 12;
+const refillPoints = 12;
 /**
  * The share of seeds in which the probability falls more slowly, so that faults also hit the middle
  * of a long loop.
@@ -306,13 +307,13 @@ const steadyShare = 0.25;
  * with the point's rank, and a token bucket limits bursts. The total number of faults is unlimited,
  * but grows more and more slowly.
  */
-function hits(prng: Prng, dice: Dice): (moment: Moment) => boolean {
-  const rate = prng.pick(dice.rates);
-  const burstMax = prng.pick(dice.burstsMax);
+function createSampler(prng: Prng, choices: RateChoices): (point: InjectionPoint) => boolean {
+  const rate = prng.pick(choices.rates);
+  const burstMax = prng.pick(choices.burstsMax);
   const isSteady = prng.chance(steadyShare);
   let capacity = burstMax;
   return ({ rank }) => {
-    capacity = Math.min(burstMax, capacity + 1 / refillMoments);
+    capacity = Math.min(burstMax, capacity + 1 / refillPoints);
     const weight = Math.max(fullRanks / rank, isSteady ? 0.5 / Math.sqrt(rank) : 0);
     if (!prng.chance(rate * Math.min(1, weight)) || capacity < 1) return false;
     capacity -= 1;
@@ -322,5 +323,5 @@ function hits(prng: Prng, dice: Dice): (moment: Moment) => boolean {
 
 function drawLength(name: FaultName, prng: Prng): DrawnFault['lengthMs'] {
   if (name === 'restart' || name === 'transfer') return 10;
-  return prng.chance(isOfClient(name) ? 0.65 : 0.2) ? 'long' : prng.pick(briefMs);
+  return prng.chance(isClientFault(name) ? 0.65 : 0.2) ? 'long' : prng.pick(briefMs);
 }

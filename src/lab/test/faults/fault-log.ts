@@ -22,7 +22,7 @@ export class FaultLog {
   readonly sentences: string[] = [];
   readonly #bed: TestBed;
   readonly #name: string;
-  readonly #inForce = new Map<Heal, string>();
+  readonly #activeFaults = new Map<Heal, string>();
 
   /** `name` distinguishes this log's faults from those of the other log on the replay page. */
   constructor(bed: TestBed, name: string) {
@@ -30,12 +30,12 @@ export class FaultLog {
     this.#name = name;
   }
 
-  get isCalm(): boolean {
-    return this.#inForce.size === 0;
+  get hasNoActiveFault(): boolean {
+    return this.#activeFaults.size === 0;
   }
 
-  get inForce(): string[] {
-    return [...this.#inForce.values()];
+  get activeFaults(): string[] {
+    return [...this.#activeFaults.values()];
   }
 
   /**
@@ -60,18 +60,18 @@ export class FaultLog {
     } as const;
     setup.probe?.add({ at: time.nowMs(), ...event, isOver: false });
     const heal = (): void => {
-      if (!this.#inForce.delete(heal) || this.#bed.isOver) return;
+      if (!this.#activeFaults.delete(heal) || this.#bed.isOver) return;
       timer?.[Symbol.dispose]();
       setup.probe?.add({ at: time.nowMs(), ...event, isOver: true });
       this.#bed.healedAtMs = time.nowMs();
-      if (heals) this.#bed.healing -= 1;
+      if (heals) this.#bed.temporaryFaultCount -= 1;
       undo();
-      this.#bed.polls.hurry();
+      this.#bed.polls.resetIntervals();
     };
     const timer = heals ? time.setTimer(forMs, heal) : undefined;
-    this.#inForce.set(heal, text);
-    if (heals) this.#bed.healing += 1;
-    this.#bed.polls.hurry();
+    this.#activeFaults.set(heal, text);
+    if (heals) this.#bed.temporaryFaultCount += 1;
+    this.#bed.polls.resetIntervals();
     return heal;
   }
 

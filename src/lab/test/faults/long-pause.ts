@@ -10,7 +10,7 @@ import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import type { ClientFaults } from './client-faults.js';
 import type { Heal } from './fault-log.js';
-import { rememberedMs } from './program-limits.js';
+import { pauseWithOnceMsMax } from './program-limits.js';
 
 /** The number of steps after which the other busy clients are paused. */
 const busySteps = 5_000;
@@ -48,7 +48,7 @@ export class LongPause {
     if (leftMs <= aheadMs) return false;
     this.#steps += 1;
     // The store remembers an idempotency key for a limited time, which the pause must not exceed.
-    const isForgotten = limits.hasOnce && this.#lengthMs > rememberedMs + aheadMs;
+    const isForgotten = limits.hasOnce && this.#lengthMs > pauseWithOnceMsMax + aheadMs;
     if (isForgotten || this.#steps > stepsMax) {
       for (const heal of this.#heals.splice(0)) heal();
       return false;

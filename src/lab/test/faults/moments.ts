@@ -6,8 +6,8 @@
  * replayed. Its rank counts the similar points so far. `draw.ts` lowers the probability of a fault
  * as the rank grows, so that a hot loop does not attract all the faults.
  */
-import { type BegunCall, keyKindOf } from '../calls/call.js';
-import type { Moment } from './draw.js';
+import { type BegunCall, keyPrefixOf } from '../calls/call.js';
+import type { InjectionPoint } from './draw.js';
 
 /**
  * The number of key prefixes that one source line may use before each further prefix counts as less
@@ -20,21 +20,25 @@ interface Kind {
   readonly ofKeys: Map<string, number>;
 }
 
-export class Moments {
+export class InjectionPoints {
   readonly #kinds = new Map<string, Kind>();
 
   /**
    * Counts an injection point, and returns its id and rank. Points are similar if the same event
    * happens to the same client after a call from the same source line.
    */
-  next(client: string, what: string, call: BegunCall | undefined): Pick<Moment, 'id' | 'rank'> {
+  next(
+    client: string,
+    what: string,
+    call: BegunCall | undefined,
+  ): Pick<InjectionPoint, 'id' | 'rank'> {
     const name = `${client} ${what} ${call?.method} ${call?.site.id}`;
     const kind = this.#kinds.get(name) ?? { count: 0, ofKeys: new Map<string, number>() };
     this.#kinds.set(name, kind);
     kind.count += 1;
     // An application may make all its calls through one function, so also distinguish them by key
     // prefix.
-    const keys = call === undefined ? '' : keyKindOf(call);
+    const keys = call === undefined ? '' : keyPrefixOf(call);
     const ofKeys = (kind.ofKeys.get(keys) ?? 0) + 1;
     kind.ofKeys.set(keys, ofKeys);
     const rank = Math.min(kind.count, ofKeys * Math.max(1, kind.ofKeys.size / keyKindsMax));

@@ -37,14 +37,14 @@ export const clientFaultNames = [
  * They cannot occur on an embedded store, which has no connection, has exact TTLs, and uses the
  * clock of a single computer.
  */
-export const programFaultNames = [
+export const etcdFaultNames = [
   'slow-call',
   'connection-loss',
   'clock-skew',
   'late-expiry',
 ] as const;
 
-export type ProgramFaultName = (typeof programFaultNames)[number];
+export type EtcdFaultName = (typeof etcdFaultNames)[number];
 
 export type ClientFaultName = (typeof clientFaultNames)[number];
 
@@ -54,19 +54,19 @@ export type ClientFaultName = (typeof clientFaultNames)[number];
 export type FaultName =
   | (typeof nodeFaultNames)[number]
   | (typeof clientFaultNames)[number]
-  | (typeof programFaultNames)[number];
+  | (typeof etcdFaultNames)[number];
 
 export const faultNames: readonly FaultName[] = [
   ...nodeFaultNames,
   ...clientFaultNames,
-  ...programFaultNames,
+  ...etcdFaultNames,
 ];
 
 /**
  * The faults that `all` selects. `client-crash` must be requested explicitly, because it changes
  * what a test can expect.
  */
-export const usualFaultNames: readonly FaultName[] = faultNames.filter((name) => {
+export const defaultFaultNames: readonly FaultName[] = faultNames.filter((name) => {
   return name !== 'client-crash';
 });
 
@@ -75,16 +75,16 @@ export type FaultGroup = 'all' | 'etcd';
 
 /** Expands a list of names and groups into fault names, in a fixed order. */
 export function faultsNamedBy(list: readonly (FaultName | FaultGroup)[]): FaultName[] {
-  const groups = { all: usualFaultNames, etcd: programFaultNames };
+  const groups = { all: defaultFaultNames, etcd: etcdFaultNames };
   const named = list.flatMap((one) => (one === 'all' || one === 'etcd' ? groups[one] : one));
   return faultNames.filter((name) => named.includes(name));
 }
 
 /** Whether the fault is one of the etcd-only faults. */
-export function isOfProgram(name: FaultName): name is ProgramFaultName {
-  return programFaultNames.some((one) => one === name);
+export function isEtcdFault(name: FaultName): name is EtcdFaultName {
+  return etcdFaultNames.some((one) => one === name);
 }
 
-export function isOfClient(name: FaultName): name is ClientFaultName {
+export function isClientFault(name: FaultName): name is ClientFaultName {
   return clientFaultNames.some((one) => one === name);
 }

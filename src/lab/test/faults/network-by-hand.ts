@@ -27,7 +27,7 @@ import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import type { FaultLog, Heal } from './fault-log.js';
 
-export class NetworkByHand {
+export class ManualNetworkFaults {
   readonly #bed: TestBed;
   readonly #log: FaultLog;
   readonly #resolver: FaultResolver;
@@ -88,7 +88,10 @@ export class NetworkByHand {
     const links = cut
       .filter(({ source, destination }) => ids.includes(source) && ids.includes(destination))
       .map(({ source, destination }) => [source, destination] as const);
-    const end = this.#log.begin(text, Infinity, () => this.#review(), { links, isCut: true });
+    const end = this.#log.begin(text, Infinity, () => this.#updateSilences(), {
+      links,
+      isCut: true,
+    });
     const release = (options?: ReleaseOptions): void => {
       installed.release(options);
       this.#faults.delete(fault);
@@ -104,13 +107,13 @@ export class NetworkByHand {
       [Symbol.dispose]: () => release(),
     };
     this.#faults.add(fault);
-    this.#watch ??= this.#bed.world.afterEachTurn(() => this.#review());
-    this.#review();
+    this.#watch ??= this.#bed.world.afterEachTurn(() => this.#updateSilences());
+    this.#updateSilences();
     return fault;
   }
 
   /** Recomputes which clients are cut off, and updates their silence. */
-  #review(): void {
+  #updateSilences(): void {
     const { world, named } = this.#bed;
     const { leaderId, nodes } = world.status();
     const cutOff = cutOffClients(this.#faults.size === 0 ? [] : named.keys(), {
@@ -120,10 +123,10 @@ export class NetworkByHand {
       isBlocked: (source, destination) => world.wiring.network.isBlocked(source, destination),
     });
     for (const thread of named.values()) {
-      const speak = this.#silent.get(thread);
-      if (cutOff.has(thread.id) === (speak !== undefined)) continue;
-      if (speak === undefined) this.#silent.set(thread, thread.silence());
-      else if (this.#silent.delete(thread)) speak();
+      const endSilence = this.#silent.get(thread);
+      if (cutOff.has(thread.id) === (endSilence !== undefined)) continue;
+      if (endSilence === undefined) this.#silent.set(thread, thread.silence());
+      else if (this.#silent.delete(thread)) endSilence();
     }
     if (this.#faults.size > 0) return;
     this.#watch?.[Symbol.dispose]();

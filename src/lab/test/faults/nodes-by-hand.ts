@@ -3,7 +3,7 @@
  * `crash`, `restart`, `pause` and `resume`, as well as `waitForLeader`. `SimCluster` documents the
  * methods.
  *
- * A node that the test has crashed or paused is listed in `TestBed.held`, so that the seed's random
+ * A node that the test has crashed or paused is listed in `TestBed.manuallyStoppedNodes`, so that the seed's random
  * faults do not restart or resume it.
  */
 
@@ -21,7 +21,7 @@ import type { FaultLog, Heal } from './fault-log.js';
 const restartMs = 10;
 const pollMs = 10;
 
-export class NodesByHand {
+export class ManualNodeFaults {
   readonly #bed: TestBed;
   readonly #log: FaultLog;
   /** The function that ends each node's crash or pause, by node id. */
@@ -51,15 +51,15 @@ export class NodesByHand {
   async crash(who: Selector, options = {}): Promise<string[]> {
     const { restart, announce } = checkOptions(crashOptions, options);
     const forMs = restart ? restartMs : Number.POSITIVE_INFINITY;
-    return await this.#hurt('crash', who, forMs, { announce });
+    return await this.#inject('crash', who, forMs, { announce });
   }
 
   pause(who: Selector): Promise<string[]> {
-    return this.#hurt('pause', who, Number.POSITIVE_INFINITY);
+    return this.#inject('pause', who, Number.POSITIVE_INFINITY);
   }
 
   async restart(who: Selector): Promise<string[]> {
-    const ids = await this.#hurt('crash', who, Number.POSITIVE_INFINITY);
+    const ids = await this.#inject('crash', who, Number.POSITIVE_INFINITY);
     for (const id of ids) this.#heals.crash.get(id)?.();
     return ids;
   }
@@ -74,7 +74,7 @@ export class NodesByHand {
    * Crashes or pauses the selected nodes for `forMs`, and resolves to their ids. Waits for a leader
    * first if the selector needs one.
    */
-  async #hurt(
+  async #inject(
     kind: 'crash' | 'pause',
     who: Selector,
     forMs: number,
@@ -86,19 +86,19 @@ export class NodesByHand {
     const ids = this.#resolve(who);
     for (const node of world.nodes.filter(({ id }) => ids.includes(id))) {
       const { id } = node;
-      if (kind === 'pause' && this.#bed.held.has(id)) continue;
+      if (kind === 'pause' && this.#bed.manuallyStoppedNodes.has(id)) continue;
       for (const heals of Object.values(this.#heals)) heals.get(id)?.();
       node[kind]({ announce });
       const sentence = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
       const text = announce ? sentence : `${sentence} unannounced`;
       const undo = (): void => {
-        this.#bed.held.delete(id);
+        this.#bed.manuallyStoppedNodes.delete(id);
         node.resume();
         // A random fault may have crashed the node earlier, and then not restarted it because the
         // test held it.
         node.start();
       };
-      this.#bed.held.add(id);
+      this.#bed.manuallyStoppedNodes.add(id);
       this.#heals[kind].set(id, this.#log.begin(text, forMs, undo, { nodes: [id] }));
     }
     return ids;

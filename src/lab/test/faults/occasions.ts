@@ -21,12 +21,12 @@ export interface CallFaults {
   readonly loss?: ConnectionLoss | undefined;
 }
 
-export type Occasions = ThreadHost['faults'] & {
+export type FaultHooks = ThreadHost['faults'] & {
   /** Reports that a thread is making a store call, and returns the faults to apply to it. */
   call(thread: SimThread, call: BegunCall, risks: CallRisks): CallFaults;
 };
 
-export const noFaults: Occasions = {
+export const noFaults: FaultHooks = {
   moment: () => {},
   firstUse: () => {},
   call: () => ({ delayMs: 0 }),

@@ -6,7 +6,7 @@
  * This file also implements the `late-expiry` fault, which lengthens TTLs as etcd does.
  */
 
-/** What `ProgramLimits` needs from the current run. */
+/** What `FaultDurations` needs from the current run. */
 export interface LimitSources {
   readonly requestTimeoutMs: number;
   readonly wallClockMs: () => number;
@@ -26,17 +26,17 @@ const yearMs = 366 * 86_400_000;
  * The limit on long pauses once a write has used `once`. It stays below one day, which is how long
  * the store remembers such a write.
  */
-export const rememberedMs: number = 20 * 3_600_000;
+export const pauseWithOnceMsMax: number = 20 * 3_600_000;
 /** etcd's TTLs are whole seconds, with a minimum of two. */
 const etcdTtl = { unitMs: 1_000, minMs: 2_000 };
 /** The number of fields in a value that are searched for deadlines. */
 const fieldsMax = 16;
 
-export class ProgramLimits {
+export class FaultDurations {
   /** Whether any write has used the `once` option. */
   hasOnce = false;
   /** The factor by which keys outlive their TTL. Set by the `late-expiry` fault. */
-  lateness: number | undefined;
+  ttlFactor: number | undefined;
   readonly #sources: LimitSources;
   /** The longest TTL seen for each power of two. */
   readonly #ttls = new Map<number, number>();
@@ -72,14 +72,14 @@ export class ProgramLimits {
     this.#hasTtl = true;
     const { unitMs, minMs } = etcdTtl;
     const rounded = Math.max(minMs, Math.ceil(stated / unitMs) * unitMs);
-    const ttlMs = this.lateness === undefined ? stated : rounded * (isOfKey ? this.lateness : 1);
+    const ttlMs = this.ttlFactor === undefined ? stated : rounded * (isOfKey ? this.ttlFactor : 1);
     this.#recordTtl(ttlMs);
     return ttlMs;
   }
 
   /** Scales a result of `ttl()` back down, because etcd never reports more time than it granted. */
   asStated(leftMs: unknown): unknown {
-    return typeof leftMs === 'number' ? Math.ceil(leftMs / (this.lateness ?? 1)) : leftMs;
+    return typeof leftMs === 'number' ? Math.ceil(leftMs / (this.ttlFactor ?? 1)) : leftMs;
   }
 
   /**
@@ -106,7 +106,7 @@ export class ProgramLimits {
    * minutes to expire.
    */
   get longMs(): number {
-    return outlasting(Math.max(this.#timeoutMs, ...this.#upTo(busyMsMax)));
+    return outlasting(Math.max(this.#timeoutMs, ...this.#ttlsUpTo(busyMsMax)));
   }
 
   /**
@@ -121,10 +121,10 @@ export class ProgramLimits {
     // Leave a margin below the timeout, because a call that waits out a pause may meet another
     // fault too.
     const limitMs = Math.min(
-      this.hasOnce ? rememberedMs : Infinity,
+      this.hasOnce ? pauseWithOnceMsMax : Infinity,
       this.#shortestLongTimeoutMs - busyMsMax,
     );
-    const ttls = this.#upTo((limitMs - this.#pausedMs) / beyond.factor / times);
+    const ttls = this.#ttlsUpTo((limitMs - this.#pausedMs) / beyond.factor / times);
     const isLongest = choice < 0.5;
     const ttlMs = isLongest ? ttls.at(-1) : ttls[Math.floor((choice - 0.5) * 4 * ttls.length)];
     if (ttlMs === undefined) return this.longMs;
@@ -142,7 +142,7 @@ export class ProgramLimits {
    * Returns the known TTLs up to `limitMs` in ascending order. Includes those of existing leases,
    * which may use the default TTL.
    */
-  #upTo(limitMs: number): number[] {
+  #ttlsUpTo(limitMs: number): number[] {
     for (const { ttlMs } of this.#sources.leases()) this.#recordTtl(ttlMs);
     return [...this.#ttls.values()].filter((ms) => ms <= limitMs).sort((a, b) => a - b);
   }

@@ -21,12 +21,12 @@ import { type Fate, lossCodes } from '../calls/lost-connection.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import { ClientFaults } from './client-faults.js';
-import type { DrawnFault, FaultSource, Moment } from './draw.js';
+import type { DrawnFault, FaultSource, InjectionPoint } from './draw.js';
 import { FaultLog, roundedText } from './fault-log.js';
 import { LongPause } from './long-pause.js';
-import { Moments } from './moments.js';
-import { type ClientFaultName, isOfClient, type ProgramFaultName } from './names.js';
-import type { CallFaults, CallRisks, Occasions } from './occasions.js';
+import { InjectionPoints } from './moments.js';
+import { type ClientFaultName, type EtcdFaultName, isClientFault } from './names.js';
+import type { CallFaults, CallRisks, FaultHooks } from './occasions.js';
 
 const skewsMs = [50, 2_000, 40_000, 600_000].flatMap((ms) => [ms, -ms]);
 const fates: Readonly<Record<Fate, string>> = {
@@ -40,14 +40,14 @@ const losses = (['done', 'done', 'lost', 'late'] as const).flatMap((fate) =>
 /** The longest ordinary pause. A longer one is managed by a `LongPause`. */
 const pauseMsMax = 140_000;
 
-export class SeededFaults implements Occasions {
+export class SeededFaults implements FaultHooks {
   readonly log: FaultLog;
   /** The faults that have been injected so far. */
   readonly begun: DrawnFault[] = [];
   readonly #bed: TestBed;
   readonly #source: FaultSource;
   readonly #clients: ClientFaults;
-  readonly #moments = new Moments();
+  readonly #points = new InjectionPoints();
   #longPauses: LongPause[] = [];
   /** The number of simulation steps during which a random fault was active. */
   #steps = 0;
@@ -69,7 +69,7 @@ export class SeededFaults implements Occasions {
    * step does not count against the application's limit.
    */
   step(): boolean {
-    if (this.log.isCalm) return false;
+    if (this.log.hasNoActiveFault) return false;
     this.#steps += 1;
     if (this.#longPauses.length > 0)
       this.#longPauses = this.#longPauses.filter((one) => one.step());
@@ -78,11 +78,11 @@ export class SeededFaults implements Occasions {
 
   moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void {
     // Stop adding faults once they have used half as many steps as the application may.
-    if (!this.#isAtWork(thread) || this.#steps > this.#bed.setup.stepsMax / 2) return;
-    const { id, rank } = this.#moments.next(thread.id, what, thread.lastCall);
-    this.#bed.features.countMoment();
+    if (!this.#isActive(thread) || this.#steps > this.#bed.setup.stepsMax / 2) return;
+    const { id, rank } = this.#points.next(thread.id, what, thread.lastCall);
+    this.#bed.features.countInjectionPoint();
     if (this.#bed.world.time.nowMs() < this.#stalledUntilMs) return;
-    const moment: Moment = {
+    const moment: InjectionPoint = {
       id,
       rank,
       client: thread.id,
@@ -106,12 +106,12 @@ export class SeededFaults implements Occasions {
     if (thread === this.#bed.test) return { delayMs: 0 };
     const named = (): string =>
       `${callText({ ...call, args: call.args.slice(0, 1) })} of ${thread.id}`;
-    const slow = delayMsMax > 0 ? this.#draw(thread, 'slow-call', call) : undefined;
+    const slow = delayMsMax > 0 ? this.#drawEtcdFault(thread, 'slow-call', call) : undefined;
     const delayMs = slow ? Math.min(Number(slow.lengthMs), delayMsMax) : 0;
     if (slow)
       this.log.recordInstant(`${named()} is held up for ${roundedText(delayMs)}`, thread.id);
     const isBreakable = mayBreak && !this.#bed.features.isSparing;
-    const broken = isBreakable ? this.#draw(thread, 'connection-loss', call) : undefined;
+    const broken = isBreakable ? this.#drawEtcdFault(thread, 'connection-loss', call) : undefined;
     if (broken === undefined) return { delayMs };
     const chosen = { ...pick(losses, broken), lateMs: Number(broken.lengthMs) };
     const loss = call.method === 'transaction' ? { ...chosen, fate: 'done' as const } : chosen;
@@ -122,7 +122,7 @@ export class SeededFaults implements Occasions {
   firstUse(thread: SimThread, name: 'clock-skew' | 'late-expiry'): void {
     const isOfClock = name === 'clock-skew';
     if (this.#bed.isOver || (isOfClock && this.#bed.named.get(thread.id) !== thread)) return;
-    const fault = this.#draw(thread, name, undefined);
+    const fault = this.#drawEtcdFault(thread, name, undefined);
     if (fault === undefined) return;
     if (isOfClock) {
       this.#clients.skewClock(thread, pick(skewsMs, fault));
@@ -130,19 +130,19 @@ export class SeededFaults implements Occasions {
     }
     const lateness = pick([1, 2], fault);
     const twice = lateness === 1 ? '' : ', and keys live twice as long';
-    this.#bed.limits.lateness = lateness;
+    this.#bed.limits.ttlFactor = lateness;
     this.log.recordInstant(`each TTL is rounded up to whole seconds, and to at least 2 s${twice}`);
   }
 
   /**
    * Counts an injection point for one etcd-only fault, and returns the fault if it occurs there.
    */
-  #draw(
+  #drawEtcdFault(
     thread: SimThread,
-    only: ProgramFaultName,
+    only: EtcdFaultName,
     call: BegunCall | undefined,
   ): DrawnFault | undefined {
-    const { id, rank } = this.#moments.next(thread.id, only, call);
+    const { id, rank } = this.#points.next(thread.id, only, call);
     if (!this.#bed.isOnEtcd && this.#bed.setup.faultsIfOnEtcd.includes(only)) return undefined;
     const [fault] = this.#source({ id, rank, only });
     if (fault !== undefined) this.begun.push(fault);
@@ -153,7 +153,7 @@ export class SeededFaults implements Occasions {
    * Whether the client is still working, and so can get faults. Its calls and timers may outlive
    * its `sim.run`.
    */
-  #isAtWork(thread: SimThread): boolean {
+  #isActive(thread: SimThread): boolean {
     // The test itself triggers faults only until it names a client, so that a test without
     // `sim.run` gets faults too.
     if (thread === this.#bed.test) return this.#bed.named.size === 0;
@@ -161,13 +161,13 @@ export class SeededFaults implements Occasions {
   }
 
   #begin(fault: DrawnFault, thread: SimThread): void {
-    if (!this.#isAtWork(thread) || this.#bed.features.isSparing) return;
+    if (!this.#isActive(thread) || this.#bed.features.isSparing) return;
     this.begun.push(fault);
     const { name, lengthMs, spec } = fault;
     const forMs = lengthMs === 'long' ? this.#longMs(fault) : lengthMs;
     if (fault.isStall) this.#stalledUntilMs = this.#bed.world.time.nowMs() + forMs;
-    if (isOfClient(name)) this.#hurtClient(name, thread, forMs);
-    else if (spec !== undefined) this.#hurtNodes(spec, forMs, String(fault.choice));
+    if (isClientFault(name)) this.#injectClientFault(name, thread, forMs);
+    else if (spec !== undefined) this.#injectNodeFault(spec, forMs, String(fault.choice));
   }
 
   #longMs({ name, choice, isStall }: DrawnFault): number {
@@ -175,7 +175,7 @@ export class SeededFaults implements Occasions {
     return name === 'client-pause' ? limits.pauseMs(choice, { isStall }) : limits.longMs;
   }
 
-  #hurtClient(name: ClientFaultName, thread: SimThread, forMs: number): unknown {
+  #injectClientFault(name: ClientFaultName, thread: SimThread, forMs: number): unknown {
     const clients = this.#clients;
     switch (name) {
       case 'cut-off':
@@ -200,8 +200,9 @@ export class SeededFaults implements Occasions {
 
   /** The cluster as a fault target that skips the nodes which the test has crashed or paused. */
   get #target(): FaultTarget {
-    const { world, held } = this.#bed;
-    const free = (ids: readonly string[]): string[] => ids.filter((id) => !held.has(id));
+    const { world, manuallyStoppedNodes } = this.#bed;
+    const free = (ids: readonly string[]): string[] =>
+      ids.filter((id) => !manuallyStoppedNodes.has(id));
     return {
       status: () => world.status(),
       partition: (shape, options) => world.partition(shape, options),
@@ -215,7 +216,7 @@ export class SeededFaults implements Occasions {
     };
   }
 
-  #hurtNodes(fault: FaultSpec, forMs: number, label: string): void {
+  #injectNodeFault(fault: FaultSpec, forMs: number, label: string): void {
     const { world } = this.#bed;
     const nemesis: Nemesis = new Nemesis({
       target: this.#target,

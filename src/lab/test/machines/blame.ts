@@ -11,14 +11,14 @@ import { isRaftError } from '../../../base/errors.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
 import { currentStack, framesText, type UserStack } from '../calls/call-site.js';
 import type { Input } from './environment.js';
-import type { Maker } from './instance.js';
+import type { InstanceFactory } from './instance.js';
 import { Replay, type Script } from './replay.js';
 import { type Diagnosis, plainReplay, type Trial } from './trials.js';
 
 export interface FailedTrial {
   readonly trial: Trial;
   readonly script: Script;
-  readonly maker: Maker;
+  readonly maker: InstanceFactory;
   /** The random numbers of the failed run, in order. */
   readonly draws: readonly number[];
 }

@@ -68,7 +68,7 @@ export function compareSnapshots(one: Buffer, other: Buffer): Likeness {
 /**
  * Whether two different buffers are `v8.serialize` encodings of the same value in the same order.
  */
-export function areTwoForms(one: Buffer, other: Buffer): boolean {
+export function areEquivalentEncodings(one: Buffer, other: Buffer): boolean {
   const areSame = (first: Value, second: Value): boolean =>
     isDeepStrictEqual(first, second) &&
     tryOrUndefined(() => jsonOf(first).equals(jsonOf(second))) !== false;

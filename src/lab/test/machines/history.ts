@@ -11,7 +11,7 @@ import type { Machine, MachineContext } from '../../../protocol/custom-machine.j
 import { type Value, valueToBytes } from '../../../protocol/value.js';
 import { piecesOf } from '../../../state-machine/machine-snapshot.js';
 import {
-  areTwoForms,
+  areEquivalentEncodings,
   compareReplies,
   compareSnapshots,
   excerptsText,
@@ -40,7 +40,7 @@ export class MachineHistory {
   /** The first difference between two nodes, and the last command before it. */
   divergence: { readonly command: Command | undefined; readonly text: string } | undefined;
   /** Whether two nodes have serialized the same state to different bytes. */
-  hasTwoForms = false;
+  hasUnstableEncoding = false;
   /** The nodes that have called `restore`. */
   readonly #restoredNodes = new Set<string>();
   readonly #machines = new Map<string, Machine>();
@@ -121,7 +121,7 @@ export class MachineHistory {
     const mayReorder = hasRestored || known.replayed === undefined;
     known[hasRestored ? 'restored' : 'replayed'] ??= found;
     if (found.equals(expected)) return !hasRestored;
-    if (areTwoForms(found, expected)) this.hasTwoForms = true;
+    if (areEquivalentEncodings(found, expected)) this.hasUnstableEncoding = true;
     else if (!mayReorder || compareSnapshots(found, expected) === 'different') {
       const command = this.commands.findLast((one) => one.index <= index);
       const text = `the snapshot of ${nodeId} has ${excerptsText(found, expected)}`;

@@ -17,7 +17,7 @@ import { Environment, type Input, type Inputs } from './environment.js';
 import type { Command } from './history.js';
 
 /** Creates state machines and accounts for the work that they do. */
-export interface Maker extends Inputs {
+export interface InstanceFactory extends Inputs {
   /** The inputs that any instance has used so far. */
   readonly usedInputs: ReadonlySet<Input>;
   make(): Machine;
@@ -35,12 +35,12 @@ export class Instance {
   hasPieces = false;
   /** The latest error that `apply` or `query` threw. */
   thrown: unknown;
-  readonly #maker: Maker;
+  readonly #maker: InstanceFactory;
   readonly #machine: Machine;
   /** Whether no method has run since the state was created or restored. */
   #isUnused = true;
 
-  constructor(maker: Maker, clockOffsetMs?: number) {
+  constructor(maker: InstanceFactory, clockOffsetMs?: number) {
     this.#maker = maker;
     this.environment = new Environment(maker, clockOffsetMs);
     this.#machine = this.#call('createStateMachine', () => maker.make());
@@ -72,15 +72,17 @@ export class Instance {
   /** Reads the first piece, as a node does. The returned function completes the snapshot. */
   beginSnapshot(): () => Buffer {
     const pieces = this.#pieces();
-    const first = this.#must('snapshot', () => pieces.next().value ?? Buffer.alloc(0));
-    return () => this.#must('snapshot', () => Buffer.concat([first, ...pieces]));
+    const first = this.#callOrFail('snapshot', () => pieces.next().value ?? Buffer.alloc(0));
+    return () => this.#callOrFail('snapshot', () => Buffer.concat([first, ...pieces]));
   }
 
   restore(snapshot: Buffer): void {
     const { version } = new MachineHost(this.#machine);
     const bytes = bufferOf(new Uint8Array(snapshot));
     this.#maker.spend(bytes.length / 1024);
-    const result = this.#must('restore', () => this.#machine.restore(bytes, version || undefined));
+    const result = this.#callOrFail('restore', () =>
+      this.#machine.restore(bytes, version || undefined),
+    );
     requireSynchronous('restore', result);
   }
 
@@ -105,7 +107,7 @@ export class Instance {
     return this.#call(method, reply, logTimeMs);
   }
 
-  #must<T>(method: MachineFunction, call: () => T): T {
+  #callOrFail<T>(method: MachineFunction, call: () => T): T {
     try {
       return this.#call(method, call);
     } catch (cause) {

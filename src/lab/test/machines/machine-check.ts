@@ -19,7 +19,7 @@ import { blame } from './blame.js';
 import type { Input } from './environment.js';
 import { sharingInFreshModule } from './fresh-module.js';
 import type { MachineHistory } from './history.js';
-import { Instance, type Maker } from './instance.js';
+import { Instance, type InstanceFactory } from './instance.js';
 import { applyText, Replay, type Script } from './replay.js';
 import { kindsOf, scriptOf, withComparableQueries } from './script.js';
 import {
@@ -32,10 +32,10 @@ import {
 } from './trials.js';
 
 /**
- * The cost budget of the checks, in the units of `Maker`. It grows with the work that the nodes do:
+ * The cost budget of the checks, in the units of `InstanceFactory`. It grows with the work that the nodes do:
  * per seed, per command and per KiB of state.
  */
-const allowance = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
+const budget = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
 
 /** The number of seeds in one `simulate` call that may load the module in a worker thread. */
 const freshModules = 4;
@@ -61,7 +61,7 @@ export class MachineCheck {
   #witness: { readonly instance: Instance; readonly snapshot: Buffer } | undefined;
   /** The checksums of the histories that have passed a complete check. */
   readonly #passed = new Set<number>();
-  #costMax: number = allowance.first;
+  #costMax: number = budget.first;
   readonly #freshKinds = new Set<string>();
   #freshLeft = freshModules;
   /** The evidence of shared state that a worker thread found. It applies to every later run too. */
@@ -142,22 +142,22 @@ export class MachineCheck {
     seed: 'passed' | 'failed',
   ): Promise<RaftError | undefined> {
     const { commands, queries, checksum, divergence } = history;
-    if (history.hasTwoForms) {
+    if (history.hasUnstableEncoding) {
       this.#warn(
         'v8.serialize gives different bytes for equal states',
         'Use another format, such as JSON',
       );
     }
-    this.#costMax += allowance.seed + allowance.command * commands.length;
-    this.#costMax += (allowance.stateKibibyte * this.#stateBytes) / 1024;
+    this.#costMax += budget.seed + budget.command * commands.length;
+    this.#costMax += (budget.stateKibibyte * this.#stateBytes) / 1024;
     const isSuspect = seed === 'failed' || this.#hasFailed || divergence !== undefined;
-    const isTooDear = this.#stateBytes > 0 && this.#cost > this.#costMax;
-    if (!isSuspect && (isTooDear || this.#passed.has(checksum))) return undefined;
+    const isOverBudget = this.#stateBytes > 0 && this.#cost > this.#costMax;
+    if (!isSuspect && (isOverBudget || this.#passed.has(checksum))) return undefined;
     const maker = this.#makerFor(history);
     this.#stateBytes = this.#measure(history, maker);
     const script = scriptOf(history, this.#stateBytes, prng);
     const comparable = tryOrUndefined(() => withComparableQueries(script, maker)) ?? script;
-    const mistake = await this.#firstMistake(history, comparable, maker);
+    const mistake = await this.#findFirstBug(history, comparable, maker);
     this.#hasFailed ||= mistake !== undefined;
     const isComplete =
       script.rounds.length > commands.length && script.queries.length >= queries.size;
@@ -167,7 +167,7 @@ export class MachineCheck {
     return mistake;
   }
 
-  #makerFor({ random }: MachineHistory): Maker {
+  #makerFor({ random }: MachineHistory): InstanceFactory {
     return {
       random,
       usedInputs: this.#usedInputs,
@@ -186,7 +186,7 @@ export class MachineCheck {
    * Estimates the peak size of the state in bytes. It measures halfway as well as at the end,
    * because a late command may have emptied the state.
    */
-  #measure({ commands }: MachineHistory, maker: Maker): number {
+  #measure({ commands }: MachineHistory, maker: InstanceFactory): number {
     const lengths = [1];
     tryOrUndefined(() => {
       const instance = new Instance(maker);
@@ -199,10 +199,10 @@ export class MachineCheck {
     return Math.max(...lengths);
   }
 
-  async #firstMistake(
+  async #findFirstBug(
     { divergence }: MachineHistory,
     script: Script,
-    maker: Maker,
+    maker: InstanceFactory,
   ): Promise<RaftError | undefined> {
     let reordering: string | undefined;
     const sharing: Trial = { ...sharedState, run: (replay) => this.#findSharing(replay) };
@@ -223,7 +223,7 @@ export class MachineCheck {
         }
         if (!isRaftError(error, 'RAFT_MACHINE_FAILED')) throw error;
         if (replay === undefined) return error;
-        const text = `in ${this.#title}, ${error.message}\n  That is for the state ${replay.place}.`;
+        const text = `in ${this.#title}, ${error.message}\n  That is for the state ${replay.position}.`;
         return new RaftError(error.code, text, { cause: error.cause });
       }
       reordering ??= replay.reordering;
@@ -246,7 +246,7 @@ export class MachineCheck {
     const first = firstSnapshots.get(this.#url);
     if (first !== undefined) tryOrUndefined(() => replay.create().restore(first));
     if (!stayIdle(replay) || this.#witness === undefined) return;
-    replay.event = `An instance gets no command. Another one is ${replay.place}.`;
+    replay.event = `An instance gets no command. Another one is ${replay.position}.`;
     replay.expectSnapshot(this.#witness.snapshot, this.#witness.instance.snapshot());
   }
 

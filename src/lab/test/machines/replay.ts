@@ -18,7 +18,7 @@ import {
   replyText,
 } from './compare.js';
 import type { Command } from './history.js';
-import { Instance, type Maker } from './instance.js';
+import { Instance, type InstanceFactory } from './instance.js';
 
 /** The commands and queries to replay. */
 export interface Script {
@@ -51,11 +51,11 @@ export class Replay {
   mayReorder = false;
   /** A description of the first difference in order that was tolerated. */
   reordering: string | undefined;
-  readonly #maker: Maker;
+  readonly #maker: InstanceFactory;
   #last: Command | undefined;
 
   /** With `clockOffsetMs`, the control's clock follows the log and the subject's is shifted. */
-  constructor(maker: Maker, script: Script, clockOffsetMs?: number) {
+  constructor(maker: InstanceFactory, script: Script, clockOffsetMs?: number) {
     this.#maker = maker;
     this.script = script;
     this.control = this.create(clockOffsetMs === undefined ? undefined : 0);
@@ -63,7 +63,7 @@ export class Replay {
   }
 
   /** The control's position in the commands, such as `after apply('a')`. */
-  get place(): string {
+  get position(): string {
     return this.#last ? `after ${applyText(this.#last)}` : 'before the first command';
   }
 
@@ -72,18 +72,18 @@ export class Replay {
   }
 
   /** Applies a command to the control alone. */
-  advance(command: Command): Reply {
+  applyToControl(command: Command): Reply {
     this.#last = command;
     return this.control.apply(command);
   }
 
   /** Applies commands to both instances, and compares their results. */
   apply(commands: readonly Command[]): void {
-    for (const command of commands) this.follow(command, this.advance(command));
+    for (const command of commands) this.applyToSubject(command, this.applyToControl(command));
   }
 
   /** Applies a command to the subject alone, and checks that the result matches `expected`. */
-  follow(command: Command, expected: Reply): void {
+  applyToSubject(command: Command, expected: Reply): void {
     const repeat = this.script.repeats.includes(command) ? 'a further ' : '';
     this.#expectReply(() => repeat + applyText(command), this.subject.apply(command), expected);
   }

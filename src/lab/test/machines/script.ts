@@ -10,7 +10,7 @@ import type { Prng } from '../../../base/prng.js';
 import { valueToBytes } from '../../../protocol/value.js';
 import { compareReplies } from './compare.js';
 import type { Command, MachineHistory } from './history.js';
-import { Instance, type Maker } from './instance.js';
+import { Instance, type InstanceFactory } from './instance.js';
 import type { Script } from './replay.js';
 
 const roundsMax = 32;
@@ -50,7 +50,7 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
  * Removes the queries whose results cannot be compared, because they include a random value that
  * `createStateMachine` drew, such as an id for diagnostics.
  */
-export function withComparableQueries(script: Script, maker: Maker): Script {
+export function withComparableQueries(script: Script, maker: InstanceFactory): Script {
   const one = new Instance(maker);
   if (!one.environment.hasDrawnRandom) return script;
   const other = new Instance(maker);

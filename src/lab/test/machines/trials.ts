@@ -117,7 +117,7 @@ export const trials: readonly Trial[] = [
   },
   { ...oldState, run: (replay) => lag(replay, 0) },
   { ...oldState, run: (replay) => lag(replay, 1) },
-  { ...oldState, run: goBack },
+  { ...oldState, run: restoreOlderSnapshot },
   { ...lateChange, varies: 'timer', run: (replay) => runCallbacks(replay, { restores: true }) },
   { ...lateChange, run: (replay) => runCallbacks(replay, { restores: false }) },
 ];
@@ -138,8 +138,8 @@ export function stayIdle(replay: Replay): boolean {
     compareSnapshots(subject.snapshot(), blank) === 'equal';
   if (!isSteady) return false;
   for (const round of script.rounds.slice(1)) {
-    for (const command of round) replay.advance(command);
-    replay.event = `An instance gets no command. Another one is ${replay.place}.`;
+    for (const command of round) replay.applyToControl(command);
+    replay.event = `An instance gets no command. Another one is ${replay.position}.`;
     for (const [encodedQuery, result] of results) replay.expectQueryResult(encodedQuery, result);
     replay.expectSnapshot(blank);
   }
@@ -151,7 +151,7 @@ function applyAlike(replay: Replay): void {
   for (const round of replay.script.rounds) {
     replay.event = `${event}.`;
     replay.apply(round);
-    replay.event = `${event}, and is ${replay.place}.`;
+    replay.event = `${event}, and is ${replay.position}.`;
     replay.compareStates();
   }
   replay.apply(replay.script.repeats);
@@ -168,7 +168,7 @@ function driftClock(replay: Replay): void {
     subject.environment.clockOffsetMs += Math.round((2 * dayMs) ** script.jitter);
     replay.event = `${event}.`;
     replay.apply(round);
-    replay.event = `${event}, and is ${replay.place}.`;
+    replay.event = `${event}, and is ${replay.position}.`;
     replay.expectSnapshot(control.snapshot());
   }
 }
@@ -190,7 +190,7 @@ async function runCallbacks(replay: Replay, { restores }: { restores: boolean })
       await untilSettled();
     }
     control.environment.catchUpWith(subject.environment);
-    replay.event = `An instance's timers and callbacks run ${replay.place}.`;
+    replay.event = `An instance's timers and callbacks run ${replay.position}.`;
     replay.expectSnapshot(state);
   }
   replay.apply(script.repeats);
@@ -203,7 +203,7 @@ function runQueries(replay: Replay): void {
     replay.apply(round);
     const state = control.snapshot();
     for (const encodedQuery of script.queries) {
-      replay.event = `An instance answers ${queryText(encodedQuery)} ${replay.place}.`;
+      replay.event = `An instance answers ${queryText(encodedQuery)} ${replay.position}.`;
       const result = subject.query(encodedQuery);
       replay.expectSnapshot(state);
       replay.expectQueryResult(encodedQuery, result);
@@ -218,8 +218,8 @@ function runQueries(replay: Replay): void {
 function skipFailures(replay: Replay): void {
   for (const round of replay.script.rounds) {
     for (const command of round) {
-      const reply = replay.advance(command);
-      if (reply !== 'throws') replay.follow(command, reply);
+      const reply = replay.applyToControl(command);
+      if (reply !== 'throws') replay.applyToSubject(command, reply);
       else {
         const origin = framesText('Thrown', userFramesOf(Object(replay.control.thrown)));
         replay.event = `An instance leaves out ${applyText(command)}, which throws.${origin}`;
@@ -236,12 +236,12 @@ function saveSlowly(replay: Replay): void {
   for (const round of [...rounds, repeats]) {
     const state = replay.control.snapshot();
     const finish = replay.subject.beginSnapshot();
-    const begun = `An instance gives the first piece ${replay.place}`;
+    const begun = `An instance gives the first piece ${replay.position}`;
     replay.event = `${begun}.`;
     replay.apply(round);
     const count = round.length + (round === repeats ? grow(replay, state.length) : 0);
     const later = count > 1 ? ` ${count} commands later,` : '';
-    replay.event = `${begun}, and the others${later} ${replay.place}.`;
+    replay.event = `${begun}, and the others${later} ${replay.position}.`;
     replay.expectSnapshot(state, finish());
   }
 }
@@ -285,7 +285,7 @@ function restart(replay: Replay): void {
 function lag(replay: Replay, parity: number): void {
   for (const [at, round] of replay.script.rounds.entries()) {
     if (at % 2 === parity) {
-      for (const command of round) replay.advance(command);
+      for (const command of round) replay.applyToControl(command);
       restore(replay, 'An instance that lags');
     } else {
       replay.apply(round);
@@ -299,7 +299,7 @@ function lag(replay: Replay, parity: number): void {
  * Restores an older snapshot over a newer state, as importing a backup does. This exposes leftover
  * state even if no command ever removes anything.
  */
-function goBack(replay: Replay): void {
+function restoreOlderSnapshot(replay: Replay): void {
   const commands = replay.script.rounds.flat();
   const last = commands.at(-1);
   if (last === undefined) return;
@@ -310,7 +310,7 @@ function goBack(replay: Replay): void {
 }
 
 function restore(replay: Replay, who: string): void {
-  replay.event = `${who} restores the snapshot from ${replay.place}.`;
+  replay.event = `${who} restores the snapshot from ${replay.position}.`;
   replay.mayReorder = true;
   replay.subject.restore(replay.control.snapshot());
   replay.compareStates();
