@@ -25,7 +25,7 @@ export function parseDocument(text: string): unknown {
     document = JSON.parse(text);
   } catch (error) {
     const position = /position (\d+)/.exec(String(error))?.[1];
-    const { at, cause } = faultIn(text) ?? { at: Number(position ?? text.trimEnd().length) };
+    const { at, cause } = syntaxErrorIn(text) ?? { at: Number(position ?? text.trimEnd().length) };
     const guess = position === undefined ? 'it ends too early' : 'a comma or a bracket is wrong';
     throw new TextError(lineAt(text, at), `is not valid JSON: ${cause ?? guess}`);
   }
@@ -68,7 +68,7 @@ function rejectDuplicateKeys(text: string): void {
 }
 
 /** Finds the first trailing comma or stray character, and explains it. */
-function faultIn(text: string): { readonly at: number; readonly cause?: string } | undefined {
+function syntaxErrorIn(text: string): { readonly at: number; readonly cause?: string } | undefined {
   let previous: Token | undefined;
   for (const token of tokensOf(text)) {
     const { at, word, isStray } = token;

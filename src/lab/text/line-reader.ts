@@ -76,32 +76,32 @@ export class LineReader {
     const whole = bytes.subarray(0, isBytes ? bytes.length : bytes.length & ~1);
     this.#held = bytes.subarray(whole.length);
     if (this.#units === 'utf-16be') whole.swap16();
-    this.#cut(whole.toString(isBytes ? 'latin1' : 'utf16le'));
+    this.#splitLines(whole.toString(isBytes ? 'latin1' : 'utf16le'));
   }
 
   /** Emits the last line, which is empty if the text ends with a line break. */
   end(): void {
     this.#units ??= 'bytes';
-    if (this.#units === 'bytes') this.#cut(this.#held.toString('latin1'));
+    if (this.#units === 'bytes') this.#splitLines(this.#held.toString('latin1'));
     else if (this.#held.length > 0) throw this.#error('ends in half a character of UTF-16');
     // Some DOS and Windows tools mark the end of a file with Ctrl-Z.
     if (this.#rest.endsWith('\x1a')) this.#rest = this.#rest.slice(0, -1);
-    this.#finish();
+    this.#emitLine();
   }
 
-  #cut(text: string): void {
+  #splitLines(text: string): void {
     if (text === '') return;
     const own = this.#isAfterReturn && text.startsWith('\n') ? text.slice(1) : text;
     this.#isAfterReturn = text.endsWith('\r');
     for (const [at, part] of own.split(own.includes('\r') ? /\r\n?|\n/ : '\n').entries()) {
-      if (at > 0) this.#finish();
+      if (at > 0) this.#emitLine();
       this.#rest += part;
       if (this.#rest.length <= lineLengthMax) continue;
       throw this.#error(`has more than ${lineLengthMax} characters`);
     }
   }
 
-  #finish(): void {
+  #emitLine(): void {
     const raw = this.#rest;
     const text = this.#units === 'bytes' && /[\x80-\xff]/.test(raw) ? this.#decode(raw) : raw;
     if (text.includes('\0')) {
