@@ -1,6 +1,6 @@
 /**
  * The web dashboard's summary of a whole cluster recording, as opposed to its state at one moment.
- * `Chronicle` consumes recorded events and accumulates leadership periods, fault intervals, joint
+ * `RecordingSummary` consumes recorded events and accumulates leadership periods, fault intervals, joint
  * configurations, call outcomes, load samples and a list of notable events. The timeline strip, the
  * event list and the load charts are drawn from it.
  */
@@ -29,7 +29,7 @@ export interface FaultSpan extends Span {
 }
 
 /** A notable event, as a sentence for the dashboard's event list. */
-export interface Happening {
+export interface NotableEvent {
   readonly at: number;
   readonly text: string;
   readonly kind: 'election' | 'members' | 'fault' | 'verdict' | 'change' | 'failure';
@@ -40,14 +40,14 @@ export interface Happening {
  */
 export const callsBinMs = 20;
 
-const badness = { ok: 0, fail: 1, info: 2 };
+const severity = { ok: 0, fail: 1, info: 2 };
 
-export class Chronicle {
-  readonly #reigns = new LeaderTerms();
-  readonly reigns: readonly LeaderTerm[] = this.#reigns.all;
+export class RecordingSummary {
+  readonly #leaderTerms = new LeaderTerms();
+  readonly leaderTerms: readonly LeaderTerm[] = this.#leaderTerms.all;
   readonly faults: FaultSpan[] = [];
   readonly jointPhases: Span[] = [];
-  readonly happenings: Happening[] = [];
+  readonly notableEvents: NotableEvent[] = [];
   /** The worst call outcome in each interval of `callsBinMs`, by interval number. */
   readonly calls = new Map<number, CallEvent['outcome']>();
   /**
@@ -72,10 +72,10 @@ export class Chronicle {
         this.#recordRole(event, at);
         break;
       case 'election':
-        this.happenings.push({ at, text: electionText(event), kind: 'election' });
+        this.notableEvents.push({ at, text: electionText(event), kind: 'election' });
         break;
       case 'refusal':
-        this.happenings.push({ at, text: event.text, kind: 'election' });
+        this.notableEvents.push({ at, text: event.text, kind: 'election' });
         break;
       case 'fault': {
         const text = event.isOver ? `Over: ${event.text}` : event.text;
@@ -83,7 +83,7 @@ export class Chronicle {
         // An active fault is reported again when its links change because a node joined or left.
         if (before !== undefined && !event.isOver) break;
         // List an instantaneous fault only once, without a separate line for its end.
-        if (before?.from !== at) this.happenings.push({ at, text, kind: 'fault' });
+        if (before?.from !== at) this.notableEvents.push({ at, text, kind: 'fault' });
         if (before !== undefined) before.to = at;
         this.#faultOf.delete(event.fault);
         if (event.isOver) break;
@@ -95,7 +95,7 @@ export class Chronicle {
       case 'call':
         if (!event.isEvent) this.#count(event.outcome, Math.floor(at / callsBinMs));
         if (event.isListed || event.client.startsWith('watch ')) {
-          this.happenings.push({ at, text: `${event.client}: ${event.text}`, kind: 'change' });
+          this.notableEvents.push({ at, text: `${event.client}: ${event.text}`, kind: 'change' });
         }
         break;
       case 'load': {
@@ -107,10 +107,10 @@ export class Chronicle {
         break;
       }
       case 'verdict':
-        this.happenings.push({ at, text: verdictText(event), kind: 'verdict' });
+        this.notableEvents.push({ at, text: verdictText(event), kind: 'verdict' });
         break;
       case 'failure':
-        this.happenings.push({ at, text: `The test fails: ${event.text}`, kind: 'failure' });
+        this.notableEvents.push({ at, text: `The test fails: ${event.text}`, kind: 'failure' });
         break;
       default:
         break;
@@ -119,16 +119,16 @@ export class Chronicle {
 
   #count(outcome: CallEvent['outcome'], bin: number): void {
     const before = this.calls.get(bin) ?? 'ok';
-    this.calls.set(bin, badness[outcome] > badness[before] ? outcome : before);
+    this.calls.set(bin, severity[outcome] > severity[before] ? outcome : before);
   }
 
   #recordMembers(members: MembersEvent, at: number): void {
     for (const text of this.#narrator.describe(members)) {
-      this.happenings.push({ at, text, kind: 'members' });
+      this.notableEvents.push({ at, text, kind: 'members' });
     }
     const lasts = ({ to }: Span): boolean => to === Number.POSITIVE_INFINITY;
-    for (const { id } of this.reigns.filter(lasts)) {
-      if (!members.nodes.includes(id)) this.#reigns.end(id, at);
+    for (const { id } of this.leaderTerms.filter(lasts)) {
+      if (!members.nodes.includes(id)) this.#leaderTerms.end(id, at);
     }
     const phase = this.jointPhases.find(lasts);
     if (members.outgoing === undefined) {
@@ -143,8 +143,8 @@ export class Chronicle {
    */
   #recordRole({ id, term, role, state }: NodeEvent, at: number): void {
     const leads = role === 'leader' && (state === 'running' || state === 'paused');
-    if (leads) this.#reigns.lead(id, term, at);
-    else this.#reigns.end(id, at);
+    if (leads) this.#leaderTerms.lead(id, term, at);
+    else this.#leaderTerms.end(id, at);
   }
 }
 

@@ -9,7 +9,7 @@ import type { Order } from '../../src/lab/recording/live.js';
 import { conditionOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
-import { element, make, makeButton, put } from './elements.js';
+import { element, make, makeButton, setText } from './elements.js';
 import type { Choice } from './ring.js';
 import { pair } from './ring-shape.js';
 
@@ -77,15 +77,18 @@ export class ControlPanel {
     const node = scene.nodes.get(name);
     const text =
       other === undefined ? nodeText(node, scene.members) : linkText(scene, [name, other]);
-    put(element('chosen-name'), other === undefined ? `Node ${name}` : `Link ${name} – ${other}`);
-    put(element('chosen-text'), text);
-    put(element('crash'), node?.state === 'down' ? 'Restart' : 'Crash');
-    put(element('pause'), node?.state === 'paused' ? 'Resume' : 'Pause');
+    setText(
+      element('chosen-name'),
+      other === undefined ? `Node ${name}` : `Link ${name} – ${other}`,
+    );
+    setText(element('chosen-text'), text);
+    setText(element('crash'), node?.state === 'down' ? 'Restart' : 'Crash');
+    setText(element('pause'), node?.state === 'paused' ? 'Resume' : 'Pause');
     for (const id of ['crash-leader', 'isolate-leader']) {
       element(id).setAttribute('aria-disabled', String(leadersOf(scene.nodes).length === 0));
     }
-    put(element('clients'), scene.hasClients ? 'Stop clients' : 'Start clients');
-    put(
+    setText(element('clients'), scene.hasClients ? 'Stop clients' : 'Start clients');
+    setText(
       element('clients-text'),
       scene.hasClients ? 'Three read and write.' : 'They write keys of their own.',
     );

@@ -3,7 +3,7 @@
  * the cluster itself by delaying every message. Otherwise it sets the playback speed of the
  * recording.
  */
-import { element, put } from './elements.js';
+import { element, setText } from './elements.js';
 
 /**
  * The slider's steps for a live cluster: the delay per message in milliseconds. 0 is full speed.
@@ -15,16 +15,16 @@ const hops = [0, 50, 100, 250, 500, 1_000, 2_000];
  */
 const slownesses = [0.1, 1, 2, 5, 10, 100, 1_000];
 
-export interface DialListeners {
+export interface SpeedSliderListeners {
   readonly pace: (hopMs: number) => void;
   readonly slow: (times: number) => void;
 }
 
-export class Dial {
+export class SpeedSlider {
   #isLive = false;
   readonly #input = element<HTMLInputElement>('dial');
 
-  constructor({ pace, slow }: DialListeners) {
+  constructor({ pace, slow }: SpeedSliderListeners) {
     this.#input.max = String(hops.length - 1);
     this.#input.addEventListener('input', () => this.#showLabel());
     this.#input.addEventListener('change', () => {
@@ -53,7 +53,7 @@ export class Dial {
     const text = this.#isLive
       ? hopText(hops[position] ?? 0)
       : slownessText(slownesses[position] ?? 1);
-    put(element('speed'), text);
+    setText(element('speed'), text);
     this.#input.setAttribute('aria-valuetext', text);
   }
 }

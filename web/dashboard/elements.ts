@@ -10,7 +10,7 @@ export function element<Kind extends HTMLElement = HTMLElement>(id: string): Kin
 /**
  * Sets an element's text, but only if it differs, because a screen reader announces every change.
  */
-export function put(where: HTMLElement, text: string): void {
+export function setText(where: HTMLElement, text: string): void {
   if (where.textContent !== text) where.textContent = text;
 }
 

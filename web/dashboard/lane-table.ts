@@ -5,7 +5,7 @@
  */
 import { type LaneRow, type Lanes, lanesOf, lengthText } from '../../src/lab/recording/lanes.js';
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
-import { element, make, makeButton, put } from './elements.js';
+import { element, make, makeButton, setText } from './elements.js';
 
 /**
  * The number of rows shown initially, counted from the end. "Show earlier rows" adds this many
@@ -36,7 +36,7 @@ export class LaneTable {
     element('program').hidden = lanes === undefined;
     this.#body.replaceChildren();
     if (lanes === undefined) return;
-    put(element('failure'), lanes.failure);
+    setText(element('failure'), lanes.failure);
     const heads = ['time', ...lanes.names].map((name) => make('th', name));
     for (const head of heads) head.scope = 'col';
     element('lane-names').replaceChildren(...heads);
@@ -51,7 +51,7 @@ export class LaneTable {
     this.#first = Math.max(0, end - rowsPerPage);
     this.#body.prepend(...rows.slice(this.#first, end).map((row) => this.#rowOf(row, names)));
     this.#earlier.hidden = this.#first === 0;
-    put(this.#earlier, `Show earlier rows (${this.#first.toLocaleString('en')} more)`);
+    setText(this.#earlier, `Show earlier rows (${this.#first.toLocaleString('en')} more)`);
   }
 
   #rowOf(row: LaneRow, names: readonly string[]): HTMLElement {

@@ -17,12 +17,12 @@ export type LinkCondition = 'cut' | 'poor' | 'unused';
 /**
  * Message labels are omitted if there would be more than this many, as they would be unreadable.
  */
-const namesMax = 8;
+const labelsMax = 8;
 /** With more nodes than this, links are drawn thin so that messages and cuts stand out. */
 const thickNodesMax = 7;
 
 /** The position of a message label. `y` is its vertical centre. */
-interface NamePlace {
+interface LabelBox {
   readonly left: number;
   readonly width: number;
   readonly y: number;
@@ -30,7 +30,7 @@ interface NamePlace {
 
 export class LinkPainter {
   /** The labels drawn so far in this frame, which later ones must not overlap. */
-  readonly #names: NamePlace[] = [];
+  readonly #labels: LabelBox[] = [];
   readonly #brush: Brush;
   readonly #shape: RingShape;
 
@@ -43,15 +43,15 @@ export class LinkPainter {
     conditions: ReadonlyMap<string, LinkCondition>,
     marked: readonly (readonly string[] | undefined)[],
   ): void {
-    const { pen, use } = this.#brush;
+    const { pen, useColour } = this.#brush;
     for (const lane of this.#shape.lanes) {
       if (lane.from > lane.to) continue;
       const name = pair(lane.from, lane.to).join(' ');
       const condition = conditions.get(name);
       const isMarked = marked.some((link) => link?.join(' ') === name);
       const [begin, end] = this.#middleOf(lane);
-      use(condition === 'cut' ? 'bad' : condition === 'poor' ? 'unknown' : 'line');
-      if (isMarked && condition === undefined) use('faint');
+      useColour(condition === 'cut' ? 'bad' : condition === 'poor' ? 'unknown' : 'line');
+      if (isMarked && condition === undefined) useColour('faint');
       const isThin = condition !== 'cut' && this.#shape.positions.size > thickNodesMax;
       pen.lineWidth = isMarked ? 3 : isThin ? 0.6 : 1.5;
       pen.setLineDash(condition === 'poor' ? [7, 5] : condition === 'unused' ? [1, 6] : []);
@@ -66,8 +66,8 @@ export class LinkPainter {
    * together.
    */
   drawTraffic(traffic: Scene['traffic'], screenMs: number): void {
-    const { pen, use } = this.#brush;
-    use('flow');
+    const { pen, useColour } = this.#brush;
+    useColour('flow');
     pen.lineWidth = 3;
     pen.lineCap = 'round';
     for (const { from, to, perSecond } of traffic) {
@@ -104,8 +104,8 @@ export class LinkPainter {
     });
     // A node often sends the same type of message to all peers, so label only one of them.
     const named = new Map(marks.map((mark) => [`${mark.name} ${mark.from}`, mark]));
-    if (named.size <= namesMax) {
-      for (const { name, position } of named.values()) this.#drawName(name, position);
+    if (named.size <= labelsMax) {
+      for (const { name, position } of named.values()) this.#drawLabel(name, position);
     }
     for (const { message, position, isLost } of marks)
       this.#drawMark(message.type, position, isLost);
@@ -113,8 +113,8 @@ export class LinkPainter {
 
   /** Draws the line that the user is dragging, and previews the links that it will cut. */
   drawStroke(line: readonly Point[], crossed: readonly (readonly [string, string])[]): void {
-    const { pen, use } = this.#brush;
-    use('bad');
+    const { pen, useColour } = this.#brush;
+    useColour('bad');
     pen.lineWidth = 3;
     for (const [from, to] of crossed) {
       const lane = this.#laneOf(from, to);
@@ -166,10 +166,10 @@ export class LinkPainter {
    * circle. Responses are hollow, and a lost message is a cross.
    */
   #drawMark(type: string, { x, y }: Point, isLost: boolean): void {
-    const { pen, use } = this.#brush;
+    const { pen, useColour } = this.#brush;
     const isVote = /vote/i.test(type);
     const size = /heartbeat/i.test(type) ? 3.5 : 5.5;
-    use(isLost ? 'bad' : isVote ? 'vote' : 'message');
+    useColour(isLost ? 'bad' : isVote ? 'vote' : 'message');
     pen.lineWidth = 2;
     pen.beginPath();
     if (isLost) {
@@ -191,7 +191,7 @@ export class LinkPainter {
     else pen.arc(x, y, size, 0, 7);
     if (/response$/i.test(type) && !isLost) {
       pen.stroke();
-      use('panel');
+      useColour('panel');
     }
     if (isLost) pen.stroke();
     else pen.fill();
@@ -200,27 +200,27 @@ export class LinkPainter {
   /**
    * Draws a label on whichever side of the message is free of nodes and other labels, if either is.
    */
-  #drawName(name: string, { x, y }: Point): void {
-    const { pen, use, measure } = this.#brush;
+  #drawLabel(name: string, { x, y }: Point): void {
+    const { pen, useColour, measure } = this.#brush;
     const text = name.replace(/Response$/, ' answer');
     const width = measure(text, 11) + 6;
     const left = [x + 9, x - 9 - width].find((side) => this.#isFree({ left: side, width, y }));
     if (left === undefined) return;
-    this.#names.push({ left, width, y });
-    use('paper');
+    this.#labels.push({ left, width, y });
+    useColour('paper');
     pen.globalAlpha = 0.8;
     pen.fillRect(left, y - 8, width, 16);
     pen.globalAlpha = 1;
-    use('ink');
+    useColour('ink');
     pen.fillText(text, left + 3, y + 0.5);
   }
 
-  #isFree({ left, width, y }: NamePlace): boolean {
+  #isFree({ left, width, y }: LabelBox): boolean {
     const isOnNode = [...this.#shape.positions.values()].some((node) => {
       const nearest = Math.max(left, Math.min(left + width, node.x));
       return Math.hypot(node.x - nearest, node.y - y) < this.#shape.radius + 10;
     });
-    const isOnName = this.#names.some((name) => {
+    const isOnName = this.#labels.some((name) => {
       const isBeside = left > name.left + name.width || name.left > left + width;
       return !isBeside && Math.abs(name.y - y) < 16;
     });

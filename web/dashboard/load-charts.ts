@@ -4,8 +4,8 @@
  */
 import uPlot from 'uplot';
 import type { Scene } from '../../src/lab/recording/scene.js';
-import type { Chronicle } from './chronicle.js';
-import { element, put } from './elements.js';
+import type { RecordingSummary } from './chronicle.js';
+import { element, setText } from './elements.js';
 import { momentText } from './story.js';
 
 /** How often the time axis of a live cluster is extended, even without new load samples. */
@@ -39,12 +39,16 @@ export class LoadCharts {
     for (const id of ['throughput', 'latency']) observer.observe(element(id));
   }
 
-  show({ load: [times, calls, medians, slowest] }: Chronicle, scene: Scene, span: Span): void {
+  show(
+    { load: [times, calls, medians, slowest] }: RecordingSummary,
+    scene: Scene,
+    span: Span,
+  ): void {
     const { callsPerSecond = 0, p50Ms = null, p99Ms = null } = scene.load ?? {};
-    put(element('calls'), Math.round(callsPerSecond).toLocaleString('en'));
-    put(element('latency-name'), scene.load?.isOfLeader ? 'Writes' : 'Latency');
-    put(element('median'), msText(p50Ms));
-    put(element('slowest'), msText(p99Ms));
+    setText(element('calls'), Math.round(callsPerSecond).toLocaleString('en'));
+    setText(element('latency-name'), scene.load?.isOfLeader ? 'Writes' : 'Latency');
+    setText(element('median'), msText(p50Ms));
+    setText(element('slowest'), msText(p99Ms));
     // Quantize the time to about half a pixel, because a smaller move would not be visible.
     const step = (span.to - span.from) / 500;
     const drawn = [

@@ -60,10 +60,10 @@ export class LogPainter {
     const count = Math.max(1, Math.floor((width - this.#left) / cellWidthMin));
     this.#cellWidth = (width - this.#left) / count;
     this.#columns = columnsOf([...this.#scene.logs.values()], this.#reference, count);
-    const { pen, use, write } = this.#brush;
+    const { pen, useColour, write } = this.#brush;
     for (const [column, index] of this.#columns.entries()) {
       const x = this.#xOf(column);
-      use('faint');
+      useColour('faint');
       const text = `entry ${index.toLocaleString('en')}`;
       write(text, { x: x + 7, y: headHeight / 2, space: this.#cellWidth - 8, size: 11 });
       if (column === 0 || this.#columns[column - 1] === index - 1) continue;
@@ -75,7 +75,7 @@ export class LogPainter {
     }
     for (const [number, name] of names.entries()) {
       const top = headHeight + number * rowHeight;
-      use('ink');
+      useColour('ink');
       if (hasNames) write(name, { x: 0, y: top + rowHeight / 2, space: nameWidth - 4 });
       this.#drawRow(name, top);
     }
@@ -134,25 +134,25 @@ export class LogPainter {
   }
 
   #drawCell({ entry, isCommitted, isApplied, isConflict }: Cell, x: number, y: number): void {
-    const { pen, use, write } = this.#brush;
+    const { pen, useColour, write } = this.#brush;
     const [width, height] = [this.#cellWidth - cellGap, this.#measures.rowHeight - 2 * cellGap];
     const colour = `term-${entry.term % 6}`;
     pen.beginPath();
     pen.roundRect(x + 0.75, y + 0.75, width - 1.5, height - 1.5, 4);
-    use(isCommitted ? colour : 'panel');
+    useColour(isCommitted ? colour : 'panel');
     pen.fill();
     const change = changeText(entry);
     const hasFrame = isConflict || change !== undefined;
-    use(isConflict ? 'bad' : change === undefined ? `${colour}-ink` : 'joint');
+    useColour(isConflict ? 'bad' : change === undefined ? `${colour}-ink` : 'joint');
     pen.lineWidth = hasFrame ? 2 : 1.25;
     pen.setLineDash(isCommitted ? [] : [3, 3]);
     if (hasFrame || !isCommitted) pen.stroke();
     pen.setLineDash([]);
-    use(`${colour}-ink`);
+    useColour(`${colour}-ink`);
     if (isApplied) pen.fillRect(x + 6, y + height - 3.5, width - 12, 2);
     write(`term ${entry.term}`, { x: x + 7, y: y + 8, space: width - 22, size: 10 });
     if (isConflict) this.#drawConflict(x + width - 15, y + 9);
-    use('ink');
+    useColour('ink');
     // Hide the suffix on the demo clients' keys, which only serves to make them unique.
     const text = change ?? entry.text.replace(/^(\w+ demo-\d+)~\w+$/, '$1');
     write(text, { x: x + 7, y: y + 19.5, space: width - 10, size: 10 });
@@ -160,14 +160,14 @@ export class LogPainter {
 
   /** Draws an ellipsis for an entry that precedes the recorded tail of the node's log. */
   #drawEarlier(x: number, top: number): void {
-    const { use, write } = this.#brush;
-    use('faint');
+    const { useColour, write } = this.#brush;
+    useColour('faint');
     write('…', { x: x + 7, y: top + this.#measures.rowHeight / 2, space: this.#cellWidth });
   }
 
   #drawConflict(x: number, y: number): void {
-    const { use, write } = this.#brush;
-    use('bad');
+    const { useColour, write } = this.#brush;
+    useColour('bad');
     write('≠', { x, y, space: 12, size: 14 });
   }
 }
@@ -204,22 +204,23 @@ function columnsOf(
 ): readonly number[] {
   const end = Math.max(0, ...logs.map(endOf));
   const newest = Math.max(0, ...logs.map(({ at }) => at));
-  const partings = logs
-    .map((log) => partingOf(log, reference, newest))
+  const divergences = logs
+    .map((log) => divergenceOf(log, reference, newest))
     .filter((at) => at !== undefined);
-  const parting = Math.max(1, Math.min(...partings, end) - 1);
+  const divergence = Math.max(1, Math.min(...divergences, end) - 1);
   // If that position precedes the reference log's recorded tail, there is nothing to compare, so
   // one column is enough.
-  const early = parting < (reference?.first ?? 0) ? 1 : Math.min(3, Math.floor(count / 2));
-  if (parting + count > end) return indexes(Math.max(1, Math.min(parting, end - count + 1)), count);
-  return [...indexes(parting, early), ...indexes(end - count + early + 1, count - early)];
+  const early = divergence < (reference?.first ?? 0) ? 1 : Math.min(3, Math.floor(count / 2));
+  if (divergence + count > end)
+    return indexes(Math.max(1, Math.min(divergence, end - count + 1)), count);
+  return [...indexes(divergence, early), ...indexes(end - count + early + 1, count - early)];
 }
 
 /**
  * Returns the first index at which `log` conflicts with or lags behind the reference log. Returns
  * `undefined` if it matches, or is only momentarily behind.
  */
-function partingOf(
+function divergenceOf(
   log: DatedLog,
   reference: LogEvent | undefined,
   newest: number,

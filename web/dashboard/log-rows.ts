@@ -7,7 +7,7 @@
 import { conditionOf, membershipStatusOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
-import { element, make, put } from './elements.js';
+import { element, make, setText } from './elements.js';
 import { LogPainter } from './log-painter.js';
 import { Surface } from './surface.js';
 
@@ -29,18 +29,18 @@ export class LogRows {
   #drawn: readonly unknown[] = [];
   #painter: LogPainter | undefined;
   /** The pointer's position over the canvas. */
-  #spot: { readonly x: number; readonly y: number } | undefined;
+  #pointer: { readonly x: number; readonly y: number } | undefined;
   readonly #view = element('entries');
   readonly #surface = new Surface(this.#view);
 
   constructor() {
     this.#view.addEventListener('pointermove', ({ clientX, clientY }) => {
       const { left, top } = this.#view.getBoundingClientRect();
-      this.#spot = { x: clientX - left, y: clientY - top };
+      this.#pointer = { x: clientX - left, y: clientY - top };
       this.#showHoveredEntry();
     });
     this.#view.addEventListener('pointerleave', () => {
-      this.#spot = undefined;
+      this.#pointer = undefined;
       this.#showHoveredEntry();
     });
   }
@@ -87,10 +87,10 @@ export class LogRows {
 
   /** Describes the log entry under the pointer. */
   #showHoveredEntry(): void {
-    const { x, y } = this.#spot ?? { x: -1, y: -1 };
+    const { x, y } = this.#pointer ?? { x: -1, y: -1 };
     const name = this.#rows[Math.floor((y - headHeight) / rowHeight)]?.name;
     const entry = name === undefined ? undefined : this.#painter?.entryAt(name, x);
-    put(element('entry'), entry === undefined ? aboutLogs : `Entry ${entry}`);
+    setText(element('entry'), entry === undefined ? aboutLogs : `Entry ${entry}`);
     this.#view.title = entry ?? '';
   }
 }
@@ -110,7 +110,7 @@ function showNode(
     lastApplied.toLocaleString('en'),
     log,
   ];
-  for (const [number, cell] of cells.entries()) put(cell, texts[number] ?? '');
+  for (const [number, cell] of cells.entries()) setText(cell, texts[number] ?? '');
   const [roleCell, termCell] = cells;
   if (roleCell) roleCell.title = failure ?? '';
   if (roleCell) roleCell.dataset['condition'] = condition;

@@ -8,7 +8,7 @@ import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import { jointExplained, membershipStatusOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent } from '../../src/lab/recording/recording.js';
 import { majorityOf } from '../../src/raft/quorum.js';
-import { element, make, put } from './elements.js';
+import { element, make, setText } from './elements.js';
 import type { Choice } from './ring.js';
 
 const verbs = { promote: 'Promote', replace: 'Replace', remove: 'Remove' } as const;
@@ -17,7 +17,7 @@ type NodeChange = keyof typeof verbs;
 interface Orders {
   readonly send: (order: Order) => Promise<OrderResult>;
   /** Asks the user for confirmation if the command needs it, and returns whether to go ahead. */
-  readonly isWanted: (order: Order) => boolean;
+  readonly isConfirmed: (order: Order) => boolean;
 }
 
 export class MemberPanel {
@@ -65,7 +65,7 @@ export class MemberPanel {
     const [node, members] = [this.#node, this.#members];
     for (const [order, verb] of Object.entries(verbs)) {
       element(order).hidden = node === undefined;
-      put(element(order), `${verb} ${node}`);
+      setText(element(order), `${verb} ${node}`);
     }
     element('promote').hidden = !(
       node &&
@@ -87,16 +87,16 @@ export class MemberPanel {
    * no message, because the page then shows the new members.
    */
   async #order(order: Order, doing: string): Promise<void> {
-    if (!this.#orders.isWanted(order)) return;
+    if (!this.#orders.isConfirmed(order)) return;
     const line = element('change');
     line.className = '';
-    put(line, doing);
+    setText(line, doing);
     const { isDone, text } = await this.#orders.send(order);
     // If a second change was rejected in the meantime, keep its message when the first one
     // succeeds.
     if (isDone && line.className !== '') return;
     line.className = isDone ? '' : 'refused';
-    put(line, isDone ? '' : text);
+    setText(line, isDone ? '' : text);
   }
 }
 

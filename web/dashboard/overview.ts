@@ -4,7 +4,7 @@
  * of client calls.
  */
 import type { Brush } from '../shared/brush.js';
-import { type Chronicle, callsBinMs } from './chronicle.js';
+import { callsBinMs, type RecordingSummary } from './chronicle.js';
 import { element } from './elements.js';
 import { Surface } from './surface.js';
 
@@ -21,13 +21,13 @@ interface Window {
   readonly to: number;
 }
 
-export class Overview {
+export class TimelineStrip {
   readonly #surface = new Surface(element('strip'));
   #drawn = '';
 
-  draw(chronicle: Chronicle, { from, to }: Window): void {
-    const { reigns, faults, happenings, calls } = chronicle;
-    const counts = [reigns.length, faults.length, happenings.length, calls.size];
+  draw(summary: RecordingSummary, { from, to }: Window): void {
+    const { leaderTerms, faults, notableEvents, calls } = summary;
+    const counts = [leaderTerms.length, faults.length, notableEvents.length, calls.size];
     // A live recording grows continuously, so redraw only when the scale has changed by about a
     // pixel.
     const { width, version } = this.#surface;
@@ -39,29 +39,29 @@ export class Overview {
     const xOf = (at: number): number => {
       return Math.max(0, Math.min(1, (at - from) / (to - from || 1))) * width;
     };
-    drawReigns(brush, chronicle, xOf);
-    drawFaults(brush, chronicle, xOf);
-    drawCalls(brush, chronicle, xOf);
-    drawChanges(brush, chronicle, xOf);
+    drawLeaderTerms(brush, summary, xOf);
+    drawFaults(brush, summary, xOf);
+    drawCalls(brush, summary, xOf);
+    drawChanges(brush, summary, xOf);
   }
 }
 
 type Position = (at: number) => number;
 
-function drawReigns(
-  { pen, use, write }: Brush,
-  { reigns, happenings }: Chronicle,
+function drawLeaderTerms(
+  { pen, useColour, write }: Brush,
+  { leaderTerms, notableEvents }: RecordingSummary,
   xOf: Position,
 ): void {
-  for (const [number, { id, term, from, to }] of reigns.entries()) {
+  for (const [number, { id, term, from, to }] of leaderTerms.entries()) {
     const [left, right] = [xOf(from), xOf(to)];
     // If an earlier leader has not yet stepped down, draw this bar shorter so that both stay
     // visible.
-    const isSecond = reigns.slice(0, number).some((before) => before.to > from);
+    const isSecond = leaderTerms.slice(0, number).some((before) => before.to > from);
     const height = isSecond ? leaderHeight - 6 : leaderHeight;
-    use(`term-${term % 6}`);
+    useColour(`term-${term % 6}`);
     pen.fillRect(left, leaderTop, Math.max(1, right - left - 1), height);
-    use(`term-${term % 6}-ink`);
+    useColour(`term-${term % 6}-ink`);
     pen.fillRect(left, leaderTop, 2, height);
     const text = `${id} · term ${term}`;
     write(text, {
@@ -71,19 +71,23 @@ function drawReigns(
       size: 11,
     });
   }
-  use('faint');
-  for (const { at, kind } of happenings) {
+  useColour('faint');
+  for (const { at, kind } of notableEvents) {
     if (kind === 'election') pen.fillRect(xOf(at), leaderTop + leaderHeight, 1, 4);
   }
 }
 
-function drawFaults({ pen, use, write }: Brush, { faults }: Chronicle, xOf: Position): void {
+function drawFaults(
+  { pen, useColour, write }: Brush,
+  { faults }: RecordingSummary,
+  xOf: Position,
+): void {
   let free = 0;
   for (const { text, from, to } of faults) {
     const [left, right] = [xOf(from), xOf(to)];
-    use('band');
+    useColour('band');
     pen.fillRect(left, faultTop, Math.max(2, right - left), faultHeight);
-    use('band-ink');
+    useColour('band-ink');
     pen.fillRect(left, faultTop, 1.5, faultHeight);
     const x = left + 6;
     if (right - x < 30 || x < free) continue;
@@ -92,20 +96,20 @@ function drawFaults({ pen, use, write }: Brush, { faults }: Chronicle, xOf: Posi
 }
 
 /** Draws a mark for each membership change, and a bar for each period of joint consensus. */
-function drawChanges({ pen, use }: Brush, chronicle: Chronicle, xOf: Position): void {
+function drawChanges({ pen, useColour }: Brush, summary: RecordingSummary, xOf: Position): void {
   const top = leaderTop + leaderHeight;
-  use('joint');
-  for (const { at, kind } of chronicle.happenings) {
+  useColour('joint');
+  for (const { at, kind } of summary.notableEvents) {
     if (kind === 'members') pen.fillRect(xOf(at), top, 2, 8);
   }
-  for (const { from, to } of chronicle.jointPhases) {
+  for (const { from, to } of summary.jointPhases) {
     pen.fillRect(xOf(from), top, xOf(to) - xOf(from), 4);
   }
 }
 
-function drawCalls({ pen, use }: Brush, { calls }: Chronicle, xOf: Position): void {
+function drawCalls({ pen, useColour }: Brush, { calls }: RecordingSummary, xOf: Position): void {
   for (const outcome of ['ok', 'fail', 'info'] as const) {
-    use(outcome === 'ok' ? 'done' : outcome === 'fail' ? 'bad' : 'unknown');
+    useColour(outcome === 'ok' ? 'done' : outcome === 'fail' ? 'bad' : 'unknown');
     const height = outcome === 'ok' ? callsHeight / 2 : callsHeight;
     for (const [bin, worst] of calls) {
       if (worst !== outcome) continue;

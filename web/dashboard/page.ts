@@ -4,7 +4,7 @@
  * time-ordered list of events, either embedded in the page or streamed from the server.
  *
  * Events flow into a `Projector`, which computes the cluster's state (a `Scene`) at any moment, and
- * a `Chronicle`, which summarizes the whole recording. On each animation frame, `show` advances the
+ * a `RecordingSummary`, which summarizes the whole recording. On each animation frame, `renderFrame` advances the
  * `Playhead` and passes the scene at that time to the widgets: the ring of nodes, the log table,
  * the charts and so on. User actions go back to the server as commands (`Order`). A live page also
  * has a second view for the store's data, `StorePage`.
@@ -22,27 +22,27 @@ import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.
 import { jointExplained, learnerExplained } from '../../src/lab/recording/members.js';
 import type { MembersEvent, RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
-import { Chronicle, verdictText } from './chronicle.js';
+import { RecordingSummary, verdictText } from './chronicle.js';
 import { ServerConnection } from './connection.js';
 import { ControlPanel } from './controls.js';
-import { Dial } from './dial.js';
-import { element, make, put } from './elements.js';
+import { SpeedSlider } from './dial.js';
+import { element, make, setText } from './elements.js';
 import { LaneTable } from './lane-table.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
 import { MemberPanel } from './member-panel.js';
-import { Overview } from './overview.js';
+import { TimelineStrip } from './overview.js';
 import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
 import { readRecording, saveRecording } from './recording-file.js';
 import { type Choice, Ring } from './ring.js';
 import { StorePage } from './store/store-page.js';
-import { momentText, Story } from './story.js';
+import { EventList, momentText } from './story.js';
 
 /**
  * For a live cluster, the page keeps the last five minutes of events, plus up to one more minute.
  */
-const rememberedMs = 300_000;
+const retainedMs = 300_000;
 const spareMs = 60_000;
 
 /** Text is updated ten times per second. Only the ring is redrawn on every animation frame. */
@@ -51,7 +51,7 @@ const textMs = 100;
 const given = JSON.parse(element('data').textContent ?? '') as PageData;
 let { recording, isLive } = given;
 let projector = new Projector();
-let chronicle = new Chronicle();
+let summary = new RecordingSummary();
 let playhead = new Playhead(isLive);
 /**
  * The verdict that was showing when the user requested a new check, or `'none'` if no check is
@@ -73,14 +73,14 @@ const cut = (links: readonly (readonly [string, string])[]): void => {
 };
 const ring = new Ring({ choose, cut });
 const controls = new ControlPanel({ choose, order });
-const panel = new MemberPanel({ send, isWanted });
+const panel = new MemberPanel({ send, isConfirmed });
 const prompt = new Prompt(send);
 const rows = new LogRows();
-const strip = new Overview();
+const strip = new TimelineStrip();
 const charts = new LoadCharts();
-const story = new Story(seek);
+const eventList = new EventList(seek);
 const lanes = new LaneTable(seek);
-const dial = new Dial({
+const speedSlider = new SpeedSlider({
   pace: (hopMs) => order({ order: 'pace', hopMs }),
   slow: (times) => {
     playhead.rate = 1 / times;
@@ -104,14 +104,14 @@ const scrub = element<HTMLInputElement>('scrub');
 /** Loads a recording and shows it from the start, or shows a live cluster at the present moment. */
 function open(next: PageData): void {
   ({ recording, isLive } = next);
-  remember(recording.events);
+  replaceEvents(recording.events);
   playhead = new Playhead(isLive);
-  playhead.at = begin();
+  playhead.at = startTime();
   document.title = recording.title;
-  put(element('title'), recording.title);
+  setText(element('title'), recording.title);
   document.body.classList.toggle('live', isLive);
   element('back').hidden = isLive || connection === undefined;
-  if (!isLive) put(element('connection'), recording.leftOut ?? 'recorded');
+  if (!isLive) setText(element('connection'), recording.leftOut ?? 'recorded');
   showAccess();
   panel.hasDisks = next.hasDisks ?? false;
   prompt.open();
@@ -145,26 +145,26 @@ function arrange(members: MembersEvent): void {
 }
 
 /** Replaces all stored events with these. */
-function remember(events: readonly RecordedEvent[]): void {
+function replaceEvents(events: readonly RecordedEvent[]): void {
   projector = new Projector(events, recording.nodes);
-  chronicle = new Chronicle();
-  chronicle.add(events);
+  summary = new RecordingSummary();
+  summary.add(events);
 }
 
-function begin(): number {
+function startTime(): number {
   return projector.events[0]?.at ?? 0;
 }
 
 function onEvents(events: readonly RecordedEvent[], isNew: boolean): void {
   if (isNew) {
-    remember(events);
+    replaceEvents(events);
   } else {
     projector.add(events);
-    chronicle.add(events);
+    summary.add(events);
   }
   playhead.onEvents(projector.endsAt, { screenMs: performance.now(), isNew });
-  const tooOld = projector.endsAt - rememberedMs;
-  if (begin() < tooOld - spareMs) remember(projector.eventsFrom(tooOld));
+  const tooOld = projector.endsAt - retainedMs;
+  if (startTime() < tooOld - spareMs) replaceEvents(projector.eventsFrom(tooOld));
 }
 
 function showConnection(isThere: boolean): void {
@@ -173,7 +173,7 @@ function showConnection(isThere: boolean): void {
   const live = { read: 'live, only looking', write: 'live, may change data', control: 'live' }[
     access
   ];
-  put(element('connection'), isThere ? live : 'The connection is lost. Trying again…');
+  setText(element('connection'), isThere ? live : 'The connection is lost. Trying again…');
 }
 
 async function send(order: Order): Promise<OrderResult> {
@@ -184,16 +184,16 @@ async function send(order: Order): Promise<OrderResult> {
  * Returns whether to send these commands. If an application is using the cluster, the user must
  * confirm any that could disrupt it.
  */
-function isWanted(...orders: Order[]): boolean {
+function isConfirmed(...orders: Order[]): boolean {
   const question = isAttached && confirmationFor(orders, projector.sceneAt(projector.endsAt));
   return !question || confirm(question);
 }
 
 /** Sends commands, and shows the reason if one is rejected. Their effects arrive as events. */
 function order(...orders: Order[]): void {
-  if (!isWanted(...orders)) return;
+  if (!isConfirmed(...orders)) return;
   for (const one of orders) {
-    void send(one).then(({ isDone, text }) => put(element('refusal'), isDone ? '' : text));
+    void send(one).then(({ isDone, text }) => setText(element('refusal'), isDone ? '' : text));
   }
 }
 
@@ -210,13 +210,13 @@ function seek(at: number): void {
 function play(): void {
   const isAtEnd = !isLive && playhead.at >= projector.endsAt;
   const isPlaying = playhead.isFollowing || (playhead.isPlaying && !isAtEnd);
-  if (isAtEnd) playhead.at = begin();
+  if (isAtEnd) playhead.at = startTime();
   playhead.isFollowing = false;
   playhead.isPlaying = !isPlaying;
 }
 
 function seekEvent(step: -1 | 1): void {
-  const moments = chronicle.happenings.map(({ at }) => at);
+  const moments = summary.notableEvents.map(({ at }) => at);
   const next = step === 1 ? moments.find((at) => at > playhead.at) : undefined;
   const before = step === -1 ? moments.findLast((at) => at < playhead.at) : undefined;
   const at = next ?? before;
@@ -224,15 +224,15 @@ function seekEvent(step: -1 | 1): void {
 }
 
 /** Renders one animation frame and schedules the next. */
-function show(screenMs: number): void {
-  requestAnimationFrame(show);
+function renderFrame(screenMs: number): void {
+  requestAnimationFrame(renderFrame);
   if (document.body.classList.contains('on-store')) {
     if (screenMs - panelsUpdatedAt < textMs) return;
     panelsUpdatedAt = screenMs;
     store?.showLoad(projector.sceneAt(projector.endsAt).load);
     return;
   }
-  const end = isConnected ? Math.max(begin(), playhead.now(screenMs)) : projector.endsAt;
+  const end = isConnected ? Math.max(startTime(), playhead.now(screenMs)) : projector.endsAt;
   playhead.move(screenMs, { end });
   if (isLive && playhead.isPlaying && playhead.at >= end) playhead.isFollowing = true;
   const scene = projector.sceneAt(playhead.at);
@@ -245,15 +245,15 @@ function show(screenMs: number): void {
 
 /** Updates everything except the ring. Runs at most once per `textMs`. */
 function updatePanels(scene: Scene, end: number): void {
-  const span = { from: begin(), to: end };
-  put(element('headline'), headline(scene));
+  const span = { from: startTime(), to: end };
+  setText(element('headline'), headline(scene));
   // Omit active faults from this line, because they have their own list.
-  put(element('subline'), scene.faults.size === 0 ? subline(scene) : remarksOf(scene));
+  setText(element('subline'), scene.faults.size === 0 ? subline(scene) : remarksOf(scene));
   rows.show(scene);
   controls.show(scene);
-  story.show(chronicle, scene.at);
-  strip.draw(chronicle, span);
-  charts.show(chronicle, scene, span);
+  eventList.show(summary, scene.at);
+  strip.draw(summary, span);
+  charts.show(summary, scene, span);
   showTime(scene, end);
   showVerdict(scene);
 }
@@ -261,15 +261,15 @@ function updatePanels(scene: Scene, end: number): void {
 function showTime({ at, hopMs, lastCall }: Scene, end: number): void {
   const { isFollowing, rate } = playhead;
   const isPlaying = isFollowing || (playhead.isPlaying && at < end);
-  scrub.min = String(begin());
+  scrub.min = String(startTime());
   scrub.max = String(end);
   scrub.value = String(at);
   // Use a constant label during playback, or a screen reader would announce every change of time.
   const moment = isFollowing ? 'now' : isPlaying ? 'playing' : momentText(at);
   scrub.setAttribute('aria-valuetext', moment);
-  put(element('moment'), isFollowing ? '' : `${momentText(at)} of ${momentText(end)}`);
+  setText(element('moment'), isFollowing ? '' : `${momentText(at)} of ${momentText(end)}`);
   // Hide the last call during playback, when calls change too quickly to read.
-  put(
+  setText(
     element('call'),
     isPlaying || !lastCall ? '' : `Last call: ${lastCall.text} (${lastCall.outcome})`,
   );
@@ -279,13 +279,13 @@ function showTime({ at, hopMs, lastCall }: Scene, end: number): void {
   element('play').classList.toggle('playing', isPlaying);
   // On a live cluster the slider slows down the cluster itself, which requires `control` access.
   element('pace').hidden = isFollowing && access !== 'control';
-  dial.show(isFollowing, { hopMs, slowness: 1 / rate });
+  speedSlider.show(isFollowing, { hopMs, slowness: 1 / rate });
 }
 
 function showVerdict({ verdict }: Scene): void {
   if (verdict === verdictBefore) return;
   verdictBefore = 'none';
-  put(element('verdict'), verdict === undefined ? '' : verdictText(verdict));
+  setText(element('verdict'), verdict === undefined ? '' : verdictText(verdict));
   element('verdict').className = verdict?.verdict ?? '';
 }
 
@@ -298,7 +298,7 @@ async function openFile(file: File | undefined): Promise<void> {
     isConnected = false;
     open({ recording: next, isLive: false });
   } catch (error) {
-    put(element('connection'), (error as Error).message);
+    setText(element('connection'), (error as Error).message);
   }
 }
 
@@ -325,18 +325,18 @@ element('now').addEventListener('click', () => {
 scrub.addEventListener('input', () => seek(Number(scrub.value)));
 element('check').addEventListener('click', () => {
   verdictBefore = projector.sceneAt(playhead.at).verdict;
-  put(element('verdict'), 'Checking…');
+  setText(element('verdict'), 'Checking…');
   // On success, the verdict arrives as an event in the recording.
   void send({ order: 'check' }).then(({ isDone, text }) => {
-    if (!isDone) put(element('verdict'), text);
+    if (!isDone) setText(element('verdict'), text);
   });
 });
 
-put(element('term'), termExplained);
+setText(element('term'), termExplained);
 for (const [role, meaning] of Object.entries(rolesExplained)) {
   element('roles').append(make('dt', role), make('dd', meaning));
 }
 element('roles').append(make('dt', 'learner'), make('dd', learnerExplained));
 element('joint').append(` ${jointExplained}`);
 open(given);
-requestAnimationFrame(show);
+requestAnimationFrame(renderFrame);

@@ -13,16 +13,16 @@ export class Prompt {
   readonly #node = element<HTMLSelectElement>('node');
   readonly #line = element<HTMLInputElement>('line');
   readonly #transcript = element('answers');
-  readonly #before: string[] = [];
-  #chosen = 0;
+  readonly #history: string[] = [];
+  #historyIndex = 0;
 
   constructor(order: (order: Order) => Promise<OrderResult>) {
     element('console').addEventListener('submit', (event) => {
       event.preventDefault();
       const line = this.#line.value.trim();
       if (line === '') return;
-      this.#before.push(line);
-      this.#chosen = this.#before.length;
+      this.#history.push(line);
+      this.#historyIndex = this.#history.length;
       this.#line.value = '';
       void this.#run(line, order);
     });
@@ -30,8 +30,8 @@ export class Prompt {
       const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
       if (step === undefined) return;
       event.preventDefault();
-      this.#chosen = Math.max(0, Math.min(this.#before.length, this.#chosen + step));
-      this.#line.value = this.#before[this.#chosen] ?? '';
+      this.#historyIndex = Math.max(0, Math.min(this.#history.length, this.#historyIndex + step));
+      this.#line.value = this.#history[this.#historyIndex] ?? '';
     });
   }
 

@@ -12,7 +12,7 @@ import {
 } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
-import { element, make, put } from './elements.js';
+import { element, make, setText } from './elements.js';
 import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.js';
 import { type Point, pair, RingShape } from './ring-shape.js';
 import { Surface } from './surface.js';
@@ -47,7 +47,7 @@ export class Ring {
   #version = -1;
   /** The points of the line that the user is dragging. */
   #stroke: Point[] | undefined;
-  #pointed: readonly [string, string] | undefined;
+  #hovered: readonly [string, string] | undefined;
   readonly #view = element('ring');
   readonly #surface = new Surface(this.#view);
   readonly #buttons = new Map<string, HTMLButtonElement>();
@@ -105,7 +105,7 @@ export class Ring {
     if (brush === undefined) return;
     const isStill = this.#isStill.matches;
     const painter = new LinkPainter(brush, this.#shape);
-    painter.drawLinks(conditionsOf(scene), [this.#pointed, this.#choice]);
+    painter.drawLinks(conditionsOf(scene), [this.#hovered, this.#choice]);
     drawTimers(brush, this.#shape, scene);
     const marks = scene.messages.filter((message) => isSlowEnough(message, rate));
     if (marks.length > 0) painter.drawMessages(marks, scene, isStill);
@@ -134,8 +134,8 @@ export class Ring {
     this.#shown.set(name, node);
     const [, role, term] = button.children as unknown as HTMLElement[];
     const condition = conditionOf(node, members);
-    if (role) put(role, condition);
-    if (term) put(term, `term ${node.term}`);
+    if (role) setText(role, condition);
+    if (term) setText(term, `term ${node.term}`);
     const meaning = meanings.get(condition);
     button.title = meaning === undefined ? '' : `A ${condition} ${meaning}.`;
     button.dataset['standing'] = membershipStatusOf(name, members);
@@ -143,27 +143,27 @@ export class Ring {
     button.dataset['term'] = String(node.term % 6);
   }
 
-  #spotOf({ clientX, clientY }: PointerEvent): Point {
+  #pointOf({ clientX, clientY }: PointerEvent): Point {
     const { left, top } = this.#view.getBoundingClientRect();
     return { x: clientX - left, y: clientY - top };
   }
 
   #press(event: PointerEvent): void {
     if ((event.target as HTMLElement).closest('button')) return;
-    this.#stroke = [this.#spotOf(event)];
+    this.#stroke = [this.#pointOf(event)];
     this.#view.setPointerCapture(event.pointerId);
   }
 
   #drag(event: PointerEvent): void {
-    const spot = this.#spotOf(event);
+    const spot = this.#pointOf(event);
     if (this.#stroke && this.canCut) this.#stroke.push(spot);
-    this.#pointed = this.#stroke ? undefined : this.#shape.linkAt(spot);
-    this.#view.classList.toggle('pointed', this.#pointed !== undefined);
+    this.#hovered = this.#stroke ? undefined : this.#shape.linkAt(spot);
+    this.#view.classList.toggle('pointed', this.#hovered !== undefined);
   }
 
   #release(event: PointerEvent): void {
     const [begin] = this.#stroke ?? [];
-    const end = this.#spotOf(event);
+    const end = this.#pointOf(event);
     if (begin === undefined) return;
     const crossed = this.#crossed();
     this.#stroke = undefined;

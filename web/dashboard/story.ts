@@ -4,15 +4,15 @@
  * time.
  */
 import { timeText } from '../../src/lab/recording/lanes.js';
-import type { Chronicle, Happening } from './chronicle.js';
+import type { NotableEvent, RecordingSummary } from './chronicle.js';
 import { element, make, makeButton } from './elements.js';
 
 /** The maximum number of events in the list. */
 const linesMax = 300;
 
-export class Story {
+export class EventList {
   /** The first event of the displayed recording. If it changes, the list is rebuilt. */
-  #first: Happening | undefined;
+  #first: NotableEvent | undefined;
   #count = 0;
   #at = -1;
   readonly #list = element('events');
@@ -23,17 +23,19 @@ export class Story {
   }
 
   /** Adds any new events, and marks those later than the playback time `at`. */
-  show({ happenings }: Chronicle, at: number): void {
-    if (happenings[0] !== this.#first) this.#list.replaceChildren();
-    if (happenings[0] !== this.#first) this.#count = 0;
-    this.#first = happenings[0];
-    const isSame = this.#count === happenings.length && this.#at === at;
+  show({ notableEvents }: RecordingSummary, at: number): void {
+    if (notableEvents[0] !== this.#first) this.#list.replaceChildren();
+    if (notableEvents[0] !== this.#first) this.#count = 0;
+    this.#first = notableEvents[0];
+    const isSame = this.#count === notableEvents.length && this.#at === at;
     if (isSame) return;
     // Keep the existing lines, because one of them may have the focus.
-    for (const happening of happenings.slice(Math.max(this.#count, happenings.length - linesMax))) {
+    for (const happening of notableEvents.slice(
+      Math.max(this.#count, notableEvents.length - linesMax),
+    )) {
       this.#list.prepend(this.#lineOf(happening));
     }
-    this.#count = happenings.length;
+    this.#count = notableEvents.length;
     this.#at = at;
     while (this.#list.childElementCount > linesMax) this.#list.lastElementChild?.remove();
     for (const line of this.#list.children as Iterable<HTMLElement & Element>) {
@@ -41,7 +43,7 @@ export class Story {
     }
   }
 
-  #lineOf({ at, text, kind }: Happening): HTMLElement {
+  #lineOf({ at, text, kind }: NotableEvent): HTMLElement {
     const line = make('li', '', kind);
     line.dataset['at'] = String(at);
     const button = makeButton('', () => this.#seek(at));

@@ -10,8 +10,8 @@ import type { RingShape } from './ring-shape.js';
 const arc = { gap: 3.5, width: 4 } as const;
 const top = -Math.PI / 2;
 
-export function drawTimers({ pen, use }: Brush, shape: RingShape, scene: Scene): void {
-  use('vote');
+export function drawTimers({ pen, useColour }: Brush, shape: RingShape, scene: Scene): void {
+  useColour('vote');
   pen.lineWidth = arc.width;
   pen.setLineDash([]);
   for (const [id, { x, y }] of shape.positions) {

@@ -32,9 +32,9 @@ export class Chart {
   to = 1;
   /** The vertical scroll offset of the rows, in pixels. */
   scroll = 0;
-  /** The outlined bars: `pointed` is under the pointer, and `kept` was selected by a click. */
-  pointed: Bar | undefined;
-  kept: Bar | undefined;
+  /** The outlined bars: `hovered` is under the pointer, and `selected` was selected by a click. */
+  hovered: Bar | undefined;
+  selected: Bar | undefined;
   readonly #view: HTMLElement;
   readonly #canvas: HTMLCanvasElement;
   // The size is cached once per frame, because querying the DOM for it takes longer than drawing a
@@ -58,7 +58,7 @@ export class Chart {
     this.#lanes = new ClusterLanes(timeline);
   }
 
-  get #across(): number {
+  get #axisWidth(): number {
     return this.#width - this.#gutter - margin;
   }
 
@@ -72,7 +72,7 @@ export class Chart {
    */
   positionAt(x: number): number | undefined {
     if (x < this.#gutter) return undefined;
-    return this.from + ((x - this.#gutter) / this.#across) * (this.to - this.from);
+    return this.from + ((x - this.#gutter) / this.#axisWidth) * (this.to - this.from);
   }
 
   /** Returns the bar at a pixel. If two bars touch there, the one invoked last wins. */
@@ -80,7 +80,7 @@ export class Chart {
     const row = Math.floor((y - this.#head + this.scroll) / rowHeight);
     const position = this.positionAt(x);
     if (position === undefined || y < this.#head) return undefined;
-    const slack = (3 * (this.to - this.from)) / this.#across;
+    const slack = (3 * (this.to - this.from)) / this.#axisWidth;
     return this.timeline.rows[row]?.bars.findLast(
       ({ begin, end }) => begin - slack <= position && position <= end + slack,
     );
@@ -107,7 +107,7 @@ export class Chart {
 
   /** Pans both axes by a pointer offset, relative to the viewport at the start of the drag. */
   drag(start: Pick<Chart, 'from' | 'to' | 'scroll'>, { x, y }: Position): void {
-    const by = (x / this.#across) * (start.to - start.from);
+    const by = (x / this.#axisWidth) * (start.to - start.from);
     this.scrollTo(start.scroll - y);
     this.moveTo(start.from - by, start.to - by);
   }
@@ -169,24 +169,24 @@ export class Chart {
   }
 
   #xOf(position: number): number {
-    return this.#gutter + ((position - this.from) / (this.to - this.from)) * this.#across;
+    return this.#gutter + ((position - this.from) / (this.to - this.from)) * this.#axisWidth;
   }
 
   #topOf(row: number): number {
     return this.#head + row * rowHeight - this.scroll;
   }
 
-  #drawRows({ pen, use }: Brush): void {
-    use('paper');
+  #drawRows({ pen, useColour }: Brush): void {
+    useColour('paper');
     pen.fillRect(0, 0, this.#width, this.#height);
-    use('stripe');
+    useColour('stripe');
     for (let row = 0; row < this.timeline.rows.length; row += 2) {
       pen.fillRect(0, this.#topOf(row), this.#width, rowHeight);
     }
   }
 
-  #drawBands({ pen, use }: Brush): void {
-    use('band');
+  #drawBands({ pen, useColour }: Brush): void {
+    useColour('band');
     for (const { begin, end } of this.timeline.bands) {
       const [left, right] = [this.#xOf(begin), this.#xOf(end)];
       if (right < this.#gutter || left > this.#width) continue;
@@ -209,7 +209,7 @@ export class Chart {
   }
 
   #drawBar(
-    { pen, use, write }: Brush,
+    { pen, useColour, write }: Brush,
     bar: Bar,
     { left, right, top }: { left: number; right: number; top: number },
   ): void {
@@ -217,31 +217,31 @@ export class Chart {
     const kind = bar.isStuck ? 'bad' : outcome;
     const width = Math.max(bar.isStuck ? 4 : 1.5, right - left - 1);
     pen.globalAlpha = kind === 'info' && bar.effect === undefined ? 0.55 : 1;
-    use(kind);
+    useColour(kind);
     pen.beginPath();
     if (width > 6) pen.roundRect(left, top, width, barHeight, 4);
     else pen.rect(left, top, width, barHeight);
     pen.fill();
     pen.globalAlpha = 1;
-    if (bar === this.pointed || bar === this.kept) {
-      use('ink');
+    if (bar === this.hovered || bar === this.selected) {
+      useColour('ink');
       pen.lineWidth = 1.5;
       pen.stroke();
     }
     const x = Math.max(left, this.#gutter) + 6;
     const space = Math.min(right, this.#width) - x - 6;
     if (space < 14) return;
-    use(`${kind}-ink`);
+    useColour(`${kind}-ink`);
     write(label, { x, y: top + barHeight / 2 + 0.5, space });
   }
 
   /** Draws a dot at each operation's linearization point. */
-  #drawEffects({ pen, use }: Brush): void {
+  #drawEffects({ pen, useColour }: Brush): void {
     const { order, scale, rows } = this.timeline;
-    const isDense = this.#across * (scale.end / (this.to - this.from)) < 3 * order.length;
+    const isDense = this.#axisWidth * (scale.end / (this.to - this.from)) < 3 * order.length;
     // As with bars, one dot per pixel column of a row is enough.
     const drawn = rows.map(() => -1);
-    use('dot');
+    useColour('dot');
     for (const { row, effect } of order) {
       if (effect === undefined || effect.position < this.from || effect.position > this.to)
         continue;
@@ -255,21 +255,21 @@ export class Chart {
     }
   }
 
-  #drawAxis({ pen, use, measure, write }: Brush): void {
-    use('paper');
+  #drawAxis({ pen, useColour, measure, write }: Brush): void {
+    useColour('paper');
     pen.fillRect(0, 0, this.#width, axisHeight);
-    use('line');
+    useColour('line');
     pen.fillRect(0, axisHeight, this.#width, 1);
-    const rough = (this.to - this.from) / Math.max(2, this.#across / 140);
+    const rough = (this.to - this.from) / Math.max(2, this.#axisWidth / 140);
     const power = 10 ** Math.floor(Math.log10(rough));
     const step = power * ([1, 2, 5].find((by) => by * power >= rough) ?? 10);
     const textOf = this.#tickText(step);
     for (let position = Math.ceil(this.from / step) * step; position <= this.to; position += step) {
       const x = Math.round(this.#xOf(position));
-      use('line');
+      useColour('line');
       pen.fillRect(x, axisHeight - 6, 1, 6);
       const space = this.#width - x - 4;
-      use('faint');
+      useColour('faint');
       if (measure(textOf(position), 11) > space) continue;
       write(textOf(position), { x: x + 4, y: axisHeight / 2, space, size: 11 });
     }
@@ -296,15 +296,15 @@ export class Chart {
     return this.#lanes.leaders.map((leader) => `${leader} leads`);
   }
 
-  #drawLaneNames({ use, write }: Brush): void {
-    use('faint');
+  #drawLaneNames({ useColour, write }: Brush): void {
+    useColour('faint');
     for (const [lane, name] of this.#laneNames.entries()) {
       write(name, { x: margin, y: axisHeight + (lane + 0.5) * laneHeight, space: this.#gutter });
     }
   }
 
-  #drawNames({ use, write }: Brush): void {
-    use('faint');
+  #drawNames({ useColour, write }: Brush): void {
+    useColour('faint');
     for (const [row, { client }] of this.timeline.rows.entries()) {
       const y = this.#topOf(row) + rowHeight / 2;
       if (y > this.#head) write(client, { x: margin, y, space: this.#gutter - 16 });

@@ -34,23 +34,23 @@ export class ClusterLanes {
   }
 
   draw(brush: Brush, box: LaneBox): void {
-    const { pen, use } = brush;
-    use('paper');
+    const { pen, useColour } = brush;
+    useColour('paper');
     pen.fillRect(0, box.top, box.right, this.height);
-    this.#drawReigns(brush, box);
+    this.#drawLeaderTerms(brush, box);
     this.#drawFaults(brush, box);
-    use('line');
+    useColour('line');
     if (this.height > 0) pen.fillRect(0, box.top + this.height, box.right, 1);
   }
 
-  #drawReigns({ pen, use, write }: Brush, { top, left, right, xOf }: LaneBox): void {
+  #drawLeaderTerms({ pen, useColour, write }: Brush, { top, left, right, xOf }: LaneBox): void {
     for (const { leader, term, begin, end } of this.#timeline.reigns) {
       const y = top + this.leaders.indexOf(leader) * laneHeight;
       const [from, to] = [Math.max(left, xOf(begin)), Math.min(right, xOf(end))];
       if (to < left || from > right) continue;
-      use(`term-${term % 6}`);
+      useColour(`term-${term % 6}`);
       pen.fillRect(from, y + 2, Math.max(2, to - from - 1), laneHeight - 4);
-      use(`term-${term % 6}-ink`);
+      useColour(`term-${term % 6}-ink`);
       pen.fillRect(from, y + 2, 2, laneHeight - 4);
       const space = to - from - 10;
       if (space > 8) write(`term ${term}`, { x: from + 6, y: y + 9.5, space, size: fontSize });
@@ -61,7 +61,7 @@ export class ClusterLanes {
    * Draws each fault in the first free lane. A label may extend past the end of its fault, so that
    * it is readable whenever there is space.
    */
-  #drawFaults({ pen, use, write, measure }: Brush, { top, left, right, xOf }: LaneBox): void {
+  #drawFaults({ pen, useColour, write, measure }: Brush, { top, left, right, xOf }: LaneBox): void {
     const first = top + this.leaders.length * laneHeight;
     const free = Array.from({ length: faultLanesMax }, () => 0);
     for (const { name, begin, end } of this.#timeline.bands) {
@@ -74,9 +74,9 @@ export class ClusterLanes {
       if (lane < 0) continue;
       const y = first + lane * laneHeight;
       free[lane] = Math.max(x + width, to) + 6;
-      use('band');
+      useColour('band');
       pen.fillRect(from, y + 2, Math.max(2, to - from), laneHeight - 4);
-      use('band-ink');
+      useColour('band-ink');
       pen.fillRect(from, y + 2, 2, laneHeight - 4);
       write(name, { x: x + 6, y: y + 9.5, space: right - x - 6, size: fontSize });
     }

@@ -54,7 +54,7 @@ export function operationDetail(
 type Fact = Timeline['bands'][number];
 
 /** Describes every leadership period and fault in one line each, sorted by start time. */
-export function storyOf(timeline: Timeline): readonly string[] {
+export function clusterEventsOf(timeline: Timeline): readonly string[] {
   return factsOf(timeline)
     .sort((one, other) => one.begun - other.begun)
     .map((fact) => `${fact.name} (${timesText(fact)})`);

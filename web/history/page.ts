@@ -10,7 +10,7 @@
 import type { PageKey } from '../../src/lab/check/page/page-key.js';
 import { counted } from '../shared/words.js';
 import { Chart, rowHeight } from './chart.js';
-import { clusterDetail, type Detail, operationDetail, storyOf } from './detail.js';
+import { clusterDetail, clusterEventsOf, type Detail, operationDetail } from './detail.js';
 import { timelineOf } from './timeline.js';
 
 const element = (id: string): HTMLElement => document.getElementById(id) as HTMLElement;
@@ -33,7 +33,7 @@ let key = keys[0] ?? nothing;
 let isEven = false;
 const chart = new Chart(view, element('chart') as HTMLCanvasElement, timelineOf(key, isEven));
 
-function sentence(): string {
+function summaryText(): string {
   const { verdict, exhausted, operations, linearization, stuck } = key;
   const count = counted(operations.length, 'operation');
   const explained = linearization.length.toLocaleString('en');
@@ -54,26 +54,26 @@ function sentence(): string {
 function show(next: PageKey): void {
   key = next;
   chart.timeline = timelineOf(key, isEven);
-  chart.pointed = undefined;
-  chart.kept = undefined;
+  chart.hovered = undefined;
+  chart.selected = undefined;
   detail.hidden = true;
   const { history, verdict, stuck, operations } = key;
   const isOpen = verdict === 'unknown';
   element('title').textContent = history;
   element('verdict').textContent = verdict;
   element('verdict').style.color = `var(--${verdict})`;
-  element('sentence').textContent = sentence();
+  element('sentence').textContent = summaryText();
   element('wrong').hidden = stuck.length === 0;
   element('wrong').textContent = isOpen ? 'What was not placed' : 'Where it goes wrong';
   element('stuck').textContent = isOpen ? 'not placed' : 'no place for it';
   showClusterEvents();
   chart.showAll();
-  if (verdict === 'illegal' && operations.length > 60) showWrong();
+  if (verdict === 'illegal' && operations.length > 60) showViolation();
 }
 
 /** Lists the leaders and faults as text, for small screens and screen readers. */
 function showClusterEvents(): void {
-  const story = storyOf(chart.timeline);
+  const story = clusterEventsOf(chart.timeline);
   const { bands, reigns } = chart.timeline;
   const counts = [counted(bands.length, 'fault'), counted(reigns.length, 'leader')];
   element('story').hidden = story.length === 0;
@@ -87,14 +87,14 @@ function showClusterEvents(): void {
 }
 
 /** Zooms to the first operation that could not be linearized. */
-function showWrong(): void {
+function showViolation(): void {
   const [at = 0] = key.stuck;
   const bar = chart.timeline.bars[at];
   if (bar) chart.show(bar, chart.timeline.bars[Math.max(0, at - 25)]);
 }
 
 /** Toggles between real time and evenly spaced events, keeping the same moment in the centre. */
-function respace(): void {
+function toggleSpacing(): void {
   const before = chart.timeline.scale;
   const middle = before.time((chart.from + chart.to) / 2);
   const share = (chart.to - chart.from) / before.end;
@@ -161,8 +161,8 @@ element('key').addEventListener('change', (event) => {
   show(keys[Number((event.target as HTMLSelectElement).value)] ?? nothing);
 });
 element('whole').addEventListener('click', () => chart.showAll());
-element('wrong').addEventListener('click', showWrong);
-element('even').addEventListener('click', respace);
+element('wrong').addEventListener('click', showViolation);
+element('even').addEventListener('click', toggleSpacing);
 
 const onWheel = (event: WheelEvent): void => {
   event.preventDefault();
@@ -188,15 +188,15 @@ view.addEventListener('pointermove', (event) => {
     chart.drag(drag, by);
     return;
   }
-  if (chart.kept === undefined) showTooltipAt(event);
+  if (chart.selected === undefined) showTooltipAt(event);
   const bar = chart.barAt({ x, y });
-  if (bar === chart.pointed) return;
-  chart.pointed = bar;
+  if (bar === chart.hovered) return;
+  chart.hovered = bar;
   chart.draw();
 });
 view.addEventListener('pointerup', (event) => {
   if (isClick) {
-    chart.kept = chart.barAt(spotOf(event));
+    chart.selected = chart.barAt(spotOf(event));
     showTooltipAt(event);
     chart.draw();
   }
@@ -204,8 +204,8 @@ view.addEventListener('pointerup', (event) => {
   view.classList.remove('dragging');
 });
 view.addEventListener('pointerleave', () => {
-  chart.pointed = undefined;
-  if (chart.kept === undefined) detail.hidden = true;
+  chart.hovered = undefined;
+  if (chart.selected === undefined) detail.hidden = true;
   chart.draw();
 });
 view.addEventListener('keydown', (event) => {

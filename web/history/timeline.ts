@@ -48,7 +48,7 @@ interface Band extends Span {
 }
 
 /** The period during which one node was leader in one term. */
-interface Reign extends Span {
+interface LeaderTerm extends Span {
   readonly leader: string;
   readonly term: number;
 }
@@ -61,7 +61,7 @@ export interface Timeline {
   /** The linearized bars, in linearization order. */
   readonly order: readonly Bar[];
   readonly bands: readonly Band[];
-  readonly reigns: readonly Reign[];
+  readonly reigns: readonly LeaderTerm[];
 }
 
 /**
@@ -88,7 +88,7 @@ export function timelineOf(key: PageKey, isEven: boolean): Timeline {
     row.push(bar);
   }
   const order = key.linearization.flatMap((number) => bars[number] ?? []);
-  takeEffect(order, scale.end);
+  placeLinearizationPoints(order, scale.end);
   const spanOf = (begun: number, until: number | null): Span => {
     const end = until === null ? scale.end : scale.position(until);
     return { begun, until, begin: scale.position(begun), end };
@@ -142,7 +142,7 @@ function evenScale({ operations }: PageKey): Scale {
  * Sets each bar's `effect`. An operation takes effect as early as it can: at its invocation, or
  * just after the previous operation in `order`.
  */
-function takeEffect(order: readonly Bar[], end: number): void {
+function placeLinearizationPoints(order: readonly Bar[], end: number): void {
   const latest = latestOf(order, end);
   let position = Number.NEGATIVE_INFINITY;
   const positions = order.map(({ begin }) => {

@@ -4,7 +4,7 @@
  */
 
 /** Where to draw a line of text. */
-interface Spot {
+interface TextBox {
   readonly x: number;
   /** The vertical centre of the text. */
   readonly y: number;
@@ -27,7 +27,7 @@ export class Brush {
   }
 
   /** Sets the fill and stroke colour to the theme's CSS variable `--name`. */
-  readonly use = (name: string): void => {
+  readonly useColour = (name: string): void => {
     const colour = this.#colours.get(name) ?? this.#resolve(name);
     this.#colours.set(name, colour);
     this.pen.fillStyle = colour;
@@ -41,7 +41,7 @@ export class Brush {
   };
 
   /** Draws text, truncated with an ellipsis if it does not fit, and returns the width used. */
-  readonly write = (text: string, { x, y, space, size = 12 }: Spot): number => {
+  readonly write = (text: string, { x, y, space, size = 12 }: TextBox): number => {
     const width = this.measure(text, size);
     const length = Math.floor((text.length * space) / width) - 1;
     if (width <= space) this.pen.fillText(text, x, y);

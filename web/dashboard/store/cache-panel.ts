@@ -5,18 +5,18 @@
  */
 import type { CacheRow, Reads } from '../../../src/lab/recording/store-view.js';
 import { element } from '../elements.js';
-import { bytesText, countText, visible } from './figures.js';
+import { bytesText, countText, escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
 export function cachePanel({ sendQuery, change, isShown }: StoreContext): Panel<'caches'> {
   const clearOf = ({ name }: CacheRow): Cell => {
-    const label = `Clear the cache ${visible(name)}`;
+    const label = `Clear the cache ${escapeInvisible(name)}`;
     const question = `${label}? Your program has to load each value anew.`;
     return [{ text: 'Clear', label, act: () => change({ order: 'clear-cache', name }, question) }];
   };
   const table = new Table<CacheRow>('caches', [
-    { head: 'Cache', kind: 'code', of: ({ name }) => visible(name) },
+    { head: 'Cache', kind: 'code', of: ({ name }) => escapeInvisible(name) },
     { head: 'Entries', kind: 'number', of: ({ entries }) => countText(entries) },
     { head: 'Size', kind: 'number', of: ({ bytes }) => bytesText(bytes) },
     { head: 'Bound', kind: 'number', of: (row) => (row.bytesMax ? bytesText(row.bytesMax) : '–') },

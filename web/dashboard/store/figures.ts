@@ -43,7 +43,7 @@ export function clockText(at: number): string {
  * Escapes invisible characters and bidirectional controls, so that different keys do not look
  * alike.
  */
-export function visible(text: string): string {
+export function escapeInvisible(text: string): string {
   if (text === '') return '""';
   return text.replace(/[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}\u200b\ufeff]|^ | $/gu, (found) => {
     return `\\u{${found.codePointAt(0)?.toString(16)}}`;

@@ -11,8 +11,8 @@ import type {
   TakeoverRow,
 } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
-import { element, put } from '../elements.js';
-import { bytesText, clockText, countText, durationText, visible } from './figures.js';
+import { element, setText } from '../elements.js';
+import { bytesText, clockText, countText, durationText, escapeInvisible } from './figures.js';
 import { type Cell, Table } from './table.js';
 
 const resources = { bytes: 'Data', keys: 'Keys', memory: 'Memory', disk: 'Disk' } as const;
@@ -20,7 +20,11 @@ const resources = { bytes: 'Data', keys: 'Keys', memory: 'Memory', disk: 'Disk' 
 export class HostPanel {
   readonly #processes = new Table<ProcessRow>('processes', [
     { head: 'Process', of: ({ pid }) => String(pid ?? '–') },
-    { head: 'Program', kind: 'wide', of: ({ name }) => visible(name ?? 'an earlier release') },
+    {
+      head: 'Program',
+      kind: 'wide',
+      of: ({ name }) => escapeInvisible(name ?? 'an earlier release'),
+    },
     { head: 'Role', of: ({ role }) => role },
     { head: 'Since', of: ({ since }) => (since === undefined ? '' : clockText(since)) },
   ]);
@@ -47,7 +51,7 @@ export class HostPanel {
    */
   show({ problem, processes, takeovers, space, rssBytes }: Overview): string {
     element('store-overview').classList.toggle('stale', problem !== undefined);
-    put(element('store-headline'), problem ?? headlineOf(processes, space));
+    setText(element('store-headline'), problem ?? headlineOf(processes, space));
     if (problem !== undefined) return '';
     this.#processes.show(processes, ({ pid }, at) => String(pid ?? -at));
     this.#takeovers.show(takeovers, ({ host: { pid, since } }) => `${pid} ${since}`);
@@ -55,7 +59,7 @@ export class HostPanel {
     element('no-takeover').hidden = takeovers.length > 0;
     this.#space.show(space, ({ resource }) => resource);
     const resident = rssBytes === undefined ? '' : ` The host takes ${bytesText(rssBytes)} in all.`;
-    put(element('space-note'), `At 100 %, new data is refused.${resident}`);
+    setText(element('space-note'), `At 100 %, new data is refused.${resident}`);
     return '';
   }
 }
@@ -70,7 +74,7 @@ function headlineOf(processes: readonly ProcessRow[], space: readonly SpaceRow[]
 }
 
 function hostText(host: Host | undefined): string {
-  return host ? `${host.pid} ${visible(host.name)}` : 'unknown';
+  return host ? `${host.pid} ${escapeInvisible(host.name)}` : 'unknown';
 }
 
 function causeOf({ cause }: TakeoverRow): Cell {

@@ -4,8 +4,8 @@
  * remove each.
  */
 import type { JobRow, JobState } from '../../../src/lab/recording/store-view.js';
-import { element, put } from '../elements.js';
-import { clockText, visible } from './figures.js';
+import { element, setText } from '../elements.js';
+import { clockText, escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Action, type Cell, Table } from './table.js';
 
@@ -30,7 +30,7 @@ export class JobPanel {
   #choice: Choice | undefined;
 
   readonly #table = new Table<ListedJob>('jobs', [
-    { head: 'Job', kind: 'code', of: ({ id }) => visible(id) },
+    { head: 'Job', kind: 'code', of: ({ id }) => escapeInvisible(id) },
     { head: 'Data', kind: 'code', of: ({ id, preview, data }) => this.#opener(id, preview, data) },
     {
       head: 'Last error',
@@ -79,8 +79,8 @@ export class JobPanel {
     this.#choice = choice;
     this.#table.show([], String);
     const order = hasEnded(choice) ? ', the newest first' : '';
-    const title = `${stateHeads[choice.state]} jobs of ${visible(choice.queue)}${order}`;
-    put(element('jobs-name'), title);
+    const title = `${stateHeads[choice.state]} jobs of ${escapeInvisible(choice.queue)}${order}`;
+    setText(element('jobs-name'), title);
     element('store-jobs').hidden = false;
     this.panel.reset();
   }
@@ -96,12 +96,15 @@ export class JobPanel {
   /** Returns a cell with a one-line preview that opens the full text when clicked. */
   #opener(id: string, line: string | undefined, text = ''): Cell {
     if (line === undefined) return '';
-    return { text: visible(line), act: () => this.#context.showText(visible(id), text) };
+    return {
+      text: escapeInvisible(line),
+      act: () => this.#context.showText(escapeInvisible(id), text),
+    };
   }
 
   #changesOf({ queue, state, id }: ListedJob): Action[] {
     const { change } = this.#context;
-    const job = `the job ${visible(id)}`;
+    const job = `the job ${escapeInvisible(id)}`;
     if (state === 'active') {
       const question = `Cancel ${job}? Its handler is told to stop, and the job is removed.`;
       const act = (): void => change({ order: 'cancel-job', queue, id }, question);

@@ -6,7 +6,7 @@
 import type { KeyRow, PrefixRow } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';
-import { bytesText, countText, durationText, visible } from './figures.js';
+import { bytesText, countText, durationText, escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
@@ -25,7 +25,7 @@ export class KeyPanel {
   ]);
 
   readonly #keys = new Table<KeyRow>('keys', [
-    { head: 'Key', kind: 'code', of: ({ label }) => visible(label) },
+    { head: 'Key', kind: 'code', of: ({ label }) => escapeInvisible(label) },
     { head: 'Value', kind: 'code', of: (row) => this.#valueOf(row) },
     { head: 'Size', kind: 'number', of: ({ valueBytes }) => bytesText(valueBytes) },
     { head: 'TTL', kind: 'number', of: ttlText },
@@ -88,7 +88,7 @@ export class KeyPanel {
       cache: name ? `cache ${name}` : 'caches',
       once: `once records ${name}`.trimEnd(),
     };
-    return { text: visible(texts[kind]), act: () => this.#choose(prefix) };
+    return { text: escapeInvisible(texts[kind]), act: () => this.#choose(prefix) };
   }
 
   #valueOf({ key, kind, label, preview }: KeyRow): Cell {
@@ -96,14 +96,14 @@ export class KeyPanel {
     const { sendQuery, showText } = this.#context;
     const act = async (): Promise<void> => {
       const reply = await sendQuery('value', { key });
-      showText(visible(label), reply.isDone ? reply.answer : reply.text);
+      showText(escapeInvisible(label), reply.isDone ? reply.answer : reply.text);
     };
-    return { text: visible(preview ?? 'Show the value'), act };
+    return { text: escapeInvisible(preview ?? 'Show the value'), act };
   }
 
   #deleteOf({ key, kind, revision }: KeyRow): Cell {
     if (kind !== 'key') return [];
-    const label = `Delete ${visible(key)}`;
+    const label = `Delete ${escapeInvisible(key)}`;
     const act = () => this.#context.change({ order: 'delete-key', key, revision }, `${label}?`);
     return [{ text: 'Delete', label, act }];
   }

@@ -5,22 +5,22 @@
 import type { LockRow, StoreResponses } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';
-import { countText, visible } from './figures.js';
+import { countText, escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
 export function lockPanel({ sendQuery, change, isShown }: StoreContext): Panel<'locks'> {
   const input = element<HTMLInputElement>('lock-prefix');
   const breakOf = ({ name, token, holder }: LockRow): Cell => {
-    const label = `Break the lock ${visible(name)}`;
-    const question = `${label}? ${visible(holder)} loses it, and may still be at work.`;
+    const label = `Break the lock ${escapeInvisible(name)}`;
+    const question = `${label}? ${escapeInvisible(holder)} loses it, and may still be at work.`;
     return [
       { text: 'Break', label, act: () => change({ order: 'break-lock', name, token }, question) },
     ];
   };
   const table = new Table<LockRow>('locks', [
-    { head: 'Lock', kind: 'code', of: ({ name }) => visible(name) },
-    { head: 'Holder', kind: 'wide', of: ({ holder }) => visible(holder) },
+    { head: 'Lock', kind: 'code', of: ({ name }) => escapeInvisible(name) },
+    { head: 'Holder', kind: 'wide', of: ({ holder }) => escapeInvisible(holder) },
     { head: 'Waiters', kind: 'wide', of: waitersText },
     { head: 'Change', kind: 'for-changes', of: breakOf },
   ]);
@@ -45,7 +45,7 @@ function waitersText({ waiters, waiting }: LockRow): string {
   if (waiters === 0) return '–';
   const names = [...new Set(waiting)].map((name) => {
     const count = waiting.filter((other) => other === name).length;
-    return `${visible(name)}${count > 1 ? ` ×${count}` : ''}`;
+    return `${escapeInvisible(name)}${count > 1 ? ` ×${count}` : ''}`;
   });
   return `${countText(waiters)}: ${names.join(', ')}${waiters > waiting.length ? ', …' : ''}`;
 }

@@ -13,7 +13,7 @@ import type {
   StoreQueries,
   StoreResponses,
 } from '../../../src/lab/recording/store-view.js';
-import { element, make, makeButton, put } from '../elements.js';
+import { element, make, makeButton, setText } from '../elements.js';
 
 /** Sends the query for one part of the store view to the server. */
 export type SendQuery = <Name extends Part>(
@@ -42,21 +42,21 @@ export interface PanelPlan<Name extends Part> {
 
 export type Refreshable = Pick<Panel<Part>, 'refresh'>;
 
-const everyMs = 1_000;
+const pollIntervalMs = 1_000;
 /**
- * The delay before the next poll is this many times the last response time, but at least `everyMs`
- * and at most `restMsMax`.
+ * The delay before the next poll is this many times the last response time, but at least `pollIntervalMs`
+ * and at most `pollIntervalMsMax`.
  */
-const restFactor = 10;
-const restMsMax = 15_000;
+const backoffFactor = 10;
+const pollIntervalMsMax = 15_000;
 
 export class Panel<Name extends Part> {
   readonly #sendQuery: SendQuery;
   readonly #plan: PanelPlan<Name>;
   readonly #section: HTMLElement;
   readonly #remark = make('span', '', 'note');
-  readonly #back = makeButton('Previous', () => this.#turn(this.#starts.slice(0, -1)));
-  readonly #forth = makeButton('Next', () => this.#turn([...this.#starts, this.#next]));
+  readonly #back = makeButton('Previous', () => this.#goToPage(this.#starts.slice(0, -1)));
+  readonly #forward = makeButton('Next', () => this.#goToPage([...this.#starts, this.#next]));
   /** The start cursor of each page after the first, up to the current one. */
   #starts: readonly (string | undefined)[] = [];
   #next: string | undefined;
@@ -69,14 +69,14 @@ export class Panel<Name extends Part> {
     this.#section = element(`store-${plan.part}`);
     const foot = make('p', '', 'buttons');
     this.#back.hidden = true;
-    this.#forth.hidden = true;
-    foot.append(this.#back, this.#forth, this.#remark);
+    this.#forward.hidden = true;
+    foot.append(this.#back, this.#forward, this.#remark);
     this.#section.append(foot);
   }
 
   /** Returns to the first page and reloads. Call this when the query has changed. */
   reset(): void {
-    this.#turn([]);
+    this.#goToPage([]);
   }
 
   /** Polls immediately and schedules the next poll. A response still in flight is discarded. */
@@ -94,19 +94,19 @@ export class Panel<Name extends Part> {
       }));
     if (requestId !== this.#requestId) return;
     if (reply) this.#show(reply);
-    const restMs = reply?.isDone ? restFactor * (performance.now() - beganMs) : 0;
+    const restMs = reply?.isDone ? backoffFactor * (performance.now() - beganMs) : 0;
     this.#timer = setTimeout(
       () => void this.refresh(),
-      Math.min(restMsMax, Math.max(everyMs, restMs)),
+      Math.min(pollIntervalMsMax, Math.max(pollIntervalMs, restMs)),
     );
   }
 
-  #turn(starts: readonly (string | undefined)[]): void {
+  #goToPage(starts: readonly (string | undefined)[]): void {
     this.#starts = starts;
     // The old `#next` belongs to the previous page, so it must not be used until the response
     // arrives.
     this.#next = starts.at(-1);
-    this.#forth.disabled = true;
+    this.#forward.disabled = true;
     void this.refresh();
   }
 
@@ -114,13 +114,13 @@ export class Panel<Name extends Part> {
   #show(reply: Reply<Name>): void {
     this.#section.classList.toggle('stale', !reply.isDone);
     const page = { isFirst: this.#starts.length === 0 };
-    put(this.#remark, reply.isDone ? this.#plan.show(reply.answer, page) : reply.text);
+    setText(this.#remark, reply.isDone ? this.#plan.show(reply.answer, page) : reply.text);
     if (!reply.isDone) return;
     this.#next = (reply.answer as { readonly next?: string }).next;
     const hasPages = this.#next !== undefined || this.#starts.length > 0;
     this.#back.hidden = !hasPages;
-    this.#forth.hidden = !hasPages;
+    this.#forward.hidden = !hasPages;
     this.#back.disabled = this.#starts.length === 0;
-    this.#forth.disabled = this.#next === undefined;
+    this.#forward.disabled = this.#next === undefined;
   }
 }

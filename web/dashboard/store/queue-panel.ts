@@ -5,7 +5,7 @@
  */
 import type { JobState, QueueRow } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
-import { clockText, countText, durationText, visible } from './figures.js';
+import { clockText, countText, durationText, escapeInvisible } from './figures.js';
 import { JobPanel, stateHeads } from './job-panel.js';
 import { Panel, type Refreshable, type StoreContext } from './panel.js';
 import { SchedulePanel } from './schedule-panel.js';
@@ -24,7 +24,7 @@ export class QueuePanel {
   readonly #schedules: SchedulePanel;
 
   readonly #table = new Table<QueueRow>('queues', [
-    { head: 'Queue', kind: 'code', of: ({ name }) => visible(name) },
+    { head: 'Queue', kind: 'code', of: ({ name }) => escapeInvisible(name) },
     ...states.map((state): Column<QueueRow> => {
       const of = (row: QueueRow): Cell => this.#countOf(row, state, row[state]);
       return { head: stateHeads[state], kind: 'number', of };
@@ -62,7 +62,7 @@ export class QueuePanel {
 
   #countOf({ name: queue }: QueueRow, state: JobState, count: number): Cell {
     if (count === 0) return '0';
-    const label = `${countText(count)} ${state} in ${visible(queue)}`;
+    const label = `${countText(count)} ${state} in ${escapeInvisible(queue)}`;
     return { text: countText(count), label, act: () => this.#jobs.choose({ queue, state }) };
   }
 
@@ -74,15 +74,15 @@ export class QueuePanel {
         return `process ${pid}, since ${clockText(startedAt)}, runs ${counted(active, 'job')}`;
       });
       const text = reply.isDone ? lines.join('\n') : reply.text;
-      this.#context.showText(`Workers of ${visible(queue)}`, text);
+      this.#context.showText(`Workers of ${escapeInvisible(queue)}`, text);
     };
-    const label = `${counted(workers, 'worker')} of ${visible(queue)}`;
+    const label = `${counted(workers, 'worker')} of ${escapeInvisible(queue)}`;
     return { text: countText(workers), label, act };
   }
 
   #changesOf({ name: queue, failed, isPaused }: QueueRow): Action[] {
     const { change } = this.#context;
-    const retry = `Retry all failed jobs of ${visible(queue)}`;
+    const retry = `Retry all failed jobs of ${escapeInvisible(queue)}`;
     const retryAll = {
       text: 'Retry all',
       label: retry,
@@ -92,7 +92,7 @@ export class QueuePanel {
       },
     };
     const verb = isPaused ? 'Resume' : 'Pause';
-    const label = `${verb} the queue ${visible(queue)}`;
+    const label = `${verb} the queue ${escapeInvisible(queue)}`;
     const act = (): void => {
       const question = `${label}? No job of it starts until you resume it. Running jobs go on.`;
       if (isPaused) change({ order: 'resume-queue', queue });

@@ -5,7 +5,7 @@
  */
 import type { ScheduleRow } from '../../../src/lab/recording/store-view.js';
 import { element } from '../elements.js';
-import { clockText, durationText, visible } from './figures.js';
+import { clockText, durationText, escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
@@ -19,9 +19,13 @@ export class SchedulePanel {
   #queues: readonly string[] = [];
 
   readonly #table = new Table<ScheduleRow>('schedules', [
-    { head: 'Schedule', kind: 'code', of: ({ name }) => visible(name) },
-    { head: 'Queue', kind: 'wide', of: ({ queue }) => visible(queue) },
-    { head: 'Pattern', kind: 'wide', of: (row) => visible(`${row.cron} (${row.timeZone})`) },
+    { head: 'Schedule', kind: 'code', of: ({ name }) => escapeInvisible(name) },
+    { head: 'Queue', kind: 'wide', of: ({ queue }) => escapeInvisible(queue) },
+    {
+      head: 'Pattern',
+      kind: 'wide',
+      of: (row) => escapeInvisible(`${row.cron} (${row.timeZone})`),
+    },
     { head: 'Last', kind: 'number', of: ({ lastAt }) => (lastAt ? clockText(lastAt) : 'never') },
     { head: 'Next', kind: 'number', of: ({ nextAt }) => clockText(nextAt) },
     { head: 'Due', kind: 'number', of: dueOf },

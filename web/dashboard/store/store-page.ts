@@ -11,7 +11,7 @@ import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js
 import type { LoadEvent } from '../../../src/lab/recording/recording.js';
 import type { Overview } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
-import { element, put } from '../elements.js';
+import { element, setText } from '../elements.js';
 import { msText } from '../load-charts.js';
 import { cachePanel } from './cache-panel.js';
 import { HostPanel } from './host-panel.js';
@@ -90,7 +90,7 @@ export class StorePage {
   showLoad(load: LoadEvent | undefined): void {
     const { writesPerSecond = 0, p50Ms = null, p99Ms = null } = load ?? {};
     const latency = p50Ms === null ? '' : `, median ${msText(p50Ms)}, p99 ${msText(p99Ms)}`;
-    put(element('store-load'), `${counted(writesPerSecond, 'write')} a second${latency}`);
+    setText(element('store-load'), `${counted(writesPerSecond, 'write')} a second${latency}`);
   }
 
   get #isShown(): boolean {
@@ -115,19 +115,19 @@ export class StorePage {
     const result = element('store-result');
     clearTimeout(this.#result);
     // Show progress, because retrying thousands of failed jobs takes a while.
-    put(result, 'Working…');
+    setText(result, 'Working…');
     result.classList.remove('refused');
     const { isDone, text } = await this.#parts.order(order);
-    put(result, text);
+    setText(result, text);
     result.classList.toggle('refused', !isDone);
     clearTimeout(this.#result);
-    this.#result = setTimeout(() => put(result, ''), resultMs);
+    this.#result = setTimeout(() => setText(result, ''), resultMs);
     this.#refresh();
   }
 }
 
 function showText(title: string, text: string): void {
-  put(element('text-name'), title);
-  put(element('text-body'), text);
+  setText(element('text-name'), title);
+  setText(element('text-body'), text);
   element<HTMLDialogElement>('text').showModal();
 }

@@ -3,7 +3,7 @@
  * and `show` updates the rows in place, matched by id, so that the focus and any text selection
  * survive the frequent refreshes.
  */
-import { element, make, put } from '../elements.js';
+import { element, make, setText } from '../elements.js';
 
 export interface Action {
   readonly text: string;
@@ -93,7 +93,7 @@ function fill(where: HTMLElement, cell: Cell): void {
   where.classList.toggle('warning', typeof cell !== 'string' && 'warning' in cell);
   if (typeof cell === 'string' || 'warning' in cell) {
     if (where.childElementCount > 0) where.replaceChildren();
-    put(where, typeof cell === 'string' ? cell : cell.warning);
+    setText(where, typeof cell === 'string' ? cell : cell.warning);
   } else if ('share' in cell) {
     const meter = where.querySelector('meter') ?? where.appendChild(make('meter'));
     meter.value = cell.share;
@@ -105,7 +105,7 @@ function fill(where: HTMLElement, cell: Cell): void {
     }
     for (const [at, { text, label, act }] of actions.entries()) {
       const button = where.children[at] as HTMLButtonElement;
-      put(button, text);
+      setText(button, text);
       button.ariaLabel = label ?? null;
       button.onclick = () => act();
     }
