@@ -13,7 +13,7 @@ import { micros, ms } from '../src/base/format/figures.js';
 import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import { statusOf } from '../src/lab/load/end-leader.js';
+import { statusOf } from '../src/lab/load/kill-leader.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
 import { verifyRun } from '../src/lab/load/verdict.js';

@@ -12,7 +12,7 @@ import { spreadOf } from '../src/base/format/spread.js';
 import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
-import { killLeader, leaderOf } from '../src/lab/load/end-leader.js';
+import { killLeader, leaderOf } from '../src/lab/load/kill-leader.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';

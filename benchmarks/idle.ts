@@ -12,7 +12,7 @@ import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { runJob } from './harness/job-process.js';
-import { coresOfEtcd, coresOfRedis, type Place } from './harness/light-peers.js';
+import { coresOfEtcd, coresOfRedis, type Place } from './harness/light-load-peers.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import type { LightLoad } from './jobs/light-load.js';

@@ -29,12 +29,12 @@ import { systemClock } from '../src/base/time/clock.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { type Contestants, interleavedMedians, type Speeds } from './harness/interleaving.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { type RatioRow, ratioColumns, ratioRowsOf, withReference } from './harness/ratio-row.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { type Contestants, interleavedMedians, type Speeds } from './harness/turns.js';
 import { counterLoad } from './jobs/counters.js';
 import {
   loadKeys,

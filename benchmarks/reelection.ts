@@ -15,7 +15,7 @@ import { setting } from '../src/base/options/setting.js';
 import { Prng } from '../src/base/prng.js';
 import { systemClock } from '../src/base/time/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import { leaderOf, statusOf } from '../src/lab/load/end-leader.js';
+import { leaderOf, statusOf } from '../src/lab/load/kill-leader.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
 import type { NodeId } from '../src/raft/index.js';
 import { minorityOf } from '../src/raft/quorum.js';

@@ -17,7 +17,7 @@ import {
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { LatencyFloor } from './harness/floor.js';
+import { LatencyFloor } from './harness/latency-floor.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';

@@ -14,12 +14,12 @@ import { decimal, integer } from '../src/base/options/options.js';
 import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { interleavedMedians } from './harness/interleaving.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { PeerFailure } from './harness/peer-failure.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { interleavedMedians } from './harness/turns.js';
 import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.js';
 
 const sliceMs = 200;

@@ -6,7 +6,7 @@
 import { withReference } from '../harness/ratio-row.js';
 import { textBytes } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, resetCaches } from './stage.js';
+import { CacheTestbed, resetCaches } from './testbed.js';
 import { hitsOfLru, type Trace } from './traces.js';
 
 /**

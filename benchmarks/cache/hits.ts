@@ -9,7 +9,7 @@
 import { withReference } from '../harness/ratio-row.js';
 import type { HitLoad } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, measureInterleaved, resetCaches } from './stage.js';
+import { CacheTestbed, measureInterleaved, resetCaches } from './testbed.js';
 
 export const hitKeys = 1_000;
 export const hitSliceMs = 100;

@@ -12,7 +12,7 @@ import { directoryBytes } from '../harness/disk.js';
 import { withReference } from '../harness/ratio-row.js';
 import type { Sizes } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, resetCaches } from './stage.js';
+import { CacheTestbed, resetCaches } from './testbed.js';
 
 type Sample = Sizes & { readonly diskBytes: number };
 

@@ -10,7 +10,7 @@ import type { ParticipantProcess } from '../harness/participant-process.js';
 import { withReference } from '../harness/ratio-row.js';
 import type { SetLoad } from '../jobs/caches.js';
 import { type CacheRow, type Run, withRedisResult } from './run.js';
-import { CacheTestbed, measureInterleaved, resetCaches } from './stage.js';
+import { CacheTestbed, measureInterleaved, resetCaches } from './testbed.js';
 
 export const processCount = 4;
 export const setSliceMs = 150;

@@ -7,7 +7,7 @@
  */
 import { withReference } from '../harness/ratio-row.js';
 import type { CacheRow, Run } from './run.js';
-import { CacheTestbed, resetCaches } from './stage.js';
+import { CacheTestbed, resetCaches } from './testbed.js';
 
 export async function writes(run: Run): Promise<CacheRow[]> {
   const { accesses = 10_000 } = run;

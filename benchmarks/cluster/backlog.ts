@@ -8,8 +8,8 @@
  */
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
 import { warmupOf } from '../harness/settings.js';
+import { knownBytesOf, sendMs, worstRoundTripMs } from './latency-model.js';
 import { heartbeatOf, type Point } from './point.js';
-import { knownBytesOf, sendMs, worstRoundTripMs } from './theory.js';
 
 /** The approximate size of a write apart from its value: the key and the command header. */
 const overheadBytes = 20;

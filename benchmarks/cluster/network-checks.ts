@@ -10,14 +10,14 @@ import { count, ms } from '../../src/base/format/figures.js';
 import { invalidOption } from '../../src/base/options/options.js';
 import { backlogMs, heartbeatShareOf, writeCostMs } from './backlog.js';
 import { resendIntervalOf, tickOf } from './cluster-options.js';
-import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 import {
   advisedTimeoutMs,
   roundTripLossOf,
   timeoutAdvice,
   worstCallMs,
   worstRoundTripMs,
-} from './theory.js';
+} from './latency-model.js';
+import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 
 /**
  * The longest accepted queue of writes. A run waits for its last write, so a longer queue would

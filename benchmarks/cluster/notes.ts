@@ -5,9 +5,9 @@
  * downtime.
  */
 import { faultPlanOf } from './fault-steps.js';
+import { timeoutAdvice } from './latency-model.js';
 import { electionTimeoutOf, hasNetwork, type Point } from './point.js';
 import type { RunResult } from './run.js';
-import { timeoutAdvice } from './theory.js';
 
 export type Bottleneck = 'cpu' | 'bandwidth' | 'outstanding';
 

@@ -26,12 +26,12 @@ import { warmupOf } from '../harness/settings.js';
 import { requestTimeoutOf } from './cluster-options.js';
 import { measureUnderFaults, type Timeline } from './fault-run.js';
 import { faultPlanOf } from './fault-steps.js';
+import { type LatencyBounds, latencyBoundsOf } from './latency-model.js';
 import { linksOf } from './links.js';
 import { type CpuUse, Meter, type Traffic } from './meter.js';
 import type { Modules } from './modules.js';
 import { hasNetwork, type Point } from './point.js';
 import type { Testbed } from './testbed.js';
-import { type LatencyBounds, latencyBoundsOf } from './theory.js';
 import { withTimeLimit } from './workload-checks.js';
 
 /** The measurements of one run. */

@@ -7,7 +7,7 @@
  * 2. Each run gets a `Testbed`: a cluster on real threads, or a simulated one in virtual time
  *    (`virtual/`). Compatible points share a warmed-up testbed.
  * 3. `run.ts` measures one run, with an emulated network (`links.ts`) and faults (`fault-run.ts`).
- * 4. `joined-runs.ts` aggregates the runs of each point, and `notes.ts` adds explanatory notes.
+ * 4. `aggregated-runs.ts` aggregates the runs of each point, and `notes.ts` adds explanatory notes.
  *
  * The resulting `MeasuredPoint`s are printed and plotted by `src/cli/commands/bench/sweep/`.
  */
@@ -19,8 +19,8 @@ import { unsimulated } from '../../src/base/time/real-timers.js';
 import { sum } from '../../src/lab/load/windows.js';
 import type { Context, Result } from '../harness/benchmark.js';
 import { measureRing, measureRoundTrip } from '../mailbox.js';
+import { type AggregatedRuns, aggregateRuns } from './aggregated-runs.js';
 import { requestTimeoutOf } from './cluster-options.js';
-import { type AggregatedRuns, aggregateRuns } from './joined-runs.js';
 import { Modules } from './modules.js';
 import { type Bottleneck, bottleneckOf, notesOf } from './notes.js';
 import { type Point, type PointOptions, pointOf } from './point.js';

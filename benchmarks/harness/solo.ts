@@ -12,7 +12,7 @@ import type { ActorContext, Behavior } from '../../src/actor/behavior.js';
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.js';
 import type { StoreOptions } from '../../src/replica/boot.js';
-import { respondToRead } from '../../src/replica/read-answer.js';
+import { respondToRead } from '../../src/replica/read-response.js';
 import { originOf, Replies } from '../../src/replica/replies.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 

@@ -3,7 +3,7 @@
  * write load. The `failover`, `downtime` and `ratios` benchmarks share this code.
  */
 import type { Cluster } from '../../src/cluster/cluster.js';
-import { killLeader } from '../../src/lab/load/end-leader.js';
+import { killLeader } from '../../src/lab/load/kill-leader.js';
 import type { SteadyLoad } from '../../src/lab/load/steady-load.js';
 
 /** A cluster and the fixed-rate write load that is running on it. */

@@ -14,6 +14,7 @@
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { type CallName, type CallsInput, mapMachine, timeCalls } from './calls.js';
+import { failovers, firstSlices } from './cold-cluster.js';
 import { emptyMachine } from './empty-machine.js';
 import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
 import { lightLoad } from './light-load.js';
@@ -27,7 +28,6 @@ import {
 import { timeOpening } from './opening.js';
 import { participate } from './participant.js';
 import { peakResidentBytes } from './peak-memory.js';
-import { failovers, firstSlices } from './young-cluster.js';
 
 /**
  * Writes all keys `passes` times and closes the cluster. Returns the peak resident memory in bytes.

@@ -20,8 +20,8 @@ import { type ErrorRecord, packError } from '../base/errors.js';
 import { afterInput } from '../base/time/clock.js';
 import type { ActorContext, StartActor } from './behavior.js';
 import { exposeControl } from './control.js';
-import { type ActorRecord, RunningActor } from './live-context.js';
 import { Loop } from './loop.js';
+import { type ActorRecord, RunningActor } from './running-actor.js';
 import { Space } from './space.js';
 
 /** The `workerData` of a thread that runs a single actor. A host thread has no `workerData`. */

@@ -13,8 +13,8 @@ import { expose, type Remote, wrap } from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
 import { type Clock, systemClock } from '../base/time/clock.js';
-import { nodeDown, rejected } from './failure.js';
 import { type AskOptions, Wait } from './messages/wait.js';
+import { nodeDown, rejected } from './request-errors.js';
 
 /** A function that `Child.call` runs in the actor's thread. Its arguments and result are cloned. */
 // biome-ignore lint/suspicious/noExplicitAny: arguments are checked where a method is declared.

@@ -29,10 +29,10 @@ import { type Clock, mainProcess, systemClock } from '../base/time/clock.js';
 import { throwUncaught } from './actor.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { exposeControl } from './control.js';
-import { rejected } from './failure.js';
-import { type ActorRecord, RunningActor } from './live-context.js';
 import type { Loop } from './loop.js';
 import { messageActor } from './messages/message-actor.js';
+import { rejected } from './request-errors.js';
+import { type ActorRecord, RunningActor } from './running-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
 /**

@@ -33,7 +33,6 @@ export type { ActorContext, Behavior, StartActor } from './behavior.js';
 export type { ControlMethods } from './control.js';
 export type * from './down-notice.js';
 export { type Guest, type GuestPort, openGuest, type StartGuest } from './guest.js';
-export type { ActorCounters } from './live-context.js';
 export type {
   Lane,
   LinkCounters,
@@ -53,6 +52,7 @@ export type {
   /** @deprecated Use `AskOptions`. */
   AskOptions as CallOptions,
 } from './messages/wait.js';
+export type { ActorCounters } from './running-actor.js';
 export { type ActorId, supervisorId } from './space.js';
 export type { Child, ChildState } from './supervisor/child.js';
 export type { ChildSpec, RestartType } from './supervisor/child-spec.js';

@@ -13,7 +13,7 @@ import type { Clock } from '../base/time/clock.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { type CheckedCall, remainderOf } from './call-options.js';
 import { type OutstandingBytes, overloaded } from './client-limits.js';
-import { type EngineLimits, engineLimits } from './engine-bounds.js';
+import { type EngineLimits, engineLimits } from './engine-limits.js';
 import type { KeySpan } from './operation.js';
 import { failureOf } from './write-outcome.js';
 

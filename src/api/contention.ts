@@ -16,7 +16,7 @@
  */
 import { type Clock, sleep } from '../base/time/clock.js';
 import type { CheckedCall } from './call-options.js';
-import { type EngineLimits, engineLimits } from './engine-bounds.js';
+import { type EngineLimits, engineLimits } from './engine-limits.js';
 
 /**
  * The number of conflicts after which a call pauses. One or two can be coincidence, and are retried

@@ -4,7 +4,7 @@
  * the store from compacting that revision in the meantime.
  */
 import type { CheckedRange, ReadCall } from './call-options.js';
-import type { EngineLimits } from './engine-bounds.js';
+import type { EngineLimits } from './engine-limits.js';
 import { anyKey, keyBytes, spanOfKey } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 

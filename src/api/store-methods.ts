@@ -37,7 +37,7 @@ import {
 import { CallQueue } from './call-queue.js';
 import { Contention } from './contention.js';
 import { Deadlines } from './deadlines.js';
-import { type EngineLimits, engineLimits } from './engine-bounds.js';
+import { type EngineLimits, engineLimits } from './engine-limits.js';
 import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
@@ -51,9 +51,9 @@ import type {
 } from './operation.js';
 import { type Hold, oneEntry, pagesOf } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
-import { deferError, orRejected } from './refusal.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
+import { deferError, orRejected } from './store-errors.js';
 import { newInfo } from './store-info.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';

@@ -32,15 +32,15 @@ import type {
 } from './balsa-store.js';
 import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
-import type { EngineLimits } from './engine-bounds.js';
+import type { EngineLimits } from './engine-limits.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
-import { optionalRead, optionalWrite } from './optional-read.js';
+import { optionalRead, optionalWrite } from './optional-access.js';
 import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
-import { deferError, rejectSoon } from './refusal.js';
 import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
+import { deferError, rejectSoon } from './store-errors.js';
 import { decodeAt } from './stored-value.js';
 import {
   lockOfRange,

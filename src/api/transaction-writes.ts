@@ -8,7 +8,7 @@ import { numberAt } from '../protocol/number.js';
 import { type Codec, codecs } from './codec.js';
 import { keyText } from './key-range.js';
 import type { StoreOperation } from './operation.js';
-import { notANumber } from './refusal.js';
+import { notANumber } from './store-errors.js';
 
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 

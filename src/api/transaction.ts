@@ -27,8 +27,8 @@ import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key
 import { anyKey, keyBytes } from './key-range.js';
 import type { Nesting, Runner } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
-import { rejectSoon } from './refusal.js';
 import type { TransactionOptions } from './store.js';
+import { rejectSoon } from './store-errors.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import {
   observeLatest,

@@ -5,7 +5,7 @@
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../base/errors.js';
 import { printableLines } from '../base/runtime/printable.js';
-import { checkArguments } from './command-words.js';
+import { checkArguments } from './argument-check.js';
 import type { Terminal } from './terminal/terminal.js';
 
 /** The exit codes of `balsa`. */

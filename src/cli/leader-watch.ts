@@ -7,7 +7,7 @@
 import { systemClock } from '../base/time/clock.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { PageLeader } from '../lab/check/page/history-page.js';
-import { LeaderTerms } from '../lab/recording/reigns.js';
+import { LeaderTerms } from '../lab/recording/leader-terms.js';
 import type { ClusterEvent } from '../status/event.js';
 
 export class LeaderWatch implements Disposable {

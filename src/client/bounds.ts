@@ -5,7 +5,7 @@
  *
  * A _batch_ is a group of calls that the client sends to a node as one request.
  */
-import { type EngineLimits, engineLimits } from '../api/engine-bounds.js';
+import { type EngineLimits, engineLimits } from '../api/engine-limits.js';
 import { readerLimits } from '../state-machine/reader.js';
 
 export interface ClientBounds extends EngineLimits {

@@ -11,7 +11,7 @@
  *
  * Calls made in the same tick (before the next `process.nextTick` callback) travel together as one
  * _batch_, through a ring buffer in shared memory. `Batcher` fills the batch, `Requests` tracks it
- * until it is settled, `Sender` sends and resends it, and `batches/answers.ts` turns the response
+ * until it is settled, `Sender` sends and resends it, and `batches/responses.ts` turns the response
  * into results. `ClientCore` holds these components.
  *
  * The other directories contain:
@@ -37,18 +37,18 @@ import type {
   StoreOperation,
 } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
-import { presumedDead, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
+import { presumedDead, rejectSoon, stopped, tryGet } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
 import type { StoreSize } from '../base/memory/size-board.js';
 import { anyList, checkOption, integer, type Option } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
-import type { DecodedResponse } from './batches/answers.js';
 import type { BatchOptions } from './batches/batch.js';
 import type { Batcher } from './batches/batcher.js';
+import type { DecodedResponse } from './batches/responses.js';
 import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
@@ -62,7 +62,7 @@ import { readTimeLeft } from './leases/time-left.js';
 import { machineClient, noMachine } from './machine-client.js';
 import { unreadable } from './reads/memory-reads.js';
 import { type CallStart, MessageReads } from './reads/message-reads.js';
-import { throwIfRevisionUnavailable } from './results.js';
+import { throwIfRevisionUnavailable } from './revision-errors.js';
 import type { ClientSetup } from './setup.js';
 import { WallClockWatch } from './wall-clock.js';
 import { WatchIterator } from './watches/watch.js';

@@ -7,8 +7,8 @@
 import { isOnceKey, type OnceKey, type WriteCall } from '../api/call-options.js';
 import { codecs } from '../api/codec.js';
 import type { CommitCall } from '../api/operation.js';
-import { rejectSoon } from '../api/refusal.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
+import { rejectSoon } from '../api/store-errors.js';
 import { IdempotentCall } from '../api/writes/once.js';
 import { RaftError } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
@@ -17,10 +17,10 @@ import { submitRules } from '../protocol/custom-machine.js';
 import { onceSessionPrefix } from '../protocol/once-keys.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 import type { BatchOptions, CommandResponse } from './batches/batch.js';
-import { submitResultOf } from './batches/machine-answers.js';
+import { submitResultOf } from './batches/machine-results.js';
 import type { MachineClient } from './client.js';
 import type { ClientCore } from './core.js';
-import { idempotentCommand } from './writes/keyed-command.js';
+import { idempotentCommand } from './writes/idempotent-command.js';
 
 /**
  * The functions that a `MachineClient` needs from the store client that owns it. `writeOptions` and

@@ -31,9 +31,9 @@ import { wallClockOffset } from '../client/wall-clock.js';
 import type { NodeId } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
+import type { StorageNotice } from '../replica/node/failed-node.js';
 import type { NodeNotice } from '../replica/node/node.js';
-import type { StorageNotice } from '../replica/node/refused-node.js';
-import type { Access } from '../sharing/gateway/record.js';
+import type { Access } from '../sharing/gateway/startup-record.js';
 import { type ClusterEvent, eventKinds } from '../status/event.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
@@ -47,7 +47,6 @@ import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
 import { storedMembershipRecord } from './directories/stored-membership.js';
 import { Elections } from './elections.js';
-import { stopThreadsForExit } from './exit-stop.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
 import { bulkBytesOf } from './inflight-window.js';
@@ -60,6 +59,7 @@ import { createHostThreads, nodeScriptUrlOf, startNodes } from './node-threads.j
 import { OnceWarning } from './once-warning.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
+import { stopThreadsForExit } from './stop-on-exit.js';
 
 /** The number of actor ids. They are shared by the nodes, the supervisor and all open clients. */
 const actorsMax = 1024;

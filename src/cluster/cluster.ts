@@ -34,7 +34,7 @@ import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
 import type { NodeId } from '../raft/index.js';
-import type { Access } from '../sharing/gateway/record.js';
+import type { Access } from '../sharing/gateway/startup-record.js';
 import type { ClusterEvent } from '../status/event.js';
 import type { HeldMessage, SeenMessage } from '../status/network-status.js';
 import type {

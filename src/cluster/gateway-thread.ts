@@ -24,18 +24,18 @@ import type {
   GatewayNode,
   GatewayNodes,
   GatewayRecord,
-} from '../sharing/gateway/record.js';
+} from '../sharing/gateway/startup-record.js';
 import { cleanFolder } from '../sharing/peer/leftovers.js';
 import type { Settings } from '../sharing/socket/notices.js';
 import type { HostRun } from '../sharing/socket/presence.js';
 import { hostName, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
 import type { EndedRun } from '../state-machine/state.js';
 import type { ClusterEvent } from '../status/event.js';
+import { threadLimits } from './address-space.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
-import { threadLimits } from './reservation.js';
 import { thisProcess } from './this-process.js';
-import { threadUrl } from './thread-text.js';
+import { threadUrl } from './thread-source.js';
 
 export interface GatewayParts {
   readonly supervisor: Supervisor;

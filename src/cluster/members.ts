@@ -28,10 +28,10 @@ import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
 import { reserveStoreMemory } from '../state-machine/memory/memory.js';
 import { slotsMax } from '../state-machine/memory/published.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
+import { reservationOf } from './address-space.js';
 import { isRoleOrGroup, MemberList, type ReportedMembership } from './membership/member-list.js';
 import type { MembershipRecord } from './membership/membership-record.js';
 import type { ResolvedOptions } from './options.js';
-import { reservationOf } from './reservation.js';
 import { StoreMemories } from './store-memories.js';
 
 /** A node's name and actor id, and the shared memory that it keeps across restarts. */

@@ -2,7 +2,7 @@
  * A model of how much memory a cluster uses, for sizing it under a process memory limit.
  *
  * In a container, the kernel kills a process that exceeds its limit, so the store must report that
- * it is full before that happens. `fitting.ts` uses these functions to lower the default limits on
+ * it is full before that happens. `default-limits.ts` uses these functions to lower the default limits on
  * the store, the log, the history of recent changes, and the clients' calls in flight. The budget
  * is:
  *
@@ -15,7 +15,7 @@
 import { RaftError } from '../base/errors.js';
 import { collector } from '../base/memory/collection.js';
 import { callBytesFor, memoryLeft } from '../base/memory/process-limit.js';
-import type { ReplicaLimits } from '../replica/parts.js';
+import type { ReplicaLimits } from '../replica/replica-options.js';
 import { slotsMax } from '../state-machine/memory/published.js';
 
 const mebi = 2 ** 20;

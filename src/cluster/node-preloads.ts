@@ -8,7 +8,7 @@
  * preload is inherited only if a custom state machine cannot be imported without it.
  */
 import { type Inheritance, type Preload, Preloads } from '../actor/supervisor/preloads.js';
-import { canImport, isTrial } from '../actor/supervisor/trial-import.js';
+import { canImport, isTrial } from '../actor/supervisor/trial-thread.js';
 import type { ResolvedOptions } from './options.js';
 
 /**

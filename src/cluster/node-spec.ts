@@ -16,6 +16,7 @@ import { isAbsentMachine } from '../replica/node/absent-machine.js';
 import type { NodeRecord } from '../replica/node/node.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
 import type { InitialLimits } from '../storage/descriptions.js';
+import { threadLimits } from './address-space.js';
 import type { CorruptionMonitor } from './corruption-monitor.js';
 import type { LogCapacity } from './directories/log-capacity.js';
 import type { NodeDirectories } from './directories/node-directories.js';
@@ -24,7 +25,6 @@ import type { GatewayThread } from './gateway-thread.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import { limitsBySize } from './memory-limit.js';
 import type { ResolvedOptions } from './options.js';
-import { threadLimits } from './reservation.js';
 
 /**
  * Whether all nodes start empty and at the same time: the cluster is in memory and starts

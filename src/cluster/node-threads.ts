@@ -14,7 +14,7 @@ import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { compileWhile, loadNode, scriptPath } from '../replica/node/node-script.js';
 import type { ResolvedOptions } from './options.js';
-import { threadSource } from './thread-text.js';
+import { threadSource } from './thread-source.js';
 
 /**
  * The entry file of a node's thread. It is CommonJS because the ES module loader is slow to start.

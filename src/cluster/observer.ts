@@ -22,7 +22,6 @@ import { type WaitOptions, waitOptions } from '../base/time/waiting.js';
 import { votersOf } from '../raft/configuration.js';
 import type { NodeId } from '../raft/index.js';
 import { prometheusText } from '../status/prometheus.js';
-import { clusterStatusOf, type NodeFacts, nodeStatusOf } from '../status/reading.js';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -35,6 +34,7 @@ import type {
   Reports,
   TurnReport,
 } from '../status/status.js';
+import { clusterStatusOf, type NodeFacts, nodeStatusOf } from '../status/status-builder.js';
 import type { Assembly } from './assembly.js';
 
 export const logLength: Option<number> = integer({ min: 1, max: 1_000, default: 20 });

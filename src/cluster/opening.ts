@@ -12,7 +12,7 @@ import { isRaftError } from '../base/errors.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import { openClient } from '../client/port.js';
-import type { Access } from '../sharing/gateway/record.js';
+import type { Access } from '../sharing/gateway/startup-record.js';
 import { publishEvent } from '../status/event.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 import { rejectNewerFiles } from '../storage/directory/newer-files.js';

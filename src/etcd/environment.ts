@@ -8,7 +8,7 @@ import { type Clock, systemClock, timeoutClock } from '../base/time/clock.js';
 import { Dialer } from './connection/dialer.js';
 import { loadGrpc } from './connection/grpc.js';
 import { type EtcdLimits, etcdLimits } from './limits.js';
-import type { NewestRevision } from './newest.js';
+import type { NewestRevision } from './newest-revision.js';
 import type { ChannelSource } from './transport/channel.js';
 import type { Target } from './transport/protocol.js';
 

@@ -7,14 +7,14 @@
 export interface EtcdLimits {
   /**
    * The maximum number of requests in flight, not counting watches and lease renewals
-   * (`connection/request-line.ts`).
+   * (`connection/request-limiter.ts`).
    */
   readonly requestsMax: number;
 
   // ── reads ──
   /** The target size of a page of entries, estimated from the entry sizes of the previous page. */
   readonly pageBytesMax: number;
-  /** A larger page is rejected and requested again with fewer keys (`reads/fitting-page.ts`). */
+  /** A larger page is rejected and requested again with fewer keys (`reads/page-size-limit.ts`). */
   readonly answerBytesMax: number;
   /** The number of keys in a keys-only page. */
   readonly pageKeys: number;

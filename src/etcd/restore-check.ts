@@ -9,13 +9,13 @@
  *
  * `Connection` passes responses to `compare` for the first two. For the third, a periodic check
  * reads the witness again, which also keeps the newest known revision fresh for the next watch. A
- * detected restore ends the current timeline (one continuous history of etcd, see `newest.ts`),
+ * detected restore ends the current timeline (one continuous history of etcd, see `newest-revision.ts`),
  * which fails its watches.
  */
 import type { Clock, Timer } from '../base/time/clock.js';
 import type { EtcdEnvironment } from './environment.js';
 import { etcdErrorIn } from './failure.js';
-import type { EtcdTimeline, NewestRevision } from './newest.js';
+import type { EtcdTimeline, NewestRevision } from './newest-revision.js';
 import type { Outgoing, Received } from './protobuf/messages.js';
 
 /** The interval between checks while a watch is open (`watchedMs`) and while none is (`idleMs`). */

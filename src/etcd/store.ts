@@ -38,9 +38,9 @@ import type {
   PageQuery,
   StoreOperation,
 } from '../api/operation.js';
-import { compacted, futureRevision, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
+import { compacted, futureRevision, stopped, tryGet } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
 import { checkOption, integer } from '../base/options/options.js';

@@ -6,8 +6,9 @@
  * a single write had set them. Client sessions are dropped, because they have no names and their
  * clients exited with the old process.
  */
-import { numbersAsBytes } from '../protocol/answer.js';
+
 import { entryBytes, writeEntry } from '../protocol/entry.js';
+import { numbersAsBytes } from '../protocol/response.js';
 import { PieceBuffer, pieceBytes, valuePieces } from '../protocol/snapshot-format.js';
 import {
   isFormat1Snapshot,

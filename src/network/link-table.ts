@@ -14,7 +14,12 @@ import type { ActivePartition, PartitionMode } from './installed.js';
 import type { Link, TrafficCounters } from './link.js';
 import { addCounters, createCounters } from './link.js';
 import type { LinkOrder } from './pending.js';
-import { type ActiveRule, createRuleLinkState, isSpent, type RuleLinkState } from './verdict.js';
+import {
+  type ActiveRule,
+  createRuleLinkState,
+  isSpent,
+  type RuleLinkState,
+} from './rule-evaluation.js';
 
 /** A rule that applies to a link, together with the rule's state for that link. */
 export interface LinkRule {

@@ -5,7 +5,7 @@
  * Frames travel on links, and a link is one direction between two endpoints. There are two kinds of
  * fault. A rule (`rule.ts`) drops, delays, duplicates, reorders, corrupts, throttles or holds the
  * frames that it matches. A partition (`partition.ts`) cuts a set of links. `link-table.ts` tracks
- * which faults apply to each link, `verdict.ts` evaluates the rules for a frame, and `pending.ts`
+ * which faults apply to each link, `rule-evaluation.ts` evaluates the rules for a frame, and `pending.ts`
  * queues the frame until it is due.
  *
  *     submit(frame, now) --> rules, partitions --+--> scheduled --> due(now) --> the destination
@@ -57,7 +57,7 @@ import {
   retire,
   type Treatment,
   treatmentOf,
-} from './verdict.js';
+} from './rule-evaluation.js';
 
 /** Options for creating a `Network`. */
 export interface NetworkOptions<T = unknown> extends QueueLimits {

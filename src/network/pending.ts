@@ -15,7 +15,7 @@
 
 import { DueHeap } from '../base/time/due-heap.js';
 import type { Arrival, TrafficCounters } from './link.js';
-import type { ActiveRule, Delay } from './verdict.js';
+import type { ActiveRule, Delay } from './rule-evaluation.js';
 
 /** Limits on the frames that may be waiting at one time, across all links. */
 export interface QueueLimits {

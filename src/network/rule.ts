@@ -4,7 +4,7 @@
  * them. `LinkOptions` is a shorthand that expands into several rules.
  *
  * Rules are plain data unless their `content` is a function, so they can be written in a script,
- * sent to another thread and printed. `verdict.ts` applies them to frames.
+ * sent to another thread and printed. `rule-evaluation.ts` applies them to frames.
  */
 
 import {

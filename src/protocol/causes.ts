@@ -4,7 +4,7 @@
  *
  * A stack trace contains file paths that are specific to one process, so it cannot be part of the
  * response, which is cached in the replicated session state. Causes are instead appended after the
- * response and its optional hint text (`answer.ts`), one record per failed command:
+ * response and its optional hint text (`response.ts`), one record per failed command:
  *
  *     | 0xff | position of the outcome | `ErrorRecord` in JSON, padded with spaces |
  *     | u8   | u32                     |                                           |

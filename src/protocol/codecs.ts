@@ -11,7 +11,7 @@ import { isUint8Array } from 'node:util/types';
 import { invalidOption } from '../base/options/options.js';
 import { bufferOf } from './bytes.js';
 import { jsonToBytes } from './encoding/json-writer.js';
-import { checkValueSize } from './encoding/refusal.js';
+import { checkValueSize } from './encoding/value-errors.js';
 import {
   decodeValue,
   isValueTag,

@@ -6,7 +6,7 @@
  * A client encodes its calls as a batch of commands (`batch-writer.ts`), with the values serialized
  * by a codec (`codecs.ts`, `value.ts`), and sends the batch to a node in a frame (`frames.ts`). The
  * leader validates it (`batch-check.ts`) and appends it to the Raft log. Every replica then applies
- * the same bytes, which are never re-encoded on the way. The response (`answer.ts`) has one result
+ * the same bytes, which are never re-encoded on the way. The response (`response.ts`) has one result
  * code per command (`outcome.ts`).
  *
  * The payload of a log entry is a sequence of client batches. All numbers are little endian.
@@ -218,7 +218,7 @@ export const op = {
   move: 40,
   /**
    * Records how much of an earlier, partly deferred batch was applied
-   * (`state-machine/sessions/deferral-notes.ts`). Arguments: log index, session id, serial number,
+   * (`state-machine/sessions/deferral-markers.ts`). Arguments: log index, session id, serial number,
    * and the number of applied commands.
    */
   deferral: 41,

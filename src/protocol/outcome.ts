@@ -1,6 +1,6 @@
 /**
  * The result codes that the state machine returns for each command in a batch. Some come with a
- * value in the response (`answer.ts`). The numbers are persisted and sent to clients, so existing
+ * value in the response (`response.ts`). The numbers are persisted and sent to clients, so existing
  * ones must never change.
  *
  * A write with the outcome `ok` or `recorded` has changed the store and consumed one revision (the
@@ -74,7 +74,7 @@ export const outcome = {
   keyTooLong: 19,
   /**
    * The batch was not applied, because its session already caches too many responses
-   * (`state-machine/sessions/answer-limits.ts`). This is the batch's only outcome, and the client
+   * (`state-machine/sessions/response-limits.ts`). This is the batch's only outcome, and the client
    * must resend it under new serial numbers.
    */
   deferred: 20,

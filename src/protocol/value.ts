@@ -30,9 +30,9 @@ import { bytesOfView } from './encoding/kind.js';
 import { Pattern } from './encoding/parts.js';
 import { readPlain } from './encoding/plain-reader.js';
 import { writePlain } from './encoding/plain-writer.js';
-import { checkValueSize, notCloneable } from './encoding/refusal.js';
 import { readStructured } from './encoding/structured-reader.js';
 import { StructuredWriter } from './encoding/structured-writer.js';
+import { checkValueSize, notCloneable } from './encoding/value-errors.js';
 import {
   asciiOf,
   isWellFormed,

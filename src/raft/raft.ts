@@ -12,7 +12,6 @@
 
 import { assert } from './assert.js';
 import type { Configuration, RaftMembership } from './configuration.js';
-import { confirmDurable, isReadyDue, takeReady } from './leadership-transfer.js';
 import { compactThrough, indexLeaving, lastIndex, lastTerm, membershipAt, termAt } from './log.js';
 import type { MemberChange } from './membership/change.js';
 import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.js';
@@ -31,6 +30,7 @@ import type {
   Role,
   TransferResult,
 } from './ready.js';
+import { confirmDurable, isReadyDue, takeReady } from './ready-builder.js';
 import { handleUnreachable } from './replication.js';
 import { campaign, campaignAsSuccessor } from './roles/candidate.js';
 import { tickElection } from './roles/follower.js';

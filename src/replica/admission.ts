@@ -30,7 +30,7 @@ import type { RejectionReason } from '../protocol/frames.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { type Quota, storeBytesDefault } from '../state-machine/capacity.js';
 import { mayAdd } from '../state-machine/commands/quota.js';
-import type { ReplicaOptions } from './parts.js';
+import type { ReplicaOptions } from './replica-options.js';
 import type { LogSpace } from './snapshots/log-space.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
 

@@ -19,9 +19,9 @@ import { StateMachine, type StateMachineOptions } from '../state-machine/state-m
 import type { Storage } from '../storage/storage.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
-import { checkReplay, leaderSettings, trimEarlierVersions } from './own-settings.js';
-import type { ReplicaLimits, ReplicaOptions } from './parts.js';
+import { checkReplay, leaderSettings, trimEarlierVersions } from './leader-settings.js';
 import { Replica } from './replica.js';
+import type { ReplicaLimits, ReplicaOptions } from './replica-options.js';
 import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.js';
 import type { UsageOptions } from './usage-warning.js';
 

@@ -7,7 +7,7 @@
  * background work (`Pace`).
  */
 import type { Entry, NodeId, OutboundMessage } from '../raft/index.js';
-import type { ReplicaOptions } from './parts.js';
+import type { ReplicaOptions } from './replica-options.js';
 import { costOf, type Pace } from './snapshots/pace.js';
 import type { Wakes } from './wakes.js';
 import { encodeMessage, type MessageSource, type Outbound } from './wire.js';

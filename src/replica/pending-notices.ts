@@ -6,8 +6,8 @@
  * restarts the client's resend timer, but not the timeout of its call. Notices may be lost.
  */
 import { clientFrame } from '../protocol/frames.js';
-import type { ReplicaOptions } from './parts.js';
 import type { Proposals } from './proposals.js';
+import type { ReplicaOptions } from './replica-options.js';
 import type { Replies } from './replies.js';
 
 /** Just below the default heartbeat interval, which is the longest time between two ticks. */

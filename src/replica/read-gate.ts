@@ -10,8 +10,8 @@
  * leases of dead client processes to be released.
  */
 import type { LeaseExpiry } from './leases/lease-expiry.js';
-import type { ReplicaParts } from './parts.js';
 import type { Proposer } from './proposer.js';
+import type { ReplicaParts } from './replica-options.js';
 
 export type ReadStage = 'following' | 'elected' | 'caught-up' | 'readable';
 

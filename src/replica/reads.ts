@@ -16,9 +16,9 @@ import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import { scannedKeyCount } from '../state-machine/queries/range-read.js';
 import type { NodeClock } from './node-clock.js';
-import type { ReplicaOptions } from './parts.js';
-import { type ReadRequest, respondToRead } from './read-answer.js';
 import type { ReadGate } from './read-gate.js';
+import { type ReadRequest, respondToRead } from './read-response.js';
+import type { ReplicaOptions } from './replica-options.js';
 import type { Origin, Replies } from './replies.js';
 
 interface Read extends ReadRequest {

@@ -6,7 +6,7 @@
  * and so that it covers the writes of that iteration. A follower that is woken only once per tick
  * (`wakes.ts`) therefore needs no second iteration, in which it would sync again.
  */
-import type { ReplicaOptions } from './parts.js';
+import type { ReplicaOptions } from './replica-options.js';
 import type { UsageMonitor } from './usage-monitor.js';
 
 export class StorageMaintenance {

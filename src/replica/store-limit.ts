@@ -20,7 +20,7 @@ import {
 } from '../state-machine/capacity.js';
 import { memoryBytesMax, pageBytes } from '../state-machine/memory/memory.js';
 import { recordOverheadOf } from '../state-machine/once-sizing.js';
-import type { ReplicaOptions } from './parts.js';
+import type { ReplicaOptions } from './replica-options.js';
 
 /**
  * The logged limit changes in steps of 1/`limitSteps` of the maximum, so that it rarely has to be

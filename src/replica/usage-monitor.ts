@@ -11,7 +11,7 @@
 import { isOnceShare } from '../protocol/once-keys.js';
 import type { NodeId } from '../raft/index.js';
 import type { DiskUsage } from '../storage/storage.js';
-import type { ReplicaOptions } from './parts.js';
+import type { ReplicaOptions } from './replica-options.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 import { StoreLimit } from './store-limit.js';
 import type { Resource } from './usage-warning.js';

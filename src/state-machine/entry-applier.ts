@@ -12,14 +12,14 @@
  * iteration of the node's loop (`work.ts`).
  *
  * If a session caches too many response bytes, all or part of its next batch is _deferred_: it is
- * not applied, and the client sends it again later (`sessions/answer-limits.ts`).
+ * not applied, and the client sends it again later (`sessions/response-limits.ts`).
  */
 import { RaftError } from '../base/errors.js';
-import { ResponseWriter } from '../protocol/answer.js';
 import { type ByteRange, copyOf } from '../protocol/bytes.js';
 import { BatchReader, op } from '../protocol/command.js';
 import { submitRules } from '../protocol/custom-machine.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
+import { ResponseWriter } from '../protocol/response.js';
 import { beginFormat2Term } from './commands/clock-commands.js';
 import { applyCommand } from './commands/dispatch.js';
 import { hasLongResult } from './commands/machine-command.js';
@@ -28,7 +28,7 @@ import { trackReserve } from './commands/reserve.js';
 import { expire, nextExpiryMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import { capacityFor, ResponseMeter } from './sessions/deferral.js';
-import { assertNeedsNoMarker } from './sessions/deferral-notes.js';
+import { assertNeedsNoMarker } from './sessions/deferral-markers.js';
 import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
 import { currentRules } from './settings.js';

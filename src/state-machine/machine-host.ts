@@ -14,11 +14,11 @@ import { isRaftError, RaftError, tryOrUndefined } from '../base/errors.js';
 import { stringText } from '../base/print/string-text.js';
 import { Prng } from '../base/prng.js';
 import { crc32 } from '../base/runtime/builtins.js';
-import type { ResponseWriter } from '../protocol/answer.js';
 import { bufferOf, unpooled } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
 import { type Machine, type MachineContext, resultBytesMax } from '../protocol/custom-machine.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
+import type { ResponseWriter } from '../protocol/response.js';
 import {
   bytesOf,
   type PieceCursor,

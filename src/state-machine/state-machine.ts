@@ -51,7 +51,7 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
-import { DeferralMarkers } from './sessions/deferral-notes.js';
+import { DeferralMarkers } from './sessions/deferral-markers.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf, type PieceLimits } from './snapshot/contents-snapshot.js';

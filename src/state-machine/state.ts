@@ -7,7 +7,7 @@ import type { RaftMembership } from '../raft/index.js';
 import type { StoreBounds } from './bounds.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
-import type { DeferralMarkers } from './sessions/deferral-notes.js';
+import type { DeferralMarkers } from './sessions/deferral-markers.js';
 import type { SessionTable } from './sessions/session-table.js';
 import type { StoreSettings } from './settings.js';
 import type { StoreTime } from './store-time.js';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { MessageChannel } from 'node:worker_threads';
 import test from 'ava';
 import { ControlClient, type ControlMethods, exposeControl } from '../../src/actor/control.js';
-import { stopped } from '../../src/actor/failure.js';
+import { stopped } from '../../src/actor/request-errors.js';
 import { RaftError } from '../../src/base/errors.js';
 import type { Clock } from '../../src/base/time/clock.js';
 

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { isAddress } from '../../src/base/options/address.js';
 import { oneLine } from '../../src/cli/command.js';
-import { parseTagged } from '../../src/cli/commands/store/marked-values.js';
+import { parseTagged } from '../../src/cli/commands/store/tagged-values.js';
 import { parseEdn } from '../../src/lab/check/formats/edn.js';
 import { parseLogLine } from '../../src/lab/check/formats/jepsen-log.js';
 import { parseJson } from '../../src/lab/check/json.js';

@@ -1,12 +1,12 @@
 import test from 'ava';
 import { faultPlanOf } from '../../benchmarks/cluster/fault-steps.js';
+import { advisedTimeoutMs, latencyBoundsOf } from '../../benchmarks/cluster/latency-model.js';
 import { delaysOf, linksOf } from '../../benchmarks/cluster/links.js';
 import { bottleneckOf } from '../../benchmarks/cluster/notes.js';
 import { nodeIdsOf, pointOf } from '../../benchmarks/cluster/point.js';
 import { checkPoints } from '../../benchmarks/cluster/point-checks.js';
 import type { RunResult } from '../../benchmarks/cluster/run.js';
 import { scheduleOf } from '../../benchmarks/cluster/schedule.js';
-import { advisedTimeoutMs, latencyBoundsOf } from '../../benchmarks/cluster/theory.js';
 import { csvOf } from '../../src/base/format/csv.js';
 import { Prng } from '../../src/base/prng.js';
 

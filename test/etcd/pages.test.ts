@@ -3,7 +3,7 @@ import test from 'ava';
 import { RaftError } from '../../src/base/errors.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
 import { keysOnlyPages } from '../../src/etcd/locks/lock-keys.js';
-import { readPageThatFits } from '../../src/etcd/reads/fitting-page.js';
+import { readPageThatFits } from '../../src/etcd/reads/page-size-limit.js';
 import { all } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import { refusal } from './simulated/keys.js';

@@ -5,7 +5,7 @@ import { queryObjects } from 'node:v8';
 import { onceRange } from '../../src/api/once-records.js';
 import type { RevisionChanges } from '../../src/api/store.js';
 import { EtcdLease } from '../../src/etcd/leases/lease.js';
-import { LockQueue } from '../../src/etcd/locks/line.js';
+import { LockQueue } from '../../src/etcd/locks/wait-queue.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { Watch } from '../../src/etcd/watches/watch.js';
 import { WatchStream } from '../../src/etcd/watches/watch-stream.js';

@@ -3,7 +3,7 @@ import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { Network } from '../../src/network/network.js';
 import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
-import { cutOffClients } from '../../src/network/reach.js';
+import { cutOffClients } from '../../src/network/reachability.js';
 import type { Rule } from '../../src/network/rule.js';
 
 const nodes = ['n1', 'n2', 'n3'];

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
-import { numbersAsBytes, ResponseReader, ResponseWriter } from '../../src/protocol/answer.js';
 import type { ByteRange } from '../../src/protocol/bytes.js';
 import { type Outcome, outcome, outcomeName } from '../../src/protocol/outcome.js';
+import { numbersAsBytes, ResponseReader, ResponseWriter } from '../../src/protocol/response.js';
 
 interface Given {
   readonly code: Outcome;

@@ -1,8 +1,7 @@
 /** Payloads for tests, written as a client writes them, and the answers to them. */
 
 import { codecs } from '../../src/api/codec.js';
-import { entriesOf } from '../../src/client/batches/answers.js';
-import { ResponseReader } from '../../src/protocol/answer.js';
+import { entriesOf } from '../../src/client/batches/responses.js';
 import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.js';
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
 import {
@@ -14,6 +13,7 @@ import {
 } from '../../src/protocol/command.js';
 import { readLeaseUpdates } from '../../src/protocol/lease-update.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
+import { ResponseReader } from '../../src/protocol/response.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
 import type { EntryPosition } from '../../src/state-machine/entry-applier.js';
 import type { StateMachine } from '../../src/state-machine/state-machine.js';

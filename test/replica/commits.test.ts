@@ -1,7 +1,7 @@
 /** What a leader does with batches that have several commits. */
 import test from 'ava';
-import { ResponseReader } from '../../src/protocol/answer.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
+import { ResponseReader } from '../../src/protocol/response.js';
 import { Admission } from '../../src/replica/admission.js';
 import { Proposals } from '../../src/replica/proposals.js';
 import { nobody } from '../../src/replica/replies.js';

@@ -11,7 +11,6 @@ import {
   type Member,
   type MemberTable,
 } from '../../src/base/memory/member-table.js';
-import { ResponseReader } from '../../src/protocol/answer.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';
 import {
@@ -23,6 +22,7 @@ import {
   rejectionReason,
 } from '../../src/protocol/frames.js';
 import { outcome } from '../../src/protocol/outcome.js';
+import { ResponseReader } from '../../src/protocol/response.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
 import type { Raft, Ready } from '../../src/raft/index.js';
 import { bootReplica } from '../../src/replica/boot.js';

@@ -2,7 +2,7 @@
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { codecs } from '../../src/api/codec.js';
 import type { StoreEntry } from '../../src/api/store.js';
-import { entryAt } from '../../src/client/batches/answers.js';
+import { entryAt } from '../../src/client/batches/responses.js';
 import { clientFrame } from '../../src/protocol/frames.js';
 import { OrderedChannel } from '../../src/protocol/ordered-channel.js';
 import {

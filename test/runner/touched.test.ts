@@ -23,7 +23,7 @@ const touched = (...changed) =>
   touchedTests(changed, texts).map((path) => path.replace(/\/a\..*/, ''));
 
 test('a change touches the tests of its folder, and those that import it', (t) => {
-  t.deepEqual(touched('src/etcd/locks/line.ts'), ['etcd']);
+  t.deepEqual(touched('src/etcd/locks/wait-queue.ts'), ['etcd']);
   t.deepEqual(touched('src/etcd/limits.ts'), ['etcd', 'lab/text']);
   t.deepEqual(touched('src/cli/main.ts'), ['cli/bench', 'cli/chi']);
   t.deepEqual(touched('src/lab/text/scan.ts', 'benchmarks/idle.ts'), ['cli/bench', 'lab/text']);

@@ -2,8 +2,8 @@
 import test from 'ava';
 import { Prng } from '../../src/base/prng.js';
 import { storeFull } from '../../src/client/failure.js';
-import { ResponseReader } from '../../src/protocol/answer.js';
 import { onceEnd, onceStart } from '../../src/protocol/once-keys.js';
+import { ResponseReader } from '../../src/protocol/response.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';

@@ -1,7 +1,7 @@
 /** Spans of keys, read from a state machine as clients read them. */
 
 import { codecs } from '../../src/api/codec.js';
-import { entriesOf } from '../../src/client/batches/answers.js';
+import { entriesOf } from '../../src/client/batches/responses.js';
 import { commandFlag } from '../../src/protocol/command.js';
 import type { StateMachine } from '../../src/state-machine/state-machine.js';
 import { ask } from '../protocol/batches.js';

@@ -1,5 +1,5 @@
 /** What a full store says about the keys that fill it. */
-import { ResponseReader } from '../../src/protocol/answer.js';
+import { ResponseReader } from '../../src/protocol/response.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
 import { soak, test } from '../support/soak.js';

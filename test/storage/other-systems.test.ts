@@ -7,7 +7,7 @@ import { platformOf } from '../../src/base/runtime/platform.js';
 import { nodeFiles } from '../../src/base/system/node-files.js';
 import { systemError } from '../../src/base/system/system.js';
 import { createCluster } from '../../src/index.js';
-import { isSameDirectory } from '../../src/storage/directory/real-directories.js';
+import { isSameDirectory } from '../../src/storage/directory/path-checks.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { freeBytesOf, nodeFileSystem } from '../../src/storage/file-system/file-system.js';
 import { QueuedFileSystem } from '../../src/storage/file-system/queued-file-system.js';

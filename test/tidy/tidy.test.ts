@@ -25,18 +25,18 @@ const ownChance = [
   'src/base/system/node-system.ts',
   'src/cluster/options.ts',
   'src/cli/sim/sim.ts',
-  'src/lab/live/gate.ts',
+  'src/lab/live/request-guard.ts',
   'src/features/shared/ambient.ts',
 ];
 
 /** Older files without a comment at their top. Give a file one when it next changes. */
 const withoutComment = [
   'src/actor/behavior.ts',
-  'src/actor/live-context.ts',
+  'src/actor/running-actor.ts',
   'src/features/adapters/key-queues.ts',
   'src/cli/balsa-node.ts',
   'src/cli/version.ts',
-  'src/cluster/thread-text.ts',
+  'src/cluster/thread-source.ts',
   'workers/etcd-channels.ts',
 ];
 

@@ -4,9 +4,9 @@
  */
 import uPlot from 'uplot';
 import type { Scene } from '../../src/lab/recording/scene.js';
-import type { RecordingSummary } from './chronicle.js';
 import { element, setText } from './elements.js';
-import { momentText } from './story.js';
+import { momentText } from './event-list.js';
+import type { RecordingSummary } from './recording-summary.js';
 
 /** How often the time axis of a live cluster is extended, even without new load samples. */
 const growEveryMs = 500;

@@ -10,7 +10,7 @@
  * has a second view for the store's data, `StorePage`.
  */
 
-import { confirmationFor } from '../../src/lab/recording/consequence.js';
+import { confirmationFor } from '../../src/lab/recording/fault-confirmation.js';
 import {
   headline,
   remarksOf,
@@ -22,22 +22,22 @@ import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.
 import { jointExplained, learnerExplained } from '../../src/lab/recording/members.js';
 import type { MembersEvent, RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
-import { RecordingSummary, verdictText } from './chronicle.js';
 import { ServerConnection } from './connection.js';
 import { ControlPanel } from './controls.js';
-import { SpeedSlider } from './dial.js';
 import { element, make, setText } from './elements.js';
+import { EventList, momentText } from './event-list.js';
 import { LaneTable } from './lane-table.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
 import { MemberPanel } from './member-panel.js';
-import { TimelineStrip } from './overview.js';
 import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
 import { readRecording, saveRecording } from './recording-file.js';
+import { RecordingSummary, verdictText } from './recording-summary.js';
 import { type Choice, Ring } from './ring.js';
+import { SpeedSlider } from './speed-slider.js';
 import { StorePage } from './store/store-page.js';
-import { EventList, momentText } from './story.js';
+import { TimelineStrip } from './timeline-strip.js';
 
 /**
  * For a live cluster, the page keeps the last five minutes of events, plus up to one more minute.

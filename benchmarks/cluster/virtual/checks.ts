@@ -6,8 +6,8 @@
  * `checkVirtualPoint` detects this from the flags, and `instantCallGuard` at run time.
  */
 import { invalidOption } from '../../../src/base/options/options.js';
+import { latencyBoundsOf } from '../latency-model.js';
 import type { Point } from '../point.js';
-import { latencyBoundsOf } from '../theory.js';
 
 /**
  * Calls shorter than this count as instant. On real threads, CPU time would dominate their latency.

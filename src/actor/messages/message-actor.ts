@@ -7,7 +7,7 @@
 
 import { isThenable } from '../../base/runtime/promises.js';
 import type { ActorContext, Behavior } from '../behavior.js';
-import { rejected } from '../failure.js';
+import { rejected } from '../request-errors.js';
 import { actorRef, type Handlers } from './message.js';
 import type { Delivered } from './messenger.js';
 

@@ -20,9 +20,9 @@ import {
 } from '../../base/options/options.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { DownNotice } from '../down-notice.js';
-import { nodeDown, rejected } from '../failure.js';
 import type { LinkWriter } from '../mailbox/link.js';
 import type { Frame } from '../mailbox/mailbox.js';
+import { nodeDown, rejected } from '../request-errors.js';
 import type { ActorId } from '../space.js';
 import {
   type ActorRef,

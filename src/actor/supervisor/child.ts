@@ -7,10 +7,10 @@
  */
 
 import type { DownNotice } from '../down-notice.js';
-import { nodeDown } from '../failure.js';
-import type { ActorCounters } from '../live-context.js';
 import { type ActorRef, actorRef } from '../messages/message.js';
 import type { AskOptions } from '../messages/wait.js';
+import { nodeDown } from '../request-errors.js';
+import type { ActorCounters } from '../running-actor.js';
 import type { ActorId } from '../space.js';
 import type { ValidChildSpec } from './child-spec.js';
 import type { Thread, ThreadState } from './thread.js';

@@ -5,8 +5,8 @@
  */
 
 import type { DownNotice } from '../down-notice.js';
-import type { ActorCounters } from '../live-context.js';
 import type { LinkCounters } from '../mailbox/link.js';
+import type { ActorCounters } from '../running-actor.js';
 import type { ActorId } from '../space.js';
 import type { Child } from './child.js';
 

@@ -7,7 +7,7 @@
  * of a window), and reads only up to that key for as long as that returns enough keys.
  */
 
-import { type EngineLimits, engineLimits } from '../engine-bounds.js';
+import { type EngineLimits, engineLimits } from '../engine-limits.js';
 import { anyKey, keyBytes, keyText, spanOf } from '../key-range.js';
 import type { Page, PageQuery } from '../operation.js';
 import { oneEntry } from '../pages.js';

@@ -7,7 +7,7 @@
  *
  * - The engine's `Decider` sends it whole, to be evaluated on the server.
  * - Otherwise, the client reads the keys that it needs and commits basic operations (`plans.ts`,
- *   `commits.ts`).
+ *   `plan-execution.ts`).
  * - If such a write includes a move, `move-plan.ts` executes it.
  */
 import { anyList, checkOption, invalidOption, invalidValue } from '../../base/options/options.js';
@@ -15,15 +15,15 @@ import { incrementAmount } from '../atomic.js';
 import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';
 import { deletedSpanOf, isRange, type KeyOptions, keyBytes, spanOfKey } from '../key-range.js';
-import { lastValues } from '../last-values.js';
 import type { StoreOperation } from '../operation.js';
+import { lastValues } from '../set-many-entries.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
-import { type CalledWrite, executeWrite } from './commits.js';
 import { moveIn } from './move.js';
 import { executeMove, type MoveEngine } from './move-plan.js';
 import { IdempotentCall } from './once.js';
+import { type CalledWrite, executeWrite } from './plan-execution.js';
 import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
 /**

@@ -18,9 +18,9 @@ import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../operati
 import type { StoreEntry } from '../store.js';
 import { bytesOfWrite } from '../write-limits.js';
 import { failureOf } from '../write-outcome.js';
-import { type CalledWrite, fencesOf, type PlanEngine, readKey } from './commits.js';
 import type { HeadReader } from './head-reader.js';
 import { movedValue } from './move.js';
+import { type CalledWrite, fencesOf, type PlanEngine, readKey } from './plan-execution.js';
 import { type Plan, planOf } from './plans.js';
 import { checkOf, footprintOf, type Outcome, setOf } from './write.js';
 

@@ -4,7 +4,7 @@
  *
  * A `Plan` lists the keys to read first. Its `decide` function then uses their entries to replace
  * unsupported guards and operations with basic ones. For example, `expire` becomes a `set` of the
- * current value with a new TTL. `commits.ts` executes the plan.
+ * current value with a new TTL. `plan-execution.ts` executes the plan.
  */
 import { RaftError } from '../../base/errors.js';
 import { numberAt } from '../../protocol/number.js';
@@ -12,7 +12,7 @@ import { isSameValue } from '../../protocol/value.js';
 import { type Codec, codecs } from '../codec.js';
 import { isOneKey, keyText } from '../key-range.js';
 import type { RawEntry, StoreOperation } from '../operation.js';
-import { notANumber } from '../refusal.js';
+import { notANumber } from '../store-errors.js';
 import { decodeAt } from '../stored-value.js';
 import { type Effect, isDeletion, setOf, type Write } from './write.js';
 

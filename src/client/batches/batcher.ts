@@ -11,8 +11,8 @@
 import { tracingChannel } from 'node:diagnostics_channel';
 import { overloaded } from '../../api/client-limits.js';
 import { keyText } from '../../api/key-range.js';
-import { stopped } from '../../api/refusal.js';
 import type { Key } from '../../api/store.js';
+import { stopped } from '../../api/store-errors.js';
 import { tooLarge } from '../../api/write-limits.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { RaftError } from '../../base/errors.js';

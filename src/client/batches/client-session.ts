@@ -14,13 +14,13 @@
  *
  * When the nodes hold too many unconfirmed responses for this session, they _defer_ its batches:
  * they do not apply them, and the client must resend them under new numbers
- * (`state-machine/sessions/answer-limits.ts`). The window then shrinks to one batch, and grows
+ * (`state-machine/sessions/response-limits.ts`). The window then shrinks to one batch, and grows
  * again with each batch that gets a response.
  *
  * In a _named_ session, the application chooses the serial numbers, and the window does not apply.
  */
 import { type BatchStamp, followsNone, op } from '../../protocol/command.js';
-import { ownerRules } from '../../state-machine/sessions/answer-limits.js';
+import { ownerRules } from '../../state-machine/sessions/response-limits.js';
 import { BatchQueue } from './batch-queue.js';
 
 /** The fields of a batch (`batch.ts`) that a session uses. The session modifies only `previous`. */

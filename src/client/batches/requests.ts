@@ -17,13 +17,12 @@ import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { BudgetShare, type CallKind } from '../../api/call-budget.js';
 import { OutstandingBytes } from '../../api/client-limits.js';
 import { type Codec, codecs } from '../../api/codec.js';
-import { stopped } from '../../api/refusal.js';
+import { stopped } from '../../api/store-errors.js';
 import { failureOf, outcomeClaimedBy, type Settle } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../base/errors.js';
 import { Prng } from '../../base/prng.js';
 import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
-import { ResponseReader } from '../../protocol/answer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import {
@@ -34,6 +33,7 @@ import {
   rejectionBytes,
   rejectionReason,
 } from '../../protocol/frames.js';
+import { ResponseReader } from '../../protocol/response.js';
 import type { NodeId } from '../../raft/index.js';
 import { currentRules } from '../../state-machine/settings.js';
 import { type ClientBounds, clientBounds } from '../bounds.js';
@@ -54,13 +54,13 @@ import { type ResolvedClientOptions, resolveClientOptions } from '../options.js'
 import type { FailureBoard, NodeFailure } from '../routing/failure-board.js';
 import { Routing } from '../routing/routing.js';
 import type { ClientSetup } from '../setup.js';
-import { registeredClientId, settleReads, settleWrites } from './answers.js';
 import type { Background } from './background.js';
 import { type AttemptFailure, type Batch, ClientRoute, Fragments } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import { unsupportedByHost } from './old-host.js';
-import { isResendDue } from './patience.js';
 import { dropCompleted, hasRemainder } from './remainder.js';
+import { isResendDue } from './resend-timeout.js';
+import { registeredClientId, settleReads, settleWrites } from './responses.js';
 import { Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
 import { WaitSignal } from './wait-signal.js';

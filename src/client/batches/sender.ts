@@ -20,7 +20,7 @@ import { bytesIn, viewOf } from '../../protocol/bytes.js';
 import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
 import { clientFrame, type RejectionReason, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
-import { deferringRules } from '../../state-machine/sessions/answer-limits.js';
+import { deferringRules } from '../../state-machine/sessions/response-limits.js';
 import type { ClientBounds } from '../bounds.js';
 import type { ClientActor, ClientLink } from '../client-actor.js';
 import { nodeDown } from '../failure.js';

@@ -13,8 +13,8 @@ import { type Settled, tryOrUndefined } from '../../base/errors.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { sessionExpired } from '../failure.js';
-import type { DecodedResponse } from './answers.js';
 import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
+import type { DecodedResponse } from './responses.js';
 
 /** The functions that settlement needs from the client. `Requests` provides them. */
 export interface ClaimSender {

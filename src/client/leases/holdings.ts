@@ -14,8 +14,8 @@
  * The client then distrusts the response, and restarts the call with a new local lease id.
  */
 
-import { lockLost, lockTimedOut, stopped } from '../../api/refusal.js';
 import type { Lease, Lock } from '../../api/store.js';
+import { lockLost, lockTimedOut, stopped } from '../../api/store-errors.js';
 import { failureOf } from '../../api/write-outcome.js';
 import { isRaftError } from '../../base/errors.js';
 import { type Clock, sleep, type Timer } from '../../base/time/clock.js';
@@ -23,8 +23,8 @@ import { onAbort } from '../../base/time/on-abort.js';
 import { op } from '../../protocol/command.js';
 import { localLeaseState } from '../../protocol/lease-update.js';
 import { EncodedValue } from '../../protocol/value.js';
-import type { DecodedResponse } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
+import type { DecodedResponse } from '../batches/responses.js';
 import type { ClientCore } from '../core.js';
 import { Holding, ThreadLease, ThreadLock } from './lease.js';
 import type { LocalLeases } from './local-leases.js';

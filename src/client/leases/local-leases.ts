@@ -27,7 +27,7 @@ import {
   readLeaseUpdates,
 } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
-import type { DecodedResponse } from '../batches/answers.js';
+import type { DecodedResponse } from '../batches/responses.js';
 import type { ClientCore } from '../core.js';
 
 /** The interval at which failed releases and settlement requests are retried. */

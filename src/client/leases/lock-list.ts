@@ -6,9 +6,9 @@
 import type { LockInfo } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
 import type { LockPage } from '../../state-machine/leases/lock-table.js';
-import type { DecodedResponse } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { Batcher } from '../batches/batcher.js';
+import type { DecodedResponse } from '../batches/responses.js';
 
 export async function listLocks(reads: Batcher, options: BatchOptions): Promise<LockInfo[]> {
   const pages: LockPage[] = [];

@@ -5,8 +5,8 @@
 import type { LeaseId } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
-import type { DecodedResponse } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
+import type { DecodedResponse } from '../batches/responses.js';
 import type { ClientCore } from '../core.js';
 
 /** Resolves to the remaining time in ms, excluding any slack that the client added to a TTL. */

@@ -28,7 +28,7 @@ import {
   isUnreadable,
   type StoreReader,
 } from '../../state-machine/reader.js';
-import { decode } from '../batches/answers.js';
+import { decode } from '../batches/responses.js';
 import type { ClientBounds } from '../bounds.js';
 import { encodableKey } from '../command-encoder.js';
 

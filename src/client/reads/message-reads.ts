@@ -16,10 +16,10 @@ import type { InTransaction } from '../../api/transaction-run.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
-import { DecodedResponse, decode, entriesOf, type WholeRead } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
+import { DecodedResponse, decode, entriesOf, type WholeRead } from '../batches/responses.js';
 import type { ClientCore } from '../core.js';
-import { throwIfRevisionUnavailable, valueAt } from '../results.js';
+import { throwIfRevisionUnavailable, valueAt } from '../revision-errors.js';
 
 /** The start time of a call that needs several requests. The call's timeout covers all of them. */
 export type CallStart = Pick<BatchOptions, 'sinceMs'>;

@@ -12,7 +12,7 @@
 import type { Codec } from '../../api/codec.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
 import type { EntryReader } from '../../protocol/entry.js';
-import { entryAt } from '../batches/answers.js';
+import { entryAt } from '../batches/responses.js';
 
 /** The bytes of one report, shared by all backlogs that have changes in it. */
 export interface SharedReport {

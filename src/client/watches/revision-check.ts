@@ -5,9 +5,9 @@
  * just be lagging.
  */
 import { op } from '../../protocol/command.js';
-import type { DecodedResponse, WholeRead } from '../batches/answers.js';
 import type { Batcher } from '../batches/batcher.js';
 import type { Requests } from '../batches/requests.js';
+import type { DecodedResponse, WholeRead } from '../batches/responses.js';
 
 export interface CheckParts {
   readonly writes: Batcher;

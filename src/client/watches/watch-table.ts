@@ -14,7 +14,7 @@
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { compacted } from '../../api/refusal.js';
+import { compacted } from '../../api/store-errors.js';
 import type { Timer } from '../../base/time/clock.js';
 import { type ReportHead, readRecords, readReportHead } from '../../protocol/watch-message.js';
 import type { NodeId } from '../../raft/index.js';

@@ -13,7 +13,7 @@
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { tooManyWatches } from '../../api/client-limits.js';
 import { codecs } from '../../api/codec.js';
-import { compacted, futureRevision, revisionRolledBack, stopped } from '../../api/refusal.js';
+import { compacted, futureRevision, revisionRolledBack, stopped } from '../../api/store-errors.js';
 import { nextTick } from '../../base/time/clock.js';
 import type { KeySpan } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';

@@ -14,9 +14,9 @@ import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.
 import { codecs } from '../../api/codec.js';
 import { isOneKey } from '../../api/key-range.js';
 import type { CommitCall, StoreOperation } from '../../api/operation.js';
-import { type CalledWrite, fencesOf } from '../../api/writes/commits.js';
 import type { Decider } from '../../api/writes/key-writes.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
+import { type CalledWrite, fencesOf } from '../../api/writes/plan-execution.js';
 import { isBasic } from '../../api/writes/plans.js';
 import {
   isDeletion,

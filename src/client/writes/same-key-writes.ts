@@ -9,7 +9,7 @@
  */
 import { hasExpiry } from '../../api/call-options.js';
 import { overloaded } from '../../api/client-limits.js';
-import type { CalledWrite } from '../../api/writes/commits.js';
+import type { CalledWrite } from '../../api/writes/plan-execution.js';
 import { footprintOf, type Outcome } from '../../api/writes/write.js';
 import { bufferOf } from '../../protocol/bytes.js';
 

@@ -7,19 +7,19 @@
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText, keyTooLong } from '../../api/key-range.js';
 import type { StoreOperation } from '../../api/operation.js';
-import { leaseEnded, lockNotHeld, notANumber } from '../../api/refusal.js';
 import type { StoreEntry } from '../../api/store.js';
+import { leaseEnded, lockNotHeld, notANumber } from '../../api/store-errors.js';
 import type { EngineOptions } from '../../api/store-methods.js';
-import type { CalledWrite } from '../../api/writes/commits.js';
 import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
+import type { CalledWrite } from '../../api/writes/plan-execution.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
 import { type RaftError, tryOrUndefined } from '../../base/errors.js';
-import type { ResponseReader } from '../../protocol/answer.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';
-import { type DecodedResponse, entriesOf, mismatchedEntry } from '../batches/answers.js';
+import type { ResponseReader } from '../../protocol/response.js';
 import type { CommitCallState } from '../batches/batch.js';
+import { type DecodedResponse, entriesOf, mismatchedEntry } from '../batches/responses.js';
 
 type ErrorFactory = () => RaftError;
 

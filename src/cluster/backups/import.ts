@@ -11,8 +11,8 @@ import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
 import { commandRecordAllowanceOf } from '../../state-machine/capacity.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
+import { isAddressSpaceLimited } from '../address-space.js';
 import type { ResolvedOptions } from '../options.js';
-import { isAddressSpaceLimited } from '../reservation.js';
 import type { BackupOptions } from './backup.js';
 import { openBackup } from './restore.js';
 

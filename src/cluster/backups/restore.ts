@@ -40,6 +40,7 @@ import {
 import { dataFormat } from '../../storage/format.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
 import { BackupReader } from '../../storage/snapshot/backup-file.js';
+import { isAddressSpaceLimited } from '../address-space.js';
 import { inSteps } from '../directories/in-steps.js';
 import type { Layout } from '../directories/layout.js';
 import { hasIdentity } from '../directories/logged-members.js';
@@ -49,7 +50,6 @@ import { finishReplacement, replaceNodes } from '../directories/upgrade.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import type { ResolvedOptions } from '../options.js';
-import { isAddressSpaceLimited } from '../reservation.js';
 
 /**
  * Writes the state in `restoreFrom` to the nodes' directories or, without a `dataDir`, to

@@ -4,7 +4,7 @@
  * directory.
  */
 import { invalidOption } from '../../base/options/options.js';
-import { differOnlyInCase } from '../../storage/directory/real-directories.js';
+import { differOnlyInCase } from '../../storage/directory/path-checks.js';
 
 /**
  * Throws `RAFT_INVALID_OPTION` if two of these absolute paths are the same directory spelled in

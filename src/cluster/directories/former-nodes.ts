@@ -5,7 +5,7 @@
  * its ownership claim (lock file). This file removes the claims of dead processes from such
  * directories, and then the directories themselves if they are empty.
  */
-import { removeIfEmpty } from '../../storage/directory/real-directories.js';
+import { removeIfEmpty } from '../../storage/directory/path-checks.js';
 import { isClaimName } from '../../storage/owner/claim.js';
 import { removeDeadClaims } from '../../storage/owner/lock.js';
 import { foldersOf } from './found-clusters.js';

@@ -25,7 +25,7 @@ import {
   type StoredMembership,
   writeMembersFile,
 } from '../../storage/directory/members-file.js';
-import { isNonDirectory, isSameDirectory } from '../../storage/directory/real-directories.js';
+import { isNonDirectory, isSameDirectory } from '../../storage/directory/path-checks.js';
 import { ballastName } from '../../storage/disk-space.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';

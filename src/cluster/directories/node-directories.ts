@@ -35,7 +35,7 @@ import {
   writeIdentity,
 } from '../../storage/directory/identity.js';
 import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
-import { removeIfEmpty } from '../../storage/directory/real-directories.js';
+import { removeIfEmpty } from '../../storage/directory/path-checks.js';
 import { discardStaged } from '../../storage/directory/replacement.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';

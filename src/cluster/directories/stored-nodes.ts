@@ -11,7 +11,7 @@ import { checkOption, integer } from '../../base/options/options.js';
 import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { hasDataError } from '../../storage/directory/restore.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { fitToProcess } from '../fitting.js';
+import { fitToProcess } from '../default-limits.js';
 import {
   type ClusterOptions,
   type ResolvedOptions,

@@ -24,7 +24,7 @@ import {
   readMembersFile,
   type StoredMembership,
 } from '../../storage/directory/members-file.js';
-import { canonicalIdOf } from '../../storage/directory/real-directories.js';
+import { canonicalIdOf } from '../../storage/directory/path-checks.js';
 import { finishedFiles, stagedIdentity } from '../../storage/directory/replacement.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { type NodeContents, readContents } from '../../storage/node-contents.js';

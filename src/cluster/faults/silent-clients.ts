@@ -9,7 +9,7 @@
 import type { Space } from '../../actor/space.js';
 import type { LiveNetwork } from '../../network/live/live-network.js';
 import { LinkSet } from '../../network/partition.js';
-import { cutOffClients } from '../../network/reach.js';
+import { cutOffClients } from '../../network/reachability.js';
 import type { NodeId } from '../../raft/index.js';
 import type { ClusterMembers } from '../members.js';
 

@@ -21,9 +21,9 @@ import { isMember } from '../../raft/configuration.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
 import { majorityOf } from '../../raft/quorum.js';
 import type { LeaderView } from '../../replica/membership/leader-changes.js';
-import type { CopyCheck } from './copies.js';
+import type { CopyCheck } from './copy-check.js';
 import type { ChangeHost } from './host.js';
-import type { LeaderConnection } from './leader-line.js';
+import type { LeaderConnection } from './leader-connection.js';
 import { createNode, retireNode } from './node-lifecycle.js';
 import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.js';
 

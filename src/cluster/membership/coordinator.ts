@@ -24,9 +24,9 @@ import { cleanUp } from '../../base/time/clean-up.js';
 import { timedOut, type WaitLimit } from '../../base/time/waiting.js';
 import type { NodeId } from '../../raft/index.js';
 import { RunningChange, settle } from './change.js';
-import { CopyCheck } from './copies.js';
+import { CopyCheck } from './copy-check.js';
 import type { ChangeHost } from './host.js';
-import { LeaderConnection } from './leader-line.js';
+import { LeaderConnection } from './leader-connection.js';
 import { electable } from './majority.js';
 import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
 

@@ -11,11 +11,11 @@ import { invalidOption } from '../../base/options/options.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
+import { assertSpaceForNodes } from '../address-space.js';
 import type { Assembly } from '../assembly.js';
 import { connectivityOf } from '../faults/leader-wait.js';
 import { assertMemoryForNodes } from '../memory-limit.js';
 import type { ClusterObserver } from '../observer.js';
-import { assertSpaceForNodes } from '../reservation.js';
 import type { ChangeHost, HostStatus, MemberDirectories } from './host.js';
 import type { MemberList, ReportedMembership } from './member-list.js';
 

@@ -19,7 +19,7 @@ import { needsLeader, type Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
 import { rejectEmptyList } from '../faults/fault-scope.js';
 import { Coordinator } from './coordinator.js';
-import type { CopyCheck } from './copies.js';
+import type { CopyCheck } from './copy-check.js';
 import type { ChangeHost, HostedNode } from './host.js';
 import { electable } from './majority.js';
 import {

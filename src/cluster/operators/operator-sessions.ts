@@ -20,8 +20,8 @@ import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
-import { busyTooLong, carryOutChange } from './ordered-change.js';
-import { OperatorFaults } from './ordered-faults.js';
+import { busyTooLong, carryOutChange } from './operator-change.js';
+import { OperatorFaults } from './operator-faults.js';
 import { UpdateBuffer } from './update-buffer.js';
 
 const sessionsMax = 32;

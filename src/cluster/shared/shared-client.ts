@@ -24,9 +24,9 @@ import {
   type MembersView,
 } from '../../sharing/socket/operator-messages.js';
 import { prometheusText } from '../../status/prometheus.js';
-import { clusterStatusOf } from '../../status/reading.js';
 import type { SharedEvent } from '../../status/shared-event.js';
 import type { ClusterMetrics, ClusterStatus } from '../../status/status.js';
+import { clusterStatusOf } from '../../status/status-builder.js';
 import { type ReplaceNodeOptions, replaceNodeOptions } from '../membership/options.js';
 import { socketClock } from './socket-clock.js';
 

@@ -5,7 +5,7 @@
  * The process that locks the directory becomes the host and runs the nodes. The others connect to
  * it over a socket, and one of them takes over if it exits. `Peer` (`sharing/peer/peer.ts`)
  * implements that protocol. This file supplies its cluster-specific parts: how to become the host,
- * the check that this process could do so (`fitness.ts`), the settings to compare with the host's,
+ * the check that this process could do so (`host-eligibility.ts`), the settings to compare with the host's,
  * and the client that the application gets (`shared-client.ts`).
  */
 import { resolve } from 'node:path';
@@ -18,7 +18,7 @@ import { settingsOf } from '../gateway-thread.js';
 import { openWith } from '../opening.js';
 import type { ClusterOptions, ResolvedOptions } from '../options.js';
 import { thisProcess } from '../this-process.js';
-import { checkHostEligibility, machineVersionsOf } from './fitness.js';
+import { checkHostEligibility, machineVersionsOf } from './host-eligibility.js';
 import { hostedOf, sharedDirectoryOf } from './hosting.js';
 import { SharedClient, type SharedStore } from './shared-client.js';
 import { ensureWorkingDirectory } from './working-directory.js';

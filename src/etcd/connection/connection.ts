@@ -15,14 +15,14 @@
  */
 
 import { type CheckedCall, remainderOf } from '../../api/call-options.js';
-import { stopped } from '../../api/refusal.js';
+import { stopped } from '../../api/store-errors.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
 import { KeySpace } from '../key-space.js';
 import { Renewals } from '../leases/renewals.js';
 import type { EtcdLimits } from '../limits.js';
-import { NewestRevision } from '../newest.js';
+import { NewestRevision } from '../newest-revision.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import {
   keyMethods,
@@ -37,7 +37,7 @@ import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
 import type { WriteAttempts } from '../writes/attempts.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
-import { RequestLimiter } from './request-line.js';
+import { RequestLimiter } from './request-limiter.js';
 
 /**
  * The timeout of the first attempt of a retryable request, after which a member is chosen again. It

@@ -25,7 +25,7 @@ import {
   type ResponseOf,
 } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
-import { isLongPage } from '../reads/fitting-page.js';
+import { isLongPage } from '../reads/page-size-limit.js';
 import type { CallCallback, ChannelSource, GrpcChannel, GrpcStream } from '../transport/channel.js';
 import { WatchPool } from '../watches/watch-pool.js';
 import { Login } from './login.js';

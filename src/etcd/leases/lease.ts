@@ -6,8 +6,8 @@
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
-import { leaseEnded } from '../../api/refusal.js';
 import type { Lease, LeaseId } from '../../api/store.js';
+import { leaseEnded } from '../../api/store-errors.js';
 import type { Connection } from '../connection/connection.js';
 import { etcdErrorIn } from '../failure.js';
 import { withAttempts } from '../writes/attempts.js';

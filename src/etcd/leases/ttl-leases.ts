@@ -16,7 +16,7 @@ import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
-import { leaseIs } from '../connection/request.js';
+import { leaseIs } from '../connection/transaction-parts.js';
 import type { KeySpace } from '../key-space.js';
 import { backgroundCall, grantLease, renewLease } from './lease.js';
 import { marginMs, TtlLease, TtlPool } from './ttl-pool.js';

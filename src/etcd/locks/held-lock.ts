@@ -7,7 +7,7 @@
  */
 import type { Lease, Lock } from '../../api/store.js';
 import { invalidOption } from '../../base/options/options.js';
-import type { LockKey } from './line.js';
+import type { LockKey } from './wait-queue.js';
 
 const keys = new WeakMap<Lock, LockKey>();
 

@@ -16,7 +16,7 @@ import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import type { Outgoing, Received } from '../protobuf/messages.js';
-import { readPageThatFits } from '../reads/fitting-page.js';
+import { readPageThatFits } from '../reads/page-size-limit.js';
 
 export type KeyValue = Received<'KeyValue'>;
 export type RangeReader = (request: Outgoing<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;

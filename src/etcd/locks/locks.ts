@@ -4,13 +4,13 @@
  *
  * Each caller gets a lease and creates the key `NAME/LEASE_ID` attached to it. The oldest such key
  * holds the lock, and its create revision is the fencing token. A lock that is never released is
- * freed when its lease expires. `line.ts` implements the wait queue.
+ * freed when its lease expires. `wait-queue.ts` implements the wait queue.
  */
 
 import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.js';
 import { keyBytes, keyText } from '../../api/key-range.js';
-import { leaseEnded, lockTimedOut } from '../../api/refusal.js';
 import type { Lease, Lock, LockInfo } from '../../api/store.js';
+import { leaseEnded, lockTimedOut } from '../../api/store-errors.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { RaftError } from '../../base/errors.js';
 import { checkOption, text } from '../../base/options/options.js';
@@ -18,14 +18,14 @@ import { CallDeadline } from '../../base/time/call-deadline.js';
 import { sleep } from '../../base/time/clock.js';
 import { Semaphore } from '../../base/time/semaphore.js';
 import type { Connection } from '../connection/connection.js';
-import { createdAt } from '../connection/request.js';
+import { createdAt } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { withAttempts } from '../writes/attempts.js';
 import type { Writer } from '../writes/writer.js';
 import { HeldLock } from './held-lock.js';
-import { type LockKey, LockQueue, untilGone, type WaitingCall } from './line.js';
 import { lockKeysIn, partsOf, type RangeReader, retryOnCompaction } from './lock-keys.js';
+import { type LockKey, LockQueue, untilGone, type WaitingCall } from './wait-queue.js';
 
 /** The parts of the store that the locks use. */
 export interface LockParts {

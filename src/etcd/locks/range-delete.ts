@@ -22,7 +22,7 @@ import {
   type EtcdTransaction,
   notCreatedAfter,
   noValueIsEmpty,
-} from '../connection/request.js';
+} from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';

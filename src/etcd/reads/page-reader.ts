@@ -15,7 +15,7 @@ import { etcdErrorIn } from '../failure.js';
 import { type RangeReader, retryOnCompaction } from '../locks/lock-keys.js';
 import { countWithoutLocks, type PageRequest, pageWithoutLocks } from '../locks/range-filter.js';
 import type { Received } from '../protobuf/messages.js';
-import { readPageThatFits } from './fitting-page.js';
+import { readPageThatFits } from './page-size-limit.js';
 import { ReverseReader } from './reverse-reader.js';
 
 export class PageReader {

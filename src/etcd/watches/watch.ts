@@ -12,8 +12,8 @@
  */
 
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
-import { compacted, futureRevision } from '../../api/refusal.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
+import { compacted, futureRevision } from '../../api/store-errors.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import { sleep } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
@@ -22,7 +22,7 @@ import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { RangeReader } from '../locks/lock-keys.js';
 import type { WatchFilter } from '../locks/watch-filter.js';
-import { type EtcdTimeline, restoredError } from '../newest.js';
+import { type EtcdTimeline, restoredError } from '../newest-revision.js';
 import type { Outgoing, Received } from '../protobuf/messages.js';
 
 type Response = Received<'WatchResponse'>;

@@ -20,7 +20,7 @@ import {
   revisionIs,
   type Sum,
   valueIs,
-} from '../connection/request.js';
+} from '../connection/transaction-parts.js';
 import { type KeySpace, nameOf } from '../key-space.js';
 import { keyOfLock } from '../locks/held-lock.js';
 import type { KeyValue } from '../locks/lock-keys.js';

@@ -10,7 +10,7 @@ import type { CheckedCall } from '../../api/call-options.js';
 import { Contender, type Contention } from '../../api/contention.js';
 import { keyText } from '../../api/key-range.js';
 import type { Connection } from '../connection/connection.js';
-import type { Counter, EtcdOperation, OperationOf } from '../connection/request.js';
+import type { Counter, EtcdOperation, OperationOf } from '../connection/transaction-parts.js';
 import { type KeySpace, nameOf } from '../key-space.js';
 import type { KeyValue } from '../locks/lock-keys.js';
 import type { Found } from './conditions.js';

@@ -14,7 +14,7 @@ import type { CheckedCall } from '../../api/call-options.js';
 import { failureOf } from '../../api/write-outcome.js';
 import { RaftError, type Settled } from '../../base/errors.js';
 import type { Connection } from '../connection/connection.js';
-import { revisionIs } from '../connection/request.js';
+import { revisionIs } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import type { EtcdLease } from '../leases/lease.js';
 import type { Received } from '../protobuf/messages.js';

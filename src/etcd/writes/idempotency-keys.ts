@@ -16,7 +16,7 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
-import { type EtcdTransaction, revisionIs } from '../connection/request.js';
+import { type EtcdTransaction, revisionIs } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { EtcdLease, grantLease } from '../leases/lease.js';

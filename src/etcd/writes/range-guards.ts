@@ -11,7 +11,7 @@
  */
 
 import { invalidOption } from '../../base/options/options.js';
-import type { OperationOf } from '../connection/request.js';
+import type { OperationOf } from '../connection/transaction-parts.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import {

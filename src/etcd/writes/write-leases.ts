@@ -7,11 +7,11 @@
  * `replaceEnded` finds out which one it is.
  */
 import type { CheckedCall } from '../../api/call-options.js';
-import { leaseEnded } from '../../api/refusal.js';
 import type { LeaseId } from '../../api/store.js';
+import { leaseEnded } from '../../api/store-errors.js';
 import { cleanUp } from '../../base/time/clean-up.js';
 import type { Connection } from '../connection/connection.js';
-import type { EtcdOperation, Sum } from '../connection/request.js';
+import type { EtcdOperation, Sum } from '../connection/transaction-parts.js';
 import type { KeySpace } from '../key-space.js';
 import type { TtlLeases } from '../leases/ttl-leases.js';
 import type { TtlLease } from '../leases/ttl-pool.js';

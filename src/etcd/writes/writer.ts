@@ -11,8 +11,8 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText } from '../../api/key-range.js';
-import { lockNotHeld, notANumber } from '../../api/refusal.js';
 import type { Lock, StoreEntry } from '../../api/store.js';
+import { lockNotHeld, notANumber } from '../../api/store-errors.js';
 import {
   type Counter,
   type EtcdOperation,
@@ -22,7 +22,7 @@ import {
   type Sum,
   sumOf,
   writesOf,
-} from '../connection/request.js';
+} from '../connection/transaction-parts.js';
 import { foundEntryOf } from '../entry.js';
 import { etcdErrorIn } from '../failure.js';
 import { nameOf } from '../key-space.js';

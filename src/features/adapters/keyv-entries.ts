@@ -1,7 +1,7 @@
 /**
  * The Keyv adapter's storage when it has no `bytesMax`: each entry is an ordinary store key.
  *
- * Different Keyv versions use different key layouts (`keyv-places.ts`). A read checks all layouts
+ * Different Keyv versions use different key layouts (`keyv-layouts.ts`). A read checks all layouts
  * of the namespace. A write uses the current layout and atomically deletes the entry from the
  * earlier ones, which migrates it. A key that cannot be stored verbatim is replaced by its hash,
  * and the original is kept in the value.
@@ -9,7 +9,7 @@
 import type { CodecName } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
 import type { CacheNames, PlainEntries } from './entries/entries.js';
-import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-places.js';
+import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-layouts.js';
 import {
   expiryAfter,
   isHashed,

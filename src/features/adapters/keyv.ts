@@ -30,7 +30,7 @@ import {
   layoutsOfKeyv5,
   layoutsOfKeyv6,
   sharedAdapterError,
-} from './keyv-places.js';
+} from './keyv-layouts.js';
 import { bindToCall, namespaceOption, whenOpen, writeInGroups } from './namespace.js';
 import type { BoundOptions, TimeoutOptions } from './options.js';
 

@@ -18,7 +18,7 @@ import { type SizeLimits, sizeLimitsOf } from '../../api/write-limits.js';
 import { isRaftError } from '../../base/errors.js';
 import { invalidValue, type Option } from '../../base/options/options.js';
 import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
-import { valueTooLarge } from '../../protocol/encoding/refusal.js';
+import { valueTooLarge } from '../../protocol/encoding/value-errors.js';
 
 /** An open store, with its codec and size limits. */
 export interface OpenedStore extends SizeLimits {

@@ -38,7 +38,6 @@ import { CacheSpace } from './format/space.js';
 import type { UsageCounters } from './format/usage-counters.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
 import { Loader, type LoaderParts } from './loads/loader.js';
-import { ReadLog } from './notes.js';
 import {
   type CheckedLoad,
   cacheOptions,
@@ -48,6 +47,7 @@ import {
   checkTags,
 } from './options.js';
 import { statsOf } from './overview.js';
+import { ReadLog } from './read-log.js';
 import { type LookupResult, Reader } from './reader.js';
 import { Reporter } from './reporter.js';
 import type * as api from './types.js';

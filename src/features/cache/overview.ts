@@ -12,7 +12,7 @@ import { isExpired } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import { type CacheState, UsageCounters, usageCountersBytes } from './format/usage-counters.js';
 import { cacheLimits } from './limits.js';
-import type { ReadLog } from './notes.js';
+import type { ReadLog } from './read-log.js';
 import type { CacheStats } from './types.js';
 
 /**

@@ -28,7 +28,7 @@ import {
   type TagLink,
 } from './format/record.js';
 import type { CacheSpace } from './format/space.js';
-import type { ReadLog } from './notes.js';
+import type { ReadLog } from './read-log.js';
 
 /**
  * A load lock: the right to fill a key with a loaded value. Overwriting or deleting the key, or

@@ -11,12 +11,12 @@
  */
 import { isRaftError } from '../../base/errors.js';
 import { newToken, random, startBackgroundTimer } from '../shared/ambient.js';
+import { pause } from './backoff.js';
 import type { SpaceAllocator } from './capacity/space-allocator.js';
 import { accessHashDigits, accessHashOf, toBase36 } from './format/keys.js';
 import type { CacheSpace } from './format/space.js';
 import { UsageCounters } from './format/usage-counters.js';
-import type { ReadLog } from './notes.js';
-import { pause } from './pauses.js';
+import type { ReadLog } from './read-log.js';
 
 interface ReporterParts {
   readonly space: CacheSpace;

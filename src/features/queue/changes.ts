@@ -17,8 +17,8 @@ import { nowMs, random } from '../shared/ambient.js';
 import { departureCounterOf } from './counters.js';
 import type { Check, JobStore, StoredJob } from './job-store.js';
 import { groupIn, successorPath } from './keys.js';
-import { observedCommit } from './observed.js';
 import { hasRun, type JobRecord, recordOverheadBytes, shortenError, without } from './records.js';
+import { observedCommit } from './simulation-hooks.js';
 import { isReplacedBy } from './succession.js';
 import type { JobError } from './types.js';
 import {

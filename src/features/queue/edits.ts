@@ -12,14 +12,14 @@
  */
 
 import type { BalsaAtomic, BalsaTransaction } from '../../api/balsa-store.js';
-import { optionalRead } from '../../api/optional-read.js';
+import { optionalRead } from '../../api/optional-access.js';
 import type { Value } from '../../api/store.js';
 import { checkSameStore } from '../shared/arguments.js';
 import { reserve, shrinkToFit, writeChange } from './changes.js';
 import { raiseHintsFor } from './groups/hints.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import { candidatePathsOf, successorPath } from './keys.js';
-import { observedCommit } from './observed.js';
+import { observedCommit } from './simulation-hooks.js';
 import { type Change, JobWriter } from './writer.js';
 
 /** The jobs that have a given id. */

@@ -36,9 +36,9 @@ import { checkCallOptions, checkStore } from '../shared/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
 import { queueLimits } from './limits.js';
 import { allMetrics, namesIn, prometheusOf } from './metrics.js';
-import { observedCall } from './observed.js';
 import { queueOf } from './open.js';
 import type { PassedOn } from './passed-on.js';
+import { observedCall } from './simulation-hooks.js';
 import type { QueueCallOptions, QueueOptions } from './types.js';
 
 export type * from './balsa-queue.js';

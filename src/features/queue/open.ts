@@ -9,9 +9,9 @@ import { checkStore, nameOption } from '../shared/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
 import { JobStore } from './job-store.js';
 import type { QueueLimits } from './limits.js';
-import { observer } from './observed.js';
 import { queueOptions } from './options.js';
 import { StoreQueue } from './queue.js';
+import { observer } from './simulation-hooks.js';
 import type { QueueOptions } from './types.js';
 
 /**

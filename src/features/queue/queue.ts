@@ -40,7 +40,7 @@ import type {
 } from './balsa-queue.js';
 import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
-import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
+import { checkCursor, jobInfo, jobPage, stateOf } from './job-info.js';
 import type { JobStore, StoredJob, WorkerRecord } from './job-store.js';
 import { isPending, workerPath } from './keys.js';
 import type { FailedJobLimits } from './maintenance/trimming.js';

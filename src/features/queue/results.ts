@@ -12,8 +12,8 @@ import { isRaftError, RaftError } from '../../base/errors.js';
 import { keepAlive } from '../shared/ambient.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import { isSuccessor, successorPath, workerPath } from './keys.js';
-import { currentRevision } from './observed.js';
 import { type JobRecord, jobErrorOf, shortenError, without } from './records.js';
+import { currentRevision } from './simulation-hooks.js';
 import type { JobError } from './types.js';
 
 /** Space for the field names `result` and `worker`, and for a worker's name. */

@@ -16,7 +16,7 @@ import type { Nanoseconds } from './event.js';
 import { groupBy } from './groups.js';
 import { fullLabelOf, locationOf } from './label.js';
 import { compareTimes, type Operation } from './operation.js';
-import { byCompletion, type Contradiction, type SearchOperations } from './repeats.js';
+import { byCompletion, type Contradiction, type SearchOperations } from './retries.js';
 
 /**
  * Rewrites the operations for the search. A fenced write is dropped if it was invoked after its

@@ -6,7 +6,7 @@
  * `findKeyMisuse` checks these rules directly. `mergeByOnceKey` then merges the attempts into one
  * operation for the search.
  *
- * Unlike with a `writeName` (see `repeats.ts`), a call that was not applied leaves the key free for
+ * Unlike with a `writeName` (see `retries.ts`), a call that was not applied leaves the key free for
  * the next call. So does a transaction whose check fails.
  */
 import { keyUsed, precondition } from './event.js';
@@ -21,7 +21,7 @@ import {
   mergeAttempts,
   type SearchOperations,
   wasEvaluated,
-} from './repeats.js';
+} from './retries.js';
 
 /**
  * Merges the calls that share an idempotency key into one operation, so that a write that was

@@ -7,7 +7,7 @@
  *
  * - Faults. `fault.ts` defines them as plain data, `kinds.ts` and `fault-plan.ts` generate them
  *   from a seed, the nemesis injects them, and `sentence.ts` describes them for people.
- * - Client load. `workload.ts` generates requests, `call.ts` executes them against a store, and
+ * - Client load. `workload.ts` generates requests, `caller.ts` executes them against a store, and
  *   `recorder.ts` records them as a history for the linearizability checker.
  */
 

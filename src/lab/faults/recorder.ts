@@ -15,7 +15,7 @@ import { Prng } from '../../base/prng.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { HistoryEvent } from '../check/event.js';
-import { Caller } from './call.js';
+import { Caller } from './caller.js';
 import type { OperationResponse } from './request.js';
 import type { UnknownOutcome } from './unknown-outcome.js';
 import {

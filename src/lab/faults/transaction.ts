@@ -11,7 +11,7 @@ import type { Store, TransactionOptions, WriteOptions } from '../../api/store.js
 import type { SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import type { Request } from './request.js';
-import { type CallResult, expiryOf, writeResultOf } from './written.js';
+import { type CallResult, expiryOf, writeResultOf } from './write-results.js';
 
 /**
  * The state of a transaction's callback. The caller provides the error to inject, and can inspect

@@ -32,8 +32,8 @@ import {
 import { type HostRun, mergeHosts, type Presence } from '../../sharing/socket/presence.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';
-import { clusterStatusOf } from '../../status/reading.js';
 import type { LinkTraffic, LogTail, NodeStatus, Reports } from '../../status/status.js';
+import { clusterStatusOf } from '../../status/status-builder.js';
 import type {
   LiveCluster,
   LiveFault,

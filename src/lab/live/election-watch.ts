@@ -9,7 +9,7 @@
 import { isRaftError } from '../../base/errors.js';
 import type { NodeStatus, Reports } from '../../status/status.js';
 import type { RecordedEvent, TimerEvent } from '../recording/recording.js';
-import { voteRejectionEvents } from '../recording/refusals.js';
+import { voteRejectionEvents } from '../recording/vote-rejections.js';
 import type { ObservedCluster } from './live-cluster.js';
 
 /** Both the timeout for a node's report and how long to keep polling after a campaign starts. */

@@ -27,11 +27,11 @@ import type {
   PaceEvent,
   RecordedEvent,
 } from '../recording/recording.js';
+import { type ActiveFault, absenceOf, faultsOf } from './active-faults.js';
 import { CallWatch } from './calls.js';
 import { ElectionWatch } from './election-watch.js';
-import { type ActiveFault, absenceOf, faultsOf } from './faults-in-force.js';
 import { isSettledLeader, type ObservedCluster, type ObservedStatus } from './live-cluster.js';
-import { summarizeMessage } from './message-words.js';
+import { summarizeMessage } from './message-summary.js';
 
 export interface RecordingOptions {
   /** Receives each batch of new events, sorted by `at`, the ms since the recording began. */

@@ -1,5 +1,5 @@
 /**
- * The dashboard's HTTP server. It listens on 127.0.0.1, authenticates each request (`gate.ts`), and
+ * The dashboard's HTTP server. It listens on 127.0.0.1, authenticates each request (`request-guard.ts`), and
  * passes it to the callbacks in `ServerParts`:
  *
  *     GET  /         the page
@@ -16,7 +16,7 @@ import type { AddressInfo } from 'node:net';
 import { RaftError } from '../../base/errors.js';
 import type { OrderResult } from '../recording/live.js';
 import type { Viewer } from './broadcaster.js';
-import { type Denial, RequestGuard } from './gate.js';
+import { type Denial, RequestGuard } from './request-guard.js';
 
 /** The loopback address, so that only processes on this machine can connect. */
 const host = '127.0.0.1';

@@ -10,7 +10,7 @@
 import type { ReadOptions } from '../../api/store.js';
 import { type HistoryEvent, keyUsed, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
-import { Caller } from '../faults/call.js';
+import { Caller } from '../faults/caller.js';
 import { interrupted } from '../faults/early-end.js';
 import type { OperationResponse, Request } from '../faults/request.js';
 import { breakLockRequest, type Fence, fenced } from '../faults/safe-calls.js';

@@ -37,7 +37,7 @@ import { KeyObserver } from './checks/observer.js';
 import type { OpenCall } from './checks/unsettled-calls.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
 import { SimulatedCluster } from './cluster.js';
-import { OrderRunner } from './coordinator/orderer.js';
+import { OrderRunner } from './coordinator/order-runner.js';
 import { ClientProcess, HistoryWriter } from './process.js';
 import { Programs } from './programs/programs.js';
 import type { Probe } from './recording/probe.js';

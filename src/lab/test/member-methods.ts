@@ -13,7 +13,7 @@ import { MemberChanges } from '../../cluster/membership/member-changes.js';
 import { MemberList } from '../../cluster/membership/member-list.js';
 import { newNodeName } from '../../cluster/membership/options.js';
 import type { Selector } from '../../network/selector.js';
-import { CoordinatorThread } from '../sim/coordinator/program-thread.js';
+import { CoordinatorThread } from '../sim/coordinator/coordinator-thread.js';
 import { SimulatedHost } from '../sim/coordinator/simulated-host.js';
 import type { TestBed } from './test-bed.js';
 

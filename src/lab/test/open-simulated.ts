@@ -7,7 +7,7 @@
 import { checkOption, flag, invalidOption, type Option } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 import { clusterOptions } from '../../cluster/options.js';
-import { trackedStore } from './calls/noted-store.js';
+import { trackedStore } from './calls/tracked-store.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 

@@ -18,7 +18,7 @@ import {
 import { isThenable } from '../../base/runtime/promises.js';
 import type { Client } from '../../client/client.js';
 import { inside } from './ambient/ambient.js';
-import { trackedStore } from './calls/noted-store.js';
+import { trackedStore } from './calls/tracked-store.js';
 import { ClientFaults } from './faults/client-faults.js';
 import type { FaultLog, Heal } from './faults/fault-log.js';
 import { type SimCluster, simClusterOf } from './sim-cluster.js';

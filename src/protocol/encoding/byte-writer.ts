@@ -5,7 +5,7 @@
  * Obtain a writer with `ByteWriter.take` and return it with `release`, so that its memory is reused
  * for the next value.
  */
-import { valueTooLarge } from './refusal.js';
+import { valueTooLarge } from './value-errors.js';
 
 const firstBytes = 8_192;
 /** The size limit for a value when the caller specifies none. */

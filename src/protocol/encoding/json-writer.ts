@@ -11,7 +11,7 @@ import { isRaftError } from '../../base/errors.js';
 import { bufferCopyOf } from '../bytes.js';
 import { writeWellFormed } from '../text.js';
 import { anyValueBytesMax, ByteWriter } from './byte-writer.js';
-import { notCloneable } from './refusal.js';
+import { notCloneable } from './value-errors.js';
 
 const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
 /** Up to this length, a loop over the characters is faster than native calls. */

@@ -15,8 +15,8 @@ import { levelsMax } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
 import { bytesOfView, hasElements, kindOf, type ObjectKind, viewNameOf } from './kind.js';
 import { Pattern } from './parts.js';
-import { mapKey, notCloneable, type PathStep } from './refusal.js';
 import { errorNames, mark, viewNames } from './structured-format.js';
+import { mapKey, notCloneable, type PathStep } from './value-errors.js';
 
 export class StructuredWriter {
   /** Becomes false once the value is found to contain something that plain data cannot. */

@@ -14,7 +14,7 @@
  */
 import { pieceBytes } from '../../protocol/snapshot-format.js';
 import type { Work } from '../../state-machine/work.js';
-import type { ReplicaOptions } from '../parts.js';
+import type { ReplicaOptions } from '../replica-options.js';
 import { costOf, type Pace } from '../snapshots/pace.js';
 
 /**

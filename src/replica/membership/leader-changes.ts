@@ -16,7 +16,7 @@ import type {
   RaftMembership,
 } from '../../raft/index.js';
 import { changeConfiguration } from '../../raft/membership/change.js';
-import type { ReplicaOptions } from '../parts.js';
+import type { ReplicaOptions } from '../replica-options.js';
 import type { LogSpace } from '../snapshots/log-space.js';
 
 /** The membership as seen by a leader that has committed an entry in its term. */

@@ -16,9 +16,9 @@
 
 import { runActor } from '../../actor/actor.js';
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
-import { nodeDown } from '../../actor/failure.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { actorRef } from '../../actor/messages/message.js';
+import { nodeDown } from '../../actor/request-errors.js';
 import { supervisorId } from '../../actor/space.js';
 import { isRaftError } from '../../base/errors.js';
 import { collector } from '../../base/memory/collection.js';
@@ -49,6 +49,7 @@ import { costOf } from '../snapshots/pace.js';
 import type { OnceNotice, UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
 import { type ClosingSaveOptions, saveAtClose } from './closing-save.js';
+import { FailedNode, packFailure, type StorageNotice } from './failed-node.js';
 import { loadMachine } from './machine-module.js';
 import { handleCall, type NodeCalls } from './node-calls.js';
 import { NodeExports } from './node-exports.js';
@@ -59,7 +60,6 @@ import {
   openNodeStorage,
   type StorageRecord,
 } from './node-storage.js';
-import { FailedNode, packFailure, type StorageNotice } from './refused-node.js';
 import { RevisionTimeline } from './revision-timeline.js';
 import { stoppingMsMax, waitForFilesFreed } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';

@@ -14,7 +14,7 @@ import { keyPaddingBytes } from '../../state-machine/capacity.js';
 import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
 import type { SnapshotName } from '../../storage/storage.js';
 import { machineIsAbsent } from '../node/absent-machine.js';
-import type { ReplicaParts } from '../parts.js';
+import type { ReplicaParts } from '../replica-options.js';
 import {
   type CheckpointInputs,
   changesBytes,

@@ -6,7 +6,7 @@
  *     1, 2, …  trimmed │ trailing entries, for followers that lag │ not in a snapshot yet
  *                                                           snapshotIndex
  */
-import type { ReplicaParts } from '../parts.js';
+import type { ReplicaParts } from '../replica-options.js';
 import type { LogAmount } from './pace.js';
 
 /**

@@ -12,7 +12,7 @@
  * only one.
  */
 import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
-import type { ReplicaParts } from '../parts.js';
+import type { ReplicaParts } from '../replica-options.js';
 
 /**
  * A partial snapshot still copies sessions, leases and custom state machines. To amortize that, the

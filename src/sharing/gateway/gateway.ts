@@ -55,13 +55,13 @@ import { hostName, SocketFolder } from '../socket/socket-folder.js';
 import { type GatewayLimits, gatewayLimits } from './bounds.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
 import { GatewayHolds } from './holds.js';
-import { MemoryResponder } from './memory-answers.js';
+import { MemoryResponder } from './memory-responder.js';
 import { NodeLinks } from './node-links.js';
 import { NodeMemories } from './node-memories.js';
 import { Owners } from './owners.js';
 import { clientsMax, GatewayReception } from './reception.js';
-import type { GatewayNodes, GatewayRecord } from './record.js';
 import { headOf, Relay } from './relay.js';
+import type { GatewayNodes, GatewayRecord } from './startup-record.js';
 
 /** A connection that has not completed the handshake is closed after this time. */
 const helloMsMax = 10_000;

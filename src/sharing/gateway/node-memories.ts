@@ -10,7 +10,7 @@ import type { NodeId } from '../../raft/index.js';
 import { RevisionTimeline } from '../../replica/node/revision-timeline.js';
 import { StoreReader } from '../../state-machine/reader.js';
 import type { EndedRun } from '../../state-machine/state.js';
-import type { GatewayNodes } from './record.js';
+import type { GatewayNodes } from './startup-record.js';
 
 export interface NodeMemory {
   readonly gauges: SharedArrayBuffer;

@@ -32,8 +32,8 @@ import type {
   NodeCalls,
   NodeHandlers,
 } from '../../replica/node/node-calls.js';
-import { type NodeFacts, nodeStatusOf } from '../../status/reading.js';
 import type { NodeStatus, ReportQuery, Reports } from '../../status/status.js';
+import { type NodeFacts, nodeStatusOf } from '../../status/status-builder.js';
 import type {
   ChangeOrder,
   ClusterUpdates,
@@ -44,7 +44,7 @@ import type {
 } from '../socket/operator-messages.js';
 import type { Presence } from '../socket/presence.js';
 import type { NodeMemories } from './node-memories.js';
-import type { GatewayRecord } from './record.js';
+import type { GatewayRecord } from './startup-record.js';
 
 export interface CallSignals {
   /** Aborted when the caller no longer waits for the result. */

@@ -28,8 +28,8 @@ import type { GatewayLimits } from './bounds.js';
 import type { ClientConnection } from './connection.js';
 import type { NodeMemories } from './node-memories.js';
 import { OperatorCalls } from './operator-calls.js';
-import type { GatewayRecord } from './record.js';
 import { RevisionFinder } from './revision-finder.js';
+import type { GatewayRecord } from './startup-record.js';
 
 /** The maximum number of concurrently connected clients. */
 export const clientsMax = 1_024;

@@ -7,7 +7,7 @@
  * to the next host or rejected.
  */
 
-import { stopped } from '../../api/refusal.js';
+import { stopped } from '../../api/store-errors.js';
 import { RaftError, unpackError } from '../../base/errors.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';

@@ -16,7 +16,7 @@
  */
 
 import type { CodecName } from '../../api/codec.js';
-import { stopped } from '../../api/refusal.js';
+import { stopped } from '../../api/store-errors.js';
 import { isRaftError, packError } from '../../base/errors.js';
 import { EventHub } from '../../base/runtime/events.js';
 import { inMicrotask } from '../../base/runtime/promises.js';
@@ -50,8 +50,8 @@ import type { HostConnection } from './host-connection.js';
 import { type Found, HostSearch, type SearchPlan } from './host-search.js';
 import type { Hosted } from './hosted.js';
 import { reclaimFolder } from './leftovers.js';
+import { type LivenessSocket, openLivenessSocket } from './liveness-socket.js';
 import { RoamingActor } from './roaming-actor.js';
-import { type LivenessSocket, openLivenessSocket } from './sign.js';
 
 export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
   /**

@@ -18,8 +18,8 @@
  */
 import { dirname, join } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
-import { listenPersistently } from '../../base/system/lasting-listener.js';
 import { nodeSystem } from '../../base/system/node-system.js';
+import { listenPersistently } from '../../base/system/persistent-listener.js';
 import {
   type Connection,
   codeOf,

@@ -7,10 +7,10 @@
  * run's threads are cleaned up. `op.calendar` reports that the wall clock has jumped.
  */
 
-import type { ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
+import type { ResponseWriter } from '../../protocol/response.js';
 import { noQuota } from '../capacity.js';
 import { expire, nextExpiryMs } from '../expiry.js';
 import { publishShift } from '../memory/published.js';

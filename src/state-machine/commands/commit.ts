@@ -14,14 +14,15 @@
  * move, and continues at the reader's position when it is called again. Only then does a generator
  * take over, because generators are slower.
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { numberAt } from '../../protocol/number.js';
 import { onceFlags } from '../../protocol/once-record.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import type { Address } from '../memory/memory.js';
-import { pushFailure } from '../queries/explain.js';
+import { pushFailure } from '../queries/failure-response.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey, createsKey, deleteSpan, isSpanUnchanged, problemWith } from './key-commands.js';

@@ -7,10 +7,10 @@
  * first, and take that back if nothing changed.
  */
 
-import type { ResponseWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
-import { pushFailure } from '../queries/explain.js';
+import type { ResponseWriter } from '../../protocol/response.js';
+import { pushFailure } from '../queries/failure-response.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { setClock } from './clock-commands.js';

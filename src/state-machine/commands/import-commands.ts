@@ -12,9 +12,9 @@
  */
 
 import { isRaftError } from '../../base/errors.js';
-import type { ResponseWriter } from '../../protocol/answer.js';
 import { BatchReader, batchField, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
+import type { ResponseWriter } from '../../protocol/response.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf } from '../keys/version.js';
 import { type MachineHost, messageToBytes } from '../machine-host.js';

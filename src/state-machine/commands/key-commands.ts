@@ -10,13 +10,14 @@
  * Keys and versions are addresses in the store's memory, and 0 means none. A key's TTL is stored as
  * a special lease id that encodes the expiry time (`protocol/entry.ts`).
  */
-import { numbersAsBytes } from '../../protocol/answer.js';
+
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { anyRevision, type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
 import { isExpected } from '../../protocol/expected-value.js';
 import { numberAt, writeNumberLike } from '../../protocol/number.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes } from '../../protocol/response.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.js';
 import { isLockRequest } from '../leases/lease-row.js';

@@ -9,10 +9,11 @@
  * release a lease even if it never received the response, and a duplicate command does not open a
  * second lease.
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import { type BatchReader, op } from '../../protocol/command.js';
 import { localLeaseState, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { readUtf8 } from '../../protocol/text.js';
 import { endLease } from '../expiry.js';
 import type { LeaseRow, LockRequestRow } from '../leases/lease-row.js';

@@ -15,11 +15,12 @@
  * it cannot know which commands threw, and yet it must arrive at the same revisions. For the same
  * reason, only the leader counts the bytes of these records (`replica/store-limit.ts`).
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import { bufferOf } from '../../protocol/bytes.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { submitRules } from '../../protocol/custom-machine.js';
 import { outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { revisionOf } from '../keys/version.js';
 import { type CommandResult, commandResult } from '../machine-host.js';
 import type { State } from '../state.js';

@@ -8,7 +8,6 @@
  * twice.
  */
 import { tryOrUndefined } from '../../base/errors.js';
-import { ResponseReader } from '../../protocol/answer.js';
 import { bufferOf, viewOf } from '../../protocol/bytes.js';
 import { codecs } from '../../protocol/codecs.js';
 import type { BatchReader } from '../../protocol/command.js';
@@ -22,6 +21,7 @@ import {
 } from '../../protocol/once-keys.js';
 import { type RecordedCommand, recordIn } from '../../protocol/once-record.js';
 import { outcome } from '../../protocol/outcome.js';
+import { ResponseReader } from '../../protocol/response.js';
 import { type CommandResult, commandResult } from '../machine-host.js';
 import type { State } from '../state.js';
 import { recordOfSuccess, storedIn } from './once-command.js';

@@ -7,10 +7,11 @@
  * the log. It stays in force until the next limit, or until the `clock` command with which each
  * leader begins.
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { isOnceShare } from '../../protocol/once-keys.js';
 import { outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import type { Contents } from '../contents.js';
 import { valueBytesOf, versionHeadBytes } from '../keys/version.js';
 import type { State } from '../state.js';

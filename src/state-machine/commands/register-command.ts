@@ -6,11 +6,12 @@
  * session can have an owner, the client thread with whose exit it is removed. The command can also
  * set the owner of a session that an earlier release opened.
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { readUtf8 } from '../../protocol/text.js';
-import { ownerRules } from '../sessions/answer-limits.js';
+import { ownerRules } from '../sessions/response-limits.js';
 import type { State } from '../state.js';
 
 /** Applies `op.register`. The response holds the client id and its highest serial number so far. */

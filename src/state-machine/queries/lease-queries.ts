@@ -2,11 +2,12 @@
  * The state machine's read-only queries on leases and locks: listing the held locks, checking the
  * status of a client thread's lock requests, and reading the time left on a lease or TTL.
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import type { BatchReader } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import type { Contents } from '../contents.js';
 import { isLockRequest } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';

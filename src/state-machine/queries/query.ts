@@ -7,17 +7,17 @@
  * directly (`../reader.ts`).
  */
 import { RaftError } from '../../base/errors.js';
-import { ResponseWriter } from '../../protocol/answer.js';
 import { isOneBatch } from '../../protocol/batch-check.js';
 import { type ByteRange, viewOf } from '../../protocol/bytes.js';
 import { BatchReader, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
+import { ResponseWriter } from '../../protocol/response.js';
 import type { Contents } from '../contents.js';
 import { firstRevision } from '../keys/records.js';
 import { valueBytesOf, valueStartOf } from '../keys/version.js';
 import type { State } from '../state.js';
 import { readStartMsOf, touchesExpiredKey } from './expired-keys.js';
-import { pushFailure } from './explain.js';
+import { pushFailure } from './failure-response.js';
 import { readLocalLeases, readLocks, readTimeLeft } from './lease-queries.js';
 import { readPage } from './range-read.js';
 

@@ -6,10 +6,11 @@
  * The file also has `addEntry`, which serializes a key with its value and metadata as an _entry_
  * (`protocol/entry.ts`). Snapshots, digests and other responses use it too.
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { entryBytes, isDueLease, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
 import type { StoreBounds } from '../bounds.js';
 import { copyEntry } from '../keys/entry-copy.js';

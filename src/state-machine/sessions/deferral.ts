@@ -1,7 +1,7 @@
 /**
  * Decides which calls of a client's batch are _deferred_: not applied now, and resent by the client
  * later. Deferring keeps the responses that sessions cache for retries within the limits of
- * `answer-limits.ts`. A call is a single command, or an atomic group of commands.
+ * `response-limits.ts`. A call is a single command, or an atomic group of commands.
  *
  * While the sessions are crowded (over their combined limit), a batch is applied call by call until
  * its response has filled its session's share. The response then has fewer outcomes than the batch
@@ -9,12 +9,13 @@
  * response makes a call wait. Commands for custom state machines are always applied like this,
  * because even a short one may have a long result.
  */
-import type { ResponseWriter } from '../../protocol/answer.js';
+
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import type { ResponseWriter } from '../../protocol/response.js';
 import { hasLongResult } from '../commands/machine-command.js';
 import type { State } from '../state.js';
-import { valueBytesFor } from './answer-estimate.js';
-import { shareOf } from './answer-limits.js';
+import { valueBytesFor } from './response-estimate.js';
+import { shareOf } from './response-limits.js';
 import type { Session } from './session.js';
 
 /** Operations that have no effect unless they take a revision. */

@@ -10,7 +10,7 @@
  * recently used one is evicted when there are too many. Named and anonymous sessions are limited
  * separately. An evicted named session loses its responses, but its highest serial number is kept
  * until it would have expired (`evicted-names.ts`), so its retries are rejected rather than applied
- * again. `answer-limits.ts` limits the bytes of cached responses.
+ * again. `response-limits.ts` limits the bytes of cached responses.
  *
  * An anonymous session is also removed when its owner, the client's thread, exits. Its id is never
  * reused, so a batch that is still in flight is rejected.
@@ -19,8 +19,8 @@
 import { type StoreBounds, storeBounds } from '../bounds.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from '../settings.js';
 import type { Budget, Work } from '../work.js';
-import { countedBytesOf, deferringRules, mayLoseResponses } from './answer-limits.js';
 import { EvictedNames } from './evicted-names.js';
+import { countedBytesOf, deferringRules, mayLoseResponses } from './response-limits.js';
 import { type BatchSerials, Session, type SessionCopy, type SessionRow } from './session.js';
 import { SessionOwners } from './session-owners.js';
 

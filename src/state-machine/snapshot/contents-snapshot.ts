@@ -12,8 +12,9 @@
  * and can serve the watches and scans that are in progress. Keys and changes are both encoded as
  * _entries_ (`protocol/entry.ts`).
  */
-import { numbersAsBytes } from '../../protocol/answer.js';
+
 import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../../protocol/entry.js';
+import { numbersAsBytes } from '../../protocol/response.js';
 import {
   corruptSnapshot,
   PieceBuffer,

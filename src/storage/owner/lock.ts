@@ -4,7 +4,7 @@
  * A process first publishes an ownership claim in the directory (a lock file and a liveness socket,
  * see `claim.ts`), and then checks for claims by others. If two processes do this at the same time,
  * at least one sees the other, withdraws its claim and retries, so they never both proceed. A claim
- * stays valid until its process is proven dead (`verdict.ts`) or an operator revokes it
+ * stays valid until its process is proven dead (`liveness.ts`) or an operator revokes it
  * (`revocation.ts`). Claims of dead processes are removed automatically.
  */
 import { join } from 'node:path';
@@ -21,8 +21,8 @@ import {
   removeClaim,
   straysIn,
 } from './claim.js';
+import { evaluateClaim, probeSocket } from './liveness.js';
 import { type OwnClaim, publishClaim } from './own-claim.js';
-import { evaluateClaim, probeSocket } from './verdict.js';
 
 export interface DirectoryLock extends Disposable {
   /** The process owns the directory for as long as this file exists (`fence.ts`). */

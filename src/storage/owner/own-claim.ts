@@ -7,10 +7,10 @@
  */
 import { join } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
-import { listenPersistently } from '../../base/system/lasting-listener.js';
+import { listenPersistently } from '../../base/system/persistent-listener.js';
 import { codeOf } from '../../base/system/system.js';
 import { type Claim, type ClaimSite, claimsIn, newClaim, removeClaim } from './claim.js';
-import { isResourceShortage } from './verdict.js';
+import { isResourceShortage } from './liveness.js';
 
 export interface OwnClaim extends Disposable {
   readonly claim: Claim;

@@ -1,12 +1,12 @@
 import test from 'ava';
-import { aggregateRuns } from '../../../benchmarks/cluster/joined-runs.js';
+import { aggregateRuns } from '../../../benchmarks/cluster/aggregated-runs.js';
 import { notesOf } from '../../../benchmarks/cluster/notes.js';
 import { type PointOptions, pointOf } from '../../../benchmarks/cluster/point.js';
 import type { RunResult } from '../../../benchmarks/cluster/run.js';
 import { flagAxis } from '../../../src/cli/commands/bench/sweep/axes.js';
 import { downtimeCharts } from '../../../src/cli/commands/bench/sweep/downtime-plot.js';
-import type { SweepResult } from '../../../src/cli/commands/bench/sweep/outcome.js';
 import { sweepCharts } from '../../../src/cli/commands/bench/sweep/plots.js';
+import type { SweepResult } from '../../../src/cli/commands/bench/sweep/sweep-result.js';
 import { csvText, pointsTables } from '../../../src/cli/commands/bench/sweep/tables.js';
 import { balsaHere } from '../in-process.js';
 

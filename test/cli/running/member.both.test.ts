@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../../src/base/time/clock.js';
 import { startParts } from '../../../src/cluster/opening.js';
-import { carryOutChange } from '../../../src/cluster/operators/ordered-change.js';
+import { carryOutChange } from '../../../src/cluster/operators/operator-change.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { createCluster } from '../../../src/index.js';

@@ -2,7 +2,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { type CodecName, codecs } from '../../../src/api/codec.js';
-import { formatKey, parseKey } from '../../../src/cli/commands/store/key-word.js';
+import { formatKey, parseKey } from '../../../src/cli/commands/store/key-argument.js';
 import { encodeInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
 import { jsonOfStored } from '../../../src/cli/commands/store/value-json.js';
 import { soak } from '../../support/soak.js';

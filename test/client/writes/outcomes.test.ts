@@ -1,7 +1,7 @@
 import test from 'ava';
-import { ResponseWriter } from '../../../src/protocol/answer.js';
 import { clientFrame } from '../../../src/protocol/frames.js';
 import { outcome } from '../../../src/protocol/outcome.js';
+import { ResponseWriter } from '../../../src/protocol/response.js';
 import { reactions, ready } from '../conversation.js';
 import { FakeCluster, type Reaction } from '../fake-cluster.js';
 import { causeCode, messageOf, watch } from '../watch.js';

@@ -1,6 +1,6 @@
 /** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
 import { readFileSync } from 'node:fs';
-import { EvictionPass } from '../../../src/features/cache/capacity/sweep.js';
+import { EvictionPass } from '../../../src/features/cache/capacity/eviction-pass.js';
 import {
   UsageCounters,
   usageCountersBytes,

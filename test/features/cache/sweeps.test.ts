@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { StoreCache } from '../../../src/features/cache/cache.js';
-import { EvictionScan } from '../../../src/features/cache/capacity/census.js';
-import { isEvictionRunning } from '../../../src/features/cache/capacity/sweep.js';
+import { isEvictionRunning } from '../../../src/features/cache/capacity/eviction-pass.js';
+import { EvictionScan } from '../../../src/features/cache/capacity/eviction-scan.js';
 import {
   UsageCounters,
   usageCountersBytes,

@@ -2,10 +2,10 @@
 
 import { Prng } from '../../../src/base/prng.js';
 import { createCluster } from '../../../src/index.js';
+import { faultsOf } from '../../../src/lab/live/active-faults.js';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
 import { Controls } from '../../../src/lab/live/controls.js';
-import { faultsOf } from '../../../src/lab/live/faults-in-force.js';
-import { confirmationFor } from '../../../src/lab/recording/consequence.js';
+import { confirmationFor } from '../../../src/lab/recording/fault-confirmation.js';
 import { leadersOf } from '../../../src/lab/recording/headline.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
 import { directoryOf } from '../../support/directory.js';

@@ -1,6 +1,6 @@
 /** Changes of members, step by step, on real replicas under virtual time. */
 import type { ExecutionContext } from 'ava';
-import { Caller } from '../../../src/lab/faults/call.js';
+import { Caller } from '../../../src/lab/faults/caller.js';
 import { convergenceProblem, leaderOf } from '../../../src/lab/sim/checks/agreement.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import type { Goal } from '../../../src/lab/sim/members/goal.js';

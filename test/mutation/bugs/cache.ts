@@ -24,7 +24,7 @@ const bugs: readonly Mutant[] = [
     title: 'a sweep frees the room of a record that is still there',
     seen: danger,
     edits: [
-      editOf('capacity/sweep')(
+      editOf('capacity/eviction-pass')(
         'await deleteUnchanged(space, items)',
         'await deleteUnchanged(space, victims)',
       ),
@@ -42,7 +42,7 @@ const bugs: readonly Mutant[] = [
     id: 'cache-fill-unconditional',
     title: 'a load that began before a delete stores its value',
     seen: 'every look-aside cache without leases (stale set)',
-    edits: [editOf('loads/claims')('tags, condition: isLockWithToken(lock.token)', 'tags')],
+    edits: [editOf('loads/load-locks')('tags, condition: isLockWithToken(lock.token)', 'tags')],
   },
   {
     id: 'cache-shares-any-load',
@@ -67,7 +67,7 @@ const bugs: readonly Mutant[] = [
     id: 'cache-evicts-by-estimate',
     title: 'a sweep evicts for overwrites, although its count shows free space',
     seen: 'balsa 00f78ef',
-    edits: [editOf('capacity/sweep')('liveBytes <= fullBytes', 'false')],
+    edits: [editOf('capacity/eviction-pass')('liveBytes <= fullBytes', 'false')],
   },
   {
     id: 'cache-drops-tags',

@@ -37,7 +37,7 @@ const bugs: readonly Mutant[] = [
     seen: 'a danger of `settle`',
     edits: [
       {
-        file: 'cluster/membership/leader-line.js',
+        file: 'cluster/membership/leader-connection.js',
         find: 'view.isStable && isWanted(view)',
         replace: 'isWanted(view)',
       },

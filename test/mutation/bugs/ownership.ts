@@ -1,7 +1,7 @@
 /** Who owns a directory. */
 import type { Mutant } from '../mutant.js';
 
-const verdict = 'storage/owner/verdict.js';
+const verdict = 'storage/owner/liveness.js';
 const lock = 'storage/owner/lock.js';
 
 const bugs: readonly Mutant[] = [
@@ -34,7 +34,11 @@ const bugs: readonly Mutant[] = [
     title: 'a socket that was removed is not made again',
     seen: 'balsa, release 059256b',
     edits: [
-      { file: 'base/system/lasting-listener.js', find: 'if (!isWanted())', replace: 'if (true)' },
+      {
+        file: 'base/system/persistent-listener.js',
+        find: 'if (!isWanted())',
+        replace: 'if (true)',
+      },
     ],
   },
   {

@@ -4,7 +4,7 @@
  * A transcript is meant to be read. Arrows are messages when they arrive (`x>` when they are lost),
  * other lines tell what a node has become or decided. `docs/transcripts/README.md` has the notation.
  */
-import { voteRejectionEvents } from '../../../src/lab/recording/refusals.js';
+import { voteRejectionEvents } from '../../../src/lab/recording/vote-rejections.js';
 import type {
   Configuration,
   EntryHeader,

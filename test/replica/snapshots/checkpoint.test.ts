@@ -2,7 +2,7 @@
 import test from 'ava';
 import type { Raft } from '../../../src/raft/index.js';
 import { nodeBounds } from '../../../src/replica/bounds.js';
-import type { ReplicaLimits, ReplicaParts } from '../../../src/replica/parts.js';
+import type { ReplicaLimits, ReplicaParts } from '../../../src/replica/replica-options.js';
 import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.js';
 import { type ExportPart, ExportStream } from '../../../src/replica/snapshots/export-stream.js';
 import { LogSpace } from '../../../src/replica/snapshots/log-space.js';

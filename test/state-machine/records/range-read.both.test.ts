@@ -1,6 +1,6 @@
 /** Long answers come in parts, so that no read holds up a node. */
 import { codecs } from '../../../src/api/codec.js';
-import { entriesOf } from '../../../src/client/batches/answers.js';
+import { entriesOf } from '../../../src/client/batches/responses.js';
 import { commandFlag } from '../../../src/protocol/command.js';
 import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { apply, ask, set } from '../../protocol/batches.js';

@@ -1,9 +1,9 @@
 /** The bytes of the answers that sessions keep, under the present rules. Without `own`, a client is of 0.5.0. */
 import test from 'ava';
-import { ResponseReader, ResponseWriter } from '../../../src/protocol/answer.js';
 import { copyOf } from '../../../src/protocol/bytes.js';
 import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
 import { outcome, outcomeName } from '../../../src/protocol/outcome.js';
+import { ResponseReader, ResponseWriter } from '../../../src/protocol/response.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import { Session } from '../../../src/state-machine/sessions/session.js';
 import { currentRules } from '../../../src/state-machine/settings.js';

@@ -21,7 +21,7 @@ import { nameOption } from '../../../features/shared/arguments.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from '../store/key-word.js';
+import { formatKey, parseKey, quotedFlag } from '../store/key-argument.js';
 import { openDecoded, targetFlags } from '../store/target.js';
 
 const listFlags = { ...targetFlags, json: setting('print one JSON object', flag(false)) };

@@ -18,7 +18,7 @@ import { define } from '../../define-command.js';
 import { openDirectory } from '../../open-directory.js';
 import { targetFlags } from '../store/target.js';
 import { directoryOf, memberFlags } from './member-target.js';
-import { type MembershipStatus, membershipStatusOf } from './standing.js';
+import { type MembershipStatus, membershipStatusOf } from './membership-status.js';
 
 /** One row of the list. A field is `null` if its value is unknown. */
 interface ListedNode {

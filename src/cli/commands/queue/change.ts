@@ -20,7 +20,7 @@ import type { Queue } from '../../../features/queue/index.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey } from '../store/key-word.js';
+import { formatKey } from '../store/key-argument.js';
 import { type NamingFlags, namingFlags, parseJobId, queueWord, withQueue } from './queue-target.js';
 
 const participles = { retry: 'retried', remove: 'removed', cancel: 'cancelled' } as const;

@@ -6,7 +6,7 @@
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
 import { printable } from '../../../base/runtime/printable.js';
 import type { JobError, JobInfo, JobState } from '../../../features/queue/index.js';
-import { formatKey } from '../store/key-word.js';
+import { formatKey } from '../store/key-argument.js';
 import { jsonOfValue } from '../store/value-json.js';
 
 /** A job in any state, including completed. */

@@ -10,7 +10,7 @@ import { untilAborted } from '../../../base/time/call-deadline.js';
 import { anyStateOption, pageOptions } from '../../../features/queue/options.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { formatKey } from '../store/key-word.js';
+import { formatKey } from '../store/key-argument.js';
 import { jsonOfJob, linesOfJob, tableOfJobs } from './job-text.js';
 import { namingFlags, parseJobId, queueWord, withQueue } from './queue-target.js';
 

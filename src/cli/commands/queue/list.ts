@@ -25,7 +25,7 @@ import {
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey } from '../store/key-word.js';
+import { formatKey } from '../store/key-argument.js';
 import { targetFlags } from '../store/target.js';
 import { ageText, timeText } from './job-text.js';
 import { namingFlags, queueFlags, queueWord, readQueues, withQueue } from './queue-target.js';

@@ -12,7 +12,7 @@ import { idOption } from '../../../features/queue/options.js';
 import { nameOption } from '../../../features/shared/arguments.js';
 import { exitCode } from '../../command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from '../store/key-word.js';
+import { formatKey, parseKey, quotedFlag } from '../store/key-argument.js';
 import { openDecoded, type TargetFlags, targetFlags } from '../store/target.js';
 
 export const queueFlags: typeof targetFlags & { readonly json: Setting<boolean> } = {

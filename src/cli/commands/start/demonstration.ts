@@ -22,7 +22,7 @@ import {
   killLeader,
   leaderOf,
   statusOf,
-} from '../../../lab/load/end-leader.js';
+} from '../../../lab/load/kill-leader.js';
 import { SteadyLoad } from '../../../lab/load/steady-load.js';
 import { verifyRun } from '../../../lab/load/verdict.js';
 import { Windows } from '../../../lab/load/windows.js';

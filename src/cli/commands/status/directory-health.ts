@@ -15,7 +15,7 @@ import { callGateway } from '../../../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../../../status/status.js';
 import { openDirectory } from '../../open-directory.js';
 import { type CallLimit, hasMajority } from '../../running-cluster.js';
-import { membershipStatusOf } from '../member/standing.js';
+import { membershipStatusOf } from '../member/membership-status.js';
 import {
   type Health,
   healthOf,

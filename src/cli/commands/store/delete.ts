@@ -8,7 +8,7 @@ import { flag, integer, invalidOption, optional, text } from '../../../base/opti
 import { setting } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { boundFlags, parseKeyOrRange, quotedFlag } from './key-word.js';
+import { boundFlags, parseKeyOrRange, quotedFlag } from './key-argument.js';
 import { openTarget, targetFlags, upgradeFlag } from './target.js';
 import { warnIfOutcomeUnknown } from './write-outcome.js';
 

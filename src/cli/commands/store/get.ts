@@ -13,7 +13,7 @@ import { isWellFormed } from '../../../protocol/text.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Output } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from './key-word.js';
+import { formatKey, parseKey, quotedFlag } from './key-argument.js';
 import { codecFlag, openTarget, targetFlags } from './target.js';
 import { codecOfBytes, jsonOfStored } from './value-json.js';
 

@@ -13,7 +13,7 @@ import {
   parseKey,
   quotedFlag,
   rangeOfFlags,
-} from './key-word.js';
+} from './key-argument.js';
 import { openTarget, targetFlags } from './target.js';
 
 /**

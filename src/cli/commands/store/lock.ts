@@ -15,7 +15,7 @@ import { printable } from '../../../base/runtime/printable.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from './key-word.js';
+import { formatKey, parseKey, quotedFlag } from './key-argument.js';
 import { runInGroup } from './process-group.js';
 import { type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
 import { runOnWindows } from './windows-job.js';

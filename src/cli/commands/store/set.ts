@@ -19,7 +19,7 @@ import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { formatKey, parseKey, quotedFlag } from './key-word.js';
+import { formatKey, parseKey, quotedFlag } from './key-argument.js';
 import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
 import { encodeInput, type ValueInput } from './value-input.js';
 import { codecOfBytes } from './value-json.js';

@@ -4,7 +4,7 @@
  * (`--store`).
  *
  * `openTarget` returns values as raw bytes, and is used by the commands in this directory: `get`,
- * `set`, `delete`, `keys`, `watch` and `lock`. They convert keys with `key-word.ts`, and values
+ * `set`, `delete`, `keys`, `watch` and `lock`. They convert keys with `key-argument.ts`, and values
  * with `value-json.ts` and `value-input.ts`. `openDecoded` returns decoded values, for
  * `balsa queue` and `balsa cache`.
  */

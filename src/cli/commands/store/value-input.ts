@@ -12,9 +12,9 @@ import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
 import { tryOrUndefined } from '../../../base/errors.js';
 import { invalidOption, invalidValue } from '../../../base/options/options.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
-import { checkValueSize } from '../../../protocol/encoding/refusal.js';
+import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { leastBytesOfInput } from './input-size.js';
-import { parseTagged } from './marked-values.js';
+import { parseTagged } from './tagged-values.js';
 
 export interface ValueInput {
   readonly bytes: Buffer;

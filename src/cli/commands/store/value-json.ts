@@ -5,7 +5,7 @@
  *     10n   {"$balsa":"BigInt","value":"10"}
  *
  * An object that has its own `$balsa` property is tagged too, so the output is unambiguous.
- * `marked-values.ts` parses tagged values back.
+ * `tagged-values.ts` parses tagged values back.
  */
 import { types } from 'node:util';
 import { type CodecName, codecs } from '../../../api/codec.js';

@@ -16,7 +16,7 @@ import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { jsonOfEntry } from './get.js';
-import { anyPrefix, boundFlags, parseKeyOrRange, quotedFlag } from './key-word.js';
+import { anyPrefix, boundFlags, parseKeyOrRange, quotedFlag } from './key-argument.js';
 import { codecFlag, openTarget, type TargetFlags, targetFlags } from './target.js';
 import { jsonOfStored, jsonOfUnreadable } from './value-json.js';
 

@@ -5,7 +5,7 @@
  * An `Order` is the requested action, such as crashing a node. A `Scene` is the current state of
  * the cluster, from which the wording of the prompt is derived.
  */
-import { confirmationFor } from '../../../lab/recording/consequence.js';
+import { confirmationFor } from '../../../lab/recording/fault-confirmation.js';
 import type { Order } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
 

@@ -12,7 +12,7 @@ import { anyKey, keyBytes } from '../../../api/key-range.js';
 import type { KeyRange, Store, Value } from '../../../api/store.js';
 import type { SizeLimits } from '../../../api/write-limits.js';
 import { invalidValue } from '../../../base/options/options.js';
-import { checkValueSize } from '../../../protocol/encoding/refusal.js';
+import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import type { OpenedStore } from '../namespace.js';
 
 /** Level's range options. */

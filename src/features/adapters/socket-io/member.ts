@@ -13,13 +13,13 @@
 import { RaftError } from '../../../base/errors.js';
 import { nextTurn, sleep, systemClock, type Timer, throwLater } from '../../../base/time/clock.js';
 import type { OpenedStore } from '../namespace.js';
-import { FrameQuota } from './allowance.js';
 import { MessageType } from './base.js';
+import { FrameQuota } from './frame-quota.js';
 import { joinParts, partsOf } from './frames.js';
 import type { ParserOwner } from './messages.js';
 import { decodeFields, encodeMessage, type MessageFields, type MessageHeader } from './messages.js';
 import type { CheckedOptions } from './options.js';
-import { OrphanCleaner } from './orphans.js';
+import { OrphanCleaner } from './orphan-cleaner.js';
 import { Presence } from './presence.js';
 import { Reader } from './reader.js';
 import { Request, type RequestHandler } from './request.js';

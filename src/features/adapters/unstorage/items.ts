@@ -12,7 +12,7 @@ import type { Value } from '../../../api/store.js';
 import { infoOf } from '../../../api/write-limits.js';
 import { invalidValue } from '../../../base/options/options.js';
 import { wallClockMs } from '../../../base/time/clock.js';
-import { valueTooLarge } from '../../../protocol/encoding/refusal.js';
+import { valueTooLarge } from '../../../protocol/encoding/value-errors.js';
 import {
   type CacheNames,
   cacheNameOf,

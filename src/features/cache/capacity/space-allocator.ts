@@ -17,20 +17,20 @@ import type { ExpiryOptions } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { nowMs } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
+import { checkConflicts, pause } from '../backoff.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { type CacheState, UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
 import { hasLegacyPages, isSharedWithVersion1, placeholderPageBytes } from '../format/version-1.js';
-import { checkConflicts, pause } from '../pauses.js';
-import type { SizeLimit } from './size-limit.js';
-import { cacheShareOf } from './store-share.js';
 import {
   EvictionPass,
   evictionThresholdOf,
   heartbeatTimeoutMs,
   isEvictionRunning,
   watermarks,
-} from './sweep.js';
+} from './eviction-pass.js';
+import type { SizeLimit } from './size-limit.js';
+import { cacheShareOf } from './store-share.js';
 
 export interface SpaceAllocatorParts {
   readonly space: CacheSpace;

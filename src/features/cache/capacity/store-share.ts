@@ -14,7 +14,7 @@ import type { CacheSpace } from '../format/space.js';
 import { UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
 import { hasLegacyPages } from '../format/version-1.js';
 import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
-import { EvictionPass, isEvictionRunning } from './sweep.js';
+import { EvictionPass, isEvictionRunning } from './eviction-pass.js';
 
 interface CacheSize {
   readonly space: CacheSpace;

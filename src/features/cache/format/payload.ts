@@ -9,7 +9,7 @@ import { isUint8Array } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { bufferOf } from '../../../protocol/bytes.js';
-import { checkValueSize } from '../../../protocol/encoding/refusal.js';
+import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { isWellFormed } from '../../../protocol/text.js';
 import { decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.js';
 import { applyToJson, customToJsonOf, type ToJsonOptions } from './to-json.js';

@@ -16,7 +16,7 @@ import {
   mapKey,
   notCloneable,
   type PathStep,
-} from '../../../protocol/encoding/refusal.js';
+} from '../../../protocol/encoding/value-errors.js';
 
 export interface ToJsonOptions {
   /** The size limit of the encoded value. */

@@ -16,10 +16,10 @@
 
 import assert from 'node:assert';
 import type { Value } from '../../../api/store.js';
+import { pause } from '../backoff.js';
 import { copyOf, type Packed } from '../format/payload.js';
-import type { ReadLog } from '../notes.js';
 import type { CheckedCache } from '../options.js';
-import { pause } from '../pauses.js';
+import type { ReadLog } from '../read-log.js';
 import type { LoadLock, LookupResult, Miss, Reader } from '../reader.js';
 import {
   type HeldLoadLock,
@@ -27,7 +27,7 @@ import {
   type LoadLockResult,
   LoadLocks,
   type LoadTarget,
-} from './claims.js';
+} from './load-locks.js';
 import { StoreWaits } from './store-waits.js';
 import { Timeouts } from './timeouts.js';
 

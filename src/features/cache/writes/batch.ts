@@ -15,7 +15,7 @@
  */
 import assert from 'node:assert';
 import type { Atomic, ExpiryOptions } from '../../../api/store.js';
-import { isEvictionRunning } from '../capacity/sweep.js';
+import { isEvictionRunning } from '../capacity/eviction-pass.js';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
 import { UsageCounters } from '../format/usage-counters.js';

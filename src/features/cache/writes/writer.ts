@@ -18,10 +18,10 @@ import assert from 'node:assert';
 import { failureOf } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
 import { allSettled } from '../../../base/runtime/promises.js';
+import { backOff, overloadedError } from '../backoff.js';
 import type { SpaceAllocator } from '../capacity/space-allocator.js';
 import { linksOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-import { backOff, overloadedError } from '../pauses.js';
 import { Batch, type Task } from './batch.js';
 import { removeStep, type Step } from './steps.js';
 

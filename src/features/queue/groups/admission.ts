@@ -19,9 +19,9 @@
  *
  * The rest of this directory supports the admission step:
  *
- * - `line.ts` finds the first job of a group.
+ * - `group-queue.ts` finds the first job of a group.
  * - `fairness.ts` chooses an admitted job's place among the waiting jobs.
- * - `handover.ts` and `hints.ts` keep claims from overtaking a job that is about to be admitted.
+ * - `priority-gate.ts` and `hints.ts` keep claims from overtaking a job that is about to be admitted.
  * - `grace.ts` and `repair.ts` free groups after a cancellation, or after a 0.4.0 worker ran their
  *   job.
  */
@@ -45,8 +45,8 @@ import { isRetried } from '../records.js';
 import { Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
 import { Fairness } from './fairness.js';
+import { firstBlockedPathOf, headsOf, isDisplaced } from './group-queue.js';
 import { raiseHints, topPriorityOf } from './hints.js';
-import { firstBlockedPathOf, headsOf, isDisplaced } from './line.js';
 
 /**
  * How long a standby worker waits for the leader to make progress before taking over. A step can

@@ -12,7 +12,7 @@
  */
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
-import { optionalRead, optionalWrite } from '../../../api/optional-read.js';
+import { optionalRead, optionalWrite } from '../../../api/optional-access.js';
 import type { Value } from '../../../api/store.js';
 import { failureOf } from '../../../api/write-outcome.js';
 import { reserve } from '../changes.js';

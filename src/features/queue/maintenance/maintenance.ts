@@ -14,7 +14,7 @@
  *
  * Any worker may run any task, because each write is conditional on what was read. To avoid wasted
  * commits, workers stagger their tasks by their position in the list of workers
- * (`worker/turns.ts`).
+ * (`worker/rotation.ts`).
  */
 
 import type { Change as KeyChange } from '../../../api/store.js';
@@ -25,20 +25,20 @@ import { commitAll, dueStateOf, movedAsIs } from '../changes.js';
 import { isDelta } from '../counters.js';
 import { Admission } from '../groups/admission.js';
 import { GracePeriods } from '../groups/grace.js';
-import type { PriorityGate } from '../groups/handover.js';
 import { raiseHintsFor } from '../groups/hints.js';
+import type { PriorityGate } from '../groups/priority-gate.js';
 import { repairGroups, repairIntervalMs } from '../groups/repair.js';
 import * as keys from '../keys.js';
-import { currentRevision } from '../observed.js';
 import { totalSlotsOf } from '../rules.js';
+import { currentRevision } from '../simulation-hooks.js';
 import type { EmitEvent } from '../worker/attempt.js';
-import type { ClaimLoop } from '../worker/claims.js';
+import type { ClaimLoop } from '../worker/claim-loop.js';
+import { rotationStepMs } from '../worker/rotation.js';
 import { Task } from '../worker/task.js';
-import { rotationStepMs } from '../worker/turns.js';
 import { Recovery } from './recovery.js';
+import { ScheduleTimer } from './schedule-timer.js';
 import type { MaintenanceScope } from './scope.js';
 import type { Successors } from './successors.js';
-import { ScheduleTimer } from './timetable.js';
 import { type FailedJobLimits, Trimming } from './trimming.js';
 
 export interface MaintenanceParts extends MaintenanceScope {

@@ -20,7 +20,7 @@ import {
   isStoreFull,
   workerLostError,
 } from '../changes.js';
-import { stateOf } from '../infos.js';
+import { stateOf } from '../job-info.js';
 import type { StoredJob } from '../job-store.js';
 import { locationOf } from '../keys.js';
 import { jobLostError } from '../records.js';

@@ -5,7 +5,7 @@
 import type { Adder } from '../adder.js';
 import type { JobStore } from '../job-store.js';
 import type { Presence } from '../worker/presence.js';
-import type { Rotation } from '../worker/turns.js';
+import type { Rotation } from '../worker/rotation.js';
 
 export interface MaintenanceScope {
   /** Reads the queue's keys. */

@@ -21,7 +21,6 @@ import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.js';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { timeIn } from '../keys.js';
-import { observedCall } from '../observed.js';
 import {
   type JobRecord,
   jobErrorOf,
@@ -30,6 +29,7 @@ import {
   shortenError,
 } from '../records.js';
 import { withResult } from '../results.js';
+import { observedCall } from '../simulation-hooks.js';
 import { isRepeatableLastAttempt, JobWriter, type Target } from '../writer.js';
 import { fullStoreError, probeReserve, waitForReserve, withoutResult } from './full-store.js';
 import type { FinishCode } from './job.js';

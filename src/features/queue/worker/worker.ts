@@ -28,21 +28,21 @@ import { callOptions } from '../../shared/arguments.js';
 import type { Adder } from '../adder.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { reserve } from '../changes.js';
-import { PriorityGate } from '../groups/handover.js';
+import { PriorityGate } from '../groups/priority-gate.js';
 import type { JobStore } from '../job-store.js';
 import { Maintenance } from '../maintenance/maintenance.js';
 import { Successors } from '../maintenance/successors.js';
 import type { FailedJobLimits } from '../maintenance/trimming.js';
-import { observer, unobserved } from '../observed.js';
+import { observer, unobserved } from '../simulation-hooks.js';
 import type { CloseOptions, Worker } from '../types.js';
 import type { EmitEvent } from './attempt.js';
-import { ClaimLoop } from './claims.js';
+import { ClaimLoop } from './claim-loop.js';
 import { Listeners } from './listeners.js';
 import { Presence } from './presence.js';
+import { Rotation } from './rotation.js';
 import { Slots } from './slots.js';
-import { acquireStartPermit } from './start-line.js';
+import { acquireStartPermit } from './startup-limit.js';
 import { Retries } from './task.js';
-import { Rotation } from './turns.js';
 import { Warnings } from './warnings.js';
 
 export interface WorkerParts {

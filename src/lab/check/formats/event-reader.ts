@@ -12,7 +12,7 @@ import type { NumberedEvent } from '../operation.js';
 import { parseEdn } from './edn.js';
 import { eventsOfJepsen, isJepsenEntry, type JepsenEntry, jepsenEntryOf } from './jepsen.js';
 import { parseLogLine } from './jepsen-log.js';
-import { MapSplitter } from './maps.js';
+import { MapSplitter } from './map-splitter.js';
 
 type Layout = 'json lines' | 'maps' | 'log';
 

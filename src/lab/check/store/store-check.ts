@@ -17,7 +17,7 @@ import { findLateWrite, withFences } from '../fences.js';
 import { fullLabelOf, locationOf } from '../label.js';
 import { findKeyMisuse, mergeByOnceKey } from '../once-keys.js';
 import type { Operation } from '../operation.js';
-import { findInconsistentRetry, mergeRetries } from '../repeats.js';
+import { findInconsistentRetry, mergeRetries } from '../retries.js';
 import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
 import type { Act } from './store-acts.js';
 import { type StoreProblem, storeProblem } from './store-problem.js';

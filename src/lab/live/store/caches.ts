@@ -7,7 +7,7 @@ import { systemClock } from '../../../base/time/clock.js';
 import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.js';
 import type { CacheRow, StoreQueries, StoreResponses } from '../../recording/store-view.js';
 import { Growth } from './growth.js';
-import { QueryCache } from './kept-answers.js';
+import { QueryCache } from './query-cache.js';
 
 const cachesMax = 10;
 

@@ -28,8 +28,8 @@ import type {
   StoreResponses,
 } from '../../recording/store-view.js';
 import type { LiveStore } from '../live-cluster.js';
-import { QueryCache } from './kept-answers.js';
 import type { NodeReports } from './node-reports.js';
+import { QueryCache } from './query-cache.js';
 
 /** Larger values are not read for a preview in the key list. */
 const previewBytesMax = 2 ** 14;

@@ -3,7 +3,7 @@
  * that it receives to the run's history. This tells the linearizability checker the order in which
  * writes took effect, so that it can check the store as a whole instead of key by key.
  */
-import { Caller } from '../../faults/call.js';
+import { Caller } from '../../faults/caller.js';
 import type { OperationResponse } from '../../faults/request.js';
 import { keysEnd } from '../../faults/workload.js';
 import type { SimClient } from '../client.js';

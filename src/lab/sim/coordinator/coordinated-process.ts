@@ -17,8 +17,8 @@ import { hasQuorum } from '../../../raft/quorum.js';
 import { OrderChecks } from '../checks/orders.js';
 import type { SimulatedCluster } from '../cluster.js';
 import { FileDisk } from '../disk/file-disk.js';
+import { CoordinatorThread } from './coordinator-thread.js';
 import { MembershipDisk } from './membership-disk.js';
-import { CoordinatorThread } from './program-thread.js';
 import { SimulatedHost } from './simulated-host.js';
 
 /** The objects that exist for one run of the process. */

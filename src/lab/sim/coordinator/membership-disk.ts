@@ -18,7 +18,7 @@ import type { StoredMembership } from '../../../storage/directory/members-file.j
 import { FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { dataFormat } from '../../../storage/format.js';
 import { SimulatedDisk } from '../disk/simulated-disk.js';
-import type { CoordinatorThread } from './program-thread.js';
+import type { CoordinatorThread } from './coordinator-thread.js';
 
 const home = resolve('/simulated');
 const clusterId = 'simulated';

@@ -5,7 +5,7 @@
  *
  * Each start of the simulated process gets a new instance.
  */
-import { nodeDown } from '../../../actor/failure.js';
+import { nodeDown } from '../../../actor/request-errors.js';
 import type {
   ChangeHost,
   HostStatus,
@@ -18,8 +18,8 @@ import { logLostError } from '../../../storage/storage-error.js';
 import { leaderOf } from '../checks/agreement.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
-import { type Call, NodeConnection } from './node-line.js';
-import type { CoordinatorThread } from './program-thread.js';
+import type { CoordinatorThread } from './coordinator-thread.js';
+import { type Call, NodeConnection } from './node-connection.js';
 
 export interface SimulatedHostOptions {
   readonly world: World;

@@ -20,7 +20,7 @@ import type {
   RecordedEvent,
   Recording,
 } from '../../recording/recording.js';
-import { voteRejectionEvents } from '../../recording/refusals.js';
+import { voteRejectionEvents } from '../../recording/vote-rejections.js';
 import { describeMessage } from '../trace.js';
 
 /** The current state of a node. `booted` is `undefined` while the node is down. */

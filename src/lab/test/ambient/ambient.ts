@@ -7,7 +7,7 @@
  * these ways:
  *
  * - Its timers are moved to virtual time (`timers.ts`), bypassing any fake timers (`fakes.ts`).
- * - Clocks and random functions are wrapped in proxies (`covers.ts`, `readings.ts`).
+ * - Clocks and random functions are wrapped in proxies (`global-proxies.ts`, `clocks-and-random.ts`).
  * - Real I/O (`real-work.ts`), calls to live stores (`live-stores.ts`) and unhandled rejections
  *   fail the run.
  *
@@ -20,6 +20,7 @@ import { isNodeJs } from '../../../base/runtime/engine.js';
 import { mainProcess } from '../../../base/time/clock.js';
 import { areTimersFake } from '../../../base/time/fake-time.js';
 import { type Simulations, simulations, simulationsKey } from '../../../base/time/real-timers.js';
+import { clockAndRandomFunctions, dateClass } from './clocks-and-random.js';
 import {
   current,
   type SimulationContext,
@@ -27,10 +28,9 @@ import {
   type TaggedResource,
   within,
 } from './context.js';
-import { ProxySet, proxyPermanently, unlessProxied } from './covers.js';
 import { timerFunctions } from './fakes.js';
+import { ProxySet, proxyPermanently, unlessProxied } from './global-proxies.js';
 import { LiveStores } from './live-stores.js';
-import { clockAndRandomFunctions, dateClass } from './readings.js';
 import { RealWork } from './real-work.js';
 import {
   followTick,

@@ -12,9 +12,9 @@ import promises from 'node:timers/promises';
 import { inMicrotask } from '../../../base/runtime/promises.js';
 import { mainProcess } from '../../../base/time/clock.js';
 import { afterDelay, afterInput, realScheduler, unfaked } from '../../../base/time/real-timers.js';
+import { processes } from './clocks-and-random.js';
 import type { SimulationContext } from './context.js';
-import type { ProxyTarget } from './covers.js';
-import { processes } from './readings.js';
+import type { ProxyTarget } from './global-proxies.js';
 import type { Callback } from './timers.js';
 
 interface Classes {

@@ -1,12 +1,12 @@
 /**
  * Seeded replacements for the random functions of `node:crypto`: `randomBytes`, `randomFill`,
  * `randomFillSync`, `randomInt` and `getRandomValues`. Code that runs inside `simulate` gets these,
- * so that its random data is reproducible. `covers.ts` installs them.
+ * so that its random data is reproducible. `global-proxies.ts` installs them.
  */
 import crypto from 'node:crypto';
 import { unfaked } from '../../../base/time/real-timers.js';
 import type { SimulationContext } from './context.js';
-import type { ProxyTarget } from './covers.js';
+import type { ProxyTarget } from './global-proxies.js';
 import type { Callback } from './timers.js';
 
 type Draw = (simulationContext: SimulationContext, args: unknown[], real: Callback) => unknown;

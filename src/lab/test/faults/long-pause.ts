@@ -9,8 +9,8 @@
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import type { ClientFaults } from './client-faults.js';
+import { pauseWithOnceMsMax } from './fault-durations.js';
 import type { Heal } from './fault-log.js';
-import { pauseWithOnceMsMax } from './program-limits.js';
 
 /** The number of steps after which the other busy clients are paused. */
 const busySteps = 5_000;

@@ -1,9 +1,9 @@
 /**
  * Injects the random faults in one run of `simulate`.
  *
- * The simulated clients report injection points (`occasions.ts`): events at which a fault may
+ * The simulated clients report injection points (`fault-hooks.ts`): events at which a fault may
  * begin, such as making a call or receiving a message. For each point, `SeededFaults` gets an id
- * and a rank (`moments.ts`), asks its `FaultSource` which faults to start (`draw.ts`), and applies
+ * and a rank (`injection-points.ts`), asks its `FaultSource` which faults to start (`draw.ts`), and applies
  * them:
  *
  * - client faults through `ClientFaults`;
@@ -22,11 +22,11 @@ import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import { ClientFaults } from './client-faults.js';
 import type { DrawnFault, FaultSource, InjectionPoint } from './draw.js';
+import type { CallFaults, CallRisks, FaultHooks } from './fault-hooks.js';
 import { FaultLog, roundedText } from './fault-log.js';
+import { InjectionPoints } from './injection-points.js';
 import { LongPause } from './long-pause.js';
-import { InjectionPoints } from './moments.js';
 import { type ClientFaultName, type EtcdFaultName, isClientFault } from './names.js';
-import type { CallFaults, CallRisks, FaultHooks } from './occasions.js';
 
 const skewsMs = [50, 2_000, 40_000, 600_000].flatMap((ms) => [ms, -ms]);
 const fates: Readonly<Record<Fate, string>> = {

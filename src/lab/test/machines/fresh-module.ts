@@ -12,7 +12,7 @@
  */
 import { deserialize, serialize } from 'node:v8';
 import { Preloads } from '../../../actor/supervisor/preloads.js';
-import { runTrial } from '../../../actor/supervisor/trial-import.js';
+import { runTrial } from '../../../actor/supervisor/trial-thread.js';
 import { compareReplies, decode, type Reply, replyOf, replyText } from './compare.js';
 import type { Command } from './history.js';
 import { applyText, queryText, type Script } from './replay.js';

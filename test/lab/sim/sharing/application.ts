@@ -4,7 +4,7 @@ import { isRaftError } from '../../../../src/base/errors.js';
 import type { Prng } from '../../../../src/base/prng.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import type { EmbeddedClient } from '../../../../src/client/embedded-client.js';
-import { Caller } from '../../../../src/lab/faults/call.js';
+import { Caller } from '../../../../src/lab/faults/caller.js';
 import type { OperationResponse, Request } from '../../../../src/lab/faults/request.js';
 import type { HistoryWriter } from '../../../../src/lab/sim/process.js';
 import type { SimulatedProcess } from '../system/process.js';

@@ -20,7 +20,7 @@ import {
   RevisionTimeline,
 } from '../../../../src/replica/node/revision-timeline.js';
 import { startGateway } from '../../../../src/sharing/gateway/gateway.js';
-import type { Access, GatewayRecord } from '../../../../src/sharing/gateway/record.js';
+import type { Access, GatewayRecord } from '../../../../src/sharing/gateway/startup-record.js';
 import type { Hosted, LocalClient } from '../../../../src/sharing/peer/hosted.js';
 import type { Settings } from '../../../../src/sharing/socket/notices.js';
 import { hostName, type SocketFolder } from '../../../../src/sharing/socket/socket-folder.js';

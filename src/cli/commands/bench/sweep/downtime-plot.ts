@@ -11,8 +11,8 @@ import type { Axis, LinePoint, LineSeries } from '../../../../base/format/plot/l
 import { stylesCount } from '../../../../base/format/plot/plot-style.js';
 import type { Downtime } from '../../../../lab/load/downtime.js';
 import { numericAxis } from './axes.js';
-import { labelOf, type SweepResult } from './outcome.js';
 import { type Chart, evenChunks } from './plots.js';
+import { labelOf, type SweepResult } from './sweep-result.js';
 import { significant } from './tables.js';
 
 /**

@@ -15,6 +15,7 @@ import { webFile } from '../../../../lab/check/page/web-page.js';
 import { tableMarkup, verdictMarkup } from '../../../report/chapter.js';
 import { commandText, configText, machineText, verdictText } from '../bench-output.js';
 import { downtimeCharts } from './downtime-plot.js';
+import { type Chart, sweepCharts, timelineCharts } from './plots.js';
 import {
   problemsOf,
   remarksOf,
@@ -23,8 +24,7 @@ import {
   timelinesMax,
   timelineTitle,
   totalsOf,
-} from './outcome.js';
-import { type Chart, sweepCharts, timelineCharts } from './plots.js';
+} from './sweep-result.js';
 import { eventsTable, pointsTables } from './tables.js';
 
 /**

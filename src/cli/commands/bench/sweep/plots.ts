@@ -21,7 +21,7 @@ import type {
 } from '../../../../base/format/plot/line-plot.js';
 import { stylesCount } from '../../../../base/format/plot/plot-style.js';
 import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.js';
-import { hasReadsAndWrites, headingOf, labelOf, type SweepResult } from './outcome.js';
+import { hasReadsAndWrites, headingOf, labelOf, type SweepResult } from './sweep-result.js';
 import { significant } from './tables.js';
 
 /** A line plot without its name, which the page assigns. */

@@ -25,6 +25,7 @@ import { withAliases } from '../bench-aliases.js';
 import { jsonLine, reportOf, textOf, wrapped } from '../bench-output.js';
 import { pointsOf, type SweepFlags } from './flags.js';
 import { guardModules } from './module-guard.js';
+import { pageOf } from './page.js';
 import {
   configOf,
   headingOf,
@@ -36,8 +37,7 @@ import {
   timelinesMax,
   timelineTitle,
   totalsOf,
-} from './outcome.js';
-import { pageOf } from './page.js';
+} from './sweep-result.js';
 import { csvText, eventsTable, pointsTables, timelineTable } from './tables.js';
 
 interface Flags extends SweepFlags {

@@ -13,7 +13,7 @@ import { type CsvRecord, csvOf } from '../../../../base/format/csv.js';
 import { count, fixed, micros, ms, rounded } from '../../../../base/format/figures.js';
 import { type Table, withoutEmpty } from '../../../../base/format/table.js';
 import { sum } from '../../../../lab/load/windows.js';
-import { configOf, hasReadsAndWrites, headingOf, type SweepResult } from './outcome.js';
+import { configOf, hasReadsAndWrites, headingOf, type SweepResult } from './sweep-result.js';
 
 type Cell = readonly [head: string, text: string];
 

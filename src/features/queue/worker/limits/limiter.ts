@@ -25,11 +25,11 @@ import { type Batch, reserve } from '../../changes.js';
 import type { Check, JobStore } from '../../job-store.js';
 import { joinedPath, locationOf } from '../../keys.js';
 import type { MaintenanceScope } from '../../maintenance/scope.js';
-import { currentRevision } from '../../observed.js';
 import { isCurrentWorker, type Rules, totalSlotsOf } from '../../rules.js';
+import { currentRevision } from '../../simulation-hooks.js';
 import type { Presence } from '../presence.js';
+import type { Rotation } from '../rotation.js';
 import { Task } from '../task.js';
-import type { Rotation } from '../turns.js';
 import type { ParkedAnnouncements } from './parked.js';
 import { PrepaidStarts } from './prepaid.js';
 import {

@@ -12,7 +12,7 @@
 import { isStoreFull, reserve } from '../../changes.js';
 import type { JobStore, StoredJob } from '../../job-store.js';
 import { parkedPath } from '../../keys.js';
-import type { PendingOutcomes } from '../endings.js';
+import type { PendingOutcomes } from '../pending-outcomes.js';
 import type { Presence } from '../presence.js';
 
 /**

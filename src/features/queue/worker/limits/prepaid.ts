@@ -10,7 +10,7 @@
 
 import { assert } from '../../../../raft/assert.js';
 import { type Cancel, nowMs, startBackgroundTimer } from '../../../shared/ambient.js';
-import type { Rotation } from '../turns.js';
+import type { Rotation } from '../rotation.js';
 import {
   aheadMs,
   type Rate,

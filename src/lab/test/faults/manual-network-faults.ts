@@ -19,7 +19,7 @@ import {
 } from '../../../network/installed.js';
 import type { Link } from '../../../network/link.js';
 import type { PartitionShape } from '../../../network/partition.js';
-import { cutOffClients } from '../../../network/reach.js';
+import { cutOffClients } from '../../../network/reachability.js';
 import type { LinkOptions, Rule } from '../../../network/rule.js';
 import type { FaultEffect } from '../../../status/network-status.js';
 import { faultSentence } from '../../faults/sentence.js';

@@ -13,16 +13,16 @@ import type { Key, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
 import { RaftError } from '../../base/errors.js';
 import { invalidOption } from '../../base/options/options.js';
-import type { ResponseReader } from '../../protocol/answer.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
 import { keyTextAt } from '../../protocol/key-text.js';
 import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
+import type { ResponseReader } from '../../protocol/response.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
 import { machineThrew, permanentRejection, sessionExpired, storeFull } from '../failure.js';
 import type { Batch, CommandResponse } from './batch.js';
-import { decodeResult, machineValue, submitResultOf } from './machine-answers.js';
+import { decodeResult, machineValue, submitResultOf } from './machine-results.js';
 import { callsIn, sentCommand } from './remainder.js';
 
 /**

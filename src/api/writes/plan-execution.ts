@@ -33,8 +33,8 @@ import type {
   StoreOperation,
 } from '../operation.js';
 import { oneEntry, type ReadPage } from '../pages.js';
-import { lockNotHeld } from '../refusal.js';
 import type { StoreEntry } from '../store.js';
+import { lockNotHeld } from '../store-errors.js';
 import type { WriteLimits } from '../write-limits.js';
 import { failureOf, outcomeClaimedBy } from '../write-outcome.js';
 import type { IdempotentCall } from './once.js';

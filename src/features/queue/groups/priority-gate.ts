@@ -22,8 +22,8 @@ import type { Slots } from '../worker/slots.js';
 import { type Change, keepsGroup } from '../writer.js';
 import { freeGroupsAmong, readMarkers } from './admission.js';
 import { readStopping, type StoppingGroup } from './grace.js';
+import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './group-queue.js';
 import { type Hints, noHints, readHints } from './hints.js';
-import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './line.js';
 import { freeGroupIfUnheld } from './repair.js';
 
 export interface PriorityGateParts extends MaintenanceScope {

@@ -6,7 +6,7 @@
  * As between real threads, the calls to one node stay in order, wait while the node is paused or
  * blocked on its disk, and are executed even if the caller has given up.
  */
-import { nodeDown } from '../../../actor/failure.js';
+import { nodeDown } from '../../../actor/request-errors.js';
 import { CallDeadline } from '../../../base/time/call-deadline.js';
 import { timedOut } from '../../../base/time/waiting.js';
 import type { CallLimit, ChangeCallName } from '../../../cluster/membership/host.js';
@@ -17,7 +17,7 @@ import type { ChangeCondition, ChangeResult } from '../../../replica/membership/
 import type { NodeCall } from '../../../replica/node/node-calls.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
-import type { CoordinatorThread } from './program-thread.js';
+import type { CoordinatorThread } from './coordinator-thread.js';
 
 export type Call = { [Name in ChangeCallName]: NodeCall<Name> }[ChangeCallName];
 

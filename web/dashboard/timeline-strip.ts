@@ -4,8 +4,8 @@
  * of client calls.
  */
 import type { Brush } from '../shared/brush.js';
-import { callsBinMs, type RecordingSummary } from './chronicle.js';
 import { element } from './elements.js';
+import { callsBinMs, type RecordingSummary } from './recording-summary.js';
 import { Surface } from './surface.js';
 
 /** The positions and heights of the strip's three rows, in pixels from the top. */

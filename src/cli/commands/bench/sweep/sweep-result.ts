@@ -6,7 +6,7 @@
  * a number of runs. A run with injected faults also has a timeline, which shows throughput and
  * latency over time.
  */
-import { aggregateRuns } from '../../../../../benchmarks/cluster/joined-runs.js';
+import { aggregateRuns } from '../../../../../benchmarks/cluster/aggregated-runs.js';
 import type { Point } from '../../../../../benchmarks/cluster/point.js';
 import type { RunResult } from '../../../../../benchmarks/cluster/run.js';
 import type { MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';

@@ -8,7 +8,7 @@
  * stopped.
  */
 import { dirname } from 'node:path';
-import { runTrial } from '../../actor/supervisor/trial-import.js';
+import { runTrial } from '../../actor/supervisor/trial-thread.js';
 import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
 import { messageWithFlag } from '../../base/runtime/permission.js';

@@ -4,8 +4,8 @@
  * time.
  */
 import { timeText } from '../../src/lab/recording/lanes.js';
-import type { NotableEvent, RecordingSummary } from './chronicle.js';
 import { element, make, makeButton } from './elements.js';
+import type { NotableEvent, RecordingSummary } from './recording-summary.js';
 
 /** The maximum number of events in the list. */
 const linesMax = 300;

@@ -17,23 +17,23 @@
  */
 
 import { checkSuccessors, moved } from '../changes.js';
-import type { PriorityGate } from '../groups/handover.js';
-import { isNewlyAdmitted } from '../groups/line.js';
+import { isNewlyAdmitted } from '../groups/group-queue.js';
+import type { PriorityGate } from '../groups/priority-gate.js';
 import type { Check, JobStore, StoredJob } from '../job-store.js';
 import { fencePath } from '../keys.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
-import { PendingOutcomes } from './endings.js';
-import { ClaimCommitter } from './exchange.js';
+import { ClaimCommitter } from './claim-committer.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { Limiter } from './limits/limiter.js';
 import { ParkedAnnouncements } from './limits/parked.js';
 import type { Listeners } from './listeners.js';
+import { PendingOutcomes } from './pending-outcomes.js';
 import type { Presence } from './presence.js';
+import type { Rotation } from './rotation.js';
 import type { Slots } from './slots.js';
 import { fullStoreRetryMs, Task } from './task.js';
 import { Throttle } from './throttle.js';
-import type { Rotation } from './turns.js';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly concurrency: number;

@@ -24,7 +24,7 @@ import { nowMs, startBackgroundTimer } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
 import { type EvictionState, UsageCounters } from '../format/usage-counters.js';
 import { placeholderPageBytes, replaceDirectory } from '../format/version-1.js';
-import { EvictionScan } from './census.js';
+import { EvictionScan } from './eviction-scan.js';
 import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.js';
 
 /**

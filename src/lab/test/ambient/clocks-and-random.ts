@@ -2,13 +2,13 @@
  * Lists the global functions that read a clock or generate random values, such as `Date.now`,
  * `process.hrtime` and `Math.random`, each with the replacement that code inside `simulate` gets.
  * The replacements use the virtual time and seeded randomness of the caller's `SimulationContext`.
- * `covers.ts` installs them as proxies.
+ * `global-proxies.ts` installs them as proxies.
  */
 import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
 import { mainProcess } from '../../../base/time/clock.js';
 import type { SimulationContext } from './context.js';
-import type { ProxyTarget } from './covers.js';
+import type { ProxyTarget } from './global-proxies.js';
 import { cryptoFunctions } from './random-bytes.js';
 
 /** The `process` objects to patch. There can be two, because Jest gives each test file a copy. */

@@ -9,9 +9,9 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+import { interleavedMedians } from '../harness/interleaving.js';
 import { ParticipantGroup, type ParticipantProcess } from '../harness/participant-process.js';
 import { startRedis } from '../harness/redis-server.js';
-import { interleavedMedians } from '../harness/turns.js';
 import type { CacheSide } from '../jobs/caches.js';
 import type { OpenInput } from '../jobs/participant.js';
 import type { Run } from './run.js';

@@ -1,6 +1,6 @@
 /**
  * Tracks each call that the application makes to one store in `simulate`, from start to completion,
- * and applies the faults that target individual calls. `noted-store.ts` intercepts the calls and
+ * and applies the faults that target individual calls. `tracked-store.ts` intercepts the calls and
  * passes them to `CallTracker.track`, which:
  *
  * - records the call, for error messages, the replay page and deadlock detection;
@@ -36,9 +36,9 @@ import {
 } from './call.js';
 import type { CallSite } from './call-site.js';
 import { argumentOf } from './call-table.js';
+import { withDuplicateCallback } from './duplicate-writes.js';
 import { copyArguments } from './held-calls.js';
 import { type ConnectionLoss, connectionError } from './lost-connection.js';
-import { withDuplicateCallback } from './repeats.js';
 
 /** Passes a call to the real client. */
 export type Send = (args: readonly unknown[]) => Promise<unknown>;

@@ -9,8 +9,8 @@
 import type { Change as KeyChange } from '../../../api/store.js';
 import { nowMs } from '../../shared/ambient.js';
 import { fireSchedules, readSchedules, scheduleOf } from '../schedules.js';
+import { rotationStepMs } from '../worker/rotation.js';
 import { Task } from '../worker/task.js';
-import { rotationStepMs } from '../worker/turns.js';
 import type { MaintenanceScope } from './scope.js';
 
 export class ScheduleTimer {

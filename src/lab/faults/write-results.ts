@@ -1,6 +1,6 @@
 /**
  * Converts between the store API's write options and results and their form in a recorded history,
- * which the linearizability checker reads. `call.ts` and `transaction.ts` use these functions when
+ * which the linearizability checker reads. `caller.ts` and `transaction.ts` use these functions when
  * they execute a test workload's requests.
  */
 import type { ExpiryOptions, StoreEntry, WriteResult } from '../../api/store.js';

@@ -4,7 +4,7 @@
  * Shared memory cannot be moved when it grows, so each node reserves up front the most that it
  * could ever need. A reservation costs nothing unless the address space is limited (`ulimit -v`).
  * In that case nodes reserve only what their options require, and the default size limits are
- * lowered until they fit (`fitting.ts`).
+ * lowered until they fit (`default-limits.ts`).
  */
 import { collector } from '../base/memory/collection.js';
 import { addressSpaceLeft, noAddressSpace } from '../base/memory/lazy-memory.js';

@@ -16,7 +16,6 @@ import { adoptTime } from '../base/time/thread-time.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { type ControlMethods, callMethod } from './control.js';
 import type { DownListener, DownNotice } from './down-notice.js';
-import { stopped } from './failure.js';
 import { Loop } from './loop.js';
 import { type LinkBuffers, LinkWriter } from './mailbox/link.js';
 import type { MailboxCounters } from './mailbox/mailbox.js';
@@ -24,6 +23,7 @@ import { Mailbox } from './mailbox/mailbox.js';
 import type { ActorRef } from './messages/message.js';
 import type { MessengerCounters } from './messages/messenger.js';
 import { Messenger } from './messages/messenger.js';
+import { stopped } from './request-errors.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
 /**

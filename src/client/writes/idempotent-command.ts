@@ -8,7 +8,6 @@
 import type { Codec } from '../../api/codec.js';
 import type { WriteResult } from '../../api/store.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
-import type { ResponseReader } from '../../protocol/answer.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
@@ -20,10 +19,11 @@ import {
   valueOfRecord,
 } from '../../protocol/once-record.js';
 import { outcome } from '../../protocol/outcome.js';
+import type { ResponseReader } from '../../protocol/response.js';
 import type { Value } from '../../protocol/value.js';
-import { DecodedResponse } from '../batches/answers.js';
 import type { CommandResponse, CommitCallState } from '../batches/batch.js';
 import type { CommitToSend } from '../batches/batcher.js';
+import { DecodedResponse } from '../batches/responses.js';
 import type { ClientCore } from '../core.js';
 
 /**

@@ -28,7 +28,7 @@ import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.j
 import type { OperationResponse, Request } from './request.js';
 import { type CallbackState, transact } from './transaction.js';
 import { UnknownOutcome } from './unknown-outcome.js';
-import { type CallResult, expiryOf, seenEntry, writeResultOf } from './written.js';
+import { type CallResult, expiryOf, seenEntry, writeResultOf } from './write-results.js';
 
 /**
  * The result of a call. `outcome` is present if it is unknown whether a write took effect, in which

@@ -17,7 +17,7 @@ import { isRaftError, RaftError } from '../../base/errors.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan } from '../key-space.js';
-import type { EtcdTimeline } from '../newest.js';
+import type { EtcdTimeline } from '../newest-revision.js';
 import type { Received } from '../protobuf/messages.js';
 import { Watch } from '../watches/watch.js';
 import {

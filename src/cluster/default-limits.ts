@@ -1,14 +1,14 @@
 /**
  * Lowers a cluster's default size limits until the cluster fits within the limits of its process.
  *
- * Two process limits apply: the address space (`ulimit -v`, modelled in `reservation.ts`) and the
+ * Two process limits apply: the address space (`ulimit -v`, modelled in `address-space.ts`) and the
  * memory limit of a container (modelled in `memory-limit.ts`). The limits on the store, the log,
  * the history and the calls in flight may be lowered. Options that the application set explicitly
  * are never changed.
  */
 import { memoryLimitBytes } from '../base/memory/process-limit.js';
+import { fitToAddressSpace } from './address-space.js';
 import { callBytesOf, type Limits, logBudgetOf, type Sizes, storeBytesOf } from './memory-limit.js';
-import { fitToAddressSpace } from './reservation.js';
 
 /** Upper limits for the defaults, in bytes. An absent field means no limit. */
 interface Ceilings {

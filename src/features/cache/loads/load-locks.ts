@@ -30,7 +30,7 @@ import {
   valueSteps,
 } from '../writes/steps.js';
 import type { WriteResult, Writer } from '../writes/writer.js';
-import { type LeaseUse, LoadLockLease } from './claim-lease.js';
+import { type LeaseUse, LoadLockLease } from './load-lock-lease.js';
 
 /** The entry that a load is meant to produce: its key, TTL and tags. */
 export interface LoadTarget extends CheckedEntry {

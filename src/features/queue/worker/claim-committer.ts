@@ -1,6 +1,6 @@
 /**
  * Builds and sends one commit of a job queue worker. The commit stores the outcomes of finished
- * attempts and claims waiting jobs in the same atomic write. `claims.ts` decides when to commit and
+ * attempts and claims waiting jobs in the same atomic write. `claim-loop.ts` decides when to commit and
  * how many jobs it wants.
  *
  * `ClaimCommitter.run` reduces that number to what the queue's limits allow and what fits into the
@@ -13,13 +13,13 @@
  */
 import type { MoveResult } from '../../../api/balsa-store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';
-import type { PriorityGate } from '../groups/handover.js';
+import type { PriorityGate } from '../groups/priority-gate.js';
 import type { Check, StoredJob } from '../job-store.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Outcome } from './attempt.js';
-import type { PendingOutcomes } from './endings.js';
 import type { Booking, Limiter } from './limits/limiter.js';
 import type { Listeners } from './listeners.js';
+import type { PendingOutcomes } from './pending-outcomes.js';
 import { type Share, Tickets } from './tickets.js';
 
 interface ExchangeParts extends Omit<MaintenanceScope, 'adder'> {

@@ -11,7 +11,7 @@
  * Calls that the store makes to its own methods are not tracked.
  */
 import { methodsWhere } from '../../../api/method-table.js';
-import { tryGet } from '../../../api/refusal.js';
+import { tryGet } from '../../../api/store-errors.js';
 import { isPlain } from '../../../base/options/fields.js';
 import { bindMethods } from '../../../client/bound-methods.js';
 import type { Client } from '../../../client/client.js';
@@ -19,9 +19,9 @@ import { EmbeddedClient } from '../../../client/embedded-client.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
 import type { Call, Step } from './call.js';
-import { CallTracker } from './call-notes.js';
 import { callSiteOf } from './call-site.js';
 import { positionOf, rowOf, valuesOf } from './call-table.js';
+import { CallTracker } from './call-tracker.js';
 
 type Method = (...args: unknown[]) => unknown;
 type Methods = Record<string, Method>;

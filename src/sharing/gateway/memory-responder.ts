@@ -4,13 +4,14 @@
  * (`state-machine/reader.ts`), so that a `get` wakes no node. The response is encoded as if a node
  * had sent it. Any read that cannot be served this way is relayed to a node.
  */
-import { ResponseWriter } from '../../protocol/answer.js';
+
 import { isOneBatch } from '../../protocol/batch-check.js';
 import { type ByteRange, bytesIn, viewOf } from '../../protocol/bytes.js';
 import { BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { entryBytes, writeEntry } from '../../protocol/entry.js';
 import { partHeaderBytes, readHeaderBytes } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
+import { ResponseWriter } from '../../protocol/response.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import { isAbsent, type StoreReader } from '../../state-machine/reader.js';
 import type { GatewayLimits } from './bounds.js';

@@ -18,7 +18,7 @@
 import { accessHashDigits, accessHashOf, readBase36 } from '../format/keys.js';
 import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-import { type Candidate, EvictionPool } from './pool.js';
+import { type Candidate, EvictionPool } from './eviction-pool.js';
 import {
   bytesOf,
   chunkTokensOf,

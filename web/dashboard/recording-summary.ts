@@ -6,6 +6,7 @@
  */
 
 import { electionText } from '../../src/lab/recording/headline.js';
+import { type LeaderTerm, LeaderTerms } from '../../src/lab/recording/leader-terms.js';
 import { MemberNarrator } from '../../src/lab/recording/members.js';
 import type {
   CallEvent,
@@ -14,7 +15,6 @@ import type {
   RecordedEvent,
   VerdictEvent,
 } from '../../src/lab/recording/recording.js';
-import { type LeaderTerm, LeaderTerms } from '../../src/lab/recording/reigns.js';
 import { counted } from '../shared/words.js';
 
 /** A time interval. */

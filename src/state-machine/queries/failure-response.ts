@@ -3,9 +3,10 @@
  * code, the client gets the detail that it needs: the key's current entry after a failed condition,
  * or the oldest or newest available revision after a request for one that is out of range.
  */
-import { numbersAsBytes, type ResponseWriter } from '../../protocol/answer.js';
+
 import { type BatchReader, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
+import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import type { Contents } from '../contents.js';
 import { firstRevision } from '../keys/records.js';
