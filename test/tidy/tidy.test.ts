@@ -29,17 +29,6 @@ const ownChance = [
   'src/features/shared/ambient.ts',
 ];
 
-/** Older files without a comment at their top. Give a file one when it next changes. */
-const withoutComment = [
-  'src/actor/behavior.ts',
-  'src/actor/running-actor.ts',
-  'src/features/adapters/key-queues.ts',
-  'src/cli/balsa-node.ts',
-  'src/cli/version.ts',
-  'src/cluster/thread-source.ts',
-  'workers/etcd-channels.ts',
-];
-
 /** Simulators that only tests use. They must be as deterministic as those in src/. */
 const isTestSimulator = (path: string): boolean =>
   /^test\/lab\/sim\/(?:sharing|ownership|directories|system)\//.test(path);
@@ -100,7 +89,7 @@ const held: readonly Held[] = [
   {
     title: 'a file begins with a comment',
     rule: rules.beginsWithComment,
-    where: (path) => isProduct(path) && !withoutComment.includes(path),
+    where: isProduct,
   },
   { title: 'no file or folder has a vague name', rule: rules.noVagueName, where: isProduct },
 ];

@@ -205,7 +205,7 @@ export class LocalLeases {
     this.#timer = this.#clock.setTimer(delayMs, poll, { keepsAlive, isPoll: true });
   }
 
-  /** Polls a node for the state of all lock requests, in chunks of `queriedLeasesMax`. */
+  /** Polls a node for the state of all lock requests, in chunks of `askedTicketsMax`. */
   async #poll(): Promise<void> {
     if (this.#positions.size === 0 || this.#core.isStopped || this.#isPolling) return;
     this.#isPolling = true;

@@ -52,7 +52,7 @@ const bugs: readonly Mutant[] = [
     id: 'waiter-overlooks-older-key',
     title: 'a waiter takes the lock as soon as the key right before its own is gone',
     seen: danger,
-    edits: [editOf('locks/line')('this.forget(before.createRevision);', 'return true;')],
+    edits: [editOf('locks/wait-queue')('this.forget(before.createRevision);', 'return true;')],
   },
 ];
 

@@ -8,7 +8,7 @@
  * active as _orphans_, and the step is retried.
  *
  * Because the step reads the list of workers, it also updates this worker's position in that list
- * (`Turns`).
+ * (`Rotation`).
  */
 
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
