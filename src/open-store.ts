@@ -44,9 +44,7 @@ export interface OpenOptions extends ClusterOptions {
  *   member did
  *
  * @example
- *
  * await using store = await openStore(process.env.STORE_URL); // etcd if set, otherwise embedded
- *
  * await store.set('answer', 42);
  */
 export function openStore<V = Value>(
@@ -64,7 +62,6 @@ export function openStore<V = Value>(
  * - `RAFT_TIMEOUT` if the host is frozen, and `RAFT_OVERLOADED` if it already has 1,024 clients
  *
  * @example
- *
  * await using store = await openStore({ dataDir: './data', shared: true });
  */
 export function openStore<V = Value>(

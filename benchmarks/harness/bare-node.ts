@@ -1,5 +1,5 @@
 /**
- * A minimal stand-in for a Raft node, with which `latency-floor.ts` measures the lowest possible latency of
+ * A minimal substitute for a Raft node, with which `latency-floor.ts` measures the lowest possible latency of
  * a replicated write. The thread does only the work that no real node can avoid: it wakes up,
  * signals the next thread, and syncs one record to disk.
  *

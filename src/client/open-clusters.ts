@@ -70,9 +70,7 @@ export function connect<V = Value>(
  * port's cluster is closed, and with `RAFT_OVERLOADED` if about 1,000 clients are already open.
  *
  * @example
- *
  * await using store = await connect();
- *
  * await store.set('answer', 42);
  */
 export function connect<V = Value>(target?: ClientPort | ConnectOptions): Promise<Client<V>>;

@@ -25,9 +25,7 @@ import { openAfterCommands, rejectSharedOption, warnInClusterWorker } from './ot
  * and creates no directory.
  *
  * @example
- *
  * await using cluster = await createCluster({ size: 3 });
- *
  * await cluster.set('answer', 42);
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {

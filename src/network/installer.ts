@@ -46,9 +46,7 @@ export abstract class Installer {
    * returned handle removes all of them. Throws the same errors as `install`.
    *
    * @example
-   * ```
    * using storm = network.link({ between: { from: 'n1' }, lossRate: 0.1, delayMs: 20 });
-   * ```
    */
   link(options: LinkOptions): Installed {
     return this.#install('link', checkLink(options, this.participants));

@@ -18,7 +18,7 @@ import type { OpenCluster, Runtime, ScriptCluster } from './runtime.js';
 import { ScriptLines } from './script.js';
 
 /**
- * A node, with the state that the original's message broker would believe it to be in (6.1).
+ * A node, with the state that the original's message broker would believe it to be in.
  *
  *     initial ─start─► starting ─ready─► running ◄─recover_node─┐
  *                         │  │              └────fail_node────► partitioned
@@ -55,7 +55,7 @@ export interface RunOptions {
   readonly waitLimitMs: number;
   /**
    * A node that is not up after this many milliseconds counts as failed. If it comes up later, it
-   * runs anyway (7.5).
+   * runs anyway.
    */
   readonly startLimitMs: number;
   /** Aborting this signal interrupts every wait. */

@@ -146,7 +146,7 @@ for (const [code, says] of [
   ['RAFT_STOPPED', undefined],
   ['RAFT_LOG_FULL', 'so it is'],
 ] as const) {
-  test(`${code} is ${says === undefined ? 'no answer' : `the answer '${says}'`}`, async (t) => {
+  test(`${code} is ${says === undefined ? 'no response' : `the response '${says}'`}`, async (t) => {
     const { stdout } = await transcribeLines([...all, 'set -n node-1 -k A -v 1'], {
       prepare: ({ scripted }) => {
         scripted.set('A', () => Promise.reject(new RaftError(code, 'so it is')));

@@ -29,7 +29,7 @@ function run(time: VirtualTime, ms: number): void {
 }
 
 for (const isDelayed of [false, true]) {
-  testConformance(`a simulated disk, ${isDelayed ? 'delayed' : 'at once'}`, (limits) => {
+  testConformance(`a simulated disk, ${isDelayed ? 'delayed' : 'immediate'}`, (limits) => {
     const time = new VirtualTime();
     const disk = new Disk({
       sizes: {

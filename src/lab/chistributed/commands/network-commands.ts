@@ -163,7 +163,7 @@ async function cut(
 
 /**
  * Removes a partition. Every held message that it separates is delivered (with `--deliver`) or
- * dropped, regardless of other partitions (6.2). Returns false if no partition has this name.
+ * dropped, regardless of other partitions. Returns false if no partition has this name.
  */
 function heal(run: Run, name: string | null, { flags }: ParsedOptions): boolean {
   const named = run.partitions.get(name);

@@ -82,7 +82,7 @@ test.serial(
   },
 );
 
-soak('requests that are interleaved or meant for another node get one response each', async (t) => {
+soak('an interleaved request gets one response, and one for another node is ignored', async (t) => {
   await using broker = await Broker.open(['a', 'b']);
   const unknown = ['--role', 'leader', '-x', '--data=7', 'word', '--', '--'];
   // Unknown arguments are ignored, wherever they are.
