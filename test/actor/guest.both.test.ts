@@ -251,13 +251,13 @@ test.serial(
   async (t) => {
     await using supervisor = new Supervisor({ backoff: { initialMs: 0 } });
     await supervisor.start({ id: 'a', worker });
-    const heard: string[] = [];
+    const received: string[] = [];
     await using guest = await openGuest(supervisor.openPort([]), () => ({
       turn: () => false,
-      linkAttached: (peer) => heard.push(`attached ${peer}`),
-      linkDetached: (peer) => heard.push(`detached ${peer}`),
+      linkAttached: (peer) => received.push(`attached ${peer}`),
+      linkDetached: (peer) => received.push(`detached ${peer}`),
       peerDown: ({ actor, incarnation, reason }) => {
-        heard.push(`down ${actor} ${incarnation} ${reason}`);
+        received.push(`down ${actor} ${incarnation} ${reason}`);
       },
     }));
     const { id } = guest.context;
@@ -268,7 +268,7 @@ test.serial(
     await supervisor.crash('a', { restart: false });
     await supervisor.disconnect(id, 'a');
 
-    t.deepEqual(heard, [`attached ${actor}`, `down ${actor} 1 crashed`, `detached ${actor}`]);
+    t.deepEqual(received, [`attached ${actor}`, `down ${actor} 1 crashed`, `detached ${actor}`]);
     t.is(guest.context.link(actor), undefined);
     t.false(link?.send('bulk', 1, Buffer.alloc(0)));
   },

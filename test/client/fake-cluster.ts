@@ -244,7 +244,7 @@ export class FakeCluster implements AsyncDisposable {
   }
 }
 
-interface NodeSurroundings {
+interface NodeEnvironment {
   readonly space: Space;
   readonly to: LinkBuffers;
   readonly from: LinkBuffers;
@@ -257,17 +257,17 @@ export class FakeNode {
   /** Does not read its mailbox: a paused thread. */
   isPaused = false;
   holdFrames = 0;
-  readonly #around: NodeSurroundings;
+  readonly #around: NodeEnvironment;
   #mailbox: Mailbox | undefined;
   #writer: LinkWriter | undefined;
   #held: Request[] = [];
   #unsent: { lane: Lane; kind: number; body: Uint8Array; requestId: number }[] = [];
   #incarnation = 0;
 
-  constructor({ id, actor }: Member, surroundings: NodeSurroundings) {
+  constructor({ id, actor }: Member, environment: NodeEnvironment) {
     this.id = id;
     this.actor = actor;
-    this.#around = surroundings;
+    this.#around = environment;
     this.start();
   }
 

@@ -29,13 +29,13 @@ test.serial('the metrics follow the text format of Prometheus', async (t) => {
 test.serial('events and calls are published on diagnostics_channel', async (t) => {
   const events: { readonly event: ClusterEvent }[] = [];
   const calls: unknown[] = [];
-  const hear = (message: unknown): unknown => events.push(message as (typeof events)[number]);
-  const hearCall = (message: unknown): unknown => calls.push(message);
+  const receive = (message: unknown): unknown => events.push(message as (typeof events)[number]);
+  const receiveCall = (message: unknown): unknown => calls.push(message);
   const { asyncEnd } = tracingChannel('balsa:call');
-  subscribe('balsa:event', hear);
-  asyncEnd.subscribe(hearCall);
-  t.teardown(() => unsubscribe('balsa:event', hear));
-  t.teardown(() => asyncEnd.unsubscribe(hearCall));
+  subscribe('balsa:event', receive);
+  asyncEnd.subscribe(receiveCall);
+  t.teardown(() => unsubscribe('balsa:event', receive));
+  t.teardown(() => asyncEnd.unsubscribe(receiveCall));
   await using cluster = await createCluster({ size: 1, name: 'seen', threads: 0 });
 
   const result = await cluster.set('k', 1);

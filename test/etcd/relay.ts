@@ -76,13 +76,13 @@ export class Exchange {
   }
 
   /** Shows each message of the request, also of a stream. Call `pass` in the same turn. */
-  listen(hear: (message: Buffer) => void): void {
+  listen(receive: (message: Buffer) => void): void {
     let rest = Buffer.alloc(0);
     this.#stream.on('data', (part: Buffer) => {
       rest = Buffer.concat([rest, part]);
       while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
         const end = 5 + rest.readUInt32BE(1);
-        hear(rest.subarray(5, end));
+        receive(rest.subarray(5, end));
         rest = rest.subarray(end);
       }
     });

@@ -43,8 +43,8 @@ export async function copyWith(mutant: Mutant): Promise<{ root: URL } & AsyncDis
   await rm(root, { recursive: true, force: true });
   await mkdir(root, { recursive: true });
   const isUsed = (name: string) => !unused.includes(name) && (name !== 'etcd' || mutant.etcd);
-  for (const room of (await readdir(sources)).filter(isUsed)) {
-    await cp(new URL(room, sources), new URL(room, root), {
+  for (const capacity of (await readdir(sources)).filter(isUsed)) {
+    await cp(new URL(capacity, sources), new URL(capacity, root), {
       recursive: true,
       filter: (path) => !/(?:\.d\.ts|\.map|adapters)$/.test(path),
     });

@@ -22,9 +22,11 @@ const show = (links: readonly Link[]): string[] =>
 /** Who hears whom in both directions, itself included. */
 function views(nodes: readonly string[], cut: readonly Link[]): Map<string, Set<string>> {
   const isCut = new Set(show(cut));
-  const hears = (some: string, other: string) =>
+  const receivesFrom = (some: string, other: string) =>
     !isCut.has(`${some}>${other}`) && !isCut.has(`${other}>${some}`);
-  return new Map(nodes.map((id) => [id, new Set(nodes.filter((other) => hears(id, other)))]));
+  return new Map(
+    nodes.map((id) => [id, new Set(nodes.filter((other) => receivesFrom(id, other)))]),
+  );
 }
 
 const majority = (size: number): number => Math.floor(size / 2) + 1;

@@ -64,8 +64,8 @@ export const move = (key: string, to: string | Buffer, limit: number, longest = 
   return { kind: 'move', key, value: to, args: [limit, longest] };
 };
 /** The first command of a leader whose monotonic clock and calendar show these times. */
-export const clock = (run: string, clockMs = 0, calendarMs: number = clockMs): Command => {
-  return { kind: 'clock', key: run, args: [clockMs, calendarMs - clockMs] };
+export const clock = (run: string, clockMs = 0, wallClockMs: number = clockMs): Command => {
+  return { kind: 'clock', key: run, args: [clockMs, wallClockMs - clockMs] };
 };
 export const register: Command = { kind: 'register', key: '' };
 

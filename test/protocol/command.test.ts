@@ -166,9 +166,9 @@ test('a command that does not fit gives false and leaves the batch as it was', (
   for (const last of commands) {
     const whole = payloadOf([{ commands: [get('first'), last] }]);
     const writer = new BatchWriter();
-    for (let room = batchHeaderBytes + 16; room < whole.end; room++) {
+    for (let capacity = batchHeaderBytes + 16; capacity < whole.end; capacity++) {
       const bytes = Buffer.alloc(whole.end + 8, 0xee);
-      writer.reset(bytes, 0, room);
+      writer.reset(bytes, 0, capacity);
 
       t.true(writer.add(op.get, 'first'));
       t.false(addCommand(writer, last));
@@ -178,7 +178,7 @@ test('a command that does not fit gives false and leaves the batch as it was', (
       t.deepEqual(readPayload({ bytes, start: 0, end }, new BatchReader())[0]?.commands, [
         get('first'),
       ]);
-      t.true(bytes.subarray(room).every((byte) => byte === 0xee));
+      t.true(bytes.subarray(capacity).every((byte) => byte === 0xee));
     }
     writer.reset(Buffer.alloc(whole.end));
     t.true(addCommand(writer, get('first')) && addCommand(writer, last));

@@ -49,18 +49,18 @@ test('a count is what the value decodes to, and nothing else is a count', (t) =>
 test('encodeValue writes a number or null as the general encoder does, and stays within its space', (t) => {
   const edges = [0, -0, -1, 0.5, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1, 2 ** 32];
   const examples = [null, ...edges].flatMap((number) =>
-    [1, 2, 3, 5, 6, 10].map((room) => [number, room]),
+    [1, 2, 3, 5, 6, 10].map((capacity) => [number, capacity]),
   );
   const numbers = fc.oneof(fc.nat(2 ** 32), fc.nat(2 ** 17), fc.double());
   fc.assert(
-    fc.property(numbers, fc.nat(12), (number, room) => {
+    fc.property(numbers, fc.nat(12), (number, capacity) => {
       const expected = valueToBytes(number);
       const target = Buffer.alloc(16, 0xee);
 
-      const end = encodeValue(number, target, 1, 1 + room);
+      const end = encodeValue(number, target, 1, 1 + capacity);
 
-      t.is(end, expected.length <= room ? 1 + expected.length : -1);
-      t.true(target.subarray(1 + room).every((byte) => byte === 0xee));
+      t.is(end, expected.length <= capacity ? 1 + expected.length : -1);
+      t.true(target.subarray(1 + capacity).every((byte) => byte === 0xee));
       if (end < 0) return;
       t.deepEqual(target.subarray(1, end), expected);
       t.is(decodeValue(target, 1, end), number);
@@ -73,8 +73,8 @@ test('a text has the same bytes on every way, as a value and as a key', (t) => {
   const limits = { keyBytesMax: 20 };
   fc.assert(
     fc.property(text, (one) => {
-      const room = Buffer.alloc(400);
-      t.deepEqual(valueToBytes(one), room.subarray(0, encodeValue(one, room, 0)));
+      const capacity = Buffer.alloc(400);
+      t.deepEqual(valueToBytes(one), capacity.subarray(0, encodeValue(one, capacity, 0)));
       if (one.isWellFormed()) t.deepEqual(utf8Of(one, 2).subarray(2), Buffer.from(one));
       t.is(
         orError(() => checkedKeyText(one, limits)),

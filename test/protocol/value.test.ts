@@ -298,9 +298,9 @@ test('encoding returns -1 for every buffer size that is too small for the value'
     const byteLength = valueByteLength(value);
     const target = Buffer.alloc(byteLength + 8, 0xee);
 
-    for (let room = 0; room < byteLength; room++) {
-      t.is(encodeValue(value, target, 4, 4 + room), -1);
-      t.is(target[4 + room], 0xee, 'not a byte beyond the room is written');
+    for (let capacity = 0; capacity < byteLength; capacity++) {
+      t.is(encodeValue(value, target, 4, 4 + capacity), -1);
+      t.is(target[4 + capacity], 0xee, 'not a byte beyond the room is written');
     }
 
     t.is(encodeValue(value, target, 4, 4 + byteLength), 4 + byteLength);

@@ -166,9 +166,9 @@ test('a disk that fills up at any write loses nothing, and the upgrade finishes 
   const namesOn = (disk: FileSystem): string[][] => paths.map((path) => disk.list(path).sort());
   let failures = 0;
 
-  for (let room = 0, isFull = true; isFull; room += 1) {
+  for (let capacity = 0, isFull = true; isFull; capacity += 1) {
     const disk = original.clone();
-    let left = room;
+    let left = capacity;
     try {
       open(failing(disk, 'ENOSPC', (call) => call === 'write' && --left < 0));
     } catch (error) {
@@ -177,7 +177,7 @@ test('a disk that fills up at any write loses nothing, and the upgrade finishes 
     }
     isFull = left < 0;
     // While it stages, it takes back what it wrote.
-    if (room < 15) t.deepEqual(namesOn(disk), namesOn(original));
+    if (capacity < 15) t.deepEqual(namesOn(disk), namesOn(original));
     t.deepEqual(open(disk), paths);
     for (const path of paths) t.deepEqual(stateOf(disk, path).keys, expected);
   }

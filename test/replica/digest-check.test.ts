@@ -6,7 +6,7 @@ import { Pace } from '../../src/replica/snapshots/pace.js';
 
 /** The log of a start with two elections: index 3 and 4 are the no-ops of their leaders. */
 const terms = [0, 1, 1, 2, 3];
-const surroundings = {
+const environment = {
   bounds: nodeBounds,
   clock: { run: 'this run' },
   storage: { log: { termAt: (index) => terms[index] } },
@@ -31,7 +31,7 @@ function reportsOf(present: number[], { pieces }) {
         records: { history: { bytesWritten: 0 } },
         time: { run: 'the last run' },
       },
-      ...surroundings,
+      ...environment,
       onDigest: ({ index }) => indexes.push(index),
     },
     pace,
@@ -66,7 +66,7 @@ test('writes wait for a check that lets the history grow by more than an eighth 
     records: { history },
     time: { run: 'the last run' },
   };
-  const check = new DigestCheck({ ...surroundings, machine, raft: { currentTerm: 3 } }, pace);
+  const check = new DigestCheck({ ...environment, machine, raft: { currentTerm: 3 } }, pace);
   check.handleApplied(4);
 
   while (check.isRunning) {
@@ -108,7 +108,7 @@ function piecesPerTick({
   };
   const limits = { corruptionCheck: { intervalMs, sinceMs: 0 } };
   const raft = { currentTerm: 3 };
-  const check = new DigestCheck({ ...surroundings, limits, machine, raft }, pace);
+  const check = new DigestCheck({ ...environment, limits, machine, raft }, pace);
   const tick = (ticks) => pace.tick({ ticks, commitIndex: entriesPerTick * ticks }, true);
   tick(10);
   check.handleApplied(4);

@@ -56,14 +56,14 @@ test("a follower acknowledges before a tick's maintenance, and needs no further 
   leader.mailbox.drain((frame) => leader.replica.receive(frame));
   leader.replica.flush();
   const before = sent();
-  const sentAtUpkeep: number[] = [];
-  storage.maintain = () => sentAtUpkeep.push(sent() - before) === 0;
+  const sentAtMaintenance: number[] = [];
+  storage.maintain = () => sentAtMaintenance.push(sent() - before) === 0;
 
   replica.tick();
   follower(fleet).mailbox.drain((frame) => replica.receive(frame));
   replica.flush();
 
-  t.deepEqual(sentAtUpkeep, [1]);
+  t.deepEqual(sentAtMaintenance, [1]);
   t.true(replica.dueTicks > 1);
 });
 

@@ -61,10 +61,10 @@ test('a follower that stalls before an append still waits its full election time
     follower.isDown = false;
     if (isStalling) stall(fleet, follower);
     else fleet.round({ ticks: 0 });
-    const heardAt = follower.raft.ticks;
+    const receivedAt = follower.raft.ticks;
     fleet.isolate(follower.id);
     fleet.until(() => follower.raft.role !== 'follower');
-    return follower.raft.ticks - heardAt;
+    return follower.raft.ticks - receivedAt;
   };
 
   t.is(ticksUntilCampaign(true), ticksUntilCampaign(false));

@@ -16,7 +16,7 @@ import { nodeBounds } from '../../src/replica/bounds.js';
 import { Watches } from '../../src/replica/watches/watches.js';
 import type { StateMachine } from '../../src/state-machine/state-machine.js';
 
-export interface Heard {
+export interface Received {
   readonly changes: StoreEntry[];
   /** The newest revision that the watch has missed. */
   missed: number | undefined;
@@ -27,7 +27,7 @@ const entryBytesMax = 2 ** 20;
 export class Watcher {
   readonly watches: Watches;
   /** By the id of the watch. */
-  readonly heard: Map<number, Heard> = new Map();
+  readonly heard: Map<number, Received> = new Map();
   readonly reports: (ReportHead & { readonly byteLength: number })[] = [];
   readonly #channel: OrderedChannel;
   readonly #inbox: Buffer[] = [];
@@ -61,10 +61,10 @@ export class Watcher {
     }
   }
 
-  heardBy(id: number): Heard {
-    const heard = this.heard.get(id) ?? { changes: [], missed: undefined };
-    this.heard.set(id, heard);
-    return heard;
+  heardBy(id: number): Received {
+    const received = this.heard.get(id) ?? { changes: [], missed: undefined };
+    this.heard.set(id, received);
+    return received;
   }
 
   #read(report: Buffer): void {
@@ -89,7 +89,7 @@ export function changesAfter(
   machine: StateMachine,
   since: number,
   { key, end }: { readonly key: string; readonly end?: string | undefined } = { key: '' },
-): Heard {
+): Received {
   const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
   const watcher = new Watcher(machine);
   const span = { start: bytesOf(key), end: end === undefined ? undefined : bytesOf(end) };

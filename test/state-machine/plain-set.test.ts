@@ -16,7 +16,7 @@ test('the fast and general paths of set give the same responses and state, even 
   const steps = fc.array(step, { minLength: 20, maxLength: 40 });
   const outcomes = new Set<string>();
   const property = fc.property(steps, fc.constantFrom(400, 1e6), (drawn, bytesMax) => {
-    const [plain, judged] = [undefined, [anyRevision, 0, 0]].map((args) => {
+    const [plain, checked] = [undefined, [anyRevision, 0, 0]].map((args) => {
       const machine = new StateMachine({ keysMax: 4 });
       const commands = drawn.map(({ kind, key, length }): Command => {
         if (kind === 'delete') return del(key);
@@ -26,7 +26,7 @@ test('the fast and general paths of set give the same responses and state, even 
       return { answers: apply(machine, 2, { commands }), snapshot: snapshotOf(machine) };
     });
 
-    assert.deepEqual(plain, judged);
+    assert.deepEqual(plain, checked);
     for (const { outcome } of plain?.answers ?? []) outcomes.add(outcome);
   });
 

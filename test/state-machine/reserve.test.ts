@@ -176,9 +176,9 @@ test('in a log of data format 6, each call has its own reserved space', (t) => {
 });
 
 test('a last write of many short keys takes nothing of the reserve', (t) => {
-  for (const roomBytes of [50, 127, 128]) {
+  for (const availableBytes of [50, 127, 128]) {
     const { run, add, size } = storeOf(8 * mebi);
-    run(limit(size() + roomBytes));
+    run(limit(size() + availableBytes));
 
     const last = run(...commit(undefined, ...Array.from('efghijkl', (key) => set(key, 1))));
 

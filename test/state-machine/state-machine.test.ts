@@ -144,26 +144,26 @@ test('a value without bytes is not taken for a missing key, nor the other way ro
 
 test("the end of the last run is recorded by the state machine's clock, not by the wall clock", (t) => {
   const machine = new StateMachine();
-  const calendarMs = Date.UTC(2027, 0, 1);
-  apply(machine, 1, { timeMs: 1_000, commands: [clock('first', 1_000, calendarMs)] });
+  const wallClockMs = Date.UTC(2027, 0, 1);
+  apply(machine, 1, { timeMs: 1_000, commands: [clock('first', 1_000, wallClockMs)] });
   apply(machine, 2, { timeMs: 2_000, commands: [set('k', 1)] });
 
-  apply(machine, 3, { timeMs: 2_000, commands: [clock('second', 9_000, calendarMs + 8_000)] });
+  apply(machine, 3, { timeMs: 2_000, commands: [clock('second', 9_000, wallClockMs + 8_000)] });
 
   t.deepEqual(machine.lastRun, { endMs: 2_000, revision: machine.revision });
 });
 
 test('a second restore of a backup skips the revisions that the first one can have used', (t) => {
-  const revisionAt = (calendarMs: number): number => {
+  const revisionAt = (wallClockMs: number): number => {
     const machine = new StateMachine();
-    const { payload, index, term } = skipEntry({ index: 0, term: 1 }, calendarMs);
+    const { payload, index, term } = skipEntry({ index: 0, term: 1 }, wallClockMs);
     machine.apply({ bytes: payload, start: 0, end: payload.length }, { index, term });
     return machine.revision;
   };
 
   for (const year of [2026, 2086]) {
-    const calendarMs = Date.UTC(year, 0, 1);
-    t.is(revisionAt(calendarMs + 1_000) - revisionAt(calendarMs), 4_000_000);
+    const wallClockMs = Date.UTC(year, 0, 1);
+    t.is(revisionAt(wallClockMs + 1_000) - revisionAt(wallClockMs), 4_000_000);
   }
 });
 

@@ -19,7 +19,7 @@ const second: MachineNames = { '': 'counter 2' };
 const jobs: MachineNames = { jobs: '' };
 const both: MachineNames = { '': 'counter 1', jobs: 'jobs 1' };
 
-function foundedDirectory(t: ExecutionContext): string {
+function bootstrappedDirectory(t: ExecutionContext): string {
   const directory = directoryOf(t);
   const identity = { format: 1, clusterId: 'c', nodeId: 'n1', nodes: ['n1'] } as const;
   writeIdentity(nodeFileSystem, directory, { ...identity, state: 'founded' });
@@ -55,7 +55,7 @@ const pairs: readonly (readonly [MachineNames, MachineNames, string])[] = [
 for (const [owner, comer, expected] of pairs) {
   const [had, has] = [owner, comer].map((machines) => JSON.stringify(machines));
   test(`a directory with the machines ${had} is opened with ${has}: ${expected}`, (t) => {
-    const directory = foundedDirectory(t);
+    const directory = bootstrappedDirectory(t);
     t.is(claims(directory, owner), 'taken');
     const before = readIdentity(nodeFileSystem, directory);
 
@@ -67,7 +67,7 @@ for (const [owner, comer, expected] of pairs) {
 }
 
 test('an identity of a format that is not known is not claimed', (t) => {
-  const directory = foundedDirectory(t);
+  const directory = bootstrappedDirectory(t);
   const path = join(directory, 'identity.json');
   writeFileSync(path, readFileSync(path, 'utf8').replace(/"format": \d+/, '"format": 40'));
 

@@ -67,9 +67,9 @@ async function stage({ nodes }: Cluster): Promise<string> {
   const before = endOf(follower);
   // Nobody will ever hear that these seats are sold.
   void Promise.allSettled([sell(5, ['Eve'], deposed), sell(6, ['Eve'], deposed)]);
-  const patience = AbortSignal.timeout(30_000);
+  const timeout = AbortSignal.timeout(30_000);
   while (endOf(follower) === before) {
-    if (patience.aborted) throw new Error(`${deposed} lost the lead too early; try again`);
+    if (timeout.aborted) throw new Error(`${deposed} lost the lead too early; try again`);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
   slow[Symbol.dispose]();

@@ -28,9 +28,9 @@ test('a listener receives only its kind of event, in order, until it is disposed
 
 test('the same function can be registered twice, and each registration is disposed separately', (t) => {
   const hub = new EventHub<Event>(kinds);
-  let heard = 0;
+  let received = 0;
   const listener = (): void => {
-    heard++;
+    received++;
   };
   const first = hub.on('node-started', listener);
   hub.on('node-started', listener);
@@ -39,34 +39,34 @@ test('the same function can be registered twice, and each registration is dispos
   first[Symbol.dispose]();
   hub.emit(started);
 
-  t.is(heard, 3);
+  t.is(received, 3);
 });
 
 test('listeners for all events are called after the listeners for the specific kind', (t) => {
   const hub = new EventHub<Event>(kinds);
-  const heard: string[] = [];
-  hub.onAny(({ kind }) => heard.push(`any ${kind}`));
-  hub.on('node-started', ({ node }) => heard.push(node));
+  const received: string[] = [];
+  hub.onAny(({ kind }) => received.push(`any ${kind}`));
+  hub.on('node-started', ({ node }) => received.push(node));
 
   hub.emit(started);
   hub.emit(elected(1));
 
-  t.deepEqual(heard, ['n1', 'any node-started', 'any leader-elected']);
+  t.deepEqual(received, ['n1', 'any node-started', 'any leader-elected']);
 });
 
 test('a listener that is added or removed during an event counts from the next one on', (t) => {
   const hub = new EventHub<Event>(kinds);
-  const heard: string[] = [];
+  const received: string[] = [];
   hub.on('node-started', () => {
-    heard.push('first');
+    received.push('first');
     second[Symbol.dispose]();
-    hub.on('node-started', () => heard.push('added'));
+    hub.on('node-started', () => received.push('added'));
   });
-  const second = hub.on('node-started', () => heard.push('removed'));
+  const second = hub.on('node-started', () => received.push('removed'));
 
   hub.emit(started);
 
-  t.deepEqual(heard, ['first']);
+  t.deepEqual(received, ['first']);
 });
 
 // Serial: the handler of uncaught exceptions belongs to the whole process.
@@ -76,15 +76,15 @@ test.serial('a listener that throws stops neither the others nor the emitter', a
   const handlers = process.listeners('uncaughtException');
   process.removeAllListeners('uncaughtException');
   const uncaught = new Promise((resolve) => process.once('uncaughtException', resolve));
-  let heard = 0;
+  let received = 0;
   hub.on('node-started', () => {
     throw failure;
   });
-  hub.on('node-started', () => heard++);
+  hub.on('node-started', () => received++);
 
   hub.emit(started);
 
-  t.is(heard, 1);
+  t.is(received, 1);
   t.is(await uncaught, failure);
   for (const handler of handlers) process.on('uncaughtException', handler);
 });

@@ -8,7 +8,7 @@ import { soak } from '../../support/soak.js';
 import { until } from '../../support/until.js';
 import { balsaHere } from '../in-process.js';
 
-const patience = ['--timeout-ms', '60000'];
+const timeout = ['--timeout-ms', '60000'];
 
 /** n2, n3 and n4, which has a disk of its own. The directory of n1 has come back from a backup. */
 async function changedCluster(t: ExecutionContext): Promise<{ dataDir: string; disk: string }> {
@@ -40,7 +40,7 @@ soak('status, log and get see the present nodes, wherever they are', async (t) =
     ['n2', 'n3', 'n4'],
   );
   t.regex(await printed(t, 'log', 'inspect', join(dataDir, 'n2')), /joint: n1 n2 n3 to n2 n3 n4/);
-  t.regex(await printed(t, 'get', 'k', '--data-dir', dataDir, ...patience), /new/);
+  t.regex(await printed(t, 'get', 'k', '--data-dir', dataDir, ...timeout), /new/);
   rmSync(disk, { recursive: true });
   const { exitCode, stderr } = await balsaHere(['log', 'verify', dataDir]);
   t.is(exitCode, 1);
@@ -93,8 +93,8 @@ soak(
       await cluster.set('k', 'found');
       await until(() => existsSync(join(a, '.sockets', 'host')));
 
-      t.regex(await printed(t, 'get', 'k', '--data-dir', a, ...patience), /found/);
-      t.regex(await printed(t, 'member', 'list', '--data-dir', a, ...patience), /^c +voter/m);
+      t.regex(await printed(t, 'get', 'k', '--data-dir', a, ...timeout), /found/);
+      t.regex(await printed(t, 'member', 'list', '--data-dir', a, ...timeout), /^c +voter/m);
     });
   },
 );

@@ -13,10 +13,22 @@ import { balsaHere } from '../in-process.js';
 const { colours } = createOutput({ write: () => {} }, {});
 const size = { columns: 80, rows: 24 };
 
-function node(id: string, news: Partial<Extract<RecordedEvent, { kind: 'node' }>>): RecordedEvent {
+function node(
+  id: string,
+  updates: Partial<Extract<RecordedEvent, { kind: 'node' }>>,
+): RecordedEvent {
   const names = { kind: 'node', votedFor: null, leaderId: 'n1', failure: null } as const;
   const progress = { commitIndex: 7, lastApplied: 6, firstLogIndex: 1, lastLogIndex: 8 };
-  return { at: 0, id, ...names, state: 'running', role: 'follower', term: 2, ...progress, ...news };
+  return {
+    at: 0,
+    id,
+    ...names,
+    state: 'running',
+    role: 'follower',
+    term: 2,
+    ...progress,
+    ...updates,
+  };
 }
 
 const cut: RecordedEvent = {

@@ -120,10 +120,10 @@ onLinux('without a process table, taskkill terminates the process tree', async (
 
 test.serial('without signals, the key Ctrl-C still reaches the handlers', (t) => {
   pretend(t, { hasSignals: false });
-  const heard: string[] = [];
-  process.once('SIGINT', (name) => heard.push(name));
+  const received: string[] = [];
+  process.once('SIGINT', (name) => received.push(name));
 
   interruptSelf();
 
-  t.deepEqual(heard, ['SIGINT']);
+  t.deepEqual(received, ['SIGINT']);
 });

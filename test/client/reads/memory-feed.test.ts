@@ -100,13 +100,13 @@ test('the newest revision counts a node that has come since the last read', (t) 
 
 test('an idle client is notified of a removed node and retains none of its keys', async (t) => {
   const { stores, feed } = threeNodes(t);
-  let hasHeard = false;
+  let hasReceived = false;
   feed.onChange = () => {
-    hasHeard = true;
+    hasReceived = true;
   };
 
   stores.vacate(1);
-  await until(() => hasHeard);
+  await until(() => hasReceived);
 
   t.true((feed.memories[1]?.byteLength ?? 1_000) < 1_000);
 });

@@ -10,7 +10,7 @@ const hourMs = 3_600_000;
 const stateMachine = new URL('../fixtures/calendar-machine.js', import.meta.url);
 
 /** Returns a function that sets how far the calendar of this thread is ahead. */
-function calendarOf(t: ExecutionContext): (aheadMs: number) => void {
+function wallClockOf(t: ExecutionContext): (aheadMs: number) => void {
   const { now } = Date;
   t.teardown(() => void Object.assign(Date, { now }));
   return (aheadMs) => Object.assign(Date, { now: () => now() + aheadMs });
@@ -36,7 +36,7 @@ test.serial(
 
 test.serial('the time in which the store is closed counts, also for an export', async (t) => {
   const [dataDir, path] = [directoryOf(t), join(directoryOf(t), 'export')];
-  const setCalendar = calendarOf(t);
+  const setWallClock = wallClockOf(t);
   const keys = ['short', 'long'];
   {
     await using cluster = await createCluster({ ...patient, dataDir });
@@ -45,7 +45,7 @@ test.serial('the time in which the store is closed counts, also for an export', 
     await cluster.exportSnapshot(path);
   }
 
-  setCalendar(2 * hourMs);
+  setWallClock(2 * hourMs);
 
   for (const options of [{ dataDir }, { restoreFrom: path }, undefined]) {
     await using cluster = await createCluster({ ...patient, ...options });
@@ -58,11 +58,11 @@ test.serial('the time in which the store is closed counts, also for an export', 
 
 test.serial('a wall clock correction expires no key, not even at the next start', async (t) => {
   const options = { ...patient, dataDir: directoryOf(t) };
-  const setCalendar = calendarOf(t);
+  const setWallClock = wallClockOf(t);
   {
     await using cluster = await createCluster(options);
     await cluster.set('token', 1, { ttlMs: hourMs });
-    setCalendar(24 * hourMs);
+    setWallClock(24 * hourMs);
   }
 
   await using cluster = await createCluster(options);
@@ -74,14 +74,14 @@ test.serial('a wall clock correction expires no key, not even at the next start'
 test.serial(
   "a custom state machine's time follows the wall clock, but never goes backwards",
   async (t) => {
-    const setCalendar = calendarOf(t);
+    const setWallClock = wallClockOf(t);
     await using cluster = await createCluster({ ...patient, stateMachine });
     await cluster.set('token', 1, { ttlMs: hourMs });
     const hoursAhead: number[] = [];
     const startMs = Date.now();
 
     for (const hours of [0, 5, 2, 7]) {
-      setCalendar(hours * hourMs);
+      setWallClock(hours * hourMs);
       const { result } = await cluster.submit('now');
       hoursAhead.push(Math.abs(Math.round(((result as number) - startMs) / hourMs)));
     }

@@ -80,10 +80,10 @@ test.serial('whatever is handed in, an error of balsa has a code of balsa @slow'
   for (const [name, call] of Object.entries(calls)) {
     for (const [position, odd] of oddValues.entries()) {
       const outcome = (async () => call(cluster, odd as never))();
-      const judged = outcome.catch((error: { readonly code?: unknown }) => {
+      const checked = outcome.catch((error: { readonly code?: unknown }) => {
         if (!String(error?.code).startsWith('RAFT_')) wrong.push(`${name}, ${position}: ${error}`);
       });
-      pending.push(judged);
+      pending.push(checked);
     }
   }
   await cluster.close();

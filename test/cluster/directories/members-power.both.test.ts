@@ -34,8 +34,13 @@ function run(steps: Iterable<unknown>): void {
 /** What a start does with the directories. */
 function start(disk: FileSystem, ids = three): NodeDirectories {
   const [changed] = lookUp(disk, inHome(ids)).clusters;
-  const { founders = inHome(ids), directories = founders, stored, leaving } = changed ?? {};
-  const layout = { founders, isPerNode: false, stored, leaving };
+  const {
+    founders: initialMembers = inHome(ids),
+    directories = initialMembers,
+    stored,
+    leaving,
+  } = changed ?? {};
+  const layout = { founders: initialMembers, isPerNode: false, stored, leaving };
   const found = new NodeDirectories({
     directories,
     layout,
@@ -66,7 +71,10 @@ function cutsDuring(disk: SimulatedDisk, action: (note: (mark: number) => void) 
   );
 }
 
-function rosterWith(voters: string[], others: Partial<MembershipRecord> = {}): MembershipRecord {
+function membershipRecordWith(
+  voters: string[],
+  others: Partial<MembershipRecord> = {},
+): MembershipRecord {
   const configuration = { voters, learners: [] };
   const lists = { founders: three, nodes: voters, tentative: [], former: [] };
   return { ...lists, configuration, isSettled: true, ...others };
@@ -101,15 +109,15 @@ function replace(disk: FileSystem, note: (steps: number) => void, logs = disk): 
     keeper.add(
       disk,
       { nodeId: 'n4', directory: '/e' },
-      rosterWith(three, { nodes, tentative: ['n4'], isSettled: false }),
+      membershipRecordWith(three, { nodes, tentative: ['n4'], isSettled: false }),
     ),
   );
   note(1);
   logAll(logs, 1, { voters, outgoing: three, learners: [] });
   logAll(logs, 2, { voters, learners: [] });
-  run(keeper.record(disk, rosterWith(voters, { nodes, isSettled: false })));
+  run(keeper.record(disk, membershipRecordWith(voters, { nodes, isSettled: false })));
   note(2);
-  run(keeper.remove(disk, 'n2', rosterWith(voters, { former: ['n2'] })));
+  run(keeper.remove(disk, 'n2', membershipRecordWith(voters, { former: ['n2'] })));
   note(3);
 }
 
@@ -151,13 +159,13 @@ sized('power lost at any write of a replacement: a start has what was recorded @
 sized(
   'a replacement on a failing disk has a code, and keeps the steps that it completed @slow',
   (t) => {
-    const founded = new SimulatedDisk();
-    start(founded);
-    founded.makeDirectory('/e');
+    const bootstrapped = new SimulatedDisk();
+    start(bootstrapped);
+    bootstrapped.makeDirectory('/e');
     const codes = new Set<string>();
 
     for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
-      const disk = founded.clone();
+      const disk = bootstrapped.clone();
       const faulty = new FaultyFileSystem(disk, () => {});
       faulty.makeDirectory = (path) => disk.makeDirectory(path);
       faulty.faults = { seed, errorChance: 0.02 };
@@ -185,22 +193,28 @@ sized(
 sized(
   'after a power loss while removing the last initial member, its path still finds the cluster',
   (t) => {
-    const [disk, founders] = [new SimulatedDisk(), { a: '/1' }];
+    const [disk, initialMembers] = [new SimulatedDisk(), { a: '/1' }];
     const storage = onDisk(disk);
     run(
-      new NodeDirectories({ directories: founders, newClusterId: 'old', storage }).admitAll(disk),
+      new NodeDirectories({ directories: initialMembers, newClusterId: 'old', storage }).admitAll(
+        disk,
+      ),
     );
-    const keeper = new MembershipRecorder({ founders, isPerNode: true }, founders, storage);
+    const keeper = new MembershipRecorder(
+      { founders: initialMembers, isPerNode: true },
+      initialMembers,
+      storage,
+    );
     keeper.clusterId = 'old';
     disk.makeDirectory('/2');
-    const both = rosterWith(['a'], { founders: ['a'], nodes: ['a', 'b'] });
+    const both = membershipRecordWith(['a'], { founders: ['a'], nodes: ['a', 'b'] });
     run(keeper.add(disk, { nodeId: 'b', directory: '/2' }, both));
 
     const remove = (): void =>
-      run(keeper.remove(disk, 'a', rosterWith(['b'], { founders: ['a'] })));
+      run(keeper.remove(disk, 'a', membershipRecordWith(['b'], { founders: ['a'] })));
 
     for (const { left } of cutsDuring(disk, remove)) {
-      t.is(lookUp(left, founders).clusters[0]?.directories['b'], '/2');
+      t.is(lookUp(left, initialMembers).clusters[0]?.directories['b'], '/2');
     }
     t.deepEqual(disk.list('/1'), ['members.json']);
   },

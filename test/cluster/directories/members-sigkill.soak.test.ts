@@ -22,20 +22,20 @@ function killedAt(dataDir: string, change: string, step: number): Promise<string
   });
 }
 
-for (const [change, founders, after] of [
+for (const [change, initialMembers, after] of [
   ['add', ['n1'], 'n1 n2'],
   ['remove', ['n1', 'n2'], 'n2'],
   ['replace', ['n1', 'n2'], 'n2 n3'],
 ] as const) {
   test(`SIGKILL at any step of ${change}: the old members or the new, and every write`, async (t) => {
-    const [founded, dataDir] = [directoryOf(t), join(directoryOf(t), 'data')];
-    const size = founders.length;
-    await withCluster({ dataDir: founded, size }, (cluster) => cluster.set('k', 1));
+    const [bootstrapped, dataDir] = [directoryOf(t), join(directoryOf(t), 'data')];
+    const size = initialMembers.length;
+    await withCluster({ dataDir: bootstrapped, size }, (cluster) => cluster.set('k', 1));
     const outcomes = new Set<string>();
 
     for (const step of faultSteps()) {
       rmSync(dataDir, { recursive: true, force: true });
-      cpSync(founded, dataDir, { recursive: true });
+      cpSync(bootstrapped, dataDir, { recursive: true });
       const lines = await killedAt(dataDir, change, step);
       const isDone = lines.includes('done');
       const { values, nodes, configuration } = await withCluster(
@@ -70,6 +70,6 @@ for (const [change, founders, after] of [
       break;
     }
 
-    t.deepEqual([...outcomes].sort(), [founders.join(' '), after].sort());
+    t.deepEqual([...outcomes].sort(), [initialMembers.join(' '), after].sort());
   });
 }

@@ -90,7 +90,7 @@ test.serial(
       t.deepEqual(await contentsOf(cluster), expected);
     }
 
-    const roster = JSON.parse(`${bytesIn(dataDir).get('east/members.json')}`);
-    t.like(roster, { format: 3, nodes: ['east', 'west'] });
+    const membershipRecord = JSON.parse(`${bytesIn(dataDir).get('east/members.json')}`);
+    t.like(membershipRecord, { format: 3, nodes: ['east', 'west'] });
   },
 );

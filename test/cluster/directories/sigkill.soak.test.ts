@@ -49,11 +49,11 @@ async function runUntilKilled(dataDir: string, ledger: Ledger, prng: Prng): Prom
     await Promise.race([setTimeout(prng.int(0, 1_200)), closed]);
     child.kill('SIGKILL');
   }
-  let patience = keys + prng.int(1, 150);
+  let timeout = keys + prng.int(1, 150);
   for await (const line of createInterface({ input: child.stdout })) {
     ledger.take(line);
-    patience -= 1;
-    if (patience === 0) child.kill('SIGKILL');
+    timeout -= 1;
+    if (timeout === 0) child.kill('SIGKILL');
   }
   const [code, signal] = await closed;
   if (signal !== 'SIGKILL') throw new Error(`the cluster ended by itself, with code ${code}`);

@@ -86,14 +86,14 @@ function cutOffAtStart(cluster: Cluster, name: string): Promise<Fault> {
 test.serial('three nodes grow to five and shrink again, and lose no write @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const reign = reignOf(cluster);
-  const founders = followersOf(cluster);
+  const initialMembers = followersOf(cluster);
   using writer = new Writer(cluster);
   await writer.more(100);
 
   const added = [await cluster.addNode(), await cluster.addNode()];
   await writer.more();
   t.is(cluster.status().configuration.voters.length, 5);
-  await cluster.removeNode(founders);
+  await cluster.removeNode(initialMembers);
   await writer.more();
 
   await writer.end(t);

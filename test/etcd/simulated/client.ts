@@ -261,11 +261,11 @@ class SimulatedChannel implements GrpcChannel {
     if (this.#connecting) return;
     const client = this.#client;
     const tookMs = client.delayMs('request') + client.delayMs('reply');
-    const isHeard = tookMs < 1_000 && this.#member.outage !== 'hung';
-    this.#connecting = client.clock.setTimer(isHeard ? tookMs : 1_000, () => {
+    const isReceived = tookMs < 1_000 && this.#member.outage !== 'hung';
+    this.#connecting = client.clock.setTimer(isReceived ? tookMs : 1_000, () => {
       this.#connecting = undefined;
       if (this.#streams.size === 0) return;
-      if (!isHeard) return this.#connect();
+      if (!isReceived) return this.#connect();
       if (this.#member.outage === 'down') {
         const details = 'No connection established. Last error: connect ECONNREFUSED';
         return this.break({ code: 14, details });

@@ -7,7 +7,7 @@ import { openStore, type Store } from '../../../src/index.js';
 import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
 import {
-  holdCalendar,
+  freezeWallClock,
   hourMs,
   listOf,
   nestedNamespaces,
@@ -69,7 +69,7 @@ soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', as
 });
 
 onEachStore('with bytesMax, an entry expires after its TTL @slow', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const adapter = new KeyvStore(store, { bytesMax });
   const driver = balsaDriver({ store, bytesMax, ttl: 3_600 });
   await Promise.all([adapter.set('ends', 'v', hourMs), adapter.set('stays', 'v', 1e300)]);

@@ -7,7 +7,7 @@ import { directoryOf } from '../../support/directory.js';
 import { soak, times } from '../../support/soak.js';
 import {
   emptied,
-  holdCalendar,
+  freezeWallClock,
   hourMs,
   nestedNamespaces,
   oddKeys,
@@ -38,7 +38,7 @@ onEachStore('a flood gets each number once, and one resetTime', async (t, store)
 onEachStore(
   'a window starts with its first request, and expires with millisecond precision',
   async (t, store) => {
-    const pass = holdCalendar(t);
+    const pass = freezeWallClock(t);
     const [one, other] = [limiterOn(store), limiterOn(store)];
     const resetTime = new Date(Date.now() + hourMs);
 
@@ -54,7 +54,7 @@ onEachStore(
 );
 
 onEachStore('decrement stops at 0, and writes nothing after the window', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const [one, other] = [limiterOn(store), limiterOn(store)];
   await Promise.all(upTo(3).map(() => one.increment('ann')));
 

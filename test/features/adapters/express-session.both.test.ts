@@ -6,7 +6,7 @@ import { openStore } from '../../../src/index.js';
 import { soak, times } from '../../support/soak.js';
 import {
   checkExpiry,
-  holdCalendar,
+  freezeWallClock,
   hourMs,
   nestedNamespaces,
   oddKeys,
@@ -31,7 +31,7 @@ onEachStore('a session comes back as JSON, as it was at the call', async (t, sto
 });
 
 onEachStore('a session expires with its cookie, or after ttlMs without one', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const sessions = new SessionStore(store, { ttlMs: 2 * hourMs });
   const alive = async () => (await sessions.all()).map(({ id }) => id);
   await sessions.set('cookie', lasting(hourMs));
@@ -51,7 +51,7 @@ onEachStore('a session expires with its cookie, or after ttlMs without one', asy
 });
 
 onEachStore('touch renews the cookie, keeps the data, and creates nothing', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const sessions = new SessionStore(store);
   await sessions.set('id', lasting(hourMs, { user: 'new' }));
   pass(hourMs - 1);
@@ -102,7 +102,7 @@ function load(sessions: SessionStore, id: string) {
 }
 
 onEachStore('no slow request undoes any kind of logout @slow', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const [one, other] = [new SessionStore(store), new SessionStore(store)];
   const beginnings = {
     read: () => load(one, 'id'),
@@ -167,7 +167,7 @@ onEachStore('a change within an object brings back nothing that was removed', as
 });
 
 onEachStore('compareAndSet needs a live session of its generation', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const gone = { code: 'ENOENT' };
   const of = (generation: string) => lasting(hourMs, { __fastifySessionMetadata: { generation } });
 
@@ -246,7 +246,7 @@ onEachStore('all, length and clear reach very many sessions @slow', async (t, st
 });
 
 onEachStore('the store deletes an expired session', async (t, store, kind) => {
-  holdCalendar(t);
+  freezeWallClock(t);
 
   await checkExpiry(t, { store, kind }, async (ttlMs) => {
     const sessions = new SessionStore(store, { ttlMs });

@@ -5,7 +5,7 @@ import type { Store } from '../../../src/index.js';
 import { times } from '../../support/soak.js';
 import {
   checkExpiry,
-  holdCalendar,
+  freezeWallClock,
   hourMs,
   listOf,
   nestedNamespaces,
@@ -43,7 +43,7 @@ onEachStore('any text is a key, and comes back from the iterator', async (t, sto
 });
 
 onEachStore('a ttl is in ms, and may be 0, negative, fractional or huge', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const keyv = keyvOn(store);
   const ttls = [-1, hourMs + 0.5, 2 ** 32, 1e300, Number.POSITIVE_INFINITY, 0];
   const has = () => keyv.has(ttls.map(String));
@@ -147,7 +147,7 @@ onEachStore('two Keyv on one adapter keep their entries, and cannot clear', asyn
 });
 
 onEachStore('without a Keyv, the adapter has has, hasMany and expires', async (t, store) => {
-  holdCalendar(t);
+  freezeWallClock(t);
   const adapter = new KeyvStore(store);
   const ends = { past: -1, now: 0, later: hourMs };
   await adapter.set('now', 'old', hourMs);

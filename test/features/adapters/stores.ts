@@ -89,7 +89,7 @@ export function onEachStore(title: string, run: StoreTest, onCluster: typeof soa
 }
 
 /** Stops the calendar, and returns what moves it. The store then deletes late, as etcd does. */
-export function holdCalendar(t: ExecutionContext): (byMs: number) => void {
+export function freezeWallClock(t: ExecutionContext): (byMs: number) => void {
   const { now } = Date;
   let nowMs = now();
   Date.now = () => nowMs;

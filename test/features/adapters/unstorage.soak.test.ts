@@ -10,7 +10,7 @@ import { addPackages, emptyProject, link, root, run, unpacked } from '../../pack
 import { until } from '../../support/until.js';
 import {
   checkExpiry,
-  holdCalendar,
+  freezeWallClock,
   hourMs,
   nestedNamespaces,
   oddKeys,
@@ -51,7 +51,7 @@ onEachStore('unstorage gets its values and bytes back, as they were set', async 
 });
 
 onEachStore('a TTL of unstorage is that of the item, the call or the driver', async (t, store) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const storage = await storageOf(t, { store, ttl: 3_600 });
   const long = 'x'.repeat(600);
   await storage.setItems([long, 'driver', 'past'].map((key) => ({ key, value: 1 })));

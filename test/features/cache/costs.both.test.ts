@@ -11,7 +11,7 @@ import { connect, openStore } from '../../../src/index.js';
 import { directoryOf } from '../../support/directory.js';
 import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
-import { holdCalendar, hourMs } from '../adapters/stores.js';
+import { freezeWallClock, hourMs } from '../adapters/stores.js';
 import {
   cacheOf,
   hitsOf,
@@ -212,7 +212,7 @@ for (const [name, open] of Object.entries({ 'the cluster': storeOf, ...clients }
 }
 
 test.serial('no entry is evicted for the tags of expired ones @slow', async (t) => {
-  const pass = holdCalendar(t);
+  const pass = freezeWallClock(t);
   const cache = cacheOf(await storeOf(t), 40_000);
   const lasting = keysOf('lasting', 12);
   await setAll(cache, lasting);

@@ -1,7 +1,7 @@
 /** What a cache does on each kind of store, with each codec. */
 import { openCache } from '../../../src/features/cache/index.js';
 import {
-  holdCalendar,
+  freezeWallClock,
   hourMs,
   nestedNamespaces,
   oddKeys,
@@ -150,7 +150,7 @@ onEachStore('the writes of a handle happen in the order of their calls', async (
 onEachStore(
   'an entry expires after its TTL, even if the store deletes it late',
   async (t, store) => {
-    const pass = holdCalendar(t);
+    const pass = freezeWallClock(t);
     const cache = cacheOf(store, mebibyte, { ttlMs: hourMs });
     await cache.set('default', 1);
     await cache.getOrLoad('longer', () => 1, { ttlMs: 2 * hourMs });

@@ -4,7 +4,7 @@ import { openCache } from '../../../src/features/cache/index.js';
 import { cacheLimits } from '../../../src/features/cache/limits.js';
 import { soak, test } from '../../support/soak.js';
 import { until } from '../../support/until.js';
-import { holdCalendar, hourMs } from '../adapters/stores.js';
+import { freezeWallClock, hourMs } from '../adapters/stores.js';
 import { codeOf } from '../queue/helpers.js';
 import { cacheOf, hitsOf, keysOf, mebibyte, setAll, storedBytes, storeOf } from './helpers.js';
 
@@ -60,7 +60,7 @@ const garbage = {
 
 for (const [name, write] of Object.entries(garbage)) {
   test.serial(`no entry is evicted because of the space of ${name} entries`, async (t) => {
-    const pass = holdCalendar(t);
+    const pass = freezeWallClock(t);
     const cache = cacheOf(await storeOf(t), bytesMax);
     const cold = keysOf('cold', 40);
     await setAll(cache, cold);

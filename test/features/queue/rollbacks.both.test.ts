@@ -10,7 +10,7 @@ import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
 
 const urgent = { group: 'g', priority: 5 };
-const ledgerOf = (store) => new JobStore(store, 'q', traitsOf(store));
+const jobStoreOf = (store) => new JobStore(store, 'q', traitsOf(store));
 
 async function revisionsOf(store): Promise<Record<string, number>> {
   const revisions = {};
@@ -68,7 +68,7 @@ soakOnEachStore('a run that loses a conflict leaves no key of a queue', async (t
 });
 
 onEachStore('a transaction commits its hints and the fence with its jobs', async (t, store) => {
-  const [queue, jobStore] = [await queueWithJobs(store), ledgerOf(store)];
+  const [queue, jobStore] = [await queueWithJobs(store), jobStoreOf(store)];
 
   await store.transaction((tx) =>
     Promise.all([
@@ -93,7 +93,7 @@ soakOnEachStore(
       if (++runs === 1) await queue.add(0, { ...urgent, priority: 9 });
     });
 
-    t.like(await readHints(ledgerOf(store)), { priority: 9 });
+    t.like(await readHints(jobStoreOf(store)), { priority: 9 });
   },
 );
 

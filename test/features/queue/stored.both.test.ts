@@ -46,11 +46,11 @@ async function checkJobs(t, store, added: string[]): Promise<void> {
 }
 
 /** Checks the jobs, adds one, and runs them all on a later day. */
-async function checkQueue(t, store, setCalendar, added: string[] = []): Promise<void> {
+async function checkQueue(t, store, setWallClock, added: string[] = []): Promise<void> {
   const queue = openQueue(store, name);
   await checkJobs(t, store, added);
   await until(async () => (await store.count({ prefix: workerPrefix })) === 0);
-  setCalendar(startMs + 30 * dayMs);
+  setWallClock(startMs + 30 * dayMs);
   await queue.add('new');
   t.true(await queue.retry((await queue.jobs('failed')).jobs[0].id));
 
@@ -74,12 +74,12 @@ async function checkQueue(t, store, setCalendar, added: string[] = []): Promise<
 
 /** A store with the jobs of `writeJobs`, whose worker lives until the end of the test. */
 async function withJobs(t, options) {
-  const setCalendar = stored.calendarOf(t);
+  const setWallClock = stored.wallClockOf(t);
   const store = await openStore({ ...small, ...options });
   t.teardown(() => store.close());
-  const worker = await stored.writeJobs(store, setCalendar);
+  const worker = await stored.writeJobs(store, setWallClock);
   t.teardown(() => worker.close({ signal: AbortSignal.abort() }));
-  return { store, setCalendar };
+  return { store, setCalendar: setWallClock };
 }
 
 for (const codec of stored.codecs) {
@@ -98,7 +98,7 @@ for (const codec of stored.codecs) {
 
   for (const version of [1, 2, 3]) {
     soak(`the keys of version ${version} open and run (${codec})`, async (t) => {
-      await checkQueue(t, await opened(t, version, /mails/), stored.calendarOf(t));
+      await checkQueue(t, await opened(t, version, /mails/), stored.wallClockOf(t));
     });
   }
 
@@ -107,7 +107,7 @@ for (const codec of stored.codecs) {
       `the results, groups and rules of version ${version} open and hold (${codec})`,
       async (t) => {
         const queue = openQueue(await opened(t, version, /exports/), 'exports');
-        stored.calendarOf(t)(startMs + 3 * dayMs);
+        stored.wallClockOf(t)(startMs + 3 * dayMs);
         t.deepEqual(
           await Promise.all([
             queue.result('done'),
@@ -151,19 +151,19 @@ for (const codec of stored.codecs) {
 }
 
 soak('a backup keeps the jobs, their order and the schedules', async (t) => {
-  const { store, setCalendar } = await withJobs(t, {});
+  const { store, setCalendar: setWallClock } = await withJobs(t, {});
   const restoreFrom = join(directoryOf(t), 'backup');
 
   await store.exportSnapshot(restoreFrom);
 
   await using restored = await openStore({ ...small, restoreFrom });
-  await checkQueue(t, restored, setCalendar);
+  await checkQueue(t, restored, setWallClock);
 });
 
 soakWithEtcd('balsa migrate keeps them on the way to etcd and back', async (t) => {
   const url = urlOf(await etcdOf(t));
   const [dataDir, back] = [directoryOf(t), join(directoryOf(t), 'back')];
-  const { setCalendar } = await withJobs(t, { dataDir, threads: 1 });
+  const { setCalendar: setWallClock } = await withJobs(t, { dataDir, threads: 1 });
   const migrate = async (from: string, to: string): Promise<void> => {
     const { exitCode, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
     t.is(exitCode, 0, stderr);
@@ -176,6 +176,6 @@ soakWithEtcd('balsa migrate keeps them on the way to etcd and back', async (t) =
   await migrate(url, back);
 
   await using returned = await openStore({ dataDir: back, ...patient });
-  await checkQueue(t, returned, setCalendar, ['on etcd']);
-  await checkQueue(t, onEtcd, setCalendar, ['on etcd']);
+  await checkQueue(t, returned, setWallClock, ['on etcd']);
+  await checkQueue(t, onEtcd, setWallClock, ['on etcd']);
 });

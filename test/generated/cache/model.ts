@@ -136,12 +136,12 @@ class Model {
     const { handles, valueBytesMax } = this.#facts;
     const { args, options } = made.call;
     const texts = [args[0], ...(options?.tags ?? [])];
-    const hasRoom = valueBytesMax > 100_000 && !this.#handleOf(made).hasSmallLimits;
+    const hasCapacity = valueBytesMax > 100_000 && !this.#handleOf(made).hasSmallLimits;
     const isPlain = texts.length < 5 && texts.every((text) => Buffer.byteLength(text) < 10);
     // An entry names the pages of its chunks, and must fit into one value.
     const hasFewChunks = bytesOf(args[1]).max < valueBytesMax * (valueBytesMax / 200);
     const bound = Math.min(...[...handles.values()].map(({ bytesMax }) => bytesMax));
-    return (hasRoom || isPlain) && hasFewChunks && costOf(made) < bound / 4;
+    return (hasCapacity || isPlain) && hasFewChunks && costOf(made) < bound / 4;
   }
 
   /** Whether the key must have the entry of a source, or its claim, at some time of this call. */
@@ -196,11 +196,11 @@ class Model {
   #loss(read: Made, untilMs: number): string | undefined {
     const { crowdedMs, keptUntilMs, clients } = this.#facts;
     // The observer hears of an eviction a little later.
-    const heardMs = untilMs + overheadMs;
+    const receivedMs = untilMs + overheadMs;
     const isPrompt =
-      !clients.isRealTime && !clients.hasSmallLimits && this.#isCalm(read, untilMs, heardMs);
+      !clients.isRealTime && !clients.hasSmallLimits && this.#isCalm(read, untilMs, receivedMs);
     const isKept = ({ made }: Source) =>
-      untilMs < crowdedMs || (isPrompt && keptUntilMs.get(made.call.args[1].serial) > heardMs);
+      untilMs < crowdedMs || (isPrompt && keptUntilMs.get(made.call.args[1].serial) > receivedMs);
     const isLost = (source: Source) =>
       source.made.outcome?.endMs < beginOf(read) &&
       isKept(source) &&

@@ -226,11 +226,11 @@ class CacheProgram implements Program {
   /** From then on, the cache may have been short of room. */
   #crowdedMs(): number {
     const { storeBytesMax = Infinity } = this.#run.clients;
-    let room =
+    let capacity =
       Math.min(storeBytesMax / 2, ...[...this.#handles.values()].map((one) => one.bytesMax)) / 3;
     const crowding = this.#run.history.calls.find((made) => {
-      if (isWrite(made)) room -= costOf(made);
-      return room < 0;
+      if (isWrite(made)) capacity -= costOf(made);
+      return capacity < 0;
     });
     return Math.min(this.#filledMs, crowding?.sentMs ?? Infinity);
   }

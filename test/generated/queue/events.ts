@@ -101,7 +101,7 @@ const faults = {
 };
 
 /** No round waits until an idle worker has heard of its `clear`. The worker reports that once. */
-function isNewsOfClear(event, { rounds, events }: History): boolean {
+function isEventOfClear(event, { rounds, events }: History): boolean {
   const clear = rounds
     .at(-3)
     ?.calls.findLast(
@@ -131,7 +131,7 @@ export function faultOfRound(history: History, runs: Runs): string | undefined {
     if (
       type === 'error' &&
       !mayLose(round) &&
-      !isNewsOfClear(event, history) &&
+      !isEventOfClear(event, history) &&
       ![...codesOfHandlers, ...unstored.filter(Boolean)].includes(code)
     ) {
       return `a worker reports an error without a fault: ${shown(event)}`;

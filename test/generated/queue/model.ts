@@ -244,7 +244,7 @@ const steps = {
 };
 
 /** What the workers and the store do between the runs of handlers. */
-function upkeep(state: State, moment: Moment, facts: Facts): State[] {
+function maintenance(state: State, moment: Moment, facts: Facts): State[] {
   const { job, heir, marks } = state;
   const as = (fields: Partial<Job>) => ({ ...state, job: { ...job, ...fields } });
   const when = (is: boolean, next: State) => (is ? [next] : []);
@@ -276,7 +276,7 @@ export function jobModel(facts: Facts): Model<State> {
   return {
     initial: { marks: [] },
     step: (state, operation, moment) => steps[operation.type](state, operation, moment),
-    meanwhile: (state, moment) => upkeep(state, moment, facts),
+    meanwhile: (state, moment) => maintenance(state, moment, facts),
   };
 }
 

@@ -43,7 +43,7 @@ export function stallsOf(scene: Scene): string[] {
     ofRuns,
     ofJobs,
     ofMetrics,
-    ...(isServed ? [ofClaims, ofUpkeep, ofReplacements] : []),
+    ...(isServed ? [ofClaims, ofMaintenance, ofReplacements] : []),
   ];
   return checks.flatMap((check) => [...check(scene)]);
 }
@@ -242,7 +242,7 @@ function isBehindAnother(info: JobInfo, { sight, runs, history }: Scene): boolea
   return isHeir(info, sight) || (info.group && turns.some(({ group }) => group === info.group));
 }
 
-function* ofUpkeep({ sight, workers, options }: Scene) {
+function* ofMaintenance({ sight, workers, options }: Scene) {
   const { delayed, failed, schedules, atMs } = sight;
   const { failedMax, failedBytesMax, failedKeepMs } = options;
   for (const info of delayed) if (info.dueAt < atMs) yield `${attemptOf(info)} is due, but delayed`;

@@ -19,7 +19,7 @@ import { sized } from '../../support/soak.js';
 const claimsMin = trials(12, 1_000);
 
 /** Four processes share each of the stores, which are empty. */
-async function judge(t: ExecutionContext, stores: readonly Store[]): Promise<void> {
+async function check(t: ExecutionContext, stores: readonly Store[]): Promise<void> {
   const events: HistoryEvent[] = [];
   let claims = 0;
   const recorder = new HistoryRecorder({
@@ -55,7 +55,7 @@ sized(
     // A write has to take longer than the shortest time limits.
     cluster.link({ delayMs: 1 });
 
-    await judge(t, [one, other]);
+    await check(t, [one, other]);
   },
 );
 
@@ -66,5 +66,5 @@ soakWithEtcd('a store in etcd does the same, with and without exactlyOnce', asyn
   await using exact = await openEtcdStore(url, { exactlyOnce: true });
   await using plain = await openEtcdStore(url);
 
-  await judge(t, [exact, plain]);
+  await check(t, [exact, plain]);
 });

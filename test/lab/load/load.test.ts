@@ -267,13 +267,13 @@ test('a lost write is found', async (t) => {
 });
 
 test('acknowledgements may come in another order than the writes were applied in', (t) => {
-  const ledger = emptyWriteRecord(1, 'key', 1);
+  const writeRecord = emptyWriteRecord(1, 'key', 1);
 
-  acknowledge(ledger, 0, 3, 20);
-  acknowledge(ledger, 0, 2, 20);
-  acknowledge(ledger, 0, 4, 10);
+  acknowledge(writeRecord, 0, 3, 20);
+  acknowledge(writeRecord, 0, 2, 20);
+  acknowledge(writeRecord, 0, 4, 10);
 
-  const { indexes, firstSerials, lastSerials, acknowledged } = ledger;
+  const { indexes, firstSerials, lastSerials, acknowledged } = writeRecord;
   t.deepEqual([indexes[0], firstSerials[0], lastSerials[0], acknowledged], [20, 2, 3, 3]);
 });
 

@@ -4,11 +4,11 @@ import { MemberNarrator, membershipStatusOf } from '../../../src/lab/recording/m
 import { Projector } from '../../../src/lab/recording/scene.js';
 import { joint, membersAt, nodeAt, replacement } from './replacement.js';
 
-const founders = ['n1', 'n2', 'n3'];
+const initialMembers = ['n1', 'n2', 'n3'];
 
 test('each moment of a recording has its own nodes, also after its beginning is cut', (t) => {
-  const whole = new Projector(replacement(), founders);
-  const rest = new Projector(whole.eventsFrom(3_500), founders);
+  const whole = new Projector(replacement(), initialMembers);
+  const rest = new Projector(whole.eventsFrom(3_500), initialMembers);
   const seen = (projector: Projector, at: number): string[] => {
     const { members, nodes, logs } = projector.sceneAt(at);
     return [members.nodes, [...nodes.keys()], [...logs.keys()]].map((ids) => ids.join(' '));
@@ -17,13 +17,13 @@ test('each moment of a recording has its own nodes, also after its beginning is 
   t.deepEqual(seen(whole, 5_000), Array(3).fill('n1 n3 n4'));
   t.deepEqual(seen(whole, 500), Array(3).fill('n1 n2 n3'));
   t.deepEqual(seen(rest, 3_500), Array(3).fill('n1 n2 n3 n4'));
-  t.deepEqual(rest.sceneAt(3_500).members.outgoing, founders);
+  t.deepEqual(rest.sceneAt(3_500).members.outgoing, initialMembers);
 });
 
 test('in a recording without events of members, all of its nodes vote', (t) => {
-  const { members } = new Projector([nodeAt(0, 'n1')], founders).sceneAt(0);
+  const { members } = new Projector([nodeAt(0, 'n1')], initialMembers).sceneAt(0);
 
-  t.like(members, { nodes: founders, voters: founders, learners: [] });
+  t.like(members, { nodes: initialMembers, voters: initialMembers, learners: [] });
 });
 
 test('a joint phase has old voters, new voters, and voters that are both', (t) => {
@@ -52,13 +52,13 @@ test('each step of a membership change is reported once', (t) => {
 
 test('a joint phase that is rolled back is reported, and so is one that was not observed', (t) => {
   const narrator = new MemberNarrator();
-  const nodes = [...founders, 'n4'];
+  const nodes = [...initialMembers, 'n4'];
   narrator.describe(membersAt(0, nodes, joint));
 
-  t.deepEqual(narrator.describe(membersAt(1, nodes, { voters: founders, learners: ['n4'] })), [
-    'n4 is a learner',
-    'The joint phase is taken back: n1, n2 and n3 are the voters',
-  ]);
+  t.deepEqual(
+    narrator.describe(membersAt(1, nodes, { voters: initialMembers, learners: ['n4'] })),
+    ['n4 is a learner', 'The joint phase is taken back: n1, n2 and n3 are the voters'],
+  );
   t.deepEqual(narrator.describe(membersAt(2, nodes, { voters: ['n1'], learners: ['n4'] })), [
     'n1 is the only voter',
   ]);

@@ -6,11 +6,11 @@ import type {
   RecordedEvent,
 } from '../../../src/lab/recording/recording.js';
 
-const founders = ['n1', 'n2', 'n3'];
+const initialMembers = ['n1', 'n2', 'n3'];
 
 export const joint: MemberLists = {
   voters: ['n1', 'n3', 'n4'],
-  outgoing: founders,
+  outgoing: initialMembers,
   learners: [],
 };
 
@@ -24,25 +24,25 @@ export function membersAt(
   return { at, ...membersEvent(nodes, configuration) };
 }
 
-export function nodeAt(at: number, id: string, news: Partial<NodeEvent> = {}): NodeEvent & At {
+export function nodeAt(at: number, id: string, updates: Partial<NodeEvent> = {}): NodeEvent & At {
   const names = { kind: 'node', id, votedFor: null, leaderId: 'n1', failure: null } as const;
   const progress = { commitIndex: 1, lastApplied: 1, firstLogIndex: 1, lastLogIndex: 1 };
-  return { at, ...names, state: 'running', role: 'follower', term: 1, ...progress, ...news };
+  return { at, ...names, state: 'running', role: 'follower', term: 1, ...progress, ...updates };
 }
 
 export function replacement(newcomer = 'n4'): RecordedEvent[] {
-  const all = [...founders, newcomer];
+  const all = [...initialMembers, newcomer];
   const voters = ['n1', 'n3', newcomer];
   const started = (at: number, id: string): RecordedEvent[] => [
     nodeAt(at, id, id === 'n1' ? { role: 'leader' } : {}),
     { at, kind: 'log', id, first: 1, entries: [{ term: 1, text: 'new term' }] },
   ];
   return [
-    membersAt(0, founders, { voters: founders, learners: [] }),
-    ...founders.flatMap((id) => started(0, id)),
-    membersAt(1_000, all, { voters: founders, learners: [] }),
+    membersAt(0, initialMembers, { voters: initialMembers, learners: [] }),
+    ...initialMembers.flatMap((id) => started(0, id)),
+    membersAt(1_000, all, { voters: initialMembers, learners: [] }),
     ...started(1_000, newcomer),
-    membersAt(2_000, all, { voters: founders, learners: [newcomer] }),
+    membersAt(2_000, all, { voters: initialMembers, learners: [newcomer] }),
     membersAt(3_000, all, { ...joint, voters }),
     membersAt(4_000, all, { voters, learners: [] }),
     membersAt(5_000, voters, { voters, learners: [] }),

@@ -19,7 +19,10 @@ function entry(index: number, term: number, text = 'x'): Entry {
 }
 
 /** A log that the ledger has seen being written, as a node writes it. */
-function log({ ledger }: Books, nodeId: string): { append(entries: Entry[]): void } & Storage {
+function log(
+  { ledger: clusterHistory }: Books,
+  nodeId: string,
+): { append(entries: Entry[]): void } & Storage {
   const storage = openMemoryStorage(
     createMemory({
       logBytesMax: 8192,
@@ -31,7 +34,7 @@ function log({ ledger }: Books, nodeId: string): { append(entries: Entry[]): voi
   const append = storage.append.bind(storage);
   return Object.assign(storage, {
     append(entries: Entry[]) {
-      ledger.append(nodeId, entries, storage.log);
+      clusterHistory.append(nodeId, entries, storage.log);
       return append(entries);
     },
   });
@@ -148,25 +151,25 @@ test('a committed entry that goes with an equal one before it is found', (t) => 
 });
 
 test('a second vote in one term is found (§5.2)', (t) => {
-  const { ledger, broken } = open();
+  const { ledger: clusterHistory, broken } = open();
 
-  ledger.vote('n1', 'n2', 7);
-  ledger.vote('n1', 'n2', 7);
-  ledger.vote('n1', 'n3', 8);
+  clusterHistory.vote('n1', 'n2', 7);
+  clusterHistory.vote('n1', 'n2', 7);
+  clusterHistory.vote('n1', 'n3', 8);
   t.deepEqual(broken, []);
-  ledger.vote('n1', 'n3', 7);
+  clusterHistory.vote('n1', 'n3', 7);
 
   t.deepEqual(broken, ['one vote per term']);
 });
 
 test('states that differ after the same entry are found (§5.4.3)', (t) => {
-  const { ledger, broken } = open();
+  const { ledger: clusterHistory, broken } = open();
 
-  ledger.apply('n1', 4, 'aa');
-  ledger.apply('n2', 4, 'aa');
-  ledger.apply('n2', 8, 'bb');
+  clusterHistory.apply('n1', 4, 'aa');
+  clusterHistory.apply('n2', 4, 'aa');
+  clusterHistory.apply('n2', 8, 'bb');
   t.deepEqual(broken, []);
-  ledger.apply('n3', 4, 'bb');
+  clusterHistory.apply('n3', 4, 'bb');
 
   t.deepEqual(broken, ['state machine safety']);
 });

@@ -9,16 +9,16 @@ import { small, stubborn } from '../../mutation/plan.js';
 import { hangMs } from '../../support/hang.js';
 import { soak, test } from '../../support/soak.js';
 
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 
 /** A cluster that n1 leads. */
 async function start(t: ExecutionContext, size: number, options: ScenarioOptions = stubborn) {
   const nodes = Array.from({ length: size }, (_, place) => `n${place + 1}`);
-  const limits = { ...options, requestTimeoutMs: patienceMs };
+  const limits = { ...options, requestTimeoutMs: timeoutMs };
   const world = new SimulatedCluster({ seed: 1, nodes, clients: 1, options: limits });
   t.teardown(() => world.discard());
   const until = async (isDone: () => unknown): Promise<void> => {
-    const endMs = world.time.nowMs() + patienceMs;
+    const endMs = world.time.nowMs() + timeoutMs;
     world.requestFlush();
     await world.runWhile(() => !isDone() && world.time.nowMs() < endMs);
     t.is(world.violation, undefined);

@@ -82,10 +82,12 @@ export const programs: Record<string, Program> = {
     async run(sim) {
       await both(sim, async (store) => {
         for (;;) {
-          const room = await inTime(() => store.entry<string[]>('room'));
-          if (room?.value.includes(store.id)) return;
-          const ifRevision = room?.revision ?? 0;
-          await inTime(() => store.set('room', [...(room?.value ?? []), store.id], { ifRevision }));
+          const capacity = await inTime(() => store.entry<string[]>('room'));
+          if (capacity?.value.includes(store.id)) return;
+          const ifRevision = capacity?.revision ?? 0;
+          await inTime(() =>
+            store.set('room', [...(capacity?.value ?? []), store.id], { ifRevision }),
+          );
         }
       });
       assert.deepEqual((await sim.cluster.get<string[]>('room'))?.sort(), ['a', 'b']);

@@ -8,7 +8,7 @@ import {
   replacedInSleep,
   stalledWithinLease,
 } from './pinned.js';
-import { answersWithoutRoom, confirmedLate, replacedUnderWaiters } from './pinned-logs.js';
+import { confirmedLate, replacedUnderWaiters, responsesWithoutSpace } from './pinned-logs.js';
 
 export const clients: readonly Mutant[] = [
   {
@@ -282,7 +282,7 @@ export const clients: readonly Mutant[] = [
     pitfall: 42,
     title: 'an answer that waits for room is a view of memory that is used again',
     seen: 'balsa, seed 3009 of the simulator',
-    scenario: answersWithoutRoom,
+    scenario: responsesWithoutSpace,
     edits: [
       {
         file: 'replica/replies.js',

@@ -201,7 +201,7 @@ export const confirmedLate: Scenario = {
 };
 
 /** The answers to many reads at once are longer than the ring to their client. */
-export const answersWithoutRoom: Scenario = {
+export const responsesWithoutSpace: Scenario = {
   ...base,
   clients: 1,
   options: { ...base.options, bulkBytes: 2 ** 14 },

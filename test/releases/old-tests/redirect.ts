@@ -68,8 +68,8 @@ async function redirectFile(path: string, dist: string, entryOf: Map<unknown, st
     if (folder === 'test' || folder === 'examples') continue;
     const module = folder === 'src' ? await load(target) : {};
     const lines = bindingsOf(clause).map(({ name, binding }) => {
-      const standIn = name in standIns ? pathToFileURL(join(dist, 'stand-ins.js')) : undefined;
-      const entry = standIn ?? entryOf.get(name === '*' ? module : module[name]);
+      const placeholder = name in standIns ? pathToFileURL(join(dist, 'stand-ins.js')) : undefined;
+      const entry = placeholder ?? entryOf.get(name === '*' ? module : module[name]);
       uses.isPublic ||= entry !== undefined;
       uses.isInternal ||= entry === undefined && !tools.includes(name);
       return `${verb} ${binding} from '${entry ?? from}';`;

@@ -164,8 +164,8 @@ test.serial(
     });
     // Each step of the removal waits for a turn of the event loop.
     while (isRemoving) {
-      const roster = fs.readFileSync(join(dataDir, 'n1', 'members.json'), 'utf8');
-      wasForgotten ||= fs.existsSync(elsewhere) && !roster.includes(elsewhere);
+      const membershipRecord = fs.readFileSync(join(dataDir, 'n1', 'members.json'), 'utf8');
+      wasForgotten ||= fs.existsSync(elsewhere) && !membershipRecord.includes(elsewhere);
       await setImmediate();
     }
     await removal;

@@ -91,12 +91,12 @@ soak('a process joins a changed cluster with the founding options, or with none'
   await member(machine.dataDir, 'replace', 'a', '--name', 'n1');
   await member(machine.dataDir, 'add', 'c');
 
-  const [founding, plain] = [await machine.open({ nodes: ['a', 'b'] }), await machine.open()];
+  const [bootstrapping, plain] = [await machine.open({ nodes: ['a', 'b'] }), await machine.open()];
 
-  t.deepEqual([founding.isHost, plain.isHost], [false, false]);
-  t.deepEqual([await founding.get('key'), await plain.get('key', { node: 'c' })], [1, 1]);
+  t.deepEqual([bootstrapping.isHost, plain.isHost], [false, false]);
+  t.deepEqual([await bootstrapping.get('key'), await plain.get('key', { node: 'c' })], [1, 1]);
   await host.close();
-  await founding.close();
+  await bootstrapping.close();
   t.is(await plain.increment('key'), 2);
   t.is(await (await machine.open({ nodes: ['a', 'b'] })).get('key'), 2);
 });

@@ -111,11 +111,15 @@ test.serial('a process without its claims records no members, and deletes no nod
   const data = new NodeDirectories({ directories, newClusterId: 'c' });
   t.teardown(() => data.close());
   await data.open();
-  const roster = { ...initialMembershipRecord(['n1', 'n2']), founders: nodes, former: ['n3'] };
+  const membershipRecord = {
+    ...initialMembershipRecord(['n1', 'n2']),
+    founders: nodes,
+    former: ['n3'],
+  };
 
   for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
 
-  await t.throwsAsync(data.remove('n3', roster), { code: 'RAFT_STORAGE_LOST' });
+  await t.throwsAsync(data.remove('n3', membershipRecord), { code: 'RAFT_STORAGE_LOST' });
   t.true(fs.existsSync(join(dataDir, 'n3', 'identity.json')));
   t.false(fs.existsSync(join(dataDir, 'n1', 'members.json')));
 });

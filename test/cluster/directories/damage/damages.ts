@@ -37,7 +37,7 @@ function flipped(bytes: Buffer): Buffer {
   return copied;
 }
 
-const ofRosters: Readonly<Record<string, (target: Target) => void>> = {
+const ofMembersFiles: Readonly<Record<string, (target: Target) => void>> = {
   'loses its roster': ofFile('members.json', () => undefined),
   'has an empty roster': ofFile('members.json', () => Buffer.alloc(0)),
   'gets an old roster': ({ files, old, folder }) => {
@@ -46,8 +46,8 @@ const ofRosters: Readonly<Record<string, (target: Target) => void>> = {
   },
 };
 
-const ofNodes: typeof ofRosters = {
-  ...ofRosters,
+const ofNodes: typeof ofMembersFiles = {
+  ...ofMembersFiles,
   'is lost': lose,
   'becomes a file': (target) => {
     lose(target);
@@ -73,7 +73,9 @@ export function damaged(history: History, at: number, prng: Prng) {
   const nodes = Object.values(folders);
   const done = Array.from({ length: prng.int(1, 5) }, () => {
     const folder = prng.pick([...new Set([...nodes, ...named])]);
-    const [name, damage] = prng.pick(Object.entries(nodes.includes(folder) ? ofNodes : ofRosters));
+    const [name, damage] = prng.pick(
+      Object.entries(nodes.includes(folder) ? ofNodes : ofMembersFiles),
+    );
     const from = prng.int(0, at);
     damage({ files, old: steps[from].files, folder });
     return `${folder} ${name}${name.includes('old') ? ` of step ${from}` : ''}`;

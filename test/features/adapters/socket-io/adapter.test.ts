@@ -2,7 +2,7 @@
 import test from 'ava';
 import { createAdapter } from '../../../../src/features/adapters/socket-io/index.js';
 import { hangMs } from '../../../support/hang.js';
-import { heard, siteOf, storeOf } from './sites.js';
+import { received, siteOf, storeOf } from './sites.js';
 
 test.serial('a server of socket.io reaches the clients of another one', async (t) => {
   const store = await storeOf(t);
@@ -12,7 +12,7 @@ test.serial('a server of socket.io reaches the clients of another one', async (t
 
   a.io.to('red').emit('user', { password: 'secret', toJSON: () => 'ann' });
 
-  t.deepEqual(await heard(a.io, [a, b]), [[], [['user', 'ann']]]);
+  t.deepEqual(await received(a.io, [a, b]), [[], [['user', 'ann']]]);
   t.deepEqual(await a.io.to('red').timeout(hangMs).emitWithAck('ask'), ['b']);
   t.is((await a.io.fetchSockets()).length, 2);
 });

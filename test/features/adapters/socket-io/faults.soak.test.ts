@@ -9,9 +9,9 @@ import { until } from '../../../support/until.js';
 import { listOf } from '../stores.js';
 import {
   framesIn,
-  heard,
   laggingSite,
   numbers,
+  received,
   siteOf,
   storeOf,
   threeSites,
@@ -44,14 +44,14 @@ test.serial('a write with an unknown outcome neither loses nor doubles a message
   const text = 'x'.repeat(100_000);
 
   for (const n of numbers(10)) a.io.emit('n', n, text);
-  const [got] = await heard(a.io, [b]);
+  const [got] = await received(a.io, [b]);
   await Promise.all(late.splice(0).map((commit) => commit()));
 
   t.deepEqual(
     got,
     numbers(10).map((n) => ['n', n, text]),
   );
-  t.deepEqual(await heard(a.io, [b]), [[]]);
+  t.deepEqual(await received(a.io, [b]), [[]]);
   t.deepEqual([codesOf(a), codesOf(b)], [['RAFT_TIMEOUT'], []]);
 });
 
@@ -79,7 +79,7 @@ test.serial('a client of a server that is still opening its store misses nothing
 
   t.is(admittedEarly, 0);
   t.is((await a.io.fetchSockets()).length, 2);
-  t.deepEqual(await heard(a.io, [b]), [[['after']]]);
+  t.deepEqual(await received(a.io, [b]), [[['after']]]);
 });
 
 test.serial('a server whose watch is compacted reads the frames that are kept', async (t) => {
@@ -115,7 +115,7 @@ test.serial('a server that has also passed keptBytesMax reports its loss', async
 
   b.release();
 
-  t.deepEqual([await heard(a.io, [b]), codesOf(b)], [[[['short']]], ['RAFT_COMPACTED']]);
+  t.deepEqual([await received(a.io, [b]), codesOf(b)], [[[['short']]], ['RAFT_COMPACTED']]);
 });
 
 test.serial('messages arrive through a store without history', async (t) => {
@@ -124,7 +124,7 @@ test.serial('messages arrive through a store without history', async (t) => {
   for (const n of numbers(1_000)) sites[0].io.emit('n', n);
 
   const expected = numbers(1_000).map((n) => ['n', n]);
-  t.deepEqual(await heard(sites[0].io, sites), [expected, expected, expected]);
+  t.deepEqual(await received(sites[0].io, sites), [expected, expected, expected]);
 });
 
 test.serial('a burst and a message of 5 MB arrive, and leave no frame', async (t) => {
@@ -135,7 +135,7 @@ test.serial('a burst and a message of 5 MB arrive, and leave no frame', async (t
   for (const n of numbers(10_000)) a.socket.broadcast.emit('n', n);
   a.socket.broadcast.emit('file', file);
 
-  const [got] = await heard(a.io, [b]);
+  const [got] = await received(a.io, [b]);
   t.true(file.equals(got.pop()[1] as Buffer));
   t.is(got.map(([, n]) => n).join(), numbers(10_000).join());
   await until(async () => (await framesIn(store)) === 0);
@@ -154,7 +154,7 @@ test.serial('servers join a full store, and their messages pass', async (t) => {
 
   sites[0].io.emit('long', long);
 
-  t.deepEqual(await heard(sites[0].io, sites), Array(3).fill([['long', long]]));
+  t.deepEqual(await received(sites[0].io, sites), Array(3).fill([['long', long]]));
   t.is((await sites[1].io.fetchSockets()).length, 3);
   t.deepEqual(codesOf(sites[0]), ['RAFT_OVERLOADED']);
   await until(async () => (await framesIn(store)) === 0);
@@ -170,10 +170,10 @@ test.serial('while the store is down, messages wait up to waitingBytesMax', asyn
 
   for (const n of numbers(10)) a.io.emit('n', n, 'x'.repeat(10_000));
 
-  t.deepEqual(numbersOf(await heard(a.io.local, [a])), numbers(10));
+  t.deepEqual(numbersOf(await received(a.io.local, [a])), numbers(10));
   await t.throwsAsync(a.io.timeout(50).fetchSockets(), { message: /has not passed/ });
   isDown = false;
-  t.deepEqual(numbersOf(await heard(a.io, [b])), numbers(3));
+  t.deepEqual(numbersOf(await received(a.io, [b])), numbers(3));
   t.deepEqual(codesOf(a), ['RAFT_OVERLOADED', 'RAFT_TIMEOUT']);
 });
 
@@ -199,7 +199,7 @@ test.serial('a close waits for what the handlers of disconnect send and ask', as
   await a.io.close();
 
   t.is((await others).length, 2);
-  t.deepEqual([await heard(b.io, [b]), a.errors], [[[['left']]], []]);
+  t.deepEqual([await received(b.io, [b]), a.errors], [[[['left']]], []]);
 });
 
 test.serial('the requests of other servers do not prolong a close', async (t) => {
@@ -209,7 +209,7 @@ test.serial('the requests of other servers do not prolong a close', async (t) =>
   // While a frame is written, the next request arrives.
   const busy = withFrameCommit(store, async (commit) => {
     asked.push(b.io.fetchSockets());
-    await heard(b.io.local, [b]);
+    await received(b.io.local, [b]);
     await store.set('other', 1);
     return await commit();
   });
@@ -232,7 +232,7 @@ test.serial('without a store, local clients are served, and requests fail', asyn
     const site = sites[at];
     await t.throwsAsync(site.io.fetchSockets(), { code });
     await t.throwsAsync(site.io.serverSideEmitWithAck('hello'), { code });
-    t.deepEqual(await heard(site.io, [site]), [[]]);
+    t.deepEqual(await received(site.io, [site]), [[]]);
     t.is(site.errors.at(-1).code, code);
   }
 });
@@ -249,7 +249,7 @@ test.serial('a server whose lease or key is gone joins again', async (t) => {
 
     await until(async () => (await store.count()) === 2);
     t.is((await a.io.fetchSockets()).length, 2);
-    t.deepEqual(await heard(b.io, [a, b]), [[], []]);
+    t.deepEqual(await received(b.io, [a, b]), [[], []]);
   }
   t.deepEqual([a.errors, b.errors], [[], []]);
 });
@@ -268,6 +268,6 @@ test.serial('a message of version 1 is read, and foreign keys are skipped', asyn
   await store.set('socket.io/default/v1/frame/b/00000000001', outbox.takeFrame(1_000).frame);
 
   t.is((await site.io.fetchSockets()).length, 1);
-  t.deepEqual(await heard(site.io, [site]), [[['old', 1]]]);
+  t.deepEqual(await received(site.io, [site]), [[['old', 1]]]);
   t.deepEqual(codesOf(site), ['RAFT_VALUE_UNREADABLE', 'RAFT_VALUE_UNREADABLE']);
 });

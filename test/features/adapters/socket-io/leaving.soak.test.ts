@@ -10,9 +10,9 @@ import { directoryOf } from '../../../support/directory.js';
 import { until } from '../../../support/until.js';
 import { listOf } from '../stores.js';
 import {
-  heard,
   laggingSite,
   numbers,
+  received,
   siteOf,
   storeOf,
   withFrameCommit,
@@ -48,7 +48,7 @@ test('a server that hangs is left out and rejoins, while idle ones stay', async 
   t.deepEqual(await joinsIn(store), joins);
   c.release();
   await until(async () => (await a.io.fetchSockets()).length === 3);
-  t.deepEqual(await heard(a.io, [b, c]), [[['meanwhile']], [['meanwhile']]]);
+  t.deepEqual(await received(a.io, [b, c]), [[['meanwhile']], [['meanwhile']]]);
   t.deepEqual([a.errors, b.errors, c.errors], [[], [], []]);
 });
 
@@ -63,7 +63,7 @@ test('the frames for a server that lags give way to the application', async (t) 
 
   for (const _ of numbers(30)) {
     a.io.emit('text', 'x'.repeat(30_000));
-    await heard(a.io, [b]);
+    await received(a.io, [b]);
   }
   await until(async () => (await frameBytesIn(store)) < 200_000);
   for (const n of numbers(4)) await store.set(`order/${n}`, new Uint8Array(425_000));
@@ -81,7 +81,7 @@ test('messages arrive through a full store without history', async (t) => {
 
   for (const n of numbers(10)) {
     a.io.emit('n', n, text);
-    t.deepEqual(await heard(a.io, [b]), [[['n', n, text]]]);
+    t.deepEqual(await received(a.io, [b]), [[['n', n, text]]]);
   }
 });
 
@@ -109,7 +109,7 @@ test('the frames of a closed server are deleted once the other servers have read
   b.release();
 
   await until(async () => (await frameBytesIn(store)) === 0);
-  t.deepEqual(await heard(b.io, [b]), [[['last']]]);
+  t.deepEqual(await received(b.io, [b]), [[['last']]]);
 });
 
 for (const codec of ['balsa', 'json']) {
@@ -122,7 +122,7 @@ for (const codec of ['balsa', 'json']) {
 
     for (const [name, text] of events) a.io.emit(name, text);
 
-    t.deepEqual(await heard(a.io, [b]), [events]);
+    t.deepEqual(await received(a.io, [b]), [events]);
     t.is((await b.io.fetchSockets()).length, 2);
   });
 }
@@ -143,8 +143,8 @@ test('a frame that may already be stored is retried in full, even if the store h
 
   for (const n of numbers(50)) a.io.emit('n', n);
 
-  t.deepEqual(await heard(a.io, [b]), [numbers(50).map((n) => ['n', n])]);
-  t.deepEqual(await heard(a.io, [b]), [[]]);
+  t.deepEqual(await received(a.io, [b]), [numbers(50).map((n) => ['n', n])]);
+  t.deepEqual(await received(a.io, [b]), [[]]);
 });
 
 /** Two servers. The first announces its clients, and its close lasts until `resume`. */
@@ -183,7 +183,7 @@ test('a client that comes during a close is not admitted, and tries again', asyn
   resume();
   await Promise.all([closing, retrying]);
 
-  t.deepEqual([await heard(b.io, [b]), a.errors], [[[['first']]], []]);
+  t.deepEqual([await received(b.io, [b]), a.errors], [[[['first']]], []]);
 });
 
 test('other servers see the disconnect of a client that a middleware admits during a close', async (t) => {
@@ -200,7 +200,7 @@ test('other servers see the disconnect of a client that a middleware admits duri
   resume();
   await closing;
 
-  t.deepEqual([await heard(b.io, [b]), a.errors], [[[['first'], ['came'], ['left']]], []]);
+  t.deepEqual([await received(b.io, [b]), a.errors], [[[['first'], ['came'], ['left']]], []]);
 });
 
 test('a message after a close is reported, unless the server was alone', async (t) => {

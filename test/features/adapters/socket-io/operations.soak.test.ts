@@ -5,7 +5,7 @@ import { createAdapter } from '../../../../src/features/adapters/socket-io/index
 import { hangMs } from '../../../support/hang.js';
 import { until } from '../../../support/until.js';
 import { emptied, onEachStore } from '../stores.js';
-import { framesIn, heard, numbers, siteOf, storeOf, threeSites, visit } from './sites.js';
+import { framesIn, numbers, received, siteOf, storeOf, threeSites, visit } from './sites.js';
 
 class User {
   name = 'ann';
@@ -30,7 +30,7 @@ onEachStore('servers of socket.io act as one, and leave no key', async (t, store
   io.to(c.socket.id).emit('long', long, new User());
   io.local.emit('local');
 
-  t.deepEqual(await heard(io, sites), [
+  t.deepEqual(await received(io, sites), [
     [['not red'], ['local']],
     [['once']],
     [['once'], ['not red'], ['long', long, { name: 'ann' }]],
@@ -63,12 +63,12 @@ test.serial('a client of another server gets what socket.io alone would send', a
     { toJSON: () => ({ file: Buffer.from('abc') }) },
   ];
   for (const value of values) socket.emit('value', value, 1);
-  const [expected] = await heard(io, sites);
+  const [expected] = await received(io, sites);
 
   for (const value of values) io.emit('value', value, 1);
 
   t.is(expected.length, values.length);
-  t.deepEqual(await heard(io, sites), [expected, expected, expected]);
+  t.deepEqual(await received(io, sites), [expected, expected, expected]);
 });
 
 test.serial('a change after emit reaches no client of another server', async (t) => {
@@ -79,7 +79,7 @@ test.serial('a change after emit reaches no client of another server', async (t)
   value.count = 2;
   value.file[0] = 2;
 
-  t.deepEqual(await heard(io, [b]), [[['value', { count: 1, file: Buffer.from([1]) }]]]);
+  t.deepEqual(await received(io, [b]), [[['value', { count: 1, file: Buffer.from([1]) }]]]);
 });
 
 test.serial('what cannot be encoded throws in emit, and later messages arrive', async (t) => {
@@ -93,7 +93,7 @@ test.serial('what cannot be encoded throws in emit, and later messages arrive', 
   t.throws(() => io.serverSideEmit('value', cycle, () => {}), { instanceOf: TypeError });
   t.throws(() => io.emit('value', new Blob(['a'])), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
 
-  t.deepEqual(await heard(io, sites), [[], [], []]);
+  t.deepEqual(await received(io, sites), [[], [], []]);
 });
 
 test.serial('joins, leaves, emits and disconnects happen in the order of the calls', async (t) => {
@@ -199,7 +199,7 @@ test.serial(
     t.is((await a.io.of('/team-7').fetchSockets()).length, 1);
     for (const { client } of visitors) client.close();
     await until(async () => b.io._nsps.size === 1 && (await store.count()) === 3);
-    t.deepEqual(await heard(a.io, sites), [[], [], []]);
+    t.deepEqual(await received(a.io, sites), [[], [], []]);
   },
 );
 
@@ -225,7 +225,7 @@ test.serial(
 
     sites[0].io.emit('value', 1);
 
-    t.deepEqual(await heard(sites[0].io, sites), [[['value', 1]], [['value', 1]]]);
+    t.deepEqual(await received(sites[0].io, sites), [[['value', 1]], [['value', 1]]]);
     t.like(sites[0].errors, [{ code: 'RAFT_INVALID_OPTION' }]);
   },
 );

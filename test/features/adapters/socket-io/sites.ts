@@ -99,7 +99,7 @@ export async function threeSites(t: ExecutionContext, store: Store): Promise<Sit
 }
 
 /** Resolves to what each visitor has got since the last call. A last event shows that it is all. */
-export async function heard(
+export async function received(
   sender: { emit(name: string): unknown },
   visitors: readonly Visitor[],
 ): Promise<unknown[][][]> {

@@ -6,7 +6,7 @@ const five = ['node-1', 'node-2', 'node-3', 'node-4', 'node-5'];
 const three = five.slice(0, 3);
 
 /** What a virtual client waits for an answer at most, in ms. */
-const patienceMs = 2_500;
+const timeoutMs = 2_500;
 const noQuorum = /^request timed out: no quorum or no leader$/;
 
 function errorOf({ message }: { readonly message: RecordFields }): string {
@@ -176,7 +176,7 @@ for (const role of ['leader', 'follower']) {
       const beganMs = broker.nowMs;
       await broker.until(() => broker.answersTo(first).length > 0);
       t.regex(errorOf(broker.answersTo(first)[0] ?? { message: {} }), noQuorum);
-      t.true(broker.nowMs - beganMs <= patienceMs);
+      t.true(broker.nowMs - beganMs <= timeoutMs);
 
       const set = broker.set(healthy, 'a', 'new');
       t.is((await broker.answer(set)).message['value'], 'new');
@@ -184,7 +184,7 @@ for (const role of ['leader', 'follower']) {
         const askedMs = broker.nowMs;
         const get = await broker.answer(broker.get(lonely, 'a'));
         t.regex(errorOf(get), noQuorum);
-        t.true(get.atMs - askedMs <= patienceMs);
+        t.true(get.atMs - askedMs <= timeoutMs);
         const failed = await broker.answer(broker.set(lonely, 'a', 'lost'));
         t.regex(errorOf(failed), noQuorum);
       }
@@ -205,7 +205,7 @@ soak('a set that the lost leader may have stored is reported as in doubt', async
   const answer = await broker.answer(broker.set(leader, 'a', '1'));
 
   t.regex(errorOf(answer), /may have been done or not/);
-  t.true(answer.atMs <= patienceMs + 2_000);
+  t.true(answer.atMs <= timeoutMs + 2_000);
 });
 
 soak('what a partition held back changes nothing when it is delivered late', async (t) => {

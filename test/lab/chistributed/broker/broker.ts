@@ -60,7 +60,7 @@ export class Broker implements AsyncDisposable {
   readonly #router: Router;
   readonly #held: HeldMessages;
   readonly #namesByIdentity = new Map<string, string>();
-  readonly #heard = new Set<string>();
+  readonly #received = new Set<string>();
   readonly #hearing = new Map<string, Hearing>();
   readonly #pending = new Map<number, Pending>();
   readonly #children: Node[] = [];
@@ -118,7 +118,7 @@ export class Broker implements AsyncDisposable {
     ];
     const env = { ...process.env, TMPDIR: this.#scratch.path };
     const child = spawn(process.execPath, words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    if (!this.#heard.has(name)) this.#hello(name, helloFirstMs);
+    if (!this.#received.has(name)) this.#hello(name, helloFirstMs);
     const ended = endOf(child);
     this.#children.push({ process: child, ended });
     void ended.then(({ exitCode, stderr }) => this.#onEnd(name, exitCode, stderr));
@@ -175,7 +175,7 @@ export class Broker implements AsyncDisposable {
   #hello(name: string, delayMs: number): void {
     const timer = setTimeout(() => {
       this.#timers.delete(timer);
-      if (this.#heard.has(name)) return;
+      if (this.#received.has(name)) return;
       this.publish(name, { type: 'hello', destination: name });
       this.#hello(name, helloAgainMs);
     }, delayMs);
@@ -220,7 +220,7 @@ export class Broker implements AsyncDisposable {
     if (type === 'helloResponse') {
       const name = String(message['source']);
       this.#namesByIdentity.set(id, name);
-      this.#heard.add(name);
+      this.#received.add(name);
       this.#hearing.get(name)?.resolve();
     }
     const source = this.#namesByIdentity.get(id);

@@ -42,7 +42,7 @@ class Life {
   readonly #seed: number;
   readonly #prng: Prng;
   readonly #disks = new Disks();
-  readonly #founders: readonly string[];
+  readonly #initialMembers: readonly string[];
   readonly #dataDir: string | Readonly<Record<string, string>>;
   /** Those of all nodes that it has ever had, and the `dataDir`. */
   readonly #folders: string[];
@@ -61,13 +61,13 @@ class Life {
     this.#seed = seed;
     this.#prng = prng;
     this.#changesMax = prng.pick([0, 1, 2]);
-    this.#founders = Array.from({ length: prng.pick([1, 3, 3]) }, () => this.#newName());
-    const own = this.#founders.map((id) => [id, join(root, `disk-${id}`)] as const);
+    this.#initialMembers = Array.from({ length: prng.pick([1, 3, 3]) }, () => this.#newName());
+    const own = this.#initialMembers.map((id) => [id, join(root, `disk-${id}`)] as const);
     const isPerNode = prng.chance(0.5);
     this.#dataDir = isPerNode ? Object.fromEntries(own) : home;
     this.#folders = isPerNode
       ? own.map(([, path]) => path)
-      : [home, ...this.#founders.map((id) => join(home, id))];
+      : [home, ...this.#initialMembers.map((id) => join(home, id))];
   }
 
   run(): DirectoriesReport {
@@ -79,7 +79,7 @@ class Life {
       }
       const cluster = this.#start();
       if (cluster === undefined) continue;
-      if (!this.#judge(cluster)) break;
+      if (!this.#check(cluster)) break;
       this.#serve(cluster);
     }
     return { seed: this.#seed, violation: this.#violation, counts: this.#counts };
@@ -90,14 +90,15 @@ class Life {
     const [prng, { fs }] = [this.#prng, this.#disks];
     const start = (options: ClusterOptions): ReturnType<typeof open> =>
       open(fs, { ...options, dataDir: this.#dataDir }, this.#newId());
-    const size = this.#last === undefined ? this.#founders.length : prng.pick([undefined, 1, 3]);
+    const size =
+      this.#last === undefined ? this.#initialMembers.length : prng.pick([undefined, 1, 3]);
     try {
-      if (prng.chance(0.2)) this.#cutOff(start({ size: this.#founders.length }));
+      if (prng.chance(0.2)) this.#cutOff(start({ size: this.#initialMembers.length }));
       try {
         return finish(start(size === undefined ? {} : { size }));
       } catch (error) {
         if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
-        return finish(start({ size: this.#founders.length }));
+        return finish(start({ size: this.#initialMembers.length }));
       }
     } catch (error) {
       if (!isRaftError(error)) throw error;
@@ -126,7 +127,7 @@ class Life {
       this.#story.push(`recovered as ${clusterId} from ${plan.source.directory}: ${writes} writes`);
       this.#require(writes >= this.#writes || !this.#hasWitness, 'a recovery takes the newest log');
       finish(recover(fs, plan, { clusterId, wallClockMs: 0, segmentBytes: storage.segmentBytes }));
-      const options = { dataDir: this.#dataDir, size: this.#founders.length };
+      const options = { dataDir: this.#dataDir, size: this.#initialMembers.length };
       this.#last = finish(open(fs, options, this.#newId()));
       this.#require(this.#last.clusterId === clusterId, 'the advice of an error works');
       this.#writes = writes;
@@ -148,7 +149,7 @@ class Life {
   }
 
   /** False if the past is lost in a way that nobody could notice. */
-  #judge({ clusterId, writes, serving }: OpenCluster): boolean {
+  #check({ clusterId, writes, serving }: OpenCluster): boolean {
     this.#story.push(`opened ${clusterId} on ${[...serving.keys()]}: ${writes} writes`);
     this.#counts.opened += 1;
     if (this.#last === undefined) return true;
