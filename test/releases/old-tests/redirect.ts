@@ -31,9 +31,12 @@ const load = (path: string) => import(pathToFileURL(path).href);
 /** Changes the built checkout `older`. Returns its test files of public names, below test/. */
 export async function redirectTests(older: string): Promise<string[]> {
   const dist = join(older, 'dist');
-  const entries = Object.entries(entryFiles)
-    .map(([entry, file]) => [entry, join(dist, `${file}.js`)])
-    .filter(([, path]) => existsSync(path));
+  // The release knows where its own entry points are. Today's paths may differ.
+  const library = await load(join(dist, 'build/reference/types/library.js'));
+  const entries = Object.entries<string>(library.entryFiles).map(([entry, file]) => [
+    entry,
+    join(dist, `${file}.js`),
+  ]);
   // By value, because a test may import a public name from any module.
   const entryOf = new Map<unknown, string>();
   for (const [entry, path] of entries) {
