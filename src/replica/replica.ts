@@ -12,16 +12,9 @@
  *     flush: propose ─> ready ─┬─> send ─> storage.append ─> sync ─> send after durable
  *                              └─> apply committed ─> respond
  *
- * The work is delegated to these components:
- *
- * - Writes: on the leader, `Admission` checks for space, `Proposer` packs client batches into log
- *   entries, and `Proposals` tracks who is waiting for them. On other nodes, `Forwards` relays the
- *   batches to the leader. `Applier` applies committed entries.
- * - Reads: `Reads` serves ReadIndex, lease and stale reads when `ReadGate` allows it. `Watches`
- *   streams changes to clients.
- * - Output: `PeerSender` sends Raft messages, and `Replies` sends responses to clients.
- * - Housekeeping: `LeaseExpiry` expires leases and TTLs, `Checkpoint` saves snapshots, `LogSpace`
- *   trims the log, `UsageMonitor` tracks free space, and `Pace` throttles background work.
+ * This file decides what runs in an iteration, and in which order. `FrameRouter` passes each frame
+ * to the component that handles it, and `ReadyProcessor` stores and sends the Raft core's output.
+ * `components.ts` lists and creates the components for writes, reads, responses and housekeeping.
  *
  * Most iterations bring only writes, entries or acknowledgements, and these skip maintenance.
  * Leases and reads are checked after any other frame and at each tick. Storage maintenance runs at
@@ -35,40 +28,40 @@ import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ClientSilence } from '../actor/silences.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../base/errors.js';
-import type { MemberTable } from '../base/memory/member-table.js';
-import { clientFrame, gatewayFrame } from '../protocol/frames.js';
-import type { NodeId, Raft, Ready, TickOptions } from '../raft/index.js';
-import { isResponse } from '../raft/message.js';
+import { clientFrame } from '../protocol/frames.js';
+import type { Raft, TickOptions } from '../raft/index.js';
 import type { Work } from '../state-machine/work.js';
 import type { Storage } from '../storage/storage.js';
-import { Admission } from './admission.js';
-import { Applier } from './applier.js';
-import { DuplicateFilter } from './duplicate-filter.js';
-import { Forwards } from './forwards.js';
+import type { Applier } from './applier.js';
+import { createComponents } from './components.js';
+import type { DuplicateFilter } from './duplicate-filter.js';
+import type { Forwards } from './forwards.js';
+import { FrameRouter } from './frame-router.js';
 import type { Gauges } from './gauges.js';
-import { LeaderHints } from './leader-hint.js';
-import { LeaseExpiry } from './leases/lease-expiry.js';
-import { LockNotifier } from './leases/lock-notifier.js';
-import { PeerOwners } from './leases/peer-owners.js';
-import { LeaderChanges } from './membership/leader-changes.js';
-import { NodeClock } from './node-clock.js';
-import { PeerSender } from './peer-sender.js';
-import { PendingNotices } from './pending-notices.js';
-import { Proposals } from './proposals.js';
-import { Proposer } from './proposer.js';
-import { ReadGate } from './read-gate.js';
-import { Reads } from './reads.js';
+import type { KnownLeader } from './known-leader.js';
+import type { LeaderHints } from './leader-hint.js';
+import type { LeaseExpiry } from './leases/lease-expiry.js';
+import type { LockNotifier } from './leases/lock-notifier.js';
+import type { LeaderChanges } from './membership/leader-changes.js';
+import type { NodeClock } from './node-clock.js';
+import type { PeerSender } from './peer-sender.js';
+import type { PendingNotices } from './pending-notices.js';
+import type { Proposals } from './proposals.js';
+import type { Proposer } from './proposer.js';
+import type { ReadGate } from './read-gate.js';
+import type { Reads } from './reads.js';
+import { ReadyProcessor } from './ready-processor.js';
 import type { ReplicaOptions } from './replica-options.js';
-import { type Origin, originOf, Replies } from './replies.js';
-import { Checkpoint } from './snapshots/checkpoint.js';
+import type { Replies } from './replies.js';
+import type { Checkpoint } from './snapshots/checkpoint.js';
 import type { ExportStream } from './snapshots/export-stream.js';
-import { LogSpace } from './snapshots/log-space.js';
-import { costOf, Pace } from './snapshots/pace.js';
-import { StorageMaintenance } from './storage-maintenance.js';
-import { UsageMonitor } from './usage-monitor.js';
-import { Wakes } from './wakes.js';
-import { Watches } from './watches/watches.js';
-import { decodeMessage, messageCode } from './wire.js';
+import type { LogSpace } from './snapshots/log-space.js';
+import { costOf, type Pace } from './snapshots/pace.js';
+import type { StorageMaintenance } from './storage-maintenance.js';
+import type { UsageMonitor } from './usage-monitor.js';
+import type { Wakes } from './wakes.js';
+import type { Watches } from './watches/watches.js';
+import { messageCode } from './wire.js';
 
 /** The kinds of frames on the normal write path. Receiving them does not trigger maintenance. */
 const writePathKinds: ReadonlySet<number> = new Set([
@@ -79,33 +72,33 @@ const writePathKinds: ReadonlySet<number> = new Set([
 ]);
 
 export class Replica {
-  readonly #options: ReplicaOptions;
-  readonly #raft: Raft;
-  readonly #storage: Storage;
-  readonly #members: MemberTable;
-  readonly #hints: LeaderHints;
-
-  readonly #proposals: Proposals;
-  readonly #notices: PendingNotices;
-  readonly #forwards: Forwards;
-  readonly #duplicateFilter: DuplicateFilter;
-  readonly #replies: Replies;
-  readonly #reads: Reads;
   readonly clock: NodeClock;
   readonly watches: Watches;
   readonly changes: LeaderChanges;
+  readonly usage: UsageMonitor;
+  readonly pace: Pace;
+  readonly #options: ReplicaOptions;
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  readonly #router: FrameRouter;
+  readonly #ready: ReadyProcessor;
+  readonly #leader: KnownLeader;
+  readonly #proposals: Proposals;
+  readonly #duplicateFilter: DuplicateFilter;
+  readonly #replies: Replies;
+  readonly #hints: LeaderHints;
+  readonly #forwards: Forwards;
+  readonly #reads: Reads;
   readonly #wakes: Wakes;
   readonly #space: LogSpace;
   readonly #checkpoint: Checkpoint;
-  readonly #gate: ReadGate;
-  readonly usage: UsageMonitor;
   readonly #storageMaintenance: StorageMaintenance;
+  readonly #notices: PendingNotices;
   readonly #applier: Applier;
   readonly #leases: LeaseExpiry;
-  readonly #peers: PeerOwners | undefined;
   readonly #proposer: Proposer;
+  readonly #gate: ReadGate;
   readonly #lockNotifier: LockNotifier;
-  readonly pace: Pace;
   readonly #sender: PeerSender;
   /**
    * Ticks that `receive` has already passed to the Raft core. The next `tick` must not count them
@@ -120,65 +113,41 @@ export class Replica {
    */
   #needsMaintenance = true;
   #hasReceivedFrames = false;
-  #leaderId: NodeId | undefined;
-  #isLeader = false;
   /** The index up to which all members have stored the log. Set by `shrinkAtClose`. */
   #storedByAll: number | undefined;
-  readonly #counts = { campaigns: 0, electionsWon: 0 };
 
   constructor(options: ReplicaOptions) {
-    const { members, raft, storage, exchange, limits, bounds, machine, gateway } = options;
+    const components = createComponents(options, () => this.#ready.process());
     this.#options = options;
-    this.#raft = raft;
-    this.#storage = storage;
-    this.#members = members;
-    this.#proposals = new Proposals(limits.entryBytesMax, bounds.entryBytesWanted);
-    this.#duplicateFilter = new DuplicateFilter(bounds.windowIds);
-    const isClient = (actor: ActorId): boolean => members.withActor(actor) === undefined;
-    this.#replies = new Replies(exchange, isClient, () => this.#leaderActor, bounds);
-    this.#hints = new LeaderHints(this.#replies, () => {
-      return { leader: this.#leaderActor, term: this.#raft.currentTerm, ticks: this.#raft.ticks };
+    this.#raft = options.raft;
+    this.#storage = options.storage;
+    this.#router = new FrameRouter(options, components);
+    this.#ready = new ReadyProcessor(options, components, () => {
+      this.#needsMaintenance = true;
     });
-    const { forwardsMax } = limits;
-    this.#forwards = new Forwards({ exchange, replies: this.#replies, forwardsMax });
-    const clock = new NodeClock(options.clock, raft);
-    this.clock = clock;
-    this.#reads = new Reads(options, this.#replies, clock);
-    this.watches = new Watches(options, this.#replies);
-    this.#wakes = new Wakes(options);
-    const [space, pace] = [new LogSpace(options), new Pace(options.clock.tickMs, bounds)];
-    const checkpoint = new Checkpoint({ ...options, space, pace });
-    this.#space = space;
-    this.pace = pace;
-    this.#checkpoint = checkpoint;
-    this.changes = new LeaderChanges(options, space);
-    this.usage = new UsageMonitor(options, checkpoint);
-    this.#storageMaintenance = new StorageMaintenance(options, this.usage);
-    const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
-    this.#notices = new PendingNotices(parts);
-    // A client that has freed space must see that in the gauges as soon as its call resolves.
-    const beforeResponse = (): void => {
-      if (this.usage.measureIfShrunk()) options.onSpaceFreed?.();
-    };
-    this.#applier = new Applier({ ...parts, checkpoint, pace, beforeResponse });
-    const peers = gateway === undefined ? gateway : new PeerOwners(this.#replies, gateway, bounds);
-    this.#peers = peers;
-    this.#leases = new LeaseExpiry({ ...options.clock, clock, machine, peers, bounds });
-    const [expiry, admission] = [this.#leases, new Admission(options, this.usage, space)];
-    this.#proposer = new Proposer({
-      ...parts,
-      space,
-      expiry,
-      admission,
-      processReady: () => this.#processReady(),
-    });
-    const onReadable = (): void => this.changes.publish();
-    this.#gate = new ReadGate({ ...options, expiry, proposer: this.#proposer, onReadable });
-    this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run, gateway, bounds);
-    machine.onLockUpdate = (localLeaseId, state) => {
-      if (this.#isLeader) this.#lockNotifier.add(localLeaseId, state);
-    };
-    this.#sender = new PeerSender(options, this.#wakes, pace);
+    this.clock = components.clock;
+    this.watches = components.watches;
+    this.changes = components.changes;
+    this.usage = components.usage;
+    this.pace = components.pace;
+    this.#leader = components.leader;
+    this.#proposals = components.proposals;
+    this.#duplicateFilter = components.duplicateFilter;
+    this.#replies = components.replies;
+    this.#hints = components.hints;
+    this.#forwards = components.forwards;
+    this.#reads = components.reads;
+    this.#wakes = components.wakes;
+    this.#space = components.space;
+    this.#checkpoint = components.checkpoint;
+    this.#storageMaintenance = components.storageMaintenance;
+    this.#notices = components.notices;
+    this.#applier = components.applier;
+    this.#leases = components.leases;
+    this.#proposer = components.proposer;
+    this.#gate = components.gate;
+    this.#lockNotifier = components.lockNotifier;
+    this.#sender = components.sender;
   }
 
   /**
@@ -196,9 +165,7 @@ export class Replica {
     }
     this.#hasReceivedFrames = true;
     if (!writePathKinds.has(frame.kind)) this.#needsMaintenance = true;
-    const from = this.#members.withActor(frame.source)?.id;
-    if (from !== undefined) this.#receiveFromNode(frame, from);
-    else this.#receiveFromClient(frame);
+    this.#router.route(frame);
   };
 
   /**
@@ -206,7 +173,7 @@ export class Replica {
    * the starts of the client's actor. Does nothing if the actor is a node.
    */
   attachClient(actor: ActorId, incarnation: number): void {
-    if (this.#members.withActor(actor) !== undefined) return;
+    if (this.#options.members.withActor(actor) !== undefined) return;
     this.#leases.handleClientConnected(actor, incarnation);
     this.#hints.notify(actor);
   }
@@ -250,7 +217,7 @@ export class Replica {
       return 1;
     const { ticks, dueTicks: raftDueTicks } = this.#raft;
     const dueTicks = Number.isFinite(raftDueTicks) ? raftDueTicks : this.#checkpoint.dueTicks;
-    return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
+    return this.#leader.isSelf ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
 
   /** Whether the Raft core's timers are stopped because the cluster is idle. */
@@ -277,9 +244,9 @@ export class Replica {
       (needsMaintenance && this.#storageMaintenance.isDueBeforeQuiescence);
     if (needsMaintenance) this.#beginMaintenance(silences);
     if (needsStorageMaintenance) this.#checkpoint.tick();
-    if (this.#isLeader || needsMaintenance) this.#proposer.propose();
+    if (this.#leader.isSelf || needsMaintenance) this.#proposer.propose();
     if (needsMaintenance) this.#reads.requestReadIndex(this.#raft.ticks);
-    this.#processReady();
+    this.#ready.process();
     this.#proposals.release();
     this.#space.recordStored();
     const hasEntries = this.#applier.apply();
@@ -291,7 +258,7 @@ export class Replica {
       this.#gate.hasCaughtUp &&
       this.#proposer.proposeDeferralMarkers();
     const hasChanges = this.watches.serve(isBusy);
-    if (needsMaintenance) this.#processReady();
+    if (needsMaintenance) this.#ready.process();
     if (this.#replies.size > 0) this.#replies.flush();
     this.#wakes.endTurn();
     if (needsStorageMaintenance) this.#storageMaintenance.run(this.#applier.lastApplied);
@@ -325,7 +292,8 @@ export class Replica {
     const { machine } = this.#options;
     for (; ; yield) {
       if (machine.isBusy) continue;
-      const [lastApplied, keys] = [this.lastApplied, machine.size];
+      const { lastApplied } = this;
+      const keys = machine.size;
       const digest = yield* machine.digesting();
       if (digest !== undefined) return { lastApplied, digest, keys };
     }
@@ -361,8 +329,8 @@ export class Replica {
       writesServed: this.#applier.writesServed,
       entriesProposed: this.#proposer.proposed,
       readsServed: this.#reads.served,
-      campaigns: this.#counts.campaigns,
-      electionsWon: this.#counts.electionsWon,
+      campaigns: this.#ready.campaigns,
+      electionsWon: this.#ready.electionsWon,
       forwarded: this.#forwards.count,
       messagesRefused: this.#sender.droppedCount,
       pending:
@@ -456,152 +424,5 @@ export class Replica {
     pace.tick(this.#raft, this.#waitsForBudget);
     pace.spend(this.#storage.disk?.free(pace.leftBytes / costOf.freeing) ?? 0, costOf.freeing);
     this.#sender.sendParts();
-  }
-
-  #receiveFromNode(frame: Frame, from: NodeId): void {
-    const origin = originOf(frame);
-    switch (frame.kind) {
-      case clientFrame.redirectWrite:
-        if (!this.#duplicateFilter.isFirst(frame)) return;
-        if (this.#isLeader) this.#proposer.addClientBatch(frame, origin);
-        else this.#replies.reject(origin, 'not-leader');
-        return;
-      case clientFrame.writeReply:
-      case clientFrame.partOfReply:
-      case clientFrame.refusal:
-        this.#forwards.relayResponse(frame);
-        return;
-      case clientFrame.writePending:
-        this.#forwards.relayPending(frame, this.#raft.ticks);
-        return;
-      default:
-        this.#step(frame, from);
-    }
-  }
-
-  #step(frame: Frame, from: NodeId): void {
-    const message = decodeMessage(frame, from, this.#options.self.id);
-    if (message === undefined) return;
-    // Drop entries that the log has no space for. The leader will probe this follower again later.
-    const isAppend = message.kind === 'append-entries';
-    if (isAppend && !this.#space.hasSpaceFor(frame.end - frame.start, 'store')) return;
-    if (this.#isLeader && isResponse(message)) this.#wakes.recordResponse(frame.source);
-    this.#raft.step(message);
-  }
-
-  #receiveFromClient(frame: Frame): void {
-    const origin = originOf(frame);
-    if (frame.kind === clientFrame.write) {
-      if (!this.#duplicateFilter.isFirst(frame)) return;
-      if (this.#isLeader) this.#proposer.addClientBatch(frame, origin);
-      else this.#forward(frame, origin);
-    } else if (frame.kind === clientFrame.read) {
-      this.#reads.receive(frame, origin);
-    } else if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
-      // Ignore frames from a client that has already exited, because nothing would ever remove its
-      // watches and history holds.
-      if (!this.#leases.hasLeft(frame.source, frame.sourceIncarnation)) this.watches.receive(frame);
-      if (frame.kind === clientFrame.watch && !this.#isLeader) this.#hints.remind(frame.source);
-    } else if (frame.source === this.#options.gateway) {
-      this.#receiveFromGateway(frame);
-    }
-  }
-
-  #receiveFromGateway(frame: Frame): void {
-    const { kind, source, correlationId } = frame;
-    if (kind === gatewayFrame.watchesEnded) this.watches.closeChannels(source, correlationId);
-    if (kind === gatewayFrame.owner) this.#peers?.handleOwnerFrame(frame);
-    if (kind === gatewayFrame.started) {
-      this.watches.closeChannels(source);
-      this.#peers?.clear();
-      this.#hints.notify(source);
-    }
-    this.#leases.peersChanged();
-  }
-
-  /** Forwards a client's write to the leader, or rejects it if no leader is known. */
-  #forward(frame: Frame, origin: Origin): void {
-    const leader = this.#leaderActor;
-    if (leader === undefined) this.#replies.reject(origin, 'no-leader');
-    else this.#forwards.send(frame, { ...origin, leader, sinceTick: this.#raft.ticks });
-  }
-
-  /**
-   * Processes the Raft core's `Ready` batches (state to store, messages to send) until none is
-   * left.
-   */
-  #processReady(): void {
-    while (this.#raft.hasReady()) {
-      const ready = this.#raft.ready();
-      if (ready.membership) {
-        this.changes.publish();
-        this.#wakes.resetFastest();
-      }
-      this.#sendAndStore(ready);
-      for (const part of ready.snapshotParts) this.#applier.install(part);
-      if (ready.hardState || ready.entries.length > 0 || ready.messagesAfterDurable.length > 0) {
-        this.#sync(ready);
-      }
-      for (const { readId, index } of ready.reads) this.#reads.confirm(readId, index);
-      if (ready.readsAborted.length > 0) this.#reads.abort(ready.readsAborted);
-      if (ready.leadership) this.#changeLeadership(ready.leadership);
-    }
-  }
-
-  #sendAndStore({ hardState, entries, messages }: Ready): void {
-    if (hardState || entries.length > 0) this.#storageMaintenance.isDue = true;
-    if (hardState) {
-      // Publish the term before any vote is sent. Clients that read the old leader's shared memory
-      // must be able to see that it may have been deposed.
-      this.#options.machine.promisedTerm = hardState.currentTerm;
-      this.#storage.saveHardState(hardState);
-    }
-    // Send before appending, so that the followers store the entries in parallel with the leader
-    // (dissertation §10.2.1).
-    this.#sender.send(messages, entries);
-    if (entries.length > 0 && this.#storage.append(entries) === 'full') {
-      throw new Error('the log took no entry although there was room for it');
-    }
-  }
-
-  /**
-   * Syncs the storage, and then sends the messages that require durability. The storage may call
-   * back synchronously or later. In the latter case, `onDurable` requests another flush.
-   */
-  #sync({ batch, messagesAfterDurable }: Ready): void {
-    const { log } = this.#storage;
-    const index = log.lastIndex;
-    const term = log.termAt(index) ?? 0;
-    let isLate = false;
-    this.#storage.sync(() => {
-      this.#sender.send(messagesAfterDurable);
-      this.#raft.durable(index, term, batch);
-      if (isLate) this.#options.onDurable();
-    });
-    isLate = true;
-  }
-
-  #changeLeadership(leadership: NonNullable<Ready['leadership']>): void {
-    const { role, leaderId } = leadership;
-    if (role === 'candidate' || role === 'pre-candidate') this.#counts.campaigns += 1;
-    if (role === 'leader' && !this.#isLeader) this.#counts.electionsWon += 1;
-    if (this.#isLeader && role !== 'leader') {
-      this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
-    }
-    this.#isLeader = role === 'leader';
-    this.#needsMaintenance = true;
-    this.#gate.reset({ leads: this.#isLeader, isNewLeader: leaderId !== this.#leaderId });
-    this.#proposer.reset();
-    if (leaderId !== this.#leaderId) {
-      this.#leaderId = leaderId;
-      this.#forwards.failUnlessSentTo(this.#leaderActor);
-      this.#hints.notifyAll();
-    }
-    this.#options.onLeadership(leadership);
-  }
-
-  get #leaderActor(): ActorId | undefined {
-    const { leaderId } = this.#raft;
-    return leaderId === undefined ? undefined : this.#members.withId(leaderId)?.actor;
   }
 }

@@ -38,9 +38,18 @@ const isPure = (path: string): boolean =>
   isTestSimulator(path) ||
   (/^src\/(?:raft|network|storage|lab\/sim)\//.test(path) && !path.startsWith('src/network/live/'));
 
+/** The files that make up the loop of a replica. */
+const replicaLoop = [
+  'src/replica/replica.ts',
+  'src/replica/components.ts',
+  'src/replica/frame-router.ts',
+  'src/replica/known-leader.ts',
+  'src/replica/ready-processor.ts',
+];
+
 /** No message may interleave here (ARCHITECTURE.md). */
 const isSynchronous = (path: string): boolean =>
-  path.startsWith('src/raft/') || path === 'src/replica/replica.ts';
+  path.startsWith('src/raft/') || replicaLoop.includes(path);
 
 const root = new URL('../../../', import.meta.url);
 const isCode = (path: string): boolean =>
@@ -105,7 +114,12 @@ for (const { title, rule, where } of held) {
 }
 
 test('the rules cover the whole project', (t) => {
-  for (const path of ['src/base/errors.ts', 'src/raft/index.ts', 'test/tidy/tidy.test.ts']) {
+  for (const path of [
+    'src/base/errors.ts',
+    'src/raft/index.ts',
+    'test/tidy/tidy.test.ts',
+    ...replicaLoop,
+  ]) {
     t.true(
       files.some((file) => file.path === path),
       path,

@@ -231,8 +231,8 @@ export const clients: readonly Mutant[] = [
     scenario: replacedUnderWaiters,
     edits: [
       {
-        file: 'replica/replica.js',
-        find: "if (this.#isLeader && role !== 'leader')",
+        file: 'replica/ready-processor.js',
+        find: "if (this.#leader.isSelf && role !== 'leader')",
         replace: 'if (false)',
       },
     ],
@@ -244,8 +244,8 @@ export const clients: readonly Mutant[] = [
     seen: 'openraft 43dd8b6f; braft #91',
     edits: [
       {
-        file: 'replica/replica.js',
-        find: "if (this.#isLeader && role !== 'leader')",
+        file: 'replica/ready-processor.js',
+        find: "if (this.#leader.isSelf && role !== 'leader')",
         replace: 'if (false)',
       },
       {
@@ -303,8 +303,8 @@ export const clients: readonly Mutant[] = [
         replace: '',
       },
       {
-        file: 'replica/replica.js',
-        find: 'this.#forwards.failUnlessSentTo(this.#leaderActor);',
+        file: 'replica/ready-processor.js',
+        find: 'this.#forwards.failUnlessSentTo(this.#leader.actor);',
         replace: '',
       },
     ],

@@ -50,7 +50,7 @@ export const elections: readonly Mutant[] = [
     seen: 'hashicorp/raft #661; willemt/raft #47; ClickHouse #111454',
     edits: [
       {
-        file: 'replica/replica.js',
+        file: 'replica/ready-processor.js',
         find: 'this.#storage.saveHardState(hardState);',
         replace:
           'if (hardState.votedFor) this.#storage.saveHardState({ ' +

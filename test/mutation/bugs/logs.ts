@@ -175,7 +175,7 @@ export const logs: readonly Mutant[] = [
     seen: 'etcd async_storage_writes_append_aba_race',
     edits: [
       {
-        file: 'replica/replica.js',
+        file: 'replica/ready-processor.js',
         find: 'this.#raft.durable(index, term, batch);',
         replace: 'this.#raft.durable(this.#storage.log.lastIndex, this.#raft.currentTerm);',
       },
@@ -188,7 +188,7 @@ export const logs: readonly Mutant[] = [
     seen: 'openraft #1960',
     edits: [
       {
-        file: 'replica/replica.js',
+        file: 'replica/ready-processor.js',
         find: 'this.#storage.sync(() => {\n            this.#sender.send(messagesAfterDurable);',
         replace: 'this.#sender.send(messagesAfterDurable);\n        this.#storage.sync(() => {',
       },

@@ -1,0 +1,152 @@
+/**
+ * Creates the components of a `Replica` (one node of the cluster) and connects them to each other.
+ * The replica calls them from its loop (`replica.ts`). The main ones are:
+ *
+ * - Writes: on the leader, `Admission` checks for space, `Proposer` packs client batches into log
+ *   entries, and `Proposals` tracks who is waiting for them. On other nodes, `Forwards` relays the
+ *   batches to the leader. `Applier` applies committed entries.
+ * - Reads: `Reads` serves ReadIndex, lease and stale reads when `ReadGate` allows it. `Watches`
+ *   streams changes to clients.
+ * - Output: `PeerSender` sends Raft messages, and `Replies` sends responses to clients.
+ * - Housekeeping: `LeaseExpiry` expires leases and TTLs, `Checkpoint` saves snapshots, `LogSpace`
+ *   trims the log, `UsageMonitor` tracks free space, and `Pace` throttles background work.
+ */
+
+import type { ActorId } from '../actor/space.js';
+import { Admission } from './admission.js';
+import { Applier } from './applier.js';
+import { DuplicateFilter } from './duplicate-filter.js';
+import { Forwards } from './forwards.js';
+import { KnownLeader } from './known-leader.js';
+import { LeaderHints } from './leader-hint.js';
+import { LeaseExpiry } from './leases/lease-expiry.js';
+import { LockNotifier } from './leases/lock-notifier.js';
+import { PeerOwners } from './leases/peer-owners.js';
+import { LeaderChanges } from './membership/leader-changes.js';
+import { NodeClock } from './node-clock.js';
+import { PeerSender } from './peer-sender.js';
+import { PendingNotices } from './pending-notices.js';
+import { Proposals } from './proposals.js';
+import { Proposer } from './proposer.js';
+import { ReadGate } from './read-gate.js';
+import { Reads } from './reads.js';
+import type { ReplicaOptions } from './replica-options.js';
+import { Replies } from './replies.js';
+import { Checkpoint } from './snapshots/checkpoint.js';
+import { LogSpace } from './snapshots/log-space.js';
+import { Pace } from './snapshots/pace.js';
+import { StorageMaintenance } from './storage-maintenance.js';
+import { UsageMonitor } from './usage-monitor.js';
+import { Wakes } from './wakes.js';
+import { Watches } from './watches/watches.js';
+
+export interface ReplicaComponents {
+  readonly leader: KnownLeader;
+  readonly proposals: Proposals;
+  readonly duplicateFilter: DuplicateFilter;
+  readonly replies: Replies;
+  readonly hints: LeaderHints;
+  readonly forwards: Forwards;
+  readonly clock: NodeClock;
+  readonly reads: Reads;
+  readonly watches: Watches;
+  readonly wakes: Wakes;
+  readonly space: LogSpace;
+  readonly pace: Pace;
+  readonly checkpoint: Checkpoint;
+  readonly changes: LeaderChanges;
+  readonly usage: UsageMonitor;
+  readonly storageMaintenance: StorageMaintenance;
+  readonly notices: PendingNotices;
+  readonly applier: Applier;
+  /** Present only if the cluster has a gateway for clients in other processes. */
+  readonly peers: PeerOwners | undefined;
+  readonly leases: LeaseExpiry;
+  readonly proposer: Proposer;
+  readonly gate: ReadGate;
+  readonly lockNotifier: LockNotifier;
+  readonly sender: PeerSender;
+}
+
+/**
+ * Creates the components of one replica. `processReady` must store and send the Raft core's pending
+ * output. It is not called before this function returns.
+ */
+export function createComponents(
+  options: ReplicaOptions,
+  processReady: () => void,
+): ReplicaComponents {
+  const { members, raft, exchange, limits, bounds, machine, gateway } = options;
+  const leader = new KnownLeader(options);
+
+  // Client requests and their responses.
+  const proposals = new Proposals(limits.entryBytesMax, bounds.entryBytesWanted);
+  const duplicateFilter = new DuplicateFilter(bounds.windowIds);
+  const isClient = (actor: ActorId): boolean => members.withActor(actor) === undefined;
+  const replies = new Replies(exchange, isClient, () => leader.actor, bounds);
+  const hints = new LeaderHints(replies, () => {
+    return { leader: leader.actor, term: raft.currentTerm, ticks: raft.ticks };
+  });
+  const forwards = new Forwards({ exchange, replies, forwardsMax: limits.forwardsMax });
+  const clock = new NodeClock(options.clock, raft);
+  const reads = new Reads(options, replies, clock);
+  const watches = new Watches(options, replies);
+  const wakes = new Wakes(options);
+
+  // Snapshots, membership and free space.
+  const space = new LogSpace(options);
+  const pace = new Pace(options.clock.tickMs, bounds);
+  const checkpoint = new Checkpoint({ ...options, space, pace });
+  const changes = new LeaderChanges(options, space);
+  const usage = new UsageMonitor(options, checkpoint);
+  const storageMaintenance = new StorageMaintenance(options, usage);
+
+  // Proposing and applying entries.
+  const parts = { ...options, proposals, replies };
+  const notices = new PendingNotices(parts);
+  // A client that has freed space must see that in the gauges as soon as its call resolves.
+  const beforeResponse = (): void => {
+    if (usage.measureIfShrunk()) options.onSpaceFreed?.();
+  };
+  const applier = new Applier({ ...parts, checkpoint, pace, beforeResponse });
+  const peers = gateway === undefined ? undefined : new PeerOwners(replies, gateway, bounds);
+  const leases = new LeaseExpiry({ ...options.clock, clock, machine, peers, bounds });
+  const admission = new Admission(options, usage, space);
+  const proposer = new Proposer({ ...parts, space, expiry: leases, admission, processReady });
+  const onReadable = (): void => changes.publish();
+  const gate = new ReadGate({ ...options, expiry: leases, proposer, onReadable });
+
+  // Lock notifications and Raft messages.
+  const lockNotifier = new LockNotifier(replies, options.clock.run, gateway, bounds);
+  machine.onLockUpdate = (localLeaseId, state) => {
+    if (leader.isSelf) lockNotifier.add(localLeaseId, state);
+  };
+  const sender = new PeerSender(options, wakes, pace);
+
+  return {
+    leader,
+    proposals,
+    duplicateFilter,
+    replies,
+    hints,
+    forwards,
+    clock,
+    reads,
+    watches,
+    wakes,
+    space,
+    pace,
+    checkpoint,
+    changes,
+    usage,
+    storageMaintenance,
+    notices,
+    applier,
+    peers,
+    leases,
+    proposer,
+    gate,
+    lockNotifier,
+    sender,
+  };
+}

@@ -1,0 +1,160 @@
+/**
+ * Carries out the output of the Raft core for a replica, one node of the cluster. The core does no
+ * I/O. It returns `Ready` batches that say what to store and send, and each is processed in this
+ * order:
+ *
+ * 1. Publish a membership change.
+ * 2. Save the term and vote, send the messages that need no durability, and append the entries.
+ * 3. Install the received parts of a snapshot.
+ * 4. Sync the storage. Once that is done, send the messages that promise durability, such as votes.
+ * 5. Confirm or abort the pending ReadIndex requests.
+ * 6. Tell the replica's components about a change of leadership.
+ *
+ * Committed entries are applied separately, by `Applier`. Nothing here awaits, so no message can
+ * arrive between two steps. Only the completion of a sync may come later.
+ */
+
+import type { Raft, Ready } from '../raft/index.js';
+import type { Storage } from '../storage/storage.js';
+import type { Applier } from './applier.js';
+import type { ReplicaComponents } from './components.js';
+import type { Forwards } from './forwards.js';
+import type { KnownLeader } from './known-leader.js';
+import type { LeaderHints } from './leader-hint.js';
+import type { LeaderChanges } from './membership/leader-changes.js';
+import type { PeerSender } from './peer-sender.js';
+import type { Proposals } from './proposals.js';
+import type { Proposer } from './proposer.js';
+import type { ReadGate } from './read-gate.js';
+import type { Reads } from './reads.js';
+import type { ReplicaOptions } from './replica-options.js';
+import type { Replies } from './replies.js';
+import type { StorageMaintenance } from './storage-maintenance.js';
+import type { Wakes } from './wakes.js';
+
+export class ReadyProcessor {
+  /** How often this node has become a candidate or pre-candidate since it last started. */
+  campaigns = 0;
+  /** How often this node has become the leader since it last started. */
+  electionsWon = 0;
+  readonly #options: ReplicaOptions;
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  readonly #leader: KnownLeader;
+  readonly #proposals: Proposals;
+  readonly #replies: Replies;
+  readonly #hints: LeaderHints;
+  readonly #forwards: Forwards;
+  readonly #reads: Reads;
+  readonly #wakes: Wakes;
+  readonly #changes: LeaderChanges;
+  readonly #storageMaintenance: StorageMaintenance;
+  readonly #applier: Applier;
+  readonly #proposer: Proposer;
+  readonly #gate: ReadGate;
+  readonly #sender: PeerSender;
+  /** Makes the replica check its leases and reads. Called when leadership changes. */
+  readonly #requestMaintenance: () => void;
+
+  constructor(
+    options: ReplicaOptions,
+    components: ReplicaComponents,
+    requestMaintenance: () => void,
+  ) {
+    this.#options = options;
+    this.#raft = options.raft;
+    this.#storage = options.storage;
+    this.#leader = components.leader;
+    this.#proposals = components.proposals;
+    this.#replies = components.replies;
+    this.#hints = components.hints;
+    this.#forwards = components.forwards;
+    this.#reads = components.reads;
+    this.#wakes = components.wakes;
+    this.#changes = components.changes;
+    this.#storageMaintenance = components.storageMaintenance;
+    this.#applier = components.applier;
+    this.#proposer = components.proposer;
+    this.#gate = components.gate;
+    this.#sender = components.sender;
+    this.#requestMaintenance = requestMaintenance;
+  }
+
+  /**
+   * Processes the Raft core's `Ready` batches (state to store, messages to send) until none is
+   * left.
+   */
+  process(): void {
+    while (this.#raft.hasReady()) {
+      const ready = this.#raft.ready();
+      if (ready.membership) {
+        this.#changes.publish();
+        this.#wakes.resetFastest();
+      }
+      this.#sendAndStore(ready);
+      for (const part of ready.snapshotParts) this.#applier.install(part);
+      if (ready.hardState || ready.entries.length > 0 || ready.messagesAfterDurable.length > 0) {
+        this.#sync(ready);
+      }
+      for (const { readId, index } of ready.reads) this.#reads.confirm(readId, index);
+      if (ready.readsAborted.length > 0) this.#reads.abort(ready.readsAborted);
+      if (ready.leadership) this.#changeLeadership(ready.leadership);
+    }
+  }
+
+  #sendAndStore({ hardState, entries, messages }: Ready): void {
+    if (hardState || entries.length > 0) this.#storageMaintenance.isDue = true;
+    if (hardState) {
+      // Publish the term before any vote is sent. Clients that read the old leader's shared memory
+      // must be able to see that it may have been deposed.
+      this.#options.machine.promisedTerm = hardState.currentTerm;
+      this.#storage.saveHardState(hardState);
+    }
+    // Send before appending, so that the followers store the entries in parallel with the leader
+    // (dissertation §10.2.1).
+    this.#sender.send(messages, entries);
+    if (entries.length > 0 && this.#storage.append(entries) === 'full') {
+      throw new Error('the log took no entry although there was room for it');
+    }
+  }
+
+  /**
+   * Syncs the storage, and then sends the messages that require durability. The storage may call
+   * back synchronously or later. In the latter case, `onDurable` requests another flush.
+   */
+  #sync({ batch, messagesAfterDurable }: Ready): void {
+    const { log } = this.#storage;
+    const index = log.lastIndex;
+    const term = log.termAt(index) ?? 0;
+    let isLate = false;
+    this.#storage.sync(() => {
+      this.#sender.send(messagesAfterDurable);
+      this.#raft.durable(index, term, batch);
+      if (isLate) this.#options.onDurable();
+    });
+    isLate = true;
+  }
+
+  /**
+   * Resets the components after a change of role, leader or term. A deposed leader cannot know
+   * whether its proposals will be committed, so it rejects them as `in-doubt`.
+   */
+  #changeLeadership(leadership: NonNullable<Ready['leadership']>): void {
+    const { role, leaderId } = leadership;
+    if (role === 'candidate' || role === 'pre-candidate') this.campaigns += 1;
+    if (role === 'leader' && !this.#leader.isSelf) this.electionsWon += 1;
+    if (this.#leader.isSelf && role !== 'leader') {
+      this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
+    }
+    this.#leader.isSelf = role === 'leader';
+    this.#requestMaintenance();
+    this.#gate.reset({ leads: this.#leader.isSelf, isNewLeader: leaderId !== this.#leader.id });
+    this.#proposer.reset();
+    if (leaderId !== this.#leader.id) {
+      this.#leader.id = leaderId;
+      this.#forwards.failUnlessSentTo(this.#leader.actor);
+      this.#hints.notifyAll();
+    }
+    this.#options.onLeadership(leadership);
+  }
+}
