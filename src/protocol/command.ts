@@ -1,13 +1,13 @@
 /**
- * The binary format of commands: the opcodes (`op`), their flags, and `BatchReader`, which parses
- * them. This is the central file of `protocol/`, the module that defines the bytes exchanged
- * between clients and nodes.
+ * The binary format of commands: the layout of a batch, the opcodes (`op`) and their flags. This is
+ * the central file of `protocol/`, the module that defines the bytes exchanged between clients and
+ * nodes.
  *
  * A client encodes its calls as a batch of commands (`batch-writer.ts`), with the values serialized
  * by a codec (`codecs.ts`, `value.ts`), and sends the batch to a node in a frame (`frames.ts`). The
- * leader validates it (`batch-check.ts`) and appends it to the Raft log. Every replica then applies
- * the same bytes, which are never re-encoded on the way. The response (`response.ts`) has one result
- * code per command (`outcome.ts`).
+ * leader validates it (`batch-check.ts`) and appends it to the Raft log. Every replica then parses
+ * (`batch-reader.ts`) and applies the same bytes, which are never re-encoded on the way. The
+ * response (`response.ts`) has one result code per command (`outcome.ts`).
  *
  * The payload of a log entry is a sequence of client batches. All numbers are little endian.
  * Batches are zero-padded to a multiple of 8 bytes, and commands to a multiple of 4.
@@ -30,10 +30,6 @@
  * The leader writes its timestamp to `timeMs` when it appends the batch to its log. Until then,
  * that field identifies the batch that this one must follow (`BatchStamp`).
  */
-import { RaftError } from '../base/errors.js';
-import { asInteger } from '../base/memory/integer.js';
-import { type ByteRange, viewOf } from './bytes.js';
-import { readAscii, readUtf8 } from './text.js';
 
 export const batchHeaderBytes = 40;
 export const batchAlignment = 8;
@@ -225,16 +221,10 @@ export const op = {
 } as const;
 
 /**
- * The opcode that a `BatchReader` reports for a command that does not exist in its `format`. Nodes
- * reject it.
- */
-export const unknownOp = 0;
-
-/**
  * Returns the highest opcode that the release with this data format supports. A release that adds a
  * command must add a case here.
  */
-function lastOpOf(format: number): number {
+export function lastOpOf(format: number): number {
   if (format <= 3) return op.timeLeft;
   if (format >= 7) return op.deferral;
   return format === 4 ? op.checkLock : op.move;
@@ -312,276 +302,6 @@ export function stampBatch(view: DataView, start: number, stamp: BatchStamp): vo
 /** The offset of the first command's flags within a batch. */
 export const firstFlagsOffset: number = batchHeaderBytes + 1;
 
-/**
- * A cursor over the batches in a log entry's payload, and over the commands in each batch.
- *
- * A reader is meant to be reused, and allocates nothing. After `reset`, call `nextBatch` and
- * `nextCommand`. The public fields then describe the current batch and command, with offsets into
- * `bytes`. A length that points outside the payload or the batch throws `RAFT_BROKEN_INVARIANT`,
- * because no `BatchWriter` produces such bytes.
- */
-export class BatchReader {
-  bytes: Buffer = Buffer.alloc(0);
-  /** A view of the same memory as `bytes`. */
-  view: DataView = viewOf(this.bytes);
-
-  clientId = 0;
-  firstSerial = 0;
-  lowestSerial = 0;
-  timeMs = 0;
-  /** The number of commands in the current batch. */
-  count = 0;
-  batchStart = 0;
-  batchEnd = 0;
-
-  op = 0;
-  flags = 0;
-  keyStart = 0;
-  keyEnd = 0;
-  /** The value begins where the key ends. */
-  valueEnd = 0;
-  /** The arguments begin where the value ends. */
-  argumentsEnd = 0;
-
-  #end = 0;
-  /** The offset of the next command. */
-  #at = 0;
-  #commandsLeft = 0;
-  /** The number of commands in the current batch and all earlier ones. */
-  #commandsSoFar = 0;
-  #format = 0xff;
-  #lastOp = 0xff;
-
-  /**
-   * The data format by which commands are read. Opcodes that were added later appear as
-   * `unknownOp`. Default: all opcodes of this release are known.
-   */
-  get format(): number {
-    return this.#format;
-  }
-
-  set format(format: number) {
-    this.#format = format;
-    this.#lastOp = lastOpOf(format);
-  }
-
-  /** The zero-based position of the current command within the whole payload. */
-  get position(): number {
-    return this.#commandsSoFar - this.#commandsLeft - 1;
-  }
-
-  /** The number of commands in the batch after the current one. */
-  get commandsLeft(): number {
-    return this.#commandsLeft;
-  }
-
-  /** The raw opcode of the next command, or `unknownOp` if the current one is the last. */
-  get nextOp(): number {
-    return this.#commandsLeft > 0 ? this.view.getUint8(this.#at) : unknownOp;
-  }
-
-  /**
-   * The offset of the next command relative to the start of its batch. It stays valid across
-   * `detach`.
-   */
-  get place(): number {
-    return this.#at - this.batchStart;
-  }
-
-  /** For `op.atomic`: the number of commands that belong to the commit. */
-  get partCount(): number {
-    const count = this.argument(0);
-    return Number.isInteger(count) && count > 0 && count < this.#commandsLeft
-      ? count
-      : this.#commandsLeft;
-  }
-
-  /**
-   * For `op.atomic`: how many bytes the commit may add to a full store, or `undefined` if it does
-   * not specify this.
-   */
-  get reserveBytes(): number | undefined {
-    return this.argumentsEnd - this.valueEnd >= 16 ? this.argument(1) : undefined;
-  }
-
-  /** Restores a position that was saved from `place` and `commandsLeft`. */
-  returnTo(place: number, commandsLeft: number): void {
-    this.#at = this.batchStart + place;
-    this.#commandsLeft = commandsLeft;
-  }
-
-  /** Positions the reader before the first batch of a payload. */
-  reset(payload: ByteRange): void {
-    if (payload.bytes !== this.bytes) {
-      this.bytes = payload.bytes;
-      this.view = viewOf(payload.bytes);
-    }
-    if (payload.start < 0 || payload.end < payload.start || payload.end > payload.bytes.length) {
-      throw malformed(`a payload from ${payload.start} to ${payload.end} of its memory`);
-    }
-    this.batchEnd = asInteger(payload.start);
-    this.#end = asInteger(payload.end);
-    this.#commandsLeft = 0;
-    this.#commandsSoFar = 0;
-  }
-
-  /**
-   * Advances to the next batch, skipping the rest of the current one. Returns false at the end of
-   * the payload.
-   */
-  nextBatch(): boolean {
-    const start = this.batchEnd;
-    if (start === this.#end) return false;
-    const view = this.view;
-    const bytesLeft = this.#end - start;
-    if (bytesLeft < batchHeaderBytes) throw malformed(`${bytesLeft} bytes after the last batch`);
-    const byteLength = view.getUint32(start + batchField.byteLength, true);
-    if (
-      byteLength < batchHeaderBytes ||
-      byteLength > bytesLeft ||
-      byteLength % batchAlignment !== 0
-    ) {
-      throw malformed(`a batch of ${byteLength} bytes where ${bytesLeft} are left`);
-    }
-    this.batchEnd = start + byteLength;
-    this.count = view.getUint32(start + batchField.count, true);
-    this.clientId = view.getFloat64(start + batchField.clientId, true);
-    this.firstSerial = view.getFloat64(start + batchField.firstSerial, true);
-    this.lowestSerial = view.getFloat64(start + batchField.lowestSerial, true);
-    this.timeMs = view.getFloat64(start + batchField.timeMs, true);
-    this.#checkSerials();
-    this.#commandsSoFar += this.count;
-    this.rewind(start);
-    return true;
-  }
-
-  /** Positions the reader before the first command of the current batch. */
-  rewind(start: number = this.batchStart): void {
-    this.batchStart = start;
-    this.#at = start + batchHeaderBytes;
-    this.#commandsLeft = this.count;
-  }
-
-  /**
-   * Switches to a private copy of the rest of the payload, so that the original memory can be
-   * reused.
-   */
-  detach(): void {
-    const shift = this.batchStart;
-    this.bytes = Buffer.from(this.bytes.subarray(shift, this.#end));
-    this.view = viewOf(this.bytes);
-    this.batchStart -= shift;
-    this.batchEnd -= shift;
-    this.keyStart -= shift;
-    this.keyEnd -= shift;
-    this.valueEnd -= shift;
-    this.argumentsEnd -= shift;
-    this.#end -= shift;
-    this.#at -= shift;
-  }
-
-  /** Advances to the next command. Returns false at the end of the batch. */
-  nextCommand(): boolean {
-    if (this.#commandsLeft === 0) return false;
-    this.#commandsLeft--;
-    const view = this.view;
-    const at = this.#at;
-    if (at + 8 > this.batchEnd) throw malformed(`${this.count} commands in too few bytes`);
-    const head = view.getUint32(at, true);
-    const valueBytes = view.getUint32(at + 4, true);
-    const flags = (head >>> 8) & 0xff;
-    let keyStart = at + 8;
-    let argumentsBytes = 0;
-    if ((flags & commandFlag.hasArguments) !== 0) {
-      if (at + 12 > this.batchEnd) throw malformed('a command that ends in its header');
-      argumentsBytes = view.getUint32(at + 8, true);
-      keyStart = at + 12;
-    }
-    const keyEnd = keyStart + (head >>> 16);
-    const valueEnd = keyEnd + valueBytes;
-    const argumentsEnd = valueEnd + argumentsBytes;
-    if (argumentsEnd > this.batchEnd) {
-      throw malformed(`a command that ends ${argumentsEnd - this.batchEnd} bytes after its batch`);
-    }
-    const code = head & 0xff;
-    // `op.skip` is valid in every format: clients never send it, and a recovery may append it to
-    // any log.
-    this.op = code <= this.#lastOp || code === op.skip ? code : unknownOp;
-    this.flags = flags;
-    this.keyStart = keyStart;
-    this.keyEnd = keyEnd;
-    this.valueEnd = valueEnd;
-    this.argumentsEnd = argumentsEnd;
-    this.#at = at + roundUp(argumentsEnd - at, 4);
-    return true;
-  }
-
-  /**
-   * Whether the next `count` commands all have the opcode `code` and no arguments. This does no
-   * bounds checking, so the batch must already have been read to its end once.
-   */
-  isFollowedBy(code: number, count: number): boolean {
-    const view = this.view;
-    let at = this.#at;
-    for (let left = count; left > 0; left--) {
-      const head = view.getUint32(at, true);
-      if ((head & (0xff | (commandFlag.hasArguments << 8))) !== code) return false;
-      at += roundUp(8 + (head >>> 16) + view.getUint32(at + 4, true), 4);
-    }
-    return true;
-  }
-
-  has(flag: number): boolean {
-    return (this.flags & flag) !== 0;
-  }
-
-  /**
-   * Sets a flag on the current command, modifying the payload in place. The command must have
-   * arguments.
-   */
-  addFlag(flag: number): void {
-    this.flags |= flag;
-    this.bytes[this.keyStart - 11] = this.flags;
-  }
-
-  /** The numeric argument at this position, or 0 if there is none. */
-  argument(position: number): number {
-    const at = this.valueEnd + 8 * position;
-    return at + 8 <= this.argumentsEnd ? this.view.getFloat64(at, true) : 0;
-  }
-
-  /** Decodes the key of the current command as a string. */
-  key(): string {
-    return (this.flags & commandFlag.asciiKey) !== 0
-      ? readAscii(this.bytes, this.view, this.keyStart, this.keyEnd)
-      : readUtf8(this.bytes, this.keyStart, this.keyEnd);
-  }
-
-  // An uninitialized field may be NaN, which makes every comparison false. The serial numbers are
-  // therefore validated before anything is compared with them.
-  #checkSerials(): void {
-    const { clientId, firstSerial, lowestSerial, count } = this;
-    if (!isNonNegativeInteger(clientId)) throw malformed(`clientId ${clientId}`);
-    if (clientId === 0) return;
-    if (
-      !(firstSerial >= 1) ||
-      !isNonNegativeInteger(firstSerial) ||
-      !isNonNegativeInteger(firstSerial + count)
-    ) {
-      throw malformed(`firstSerial ${firstSerial} for ${count} commands`);
-    }
-    if (!isNonNegativeInteger(lowestSerial)) throw malformed(`lowestSerial ${lowestSerial}`);
-  }
-}
-
 export function roundUp(byteLength: number, alignment: 4 | 8): number {
   return (byteLength + alignment - 1) & -alignment;
-}
-
-function isNonNegativeInteger(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0;
-}
-
-function malformed(found: string): RaftError {
-  return new RaftError('RAFT_BROKEN_INVARIANT', `malformed payload: ${found}`);
 }

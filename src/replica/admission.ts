@@ -15,10 +15,10 @@
  */
 
 import { isOneBatch } from '../protocol/batch-check.js';
+import { BatchReader } from '../protocol/batch-reader.js';
 import { BatchWriter } from '../protocol/batch-writer.js';
 import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
 import {
-  BatchReader,
   batchField,
   batchHeaderBytes,
   commandFlag,

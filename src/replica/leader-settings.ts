@@ -6,7 +6,8 @@
  * Also checks at startup that the node's state machine versions are able to replay its stored log.
  */
 import { invalidOption } from '../base/options/options.js';
-import { BatchReader, op } from '../protocol/command.js';
+import { BatchReader } from '../protocol/batch-reader.js';
+import { op } from '../protocol/command.js';
 import { valueByteLength } from '../protocol/value.js';
 import { loggedMachine } from '../state-machine/commands/logged-machine.js';
 import type { Machines } from '../state-machine/machine-host.js';

@@ -3,7 +3,9 @@
  * such as `set seats/12`. An entry contains batches of client commands, so one entry may read
  * `3 commands`.
  */
-import { BatchReader, op, opName } from '../protocol/command.js';
+
+import { BatchReader } from '../protocol/batch-reader.js';
+import { op, opName } from '../protocol/command.js';
 import {
   configurationText,
   decodeConfiguration,

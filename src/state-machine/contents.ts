@@ -5,8 +5,9 @@
  * The code in `commands/` and `expiry.ts` modifies the contents, and the code in `queries/` reads
  * them. Restoring a snapshot replaces the whole `Contents` object.
  */
+
+import type { BatchReader } from '../protocol/batch-reader.js';
 import { type ByteRange, copyBytes } from '../protocol/bytes.js';
-import type { BatchReader } from '../protocol/command.js';
 import { firstDeadlineId } from '../protocol/entry.js';
 import { commandRecordAllowanceOf, keyOverheadOf, noQuota, type Quota } from './capacity.js';
 import { type KeyLimits, Records } from './keys/records.js';

@@ -15,8 +15,9 @@
  * not applied, and the client sends it again later (`sessions/response-limits.ts`).
  */
 import { RaftError } from '../base/errors.js';
+import { BatchReader } from '../protocol/batch-reader.js';
 import { type ByteRange, copyOf } from '../protocol/bytes.js';
-import { BatchReader, op } from '../protocol/command.js';
+import { op } from '../protocol/command.js';
 import { submitRules } from '../protocol/custom-machine.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
 import { ResponseWriter } from '../protocol/response.js';

@@ -12,7 +12,7 @@
  */
 import { RaftError } from '../base/errors.js';
 import { checkOption, integer } from '../base/options/options.js';
-import type { BatchReader } from '../protocol/command.js';
+import type { BatchReader } from '../protocol/batch-reader.js';
 import { decodeValue } from '../protocol/value.js';
 
 export interface StoreLimits {

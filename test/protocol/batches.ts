@@ -2,15 +2,10 @@
 
 import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/batches/responses.js';
+import { BatchReader } from '../../src/protocol/batch-reader.js';
 import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.js';
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
-import {
-  BatchReader,
-  type BatchStamp,
-  batchField,
-  batchHeaderBytes,
-  op,
-} from '../../src/protocol/command.js';
+import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/protocol/command.js';
 import { readLeaseUpdates } from '../../src/protocol/lease-update.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { ResponseReader } from '../../src/protocol/response.js';

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../src/base/errors.js';
+import { BatchReader } from '../../src/protocol/batch-reader.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
 import {
-  BatchReader,
   batchField,
   batchHeaderBytes,
   commandFlag,

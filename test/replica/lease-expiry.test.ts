@@ -1,5 +1,6 @@
 import test from 'ava';
-import { BatchReader, op } from '../../src/protocol/command.js';
+import { BatchReader } from '../../src/protocol/batch-reader.js';
+import { op } from '../../src/protocol/command.js';
 import { ownerName } from '../../src/protocol/frames.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
 import { LeaseExpiry } from '../../src/replica/leases/lease-expiry.js';

@@ -1,6 +1,6 @@
 /** Commands that need a state which is hard to reach: a full one, or that of an earlier release. */
 import test from 'ava';
-import { BatchReader } from '../../src/protocol/command.js';
+import { BatchReader } from '../../src/protocol/batch-reader.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { EncodedValue } from '../../src/protocol/value.js';
 import { storeBounds } from '../../src/state-machine/bounds.js';

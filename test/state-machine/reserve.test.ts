@@ -1,7 +1,8 @@
 /** `reserveBytes` in the state machine. */
 import test from 'ava';
 import fc from 'fast-check';
-import { BatchReader, commandFlag } from '../../src/protocol/command.js';
+import { BatchReader } from '../../src/protocol/batch-reader.js';
+import { commandFlag } from '../../src/protocol/command.js';
 import { currentRules } from '../../src/state-machine/settings.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';

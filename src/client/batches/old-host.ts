@@ -8,7 +8,7 @@
  * over and replay the log.
  */
 import { RaftError } from '../../base/errors.js';
-import { BatchReader, unknownOp } from '../../protocol/command.js';
+import { BatchReader, unknownOp } from '../../protocol/batch-reader.js';
 import { currentRules } from '../../state-machine/settings.js';
 import type { Batch } from './batch.js';
 

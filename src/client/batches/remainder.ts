@@ -3,13 +3,9 @@
  * the first calls of a batch (a group of calls sent as one request). The client settles those
  * calls, cuts their commands out of the encoded batch, and sends the remainder again.
  */
-import {
-  BatchReader,
-  batchAlignment,
-  batchField,
-  batchHeaderBytes,
-  roundUp,
-} from '../../protocol/command.js';
+
+import { BatchReader } from '../../protocol/batch-reader.js';
+import { batchAlignment, batchField, batchHeaderBytes, roundUp } from '../../protocol/command.js';
 import { readHeaderBytes } from '../../protocol/frames.js';
 import { permanentRejection } from '../failure.js';
 import type { Batch } from './batch.js';

@@ -8,7 +8,8 @@
 
 import { type CodecName, codecs } from '../../api/codec.js';
 import { tryOrUndefined } from '../../base/errors.js';
-import { BatchReader, op } from '../../protocol/command.js';
+import { BatchReader } from '../../protocol/batch-reader.js';
+import { op } from '../../protocol/command.js';
 import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { readContents } from '../../storage/node-contents.js';

@@ -6,8 +6,9 @@
  */
 
 import { isOneBatch } from '../../protocol/batch-check.js';
+import { BatchReader } from '../../protocol/batch-reader.js';
 import { type ByteRange, bytesIn, viewOf } from '../../protocol/bytes.js';
-import { BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { entryBytes, writeEntry } from '../../protocol/entry.js';
 import { partHeaderBytes, readHeaderBytes } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';

@@ -7,7 +7,8 @@
  * run's threads are cleaned up. `op.calendar` reports that the wall clock has jumped.
  */
 
-import { type BatchReader, op } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { op } from '../../protocol/command.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
 import type { ResponseWriter } from '../../protocol/response.js';

@@ -15,7 +15,8 @@
  * take over, because generators are slower.
  */
 
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { numberAt } from '../../protocol/number.js';
 import { onceFlags } from '../../protocol/once-record.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';

@@ -7,7 +7,8 @@
  * first, and take that back if nothing changed.
  */
 
-import { type BatchReader, op } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import type { ResponseWriter } from '../../protocol/response.js';
 import { pushFailure } from '../queries/failure-response.js';

@@ -12,7 +12,8 @@
  */
 
 import { isRaftError } from '../../base/errors.js';
-import { BatchReader, batchField, op } from '../../protocol/command.js';
+import { BatchReader } from '../../protocol/batch-reader.js';
+import { batchField, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import type { ResponseWriter } from '../../protocol/response.js';
 import { type Contents, stateBytesMax } from '../contents.js';

@@ -11,8 +11,9 @@
  * a special lease id that encodes the expiry time (`protocol/entry.ts`).
  */
 
+import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
-import { anyRevision, type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { anyRevision, commandFlag, op } from '../../protocol/command.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
 import { isExpected } from '../../protocol/expected-value.js';
 import { numberAt, writeNumberLike } from '../../protocol/number.js';

@@ -10,7 +10,8 @@
  * second lease.
  */
 
-import { type BatchReader, op } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { op } from '../../protocol/command.js';
 import { localLeaseState, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';

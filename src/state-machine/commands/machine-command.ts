@@ -16,8 +16,9 @@
  * reason, only the leader counts the bytes of these records (`replica/store-limit.ts`).
  */
 
+import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bufferOf } from '../../protocol/bytes.js';
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { submitRules } from '../../protocol/custom-machine.js';
 import { outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';

@@ -6,8 +6,9 @@
  * selects the keys while the commit is evaluated, and `moveKeys` moves them. The result is a
  * number, which is 1 if more keys remain under the prefix, followed by the moved entries.
  */
+
+import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bufferOf, viewOf } from '../../protocol/bytes.js';
-import type { BatchReader } from '../../protocol/command.js';
 import { entryBytes } from '../../protocol/entry.js';
 import {
   afterPrefix,

@@ -11,9 +11,9 @@
  * client sent it.
  */
 import { tryOrUndefined } from '../../base/errors.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { type Codec, codecs } from '../../protocol/codecs.js';
-import type { BatchReader } from '../../protocol/command.js';
 import { leaseName } from '../../protocol/entry.js';
 import { keyText } from '../../protocol/key-text.js';
 import {

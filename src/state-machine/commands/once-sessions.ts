@@ -8,9 +8,9 @@
  * twice.
  */
 import { tryOrUndefined } from '../../base/errors.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bufferOf, viewOf } from '../../protocol/bytes.js';
 import { codecs } from '../../protocol/codecs.js';
-import type { BatchReader } from '../../protocol/command.js';
 import { submitRules } from '../../protocol/custom-machine.js';
 import {
   commandKeyOf,

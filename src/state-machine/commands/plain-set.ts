@@ -2,7 +2,9 @@
  * The state machine's fast path for its most common command, an unconditional `set` without a TTL
  * or lease. It skips the checks and the dispatch that only other commands need.
  */
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { leaseBytes } from './quota.js';
 

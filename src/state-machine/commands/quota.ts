@@ -8,7 +8,8 @@
  * leader begins.
  */
 
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { isOnceShare } from '../../protocol/once-keys.js';
 import { outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';

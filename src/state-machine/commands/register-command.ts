@@ -7,7 +7,8 @@
  * set the owner of a session that an earlier release opened.
  */
 
-import { type BatchReader, commandFlag } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { readUtf8 } from '../../protocol/text.js';

@@ -13,7 +13,9 @@
  * opened far above its limit has one. The start moves down as the store shrinks, and never rises
  * while the store is full.
  */
-import { type BatchReader, op } from '../../protocol/command.js';
+
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { op } from '../../protocol/command.js';
 import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.js';
 import { reserveOf } from '../capacity.js';
 import { type Contents, stateBytesMax } from '../contents.js';

@@ -15,8 +15,10 @@
  * none. `key-table.ts` and `version.ts` show their layouts, which the code here accesses by word
  * offset. Other threads see a change only after `publish`.
  */
+
+import type { BatchReader } from '../../protocol/batch-reader.js';
 import { copyBytes } from '../../protocol/bytes.js';
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
 import { onceEnd, onceStart } from '../../protocol/once-keys.js';
 import { LeasedKeys } from '../leases/leased-keys.js';

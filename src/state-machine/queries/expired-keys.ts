@@ -5,7 +5,9 @@
  * cannot simply omit the key: a write that extends the TTL may have been timestamped before the
  * expiry and not be applied yet, and the key would then appear to come back.
  */
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { isDueLease } from '../../protocol/entry.js';
 import { isOnceKey, onceStart } from '../../protocol/once-keys.js';
 import { isSingleKeySpan } from '../commands/key-commands.js';

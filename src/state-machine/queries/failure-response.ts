@@ -4,7 +4,8 @@
  * or the oldest or newest available revision after a request for one that is out of range.
  */
 
-import { type BatchReader, op } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';

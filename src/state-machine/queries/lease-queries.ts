@@ -3,7 +3,7 @@
  * status of a client thread's lock requests, and reading the time left on a lease or TTL.
  */
 
-import type { BatchReader } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { type LeaseUpdate, writeLeaseUpdates } from '../../protocol/lease-update.js';
 import { outcome } from '../../protocol/outcome.js';

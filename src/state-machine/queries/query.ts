@@ -8,8 +8,9 @@
  */
 import { RaftError } from '../../base/errors.js';
 import { isOneBatch } from '../../protocol/batch-check.js';
+import { BatchReader } from '../../protocol/batch-reader.js';
 import { type ByteRange, viewOf } from '../../protocol/bytes.js';
-import { BatchReader, op } from '../../protocol/command.js';
+import { op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { ResponseWriter } from '../../protocol/response.js';
 import type { Contents } from '../contents.js';

@@ -7,7 +7,8 @@
  * (`protocol/entry.ts`). Snapshots, digests and other responses use it too.
  */
 
-import { type BatchReader, commandFlag } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag } from '../../protocol/command.js';
 import { entryBytes, isDueLease, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';

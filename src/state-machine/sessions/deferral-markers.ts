@@ -12,9 +12,10 @@
  * the process was killed before that marker was logged, a placeholder throws rather than guess.
  */
 import { RaftError } from '../../base/errors.js';
+import { BatchReader } from '../../protocol/batch-reader.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
-import { BatchReader, type BatchStamp, batchHeaderBytes, op } from '../../protocol/command.js';
+import { type BatchStamp, batchHeaderBytes, op } from '../../protocol/command.js';
 
 type Marker = readonly [index: number, clientId: number, firstSerial: number, applied: number];
 

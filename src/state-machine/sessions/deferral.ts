@@ -10,7 +10,8 @@
  * because even a short one may have a long result.
  */
 
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import type { ResponseWriter } from '../../protocol/response.js';
 import { hasLongResult } from '../commands/machine-command.js';
 import type { State } from '../state.js';

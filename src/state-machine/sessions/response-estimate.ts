@@ -6,7 +6,9 @@
  * format 6, whose batches cannot be deferred in part. Replaying such a log depends on it, so it
  * must never change.
  */
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+
+import type { BatchReader } from '../../protocol/batch-reader.js';
+import { commandFlag, op } from '../../protocol/command.js';
 import { resultBytesMax } from '../../protocol/custom-machine.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import type { Contents } from '../contents.js';

@@ -1,6 +1,7 @@
 /** Writes are decided in the log, many in a batch. A host of an earlier release gets plans. */
 import { Prng } from '../../../src/base/prng.js';
-import { BatchReader, op } from '../../../src/protocol/command.js';
+import { BatchReader } from '../../../src/protocol/batch-reader.js';
+import { op } from '../../../src/protocol/command.js';
 import { soak, test } from '../../support/soak.js';
 import { isRegistration, reactions, ready } from '../conversation.js';
 
