@@ -7,15 +7,15 @@
 export type LeaseId = string;
 
 /**
- * A lease, as in etcd: the keys attached to it are deleted when it is closed or expires. A lease
- * stays alive only as long as the thread that opened it.
+ * A lease, as in etcd: its keys are deleted when it is closed, is revoked or expires. A lease stays
+ * alive only as long as the thread that opened it.
  */
 export interface Lease extends AsyncDisposable {
   /** The id to pass to `set` as `leaseId`. */
   readonly id: LeaseId;
   /** The TTL in ms: how long the lease may outlive its thread. */
   readonly ttlMs: number;
-  /** Aborted when the lease is closed or expires. */
+  /** Aborted when the lease is closed, is revoked or expires. */
   readonly signal: AbortSignal;
   /**
    * Revokes the lease and deletes its keys. It is safe to close a lease twice. If the call rejects,

@@ -138,8 +138,8 @@ export interface ExpiryOptions {
    */
   readonly ttlMs?: number;
   /**
-   * Attaches the key to a lease, so that it is deleted when the lease is closed or expires. Cannot
-   * be combined with `ttlMs`. Default: none.
+   * Attaches the key to a lease. The key is deleted when the lease is closed, is revoked or
+   * expires. Cannot be combined with `ttlMs`. Default: none.
    */
   readonly leaseId?: LeaseId;
   /**

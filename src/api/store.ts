@@ -367,9 +367,10 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): AsyncIterableIterator<RevisionChanges<T>>;
 
   /**
-   * Opens a lease. Keys that are set with its id are deleted when it is closed or expires. The
-   * lease is kept alive automatically while the thread that opened it is running. In a cluster it
-   * survives a blocked event loop. On etcd it expires if the thread is blocked for `ttlMs`.
+   * Opens a lease. Keys that are set with its id are deleted when it is closed, is revoked or
+   * expires. The lease is kept alive automatically while the thread that opened it is running. In a
+   * cluster it survives a blocked event loop. On etcd it expires if the thread is blocked for
+   * `ttlMs`.
    */
   lease(options?: LeaseOptions): Promise<Lease>;
 

@@ -30,9 +30,9 @@ export interface Client<V = Value> extends BalsaStore<V> {
    */
   readIndex(options?: ReadOptions): Promise<number>;
   /**
-   * Returns the client of a custom state machine in `createCluster({ machines })`. Throws
-   * `RAFT_WRONG_MACHINE` if the cluster has no state machine of that name. The one given as the
-   * option `stateMachine` has the name `''`.
+   * Returns a custom state machine by its name in `createCluster({ machines })`. Throws
+   * `RAFT_WRONG_MACHINE` if the cluster has none of that name. The `stateMachine` option has the
+   * name `''`.
    *
    * With a type argument, as in `machine<typeof import('./ledger.js')>('ledger')`, commands,
    * queries and results have the types of that state machine.
@@ -44,9 +44,9 @@ export interface Client<V = Value> extends BalsaStore<V> {
   // it checks overloads, it substitutes `any` for `Source`, which extends `undefined` just as
   // `never` does.
   machine<_Source extends MachineSource = never>(name: string): MachineClient;
-  /** Sends a command to the state machine given as the option `stateMachine`. */
+  /** Submits a command to the state machine set by the `stateMachine` option. */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
-  /** Queries the state machine given as the option `stateMachine`. */
+  /** Queries the state machine set by the `stateMachine` option. */
   query(question: Value, options?: ReadOptions): Promise<Value>;
   /** @deprecated Use `close`. */
   stop(): void;

@@ -36,7 +36,8 @@ import {
 import { type AskOptions, Wait } from './wait.js';
 
 /**
- * A received message. For an `ask`, call either `respond` or `fail` once. A `tell` needs neither.
+ * A received message. For an `ask`, call either `answer` or `fail` once. For a `tell`, call
+ * neither.
  */
 export interface Delivered {
   /** The message that was sent. */

@@ -33,9 +33,9 @@ export interface SimulateOptions {
   /** Runs only this seed, and overrides `seeds`. Default: the environment variable `BALSA_SEED`. */
   readonly seed?: number;
   /**
-   * The faults to inject. Default `all`. This means every fault except `client-crash`. The etcd
-   * faults are included only if the application opens an `etcd://` address, or uses `retry` or
-   * `exactlyOnce`. Pass `['all', 'etcd']` to always include them.
+   * The faults to inject. Default `all`. The value `all` means every fault except `client-crash`.
+   * It includes the etcd faults only if the application opens an `etcd://` address, or uses `retry`
+   * or `exactlyOnce`. Pass `['all', 'etcd']` to always include them.
    */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
   /** Faults to exclude, even if `faults` includes them. Default: none. */
