@@ -168,7 +168,7 @@ export interface ClusterOptions {
    * store.
    */
   readonly storeBytesMax?: number;
-  /** @deprecated Use `storeBytesMax`. This option only sets its default. */
+  /** @deprecated Use `storeBytesMax`. This option only sets the default of `storeBytesMax`. */
   readonly snapshotBytesMax?: number;
   /**
    * How many bytes of history each node always keeps for watches and reads at a revision. 0 to 256
