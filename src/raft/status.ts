@@ -1,6 +1,6 @@
 /**
  * Builds the Raft core's monitoring reports: `Raft.status()`, `Raft.election` and
- * `Raft.recentlyActivePeers`. These functions copy parts of a node's internal state into plain data, and
+ * `Raft.heardPeers`. These functions copy parts of a node's internal state into plain data, and
  * never modify it.
  */
 

@@ -8,9 +8,10 @@
  * 2. The claim no longer exists: `dead`.
  * 3. The socket refuses the connection, and the claim was made in this process's scope, where live
  *    sockets are reachable: `dead`, unless the file is still locked (macOS).
- * 4. The disk is local, and the claim predates a reboot or was copied from another directory:
- *    `dead`.
- * 5. Otherwise the process table decides if it can, and the verdict is `unknown` if it cannot.
+ * 4. The claim is in scope, and is a lock of data format 1 that names a socket: `dead`.
+ * 5. The claim is in scope, the disk is local, and the claim file predates a reboot or was copied
+ *    from another directory: `dead`.
+ * 6. Otherwise the process table decides if it can, and the verdict is `unknown` if it cannot.
  */
 import { join } from 'node:path';
 import { codeOf } from '../../base/system/system.js';
