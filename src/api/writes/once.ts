@@ -3,7 +3,7 @@
  *
  * A write with `once: 'key'` stores a record of its result in the same commit, on condition that no
  * such record exists yet. A retry finds the record and returns the first result instead of writing
- * again. The record also holds the method name and a hash of the arguments (its `argumentsHash`), so that
+ * again. The record also holds the method name and a hash of the arguments (its `print`), so that
  * reusing a key for a different write is detected.
  */
 import { RaftError } from '../../base/errors.js';

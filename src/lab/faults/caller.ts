@@ -224,7 +224,7 @@ export class Caller {
       this.#watch = { seen: since ?? 0, changes };
     }
     const watch = this.#watch;
-    // To time out, close the iterator, which resolves the pending `nextChanges()`.
+    // To time out, close the iterator, which resolves the pending `next()`.
     using _timer = timeoutMs
       ? this.#clock.setTimer(timeoutMs, () => void watch.changes.return?.())
       : undefined;

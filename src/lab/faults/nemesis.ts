@@ -96,7 +96,7 @@ export interface NemesisOptions {
 }
 
 /**
- * An event in the life of a fault. `has noTargetCodes` means that the fault was skipped because it found
+ * An event in the life of a fault. `has nobody` means that the fault was skipped because it found
  * no node to act on.
  */
 export interface FaultUpdate {

@@ -19,7 +19,7 @@
  *    must first do so while a minority stays down.
  * 3. Restoring. If the scenario had membership changes, the cluster must return to its initial
  *    size. A membership coordinator must finish its last change and make two more.
- * 4. Settling. `flushPromises()` is called to find out the outcome of every call that is still unknown.
+ * 4. Settling. `settle()` is called to find out the outcome of every call that is still unknown.
  * 5. Reading. Every lock that nobody holds is acquired, and every key is read once.
  * 6. Finishing. The workloads make their final checks. Afterwards, no client or node may retain any
  *    state for their calls.

@@ -84,7 +84,7 @@ const supervisor = actorRef<OperatorHandlers>(supervisorId);
  * cleans up abandoned requests.
  */
 const requestMsMax = 86_400_000;
-/** How long `poll` waits for the application's thread before it responds without updates. */
+/** How long `look` waits for the application's thread before it responds without updates. */
 const updatesWaitMsMax = 250;
 /** A fault order is dropped if the application's thread has not started it within this time. */
 const orderMsMax = 5_000;
