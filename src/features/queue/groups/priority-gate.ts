@@ -20,7 +20,8 @@ import type { MaintenanceScope } from '../maintenance/scope.js';
 import type { Successors } from '../maintenance/successors.js';
 import type { Slots } from '../worker/slots.js';
 import { type Change, keepsGroup } from '../writer.js';
-import { freeGroupsAmong, readMarkers } from './admission.js';
+import { freeGroupsAmong } from './admission.js';
+import { readMarkers } from './change-markers.js';
 import { readStopping, type StoppingGroup } from './grace.js';
 import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './group-queue.js';
 import { type Hints, noHints, readHints } from './hints.js';
@@ -173,7 +174,7 @@ export class PriorityGate {
     const mayOvertake = async (): Promise<boolean> =>
       this.#hasNegativePriority || (await this.#mayBeOvertaken(this.#hints.priority));
     if (hadUpdates && !(await mayOvertake())) return;
-    const markedGroups = [...(await readMarkers(jobStore, true)).groups];
+    const markedGroups = [...(await readMarkers(jobStore, 'newest')).groups];
     if (markedGroups.length === 0 || (!hadUpdates && !(await mayOvertake()))) return;
     await this.#awaitAdmissions(await freeGroupsAmong(jobStore, markedGroups));
   }
@@ -190,7 +191,7 @@ export class PriorityGate {
       this.#waiting = new AbortController();
       const [free, markers] = await Promise.all([
         freeGroupsAmong(jobStore, groups),
-        readMarkers(jobStore, true),
+        readMarkers(jobStore, 'newest'),
       ]);
       groups = free.filter((group) => markers.hasMore || markers.groups.has(group));
       if (areMany && round === waitsBeforeReading) groups = await this.#urgentAmong(groups);
