@@ -50,6 +50,15 @@ interface CapacitySnapshot {
   readonly hasLegacyPages: boolean;
 }
 
+/**
+ * The outcome of waiting for an eviction pass to make space for a grant:
+ *
+ * - `granted`: the grant is within the capacity.
+ * - `ended`: the epoch changed, or the pass finished without freeing enough.
+ * - `stuck`: the heartbeat of the pass stopped.
+ */
+type WaitOutcome = 'granted' | 'ended' | 'stuck';
+
 const pollMsMax = 50;
 
 export class SpaceAllocator {
@@ -169,7 +178,7 @@ export class SpaceAllocator {
       usageCounters.kind === 'whole' && own && sizeLimit.bytesMax !== usageCounters.state.bytesMax;
     if (isNew) write.set(space.keys.epoch, space.toValue(''));
     const { succeeded } = await write.commit();
-    sizeLimit.isStored ||= succeeded;
+    if (succeeded) sizeLimit.recordStateUpdate();
     return succeeded;
   }
 
@@ -198,38 +207,31 @@ export class SpaceAllocator {
    * if the write is too large for the cache.
    */
   async #refill(bytes: number, entryBytes: number): Promise<boolean> {
-    const { space, sizeLimit } = this.#parts;
-    for (let attempts = 0, isStuck = false; ; attempts += 1) {
+    const { space } = this.#parts;
+    // The outcome of the previous attempt, if it got as far as requesting a grant.
+    let outcome: WaitOutcome | undefined;
+    for (let attempts = 0; ; attempts += 1) {
       // Retry without backoff. Grants are served in the order of their `increment`, so pausing
       // would lose our place.
       checkConflicts(space, attempts);
       let snapshot = await this.#readSnapshot();
-      while (
-        snapshot.usageCounters.kind !== 'whole' ||
-        sizeLimit.needsStoringIn(snapshot.usageCounters.state)
-      ) {
+      while (this.#needsStateUpdate(snapshot.usageCounters)) {
         await this.updateState(snapshot.usageCounters);
         snapshot = await this.#readSnapshot();
       }
-      const [{ usageCounters }, capacity] = [snapshot, this.#capacityIn(snapshot)];
+      const { usageCounters } = snapshot;
+      const capacity = this.#capacityIn(snapshot);
       if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
       // If the last pass left enough space, other writers simply got it first. Don't count that
       // toward the conflict limit.
       if (usageCounters.eviction.keptBytes + bytes <= watermarks.high * capacity)
         attempts = Math.min(attempts, 1);
-      const preferredBytes = Math.min(
-        this.#spentBytes / 2,
-        capacity / 64,
-        space.limits.grantBytesMax,
-      );
-      const wanted = Math.max(bytes, Math.floor(preferredBytes));
-      const isDue =
-        usageCounters.allocatedBytes + wanted > evictionThresholdOf(usageCounters, capacity) ||
-        (snapshot.hasLegacyPages && !isSharedWithVersion1(usageCounters));
+
+      const wanted = this.#grantBytesFor(bytes, capacity);
       const eviction = new EvictionPass(space, usageCounters, snapshot);
-      const canBeginEviction = !this.#evicting && (isStuck || !isEvictionRunning(usageCounters));
-      isStuck = false;
-      if (isDue && canBeginEviction) {
+      const canBeginEviction = this.#canBeginEviction(usageCounters, outcome);
+      outcome = undefined;
+      if (canBeginEviction && isEvictionDue(snapshot, wanted, capacity)) {
         // Other writers are already waiting. Let one of them begin the pass, which gives it the
         // first grant.
         if (attempts === 0 && usageCounters.allocatedBytes > capacity) {
@@ -239,29 +241,50 @@ export class SpaceAllocator {
         await this.#commitInFlight;
         if (!(await eviction.begin())) continue;
       }
+
       const epoch = eviction.epoch || usageCounters.epoch;
       const end = await space.store.increment(space.keys.taken, wanted);
       if (eviction.epoch > 0) this.#runEviction(eviction, snapshot, bytes);
       const isCovered = end - usageCounters.eviction.freed <= capacity;
-      const outcome = isCovered ? 'granted' : await this.#waitForSpace(epoch, end - capacity);
-      isStuck = outcome === 'stuck';
-      if (outcome !== 'granted') continue;
-      if (epoch !== this.#grant.epoch) {
-        this.#grant = { epoch, bytes: 0 };
-        this.#spentBytes /= 4;
+      outcome = isCovered ? 'granted' : await this.#waitForSpace(epoch, end - capacity);
+      if (outcome === 'granted') {
+        this.#addToGrant(epoch, wanted);
+        return true;
       }
-      this.#grant.bytes += wanted;
-      return true;
     }
   }
 
+  /** Whether the handle must create the counters or store its size limit before it gets a grant. */
+  #needsStateUpdate({ kind, state }: UsageCounters): boolean {
+    return kind !== 'whole' || this.#parts.sizeLimit.needsStoringIn(state);
+  }
+
+  /** Returns how much to request for a write of `bytes`. A busy handle requests more in advance. */
+  #grantBytesFor(bytes: number, capacity: number): number {
+    const { grantBytesMax } = this.#parts.space.limits;
+    const preferredBytes = Math.min(this.#spentBytes / 2, capacity / 64, grantBytesMax);
+    return Math.max(bytes, Math.floor(preferredBytes));
+  }
+
+  /** Whether no pass is running, apart from another handle's that the last wait found stuck. */
+  #canBeginEviction(usageCounters: UsageCounters, lastWait: WaitOutcome | undefined): boolean {
+    return !this.#evicting && (lastWait === 'stuck' || !isEvictionRunning(usageCounters));
+  }
+
+  /** Adds `bytes` to the grant, after discarding what is left from another epoch. */
+  #addToGrant(epoch: number, bytes: number): void {
+    if (epoch !== this.#grant.epoch) {
+      this.#grant = { epoch, bytes: 0 };
+      this.#spentBytes /= 4;
+    }
+    this.#grant.bytes += bytes;
+  }
+
   /**
-   * Polls until an eviction pass has raised the `freed` counter to the given value (`granted`).
-   * Resolves to `ended` if the epoch changes or the pass finishes short of that, and to `stuck` if
-   * its heartbeat stops. A dead pass is detected by adding up our own pauses, without the wall
-   * clock.
+   * Polls until an eviction pass has raised the `freed` counter to the given value, or can no longer
+   * do so. A dead pass is detected by adding up our own pauses, without the wall clock.
    */
-  async #waitForSpace(epoch: number, freed: number): Promise<'granted' | 'ended' | 'stuck'> {
+  async #waitForSpace(epoch: number, freed: number): Promise<WaitOutcome> {
     const { space } = this.#parts;
     const startMs = nowMs();
     for (
@@ -324,4 +347,15 @@ export class SpaceAllocator {
     const own = isSharedWithVersion1(usageCounters) ? Math.min(whole, half) : whole;
     return Math.max(0, Math.min(own, usage ? cacheShareOf(usage, bytes) : own));
   }
+}
+
+/**
+ * Whether a grant of `wanted` bytes calls for an eviction pass. So do pages of format version 1,
+ * unless a process of that version is known to be writing.
+ */
+function isEvictionDue(snapshot: CapacitySnapshot, wanted: number, capacity: number): boolean {
+  const { usageCounters } = snapshot;
+  const threshold = evictionThresholdOf(usageCounters, capacity);
+  if (usageCounters.allocatedBytes + wanted > threshold) return true;
+  return snapshot.hasLegacyPages && !isSharedWithVersion1(usageCounters);
 }
