@@ -54,15 +54,15 @@ interface Run {
 }
 
 /**
- * The states of a waiting call, which determine whose loads it will still wait for. A call only
- * moves down this list.
+ * The states of a waiting call, named after the loads that it will still wait for. A call only moves
+ * down this list.
  *
- *     patient   any load
- *     let down  only a load in this handle, because one elsewhere finished without a value
- *     late      only a load that this handle began after the call, because `loadWaitMs` passed
- *     alone     no load, because `loadWaitMs` passed twice
+ *     any-load    a load in any handle
+ *     local-load  only a load in this handle, because one elsewhere finished without a value
+ *     newer-load  only a load that this handle began after the call, because `loadWaitMs` passed
+ *     no-load     none, because `loadWaitMs` passed twice
  */
-const states = ['patient', 'let down', 'late', 'alone'] as const;
+const states = ['any-load', 'local-load', 'newer-load', 'no-load'] as const;
 
 interface Waiter {
   /** The serial number of the handle's latest run at the time of the call. */
@@ -127,10 +127,10 @@ export class Loader {
    * caller's load. `first` is the result of the caller's initial `find`.
    */
   async load(request: LoadRequest, first: LookupResult | undefined): Promise<Value> {
-    const waiter: Waiter = { serial: this.#serial, state: 'patient', wake: () => undefined };
+    const waiter: Waiter = { serial: this.#serial, state: 'any-load', wake: () => undefined };
     const onTimeout = (): void => {
-      advance(waiter, waiter.state === 'late' ? 'alone' : 'late');
-      if (waiter.state === 'late') wait = this.#loadWaits.begin(onTimeout);
+      advance(waiter, waiter.state === 'newer-load' ? 'no-load' : 'newer-load');
+      if (waiter.state === 'newer-load') wait = this.#loadWaits.begin(onTimeout);
       waiter.wake();
     };
     let wait = this.#loadWaits.begin(onTimeout);
@@ -156,7 +156,7 @@ export class Loader {
     miss: Miss | undefined,
     waiter: Waiter,
   ): Promise<Loaded | undefined> {
-    if (waiter.state === 'alone') return this.#callLoad(request);
+    if (waiter.state === 'no-load') return this.#callLoad(request);
     const shared = this.#attempts.get(request.key);
     if (shared) return waitFor([shared], waiter);
     const attempt = this.#attempt(request, miss);
@@ -174,8 +174,8 @@ export class Loader {
     lock: LoadLock,
     waiter: Waiter,
   ): Promise<Loaded | undefined> {
-    const [run, { state }] = [this.#runs.get(lock.token), waiter];
-    if (run && state !== 'alone' && (state !== 'late' || run.serial > waiter.serial)) {
+    const run = this.#runs.get(lock.token);
+    if (run && canWaitFor(run, waiter)) {
       // The caller has seen the lock, so it may use the result even after an invalidation.
       const poll = this.#poll(request.key, lock);
       const filled = poll.then((end) =>
@@ -186,10 +186,10 @@ export class Loader {
       );
       return await waitFor([run.result, hit], waiter);
     }
-    if (state !== 'patient') return await this.#run(request, lock);
+    if (waiter.state !== 'any-load') return await this.#run(request, lock);
     const end = await waitFor([this.#poll(request.key, lock)], waiter);
-    if (end !== 'died' && end !== 'running' && waiter.state === 'patient')
-      advance(waiter, 'let down');
+    if (end !== 'died' && end !== 'running' && waiter.state === 'any-load')
+      advance(waiter, 'local-load');
     return undefined;
   }
 
@@ -294,6 +294,11 @@ export class Loader {
     this.#polls.set(token, polling);
     return polling;
   }
+}
+
+/** Whether the waiter's state lets it wait for a load that this handle is running. */
+function canWaitFor(run: Run, { state, serial }: Waiter): boolean {
+  return state === 'newer-load' ? run.serial > serial : state !== 'no-load';
 }
 
 function advance(waiter: Waiter, state: Waiter['state']): void {
