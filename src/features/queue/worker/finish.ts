@@ -11,11 +11,12 @@
  * and `storeResult` later replaces it with the final one.
  *
  * If the store is full, the transaction is retried without the result, or waits for space.
+ * `finish-retries.ts` has the rules for retries and their timeouts.
  */
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';
-import { isRejectedForSize, outcomeClaimedBy } from '../../../api/write-outcome.js';
+import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.js';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
@@ -30,7 +31,14 @@ import {
 } from '../records.js';
 import { withResult } from '../results.js';
 import { observedCall } from '../simulation-hooks.js';
-import { isRepeatableLastAttempt, JobWriter, type Target } from '../writer.js';
+import { JobWriter, type Target } from '../writer.js';
+import {
+  FinishDeadline,
+  hasOwnWrites,
+  type Retry,
+  retryIfTooLarge,
+  retryInFullStore,
+} from './finish-retries.js';
 import { fullStoreError, probeReserve, waitForReserve, withoutResult } from './full-store.js';
 import type { FinishCode } from './job.js';
 import { type Presence, takenOverError } from './presence.js';
@@ -138,49 +146,51 @@ export class FinishTransaction {
   }
 
   /**
-   * Runs the transaction, and retries it with fewer of the queue's own writes if it is rejected. If
-   * it is too large, the `alone/…` key of a last attempt is deleted separately afterwards. If the
-   * store is full, a kept job is stored without its result, or waits for space.
+   * Runs the transaction. If the store rejects it, retries it with fewer of the queue's own writes
+   * or after waiting for space.
    */
   async #transact<R>(code: FinishCode<R>, bounds: CallLimitOptions): Promise<R> {
     const { record } = this.#owner.stored;
-    const timeoutMs = bounds.timeoutMs ?? this.#callTimeoutMs ?? Infinity;
-    let endMs = nowMs() + timeoutMs;
-    let [keepsAloneKey, rest] = [
-      false,
-      { ...bounds, ...(timeoutMs !== Infinity && { timeoutMs }) },
-    ];
-    const hasOwnWrites = Boolean(record.keepMs) || record.group !== undefined;
+    const deadline = new FinishDeadline(bounds, this.#callTimeoutMs);
+    let limits = deadline.initialLimits();
+    let keepsAloneKey = false;
     this.#detail = 'whole';
     for (;;) {
       // A full store accepts a commit that frees as much as it adds. Any growth is permanent, so it
       // is allowed only after a probe has found space in the first part of the store's reserved
       // space.
       const mayGrow = this.#detail === 'short';
-      const options = { reserveBytes: mayGrow ? 2 * recordOverheadBytes : 0, ...rest } as object;
+      const options = { reserveBytes: mayGrow ? 2 * recordOverheadBytes : 0, ...limits } as object;
       try {
         const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsAloneKey);
         const result = await this.#jobStore.store.transaction(run, options);
         if (keepsAloneKey) void this.#owner.setAloneKey(false);
         return result;
       } catch (error) {
-        if (isStoreFull(error) && hasOwnWrites) {
+        let retry: Retry | undefined;
+        if (isStoreFull(error) && hasOwnWrites(record)) {
           this.#isCommitting = false;
-          if (await probeReserve(this.#jobStore, this.#presence)) {
-            if (mayGrow) throw error;
+          const hasSpace = await probeReserve(this.#jobStore, this.#presence);
+          retry = retryInFullStore(record, { hasSpace, mayGrow });
+        } else if (!keepsAloneKey) retry = retryIfTooLarge(record, error);
+
+        switch (retry) {
+          case 'without-result':
             this.#detail = 'short';
-          } else if (record.keepMs) {
-            // Only the call's own timeout limits the wait. The queue's default timeout restarts
-            // after it.
-            await this.#waitForSpace(error, bounds.timeoutMs ? endMs : Infinity, bounds.signal);
-            if (!bounds.timeoutMs) endMs = nowMs() + timeoutMs;
+            break;
+          case 'after-waiting':
+            await this.#waitForSpace(error, deadline.waitEndMs, bounds.signal);
+            deadline.restartAfterWait();
             this.#detail = 'whole';
-          } else throw error;
-        } else if (isRejectedForSize(error) && isRepeatableLastAttempt(record) && !keepsAloneKey)
-          keepsAloneKey = true;
-        else throw error;
+            break;
+          case 'keeping-alone-key':
+            keepsAloneKey = true;
+            break;
+          default:
+            throw error;
+        }
       }
-      if (endMs !== Infinity) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
+      limits = deadline.remainingLimits() ?? limits;
     }
   }
 

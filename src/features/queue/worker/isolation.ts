@@ -50,7 +50,9 @@ export class Isolation {
   #marked: IsolatedAttempt | undefined;
   /** Cancels the timer of the hold. Set while the marked attempt is holding the others back. */
   #hold: Cancel | undefined;
+  /** Whether `#startWaiting` is running. */
   #isStarting = false;
+  /** Rechecks the condition that `#startWaiting` is waiting for, if any. */
   #onChange: (() => void) | undefined;
 
   /**
@@ -79,32 +81,59 @@ export class Isolation {
     this.#onChange?.();
   }
 
-  /** Starts the queued attempts one by one, writing and deleting the `alone/…` key as needed. */
+  /**
+   * Starts the queued attempts one by one. Each goes through these stages, and skips those that do
+   * not apply:
+   *
+   * 1. If an earlier attempt is marked as alone, wait for its hold to end, and unmark it.
+   * 2. If the attempt is a suspect, wait for the running attempts to finish.
+   * 3. If it is a last attempt and alone, mark it.
+   * 4. Start it. A marked suspect then holds the others back.
+   *
+   * An attempt can leave the queue during any wait, so each stage checks the queue again.
+   */
   async #startWaiting(): Promise<void> {
     this.#isStarting = true;
     // Yield once, so that all jobs of one claim have entered before deciding whether one is alone.
     await undefined;
-    for (let hasGivenUp = false; this.#waiting.length > 0; ) {
+    // Once one suspect has waited in vain, the others in the queue skip stage 2.
+    let hasTimedOut = false;
+    while (this.#waiting.length > 0) {
       if (this.#marked) {
-        await this.#until(() => this.#hold === undefined || this.#waiting.length === 0);
+        await this.#untilHoldEnds();
         if (this.#waiting.length > 0) await this.#unmark(this.#marked);
         continue;
       }
       const next = this.#next();
       const holdMs = holdMsOf(next);
-      const isOver = (): boolean => this.#running.size === 0 || !this.#waiting.includes(next);
-      if (holdMs > 0 && !hasGivenUp) hasGivenUp = !(await this.#until(isOver, holdMs));
-      const isAlone = this.#running.size === 0 && (holdMs > 0 || this.#waiting.length === 1);
-      if (isAlone && this.#waiting.includes(next) && isRepeatableLastAttempt(next.stored.record)) {
-        this.#marked = next;
-        await next.setAloneKey(true);
-      }
-      if (!this.#waiting.includes(next)) continue;
-      if (this.#marked && holdMs > 0) this.#hold = startRealTimer(holdMs, () => this.#endHold());
-      this.#dequeue(next);
-      this.#begin(next);
+      if (holdMs > 0 && !hasTimedOut) hasTimedOut = !(await this.#untilAlone(next, holdMs));
+      if (this.#shouldMark(next, holdMs)) await this.#mark(next);
+      if (this.#waiting.includes(next)) this.#beginQueued(next, holdMs);
     }
     this.#isStarting = false;
+  }
+
+  /** Waits until the marked attempt no longer holds the others back, or the queue is empty. */
+  #untilHoldEnds(): Promise<boolean> {
+    return this.#until(() => this.#hold === undefined || this.#waiting.length === 0);
+  }
+
+  /**
+   * Waits until no attempt is running, or `suspect` has left the queue. Resolves to false if `ms`
+   * passes first.
+   */
+  #untilAlone(suspect: IsolatedAttempt, ms: number): Promise<boolean> {
+    return this.#until(() => this.#running.size === 0 || !this.#waiting.includes(suspect), ms);
+  }
+
+  /**
+   * Whether `attempt` is a queued last attempt that will run alone. Unless it can hold the others
+   * back, it must be the only one in the queue.
+   */
+  #shouldMark(attempt: IsolatedAttempt, holdMs: number): boolean {
+    const isAlone = this.#running.size === 0 && (holdMs > 0 || this.#waiting.length === 1);
+    if (!isAlone || !this.#waiting.includes(attempt)) return false;
+    return isRepeatableLastAttempt(attempt.stored.record);
   }
 
   /**
@@ -118,9 +147,21 @@ export class Isolation {
     return (suspects[0] ?? this.#waiting[0]) as IsolatedAttempt;
   }
 
+  #mark(attempt: IsolatedAttempt): Promise<void> {
+    this.#marked = attempt;
+    return attempt.setAloneKey(true);
+  }
+
   async #unmark(attempt: IsolatedAttempt): Promise<void> {
     await attempt.setAloneKey(false);
     this.#marked = undefined;
+  }
+
+  /** Starts a queued attempt. If it is marked, it holds the others back for `holdMs`. */
+  #beginQueued(attempt: IsolatedAttempt, holdMs: number): void {
+    if (this.#marked && holdMs > 0) this.#hold = startRealTimer(holdMs, () => this.#endHold());
+    this.#dequeue(attempt);
+    this.#begin(attempt);
   }
 
   #begin(attempt: IsolatedAttempt): void {
