@@ -120,7 +120,7 @@ export class Waits {
   }
 
   /**
-   * Polls `check` every few ms until it returns a value. `what` describes the wait in a timeout
+   * Polls `look` every few ms until it returns a value. `what` describes the wait in a timeout
    * error.
    */
   until<T>(what: string, limit: WaitLimit, look: () => T | undefined): Promise<T> {

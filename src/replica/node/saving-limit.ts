@@ -63,7 +63,7 @@ export class SavingLimit {
     this.#limitMs = limitMs;
   }
 
-  /** Whether to continue a snapshot whose progress is `lastProgress`, from 0 to 1. */
+  /** Whether to continue a snapshot whose progress is `share`, from 0 to 1. */
   allows({ nowMs, share }: { readonly nowMs: number; readonly share: number }): boolean {
     this.#saved += Math.max(0, share - (this.#lastProgress ?? share));
     this.#lastProgress = share;
