@@ -66,14 +66,14 @@ const spareBytes = 2 ** 14;
  */
 export function createMemberTable(
   nodes: readonly Member[],
-  availableBytes: number = spareBytes,
+  extraBytes: number = spareBytes,
 ): MemberTable {
   const membership = {
     members: nodes.map(({ id, actor }, slot) => ({ id, actor, slot })),
     configuration: { voters: nodes.map(({ id }) => id), learners: [] },
   };
   // Double the size, because a joint configuration lists the initial nodes a second time.
-  const textBytes = 2 * Buffer.byteLength(JSON.stringify(membership)) + availableBytes;
+  const textBytes = 2 * Buffer.byteLength(JSON.stringify(membership)) + extraBytes;
   const memory = new SharedArrayBuffer(headerBytes + 2 * textBytes);
   publishMembership(memory, membership);
   return new MemberTable(memory);

@@ -119,7 +119,7 @@ export function handleReadIndexResponse(
 }
 
 /** Follower: gives up on a request after one heartbeat interval, so that a new one is sent. */
-export function retryOverdueReadRequest({ reads, timers, options }: RaftState): void {
+export function expireOverdueReadRequest({ reads, timers, options }: RaftState): void {
   if (timers.now - reads.requestedAt >= options.heartbeatTicks) reads.pendingReadId = 0;
 }
 
@@ -129,12 +129,12 @@ export function abortReads(state: RaftState): void {
 }
 
 /**
- * Completes the reads that the request `pendingReadId` covers. They are confirmed at `index`, or
+ * Completes the reads that the request `requestId` covers. They are confirmed at `index`, or
  * aborted if it is undefined.
  */
-function completeReads(state: RaftState, pendingReadId: number, index: number | undefined): void {
+function completeReads(state: RaftState, requestId: number, index: number | undefined): void {
   const { reads, outbox } = state;
-  const left = reads.waiting.findIndex(({ minRequestId }) => minRequestId > pendingReadId);
+  const left = reads.waiting.findIndex(({ minRequestId }) => minRequestId > requestId);
   const completed = reads.waiting.splice(0, left < 0 ? reads.waiting.length : left);
   if (completed.length > 0) reads.pendingReadId = 0;
   for (const { readId, from } of completed) {

@@ -12,7 +12,7 @@ import { append, headerOf, lastIndex, lastPossibleMatch, termAt, truncateFrom } 
 import { adoptConfiguration, learnReplicatedByAll, mayCampaign } from '../membership/adoption.js';
 import type { MessageOf } from '../message.js';
 import { acknowledge, send, sendAfterDurable } from '../outbox.js';
-import { retryOverdueReadRequest } from '../reads/read-index.js';
+import { expireOverdueReadRequest } from '../reads/read-index.js';
 import { advanceCommitTo, type RaftState, verifiedThrough } from '../state.js';
 import { campaign } from './candidate.js';
 import { forgetLeader, resetElectionTimer } from './transition.js';
@@ -24,7 +24,7 @@ import { forgetLeader, resetElectionTimer } from './transition.js';
 export function tickElection(state: RaftState): void {
   const { now, electionResetAt, electionTicks, electionNotBefore } = state.timers;
   if (now - electionResetAt < electionTicks || now < electionNotBefore) {
-    retryOverdueReadRequest(state);
+    expireOverdueReadRequest(state);
   } else if (mayCampaign(state)) {
     campaign(state);
   } else {
