@@ -46,6 +46,17 @@ export interface InternalCommand {
   readonly numbers?: readonly number[];
 }
 
+/**
+ * The progress of a deferral. The states follow each other in this order, and then start over.
+ *
+ * - `none`: batches get serial numbers as the window allows.
+ * - `draining`: the nodes have deferred batches. Those get new serial numbers once no batch with an
+ *   old number is pending.
+ * - `settling-doubts`: no batch with an old number is pending, and `takeDoubts` has returned those
+ *   whose outcome is unknown. The deferral finishes when they are no longer in doubt.
+ */
+type Deferral = 'none' | 'draining' | 'settling-doubts';
+
 const none: readonly never[] = [];
 
 export class ClientSession<Batch extends NumberedBatch<Batch>> {
@@ -64,16 +75,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   #next = 1;
   #last: Batch | undefined;
   #window: number;
-  /**
-   * The nodes have deferred batches. Those get new serial numbers once no batch with an old number
-   * is pending.
-   */
-  #isDeferred = false;
-  /**
-   * During a deferral: no batch with an old number is pending, and `takeDoubts` has returned those
-   * whose outcome is unknown.
-   */
-  #hasTakenDoubts = false;
+  #deferral: Deferral = 'none';
   #unconfirmedBytes = 0;
   /**
    * Whether the nodes know the session's _owner_, the thread whose exit closes the session. `sent`
@@ -129,7 +131,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    */
   admits(commands: number): boolean {
     if (this.name !== '') return true;
-    if (this.#isDeferred && !this.#resume()) return false;
+    if (this.#deferral !== 'none' && !this.#resume()) return false;
     for (;;) {
       const inFlight = this.#next - this.lowestSerial;
       const isInDoubt = this.#numbered.peek()?.delivery.isInDoubt === true;
@@ -147,7 +149,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    * later batches cannot overtake it.
    */
   defer(): void {
-    this.#isDeferred = true;
+    if (this.#deferral === 'none') this.#deferral = 'draining';
     this.#window = 0;
   }
 
@@ -160,8 +162,8 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    * are no longer in doubt.
    */
   takeDoubts(): readonly Batch[] {
-    if (!this.#isDeferred || this.#hasTakenDoubts || this.lastOpen()) return none;
-    this.#hasTakenDoubts = true;
+    if (this.#deferral !== 'draining' || this.lastOpen()) return none;
+    this.#deferral = 'settling-doubts';
     const doubts = this.#numbered.takeAll().filter(({ delivery }) => delivery.isInDoubt);
     for (const batch of doubts) this.#numbered.push(batch);
     return doubts;
@@ -169,16 +171,17 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
 
   /** Finishes a deferral if possible. Returns false while an old serial number is still needed. */
   #resume(): boolean {
-    if (!this.#hasTakenDoubts || this.#numbered.peek()) return false;
+    if (this.#deferral !== 'settling-doubts' || this.#numbered.peek()) return false;
     this.#last = undefined;
-    this.#isDeferred = false;
-    this.#hasTakenDoubts = false;
+    this.#deferral = 'none';
     return true;
   }
 
   /** Records a response of `byteLength` bytes, and widens the window again after a deferral. */
   recordResponse({ commands }: Batch, byteLength: number): void {
-    if (!this.#isDeferred) this.#window = Math.min(this.#window + commands, this.#serialWindowMax);
+    if (this.#deferral === 'none') {
+      this.#window = Math.min(this.#window + commands, this.#serialWindowMax);
+    }
     this.#unconfirmedBytes += byteLength;
   }
 
