@@ -62,7 +62,7 @@ export const fixed = {
     'api/writes/move-plan requestBytesMax',
     'features/cache/format/keys plainLengthMax',
     'features/cache/format/space commitBytesMax',
-    'client/batches/sender requestIdMax',
+    'client/batches/transmitter requestIdMax',
     'client/writes/commit-sender commandBytesMax',
     'etcd/protobuf/',
     'protocol/number',

@@ -9,7 +9,7 @@
  *                      └───────────────┘
  *
  * `Batcher` fills a batch, seals it and hands it to `Requests`, which owns it from then on. The
- * state of its send attempts is its `BatchDelivery`, which only `Sender` changes.
+ * state of its send attempts is its `BatchDelivery`, which only `Sender` and its components change.
  *
  * The client keeps the encoded bytes until the batch is settled, so that a retry carries the same
  * bytes and the same serial numbers, and is applied only once (dissertation §6.3).
@@ -100,8 +100,8 @@ const noBytes = Buffer.alloc(0);
 const noCalls: never[] = [];
 
 /**
- * The header fields of a batch without a session. `Sender` writes the real values before each
- * attempt.
+ * The header fields of a batch without a session. `Transmitter` writes the real values before
+ * each attempt.
  */
 export const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 } as const;
 
@@ -229,8 +229,8 @@ export function emptyBatch(stamp: BatchStamp): Buffer {
 }
 
 /**
- * The delivery state of a batch: its serial numbers and its send attempts. Only `Sender` changes
- * it.
+ * The delivery state of a batch: its serial numbers and its send attempts. Only `Sender` and its
+ * components change it.
  */
 export class BatchDelivery {
   /**
@@ -259,7 +259,7 @@ export class BatchDelivery {
   actor = 0;
   incarnation = 0;
   sentAtMs = 0;
-  /** The bytes that this batch added to `Sender.sentBytes`. */
+  /** The bytes that this batch added to `Transmitter.sentBytes`. */
   sentBytes = 0;
 
   /**

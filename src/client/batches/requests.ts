@@ -1,13 +1,13 @@
 /**
  * The store client's request loop. `Requests` tracks every batch (a group of calls sent as one
  * request) from its submission until it is settled. It dispatches the frames that arrive from the
- * nodes, and handles rejections, timeouts, leader changes and node deaths. `Sender` decides when
- * and where each batch is sent.
+ * nodes, and handles timeouts, leader changes and node deaths. `Sender` decides when and where each
+ * batch is sent, and `ResponseHandler` handles the responses and rejections.
  *
  * All work happens at one of three points: in `submit`, in `turn` when frames have arrived, or in a
  * _pass_. A pass is a periodic check for expired deadlines, unanswered attempts and dead nodes. It
- * runs from a single timer that is set only while calls are pending, so the client keeps the
- * process alive exactly as long as it has work, and a call needs no timer of its own.
+ * runs from a single timer (`PassTimer`) that is set only while calls are pending, so the client
+ * keeps the process alive exactly as long as it has work, and a call needs no timer of its own.
  *
  * A batch is settled exactly once, by whichever comes first: a response to any of its attempts, its
  * deadline, an abort, or the client closing.
@@ -16,63 +16,38 @@
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { BudgetShare, type CallKind } from '../../api/call-budget.js';
 import { OutstandingBytes } from '../../api/client-limits.js';
-import { type Codec, codecs } from '../../api/codec.js';
+import { codecs } from '../../api/codec.js';
 import { stopped } from '../../api/store-errors.js';
 import { failureOf, outcomeClaimedBy, type Settle } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../base/errors.js';
 import { Prng } from '../../base/prng.js';
-import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { ByteRange } from '../../protocol/bytes.js';
-import { op } from '../../protocol/command.js';
-import {
-  clientFrame,
-  leaderHintBytes,
-  ownerName,
-  partHeaderBytes,
-  rejectionBytes,
-  rejectionReason,
-} from '../../protocol/frames.js';
-import { ResponseReader } from '../../protocol/response.js';
+import { clientFrame, leaderHintBytes, ownerName } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { currentRules } from '../../state-machine/settings.js';
 import { type ClientBounds, clientBounds } from '../bounds.js';
 import type { ClientCounters } from '../client.js';
 import type { ClientActor } from '../client-actor.js';
-import {
-  majorityLost,
-  mayRecover,
-  namesFull,
-  needsMajority,
-  nodeDown,
-  noSpace,
-  permanentRejection,
-  sessionExpired,
-  timedOut,
-} from '../failure.js';
+import { majorityLost, mayRecover, needsMajority, nodeDown, timedOut } from '../failure.js';
 import { type ResolvedClientOptions, resolveClientOptions } from '../options.js';
 import type { FailureBoard, NodeFailure } from '../routing/failure-board.js';
 import { Routing } from '../routing/routing.js';
 import type { ClientSetup } from '../setup.js';
 import type { Background } from './background.js';
-import { type AttemptFailure, type Batch, ClientRoute, Fragments } from './batch.js';
+import { type AttemptFailure, type Batch, ClientRoute } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import { unsupportedByHost } from './old-host.js';
-import { dropCompleted, hasRemainder } from './remainder.js';
+import { PassTimer } from './pass-timer.js';
 import { isResendDue } from './resend-timeout.js';
-import { registeredClientId, settleReads, settleWrites } from './responses.js';
-import { Sender, type SenderReport } from './sender.js';
+import { type RequestLoop, ResponseHandler } from './response-handler.js';
+import { Sender } from './sender.js';
+import type { SenderReport } from './sender-parts.js';
 import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
 import { WaitSignal } from './wait-signal.js';
 
-const passMs = 5;
-/**
- * The longest interval between passes while a shared store has no host. Normally the interval is
- * `passMs`.
- */
-const slowPassMsMax = 1_000;
-
-export class Requests {
+export class Requests implements RequestLoop {
   readonly limits: ResolvedClientOptions;
   readonly bounds: ClientBounds;
   readonly clock: Clock;
@@ -105,11 +80,12 @@ export class Requests {
   readonly #failures: FailureBoard | undefined;
   readonly #wait: WaitSignal;
   readonly #sender: Sender;
+  readonly #responses: ResponseHandler;
+  readonly #passTimer: PassTimer;
   readonly #unsettled = new Set<Batch>();
   readonly #claims: ClaimSender;
-  #reader = new ResponseReader();
-  readonly #codec: Codec;
-  readonly #counts = { refusals: 0, silences: 0 };
+  /** The number of attempts that got no response in time. */
+  #silences = 0;
   /**
    * Batches that no node could serve when they were submitted, with their errors. They fail in the
    * next pass rather than immediately, so that a caller that retries forever cannot block its
@@ -117,8 +93,6 @@ export class Requests {
    */
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
   #pendingCalls = 0;
-  #timer: Timer | undefined;
-  #isPassDelayed = false;
   readonly #hasHost: () => boolean;
   readonly #isShared: boolean;
   #isClosed = false;
@@ -140,16 +114,21 @@ export class Requests {
     this.#outstanding = { reads: counter('reads'), writes: counter('writes') };
     this.clock = clock;
     this.routing = new Routing(members, actor.space, (node) => actor.link(node) !== undefined);
-    this.#codec = codecs[this.limits.codec];
     this.#actor = actor;
     this.#wait = new WaitSignal(actor);
+    this.#passTimer = new PassTimer(clock, this.#wait, this.#pass);
     this.#failures = failures;
     const prng = new Prng(this.limits.seed).fork(actor.id);
     this.owner = peer?.owner ?? ownerName(run, actor.id, actor.space.incarnation(actor.id));
     const { routing, hostFormat, owner } = this;
     this.#sender = new Sender({ actor, routing, clock, prng, hostFormat, owner, bounds });
+    this.#responses = new ResponseHandler(this, this.#sender, codecs[this.limits.codec]);
     this.defaultRoute = this.addRoute(undefined);
-    this.#claims = {
+    this.#claims = this.#createClaimSender();
+  }
+
+  #createClaimSender(): ClaimSender {
+    return {
       routeOf: ({ options: { route } }) => {
         if (route.pin === undefined || this.routing.has(route.pin)) return route;
         // The batch's node was removed. The serial number of a named session would identify a
@@ -158,7 +137,7 @@ export class Requests {
         return name === '' ? this.defaultRoute : this.addRoute(undefined, name);
       },
       timeoutMs: this.limits.requestTimeoutMs,
-      nowMs: () => clock.nowMs(),
+      nowMs: () => this.clock.nowMs(),
       dropResponse: (batch) => this.#sender.dropResponse(batch),
       submit: (claim, batch) => {
         this.#sender.shareSerials(claim, batch);
@@ -171,7 +150,13 @@ export class Requests {
   get counters(): ClientCounters {
     const pendingCalls = this.#pendingCalls;
     const readers = this.background?.size ?? 0;
-    return { ...this.#counts, ...this.#sender.counters, pendingCalls, readers };
+    return {
+      refusals: this.#responses.rejections,
+      silences: this.#silences,
+      ...this.#sender.transmitter.counters,
+      pendingCalls,
+      readers,
+    };
   }
 
   /** The number of unsettled calls, including those in a batch that is still being filled. */
@@ -181,7 +166,7 @@ export class Requests {
 
   /**
    * Adjusts `pendingCalls` for calls that were added to an open batch or, if `count` is negative,
-   * rejected before it was submitted.
+   * rejected before it was submitted or completed by a partial response.
    */
   countCalls(count: number): void {
     this.#pendingCalls += count;
@@ -210,15 +195,15 @@ export class Requests {
     batch.countedHeapBytes = batch.heapBytes;
     this.outstandingOf(batch.options).count(batch.countedBytes, batch.countedHeapBytes);
     if (this.#isClosed || signal?.aborted) {
-      this.#fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
+      this.fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
       return;
     }
     const rejection = unsupportedByHost(batch, this.hostFormat());
     if (rejection !== undefined) {
-      this.#fail(batch, rejection, 'rejected');
+      this.fail(batch, rejection, 'rejected');
       return;
     }
-    if (signal) batch.abortListener = onAbort(signal, () => this.#fail(batch, signal.reason));
+    if (signal) batch.abortListener = onAbort(signal, () => this.fail(batch, signal.reason));
     this.schedulePass();
     const lost = this.#lostMajority();
     if (lost && needsMajority(batch, lost, this.routing)) {
@@ -246,7 +231,7 @@ export class Requests {
    * changes.
    */
   checkForDeadNodes(): void {
-    if (this.#isPassDelayed) this.schedulePass();
+    if (this.#passTimer.isSlow) this.schedulePass();
     this.#handleDeadNodes();
     this.#handleReports(this.#sender.pumpAll());
   }
@@ -254,13 +239,12 @@ export class Requests {
   /** Rejects all pending calls with `RAFT_STOPPED`. */
   close(): void {
     this.#isClosed = true;
-    for (const batch of [...this.#unsettled]) this.#fail(batch, stopped(batch.failedOutcome));
-    this.#timer?.[Symbol.dispose]();
-    this.#timer = undefined;
+    for (const batch of [...this.#unsettled]) this.fail(batch, stopped(batch.failedOutcome));
+    this.#passTimer.cancel();
     this.background?.close();
     // The application may keep a closed client, which must not keep ring buffers or pooled buffers
     // alive.
-    this.#reader = new ResponseReader();
+    this.#responses.releaseResponse();
     this.pool.clear();
     this.#wait.end();
   }
@@ -271,7 +255,7 @@ export class Requests {
     for (const report of reports) {
       if (report.kind === 'registering') this.#unsettled.add(report.batch);
       else if (report.kind === 'in-doubt') settleAhead(this.#claims, report.batch);
-      else this.#fail(report.batch, report.reason);
+      else this.fail(report.batch, report.reason);
     }
   }
 
@@ -280,120 +264,14 @@ export class Requests {
     if (nodeId === undefined) return;
     if (frame.kind === clientFrame.leaderHint) {
       this.#handleLeaderHint(nodeId, frame);
-      return;
-    }
-    if (frame.kind === clientFrame.lockNews) {
+    } else if (frame.kind === clientFrame.lockNews) {
       this.onLeaseUpdates?.(frame);
-      return;
-    }
-    if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
+    } else if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
       this.background?.receive(nodeId, frame);
-      return;
-    }
-    const batch = this.#sender.batchOf(frame.correlationId);
-    if (batch === undefined) return;
-    this.routing.recordContact(nodeId);
-    try {
-      if (frame.kind === clientFrame.writeReply) this.#handleResponse(batch, frame);
-      else if (frame.kind === clientFrame.partOfReply) this.#handleResponsePart(batch, frame);
-      else if (frame.kind === clientFrame.writePending) this.#sender.postponeResend(batch);
-      else if (frame.kind === clientFrame.refusal) this.#handleRejection(batch, nodeId, frame);
-    } catch (error) {
-      // A malformed response fails only its own batch, not the whole client.
-      this.#fail(batch, permanentRejection(batch, 'malformed', error));
+    } else {
+      this.#responses.receive(nodeId, frame);
     }
   };
-
-  /**
-   * Handles a complete response. A reader keeps its last response alive, so callers pass a
-   * temporary `reader` for a large one.
-   */
-  #handleResponse(batch: Batch, response: ByteRange, reader: ResponseReader = this.#reader): void {
-    reader.reset(response);
-    this.newestRevision = Math.max(this.newestRevision, reader.revision);
-    // A settlement claim receives the response of the batch that it asks about, so a deferral in
-    // that response does not apply to the claim.
-    if (reader.isDeferral && batch.codes[0] !== op.claim) {
-      this.#sender.deferred(batch);
-      return;
-    }
-    this.#sender.accepted(batch, reader.byteLength);
-    if (batch.registers) {
-      this.#handleRegistration(batch, registeredClientId(batch, reader));
-    } else if (batch.options.isRead) {
-      settleReads(batch, reader, this.#codec);
-    } else if (!settleWrites(batch, reader)) {
-      if (!this.#sender.expired(batch)) this.#fail(batch, sessionExpired(batch));
-      return;
-    }
-    if (hasRemainder(batch, reader.count)) {
-      this.#pendingCalls -= dropCompleted(batch, reader.count);
-      if (batch.options.isRead) this.#sender.sendRemainder(batch);
-      else this.#sender.deferred(batch);
-      return;
-    }
-    this.#retire(batch);
-    batch.dropCalls();
-  }
-
-  #handleRegistration(registration: Batch, clientId: number): void {
-    this.#sender.registered(registration, clientId);
-    if (clientId !== 0) return;
-    const reason = namesFull();
-    for (const batch of this.#sender.takeWaiting(registration.options.route)) {
-      // The nodes do not know the session's name, so no earlier call can have applied this write.
-      this.#fail(batch, reason, batch.delivery.doubts.outcome);
-    }
-  }
-
-  #handleResponsePart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
-    if (end - start < partHeaderBytes) return;
-    const offset = bytes.readUInt32LE(start);
-    const total = bytes.readUInt32LE(start + 4);
-    const partStart = start + partHeaderBytes;
-    if (offset === 0 && end - partStart >= total) {
-      this.#handleResponse(batch, { bytes, start: partStart, end });
-      return;
-    }
-    if (batch.fragments?.requestId !== correlationId) {
-      if (batch.fragments?.requestId === batch.delivery.requestId) return;
-      batch.fragments = new Fragments(correlationId, total);
-    }
-    this.#sender.recordResponsePart(batch, total);
-    if (!batch.fragments.add(bytes.subarray(partStart, end), offset)) return;
-    this.#handleResponse(
-      batch,
-      { bytes: batch.fragments.bytes, start: 0, end: total },
-      new ResponseReader(),
-    );
-  }
-
-  #handleRejection(
-    batch: Batch,
-    nodeId: NodeId,
-    { bytes, start, end, correlationId }: Frame,
-  ): void {
-    if (end - start < rejectionBytes) return;
-    const reason = rejectionReason(bytes.readUInt32LE(start));
-    const isCurrent = correlationId === batch.delivery.requestId && batch.delivery.isSent;
-    this.#counts.refusals += 1;
-    this.#sender.recordRejection(batch, correlationId, reason);
-    if (reason === 'malformed' || reason === 'wrong-machine' || reason === 'answer-too-large') {
-      this.#fail(batch, permanentRejection(batch, reason));
-      return;
-    }
-    if (reason === 'stopping') this.routing.suspect(nodeId, this.clock.nowMs());
-    const hasOther = this.routing.handleRejection(nodeId, bytes.readUInt32LE(start + 4));
-    // The rejection of an earlier attempt says nothing about the current one.
-    if (!isCurrent) return;
-    if (reason === 'disk-full' || reason === 'memory-full') {
-      this.#fail(batch, noSpace(batch, reason));
-      return;
-    }
-    if (reason === 'out-of-order') this.#sender.retryPredecessor(batch);
-    this.#sender.backOff(batch, { hasOther });
-    this.#retry(batch, reason);
-  }
 
   /** Handles a `leader-hint` frame, in which a node reports the current leader and term. */
   #handleLeaderHint(nodeId: NodeId, { bytes, start, end }: Frame): void {
@@ -416,45 +294,27 @@ export class Requests {
     for (const batch of this.#unsettled) {
       const { isSent, nodeId } = batch.delivery;
       const isElsewhere = isSent && nodeId !== this.routing.leaderId;
-      if (isElsewhere && batch.options.route.pin === undefined) this.#retry(batch, 'silent');
+      if (isElsewhere && batch.options.route.pin === undefined) this.retry(batch, 'silent');
     }
   }
 
-  /** Schedules a pass in `passMs`, unless one is already due by then. */
+  /** Makes sure that a pass runs within the normal interval, unless the client is closed. */
   schedulePass(): void {
-    if ((this.#timer !== undefined && !this.#isPassDelayed) || this.#isClosed) return;
-    this.#timer?.[Symbol.dispose]();
-    this.#isPassDelayed = false;
-    this.#wait.begin(this.clock.nowMs());
-    this.#timer = this.clock.setTimer(passMs, this.#pass);
-  }
-
-  /**
-   * Schedules the next pass for the earliest deadline, because nothing else can happen while a
-   * shared store has no host. A new call or a new host restores the normal interval.
-   */
-  #scheduleSlowPass(nowMs: number): void {
-    if (this.#timer !== undefined || this.#isClosed) return;
-    let untilMs = nowMs + slowPassMsMax;
-    for (const { deadlineMs } of this.#unsettled) untilMs = Math.min(untilMs, deadlineMs);
-    this.#isPassDelayed = true;
-    this.#timer = this.clock.setTimer(Math.max(passMs, untilMs - nowMs), this.#pass);
+    if (!this.#isClosed) this.#passTimer.schedule();
   }
 
   readonly #pass = (): void => {
-    this.#timer = undefined;
-    this.#isPassDelayed = false;
     // Process waiting responses first, so that calls do not time out just because this thread was
     // too busy to read them.
     this.turn();
     const doomed = this.#doomed;
     this.#doomed = [];
-    for (const { batch, reason } of doomed) this.#fail(batch, reason);
+    for (const { batch, reason } of doomed) this.fail(batch, reason);
     const nowMs = this.clock.nowMs();
     const lost = this.#lostMajority();
     for (const batch of this.#unsettled) {
       if (lost && needsMajority(batch, lost, this.routing)) {
-        this.#fail(batch, majorityLost(batch, lost, this.#isShared));
+        this.fail(batch, majorityLost(batch, lost, this.#isShared));
       } else {
         this.#inspect(batch, nowMs);
       }
@@ -464,24 +324,25 @@ export class Requests {
       this.#wait.pass(this.#unsettled, nowMs);
       this.#handleReports(this.#sender.pumpAll());
       if (this.#hasHost()) this.schedulePass();
-      else this.#scheduleSlowPass(nowMs);
+      else if (!this.#isClosed) this.#passTimer.scheduleSlow(this.#unsettled, nowMs);
       return;
     }
     this.#wait.end();
     // Only session registrations are left, and no caller is waiting for them.
-    for (const batch of [...this.#unsettled]) this.#fail(batch, undefined);
+    for (const batch of [...this.#unsettled]) this.fail(batch, undefined);
   };
 
   #inspect(batch: Batch, nowMs: number): void {
-    const [{ resendMs }, { sentBytes }] = [this.limits, this.#sender];
+    const { resendMs } = this.limits;
+    const { sentBytes } = this.#sender.transmitter;
     if (nowMs >= batch.deadlineMs) {
-      this.#fail(batch, timedOut(batch, batch.outbox.lastFailure));
+      this.fail(batch, timedOut(batch, batch.outbox.lastFailure));
     } else if (this.#hasDied(batch)) {
       this.#handleNodeDeath(batch);
     } else if (isResendDue(batch, { resendMs, sentBytes, nowMs })) {
-      this.#counts.silences += 1;
+      this.#silences += 1;
       this.routing.suspect(batch.delivery.nodeId, nowMs);
-      this.#retry(batch, 'silent');
+      this.retry(batch, 'silent');
     }
   }
 
@@ -515,11 +376,14 @@ export class Requests {
 
   #handleNodeDeath(batch: Batch): void {
     this.routing.died(batch.delivery.nodeId);
-    if (batch.options.route.pin === undefined) this.#retry(batch, 'died');
-    else this.#fail(batch, nodeDown(batch, batch.delivery.nodeId, this.routing));
+    if (batch.options.route.pin === undefined) this.retry(batch, 'died');
+    else this.fail(batch, nodeDown(batch, batch.delivery.nodeId, this.routing));
   }
 
-  #retry(batch: Batch, reason: AttemptFailure['reason']): void {
+  // ── retrying and settling; `ResponseHandler` calls these methods too ──
+
+  /** Queues a batch to be sent again after its current attempt failed. */
+  retry(batch: Batch, reason: AttemptFailure['reason']): void {
     this.#sender.retry(batch, reason);
     this.schedulePass();
   }
@@ -529,10 +393,10 @@ export class Requests {
    * outcome (`rejected` or `unknown`) always reflects the batch's own attempts, whatever outcome
    * `reason` carries.
    */
-  #fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
+  fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
     if (batch.isSettled) return;
     if (batch.delivery.attempts > 0) this.#wait.giveUp();
-    this.#retire(batch);
+    this.retire(batch);
     // Only balsa's own errors have `settle()`, so the response is worth keeping only for those.
     if (outcome === 'unknown' && outcomeClaimedBy(reason) !== undefined)
       this.#sender.keepResponse(batch);
@@ -544,7 +408,7 @@ export class Requests {
   }
 
   /** Marks a batch as settled, and releases its buffer and its share of the client's limits. */
-  #retire(batch: Batch): void {
+  retire(batch: Batch): void {
     batch.isSettled = true;
     this.#unsettled.delete(batch);
     this.#sender.forget(batch);

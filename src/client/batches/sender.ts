@@ -8,108 +8,43 @@
  * space in the ring buffer to that node. Whenever a wait may be over (a response arrives, the
  * thread is woken, or a timer fires), `Requests` calls `pumpAll` to send what it can.
  *
- * The sender owns the outboxes, the sessions and each batch's `BatchDelivery`. It never settles a
- * call and never calls `Requests`. Instead, `send` and `pumpAll` return reports for `Requests` to
- * act on.
+ * The sender owns the outboxes, and has two components: `SerialAssigner` registers sessions and
+ * assigns serial numbers, and `Transmitter` writes each attempt to a node. Only these three change
+ * a batch's `BatchDelivery`. They never settle a call and never call `Requests`. Instead, `send` and
+ * `pumpAll` return reports for `Requests` to act on.
  */
 
-import { tooLarge } from '../../api/write-limits.js';
-import type { Prng } from '../../base/prng.js';
-import type { Clock } from '../../base/time/clock.js';
-import { bytesIn, viewOf } from '../../protocol/bytes.js';
-import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
-import { clientFrame, type RejectionReason, readHeaderBytes } from '../../protocol/frames.js';
-import type { NodeId } from '../../raft/index.js';
-import { deferringRules } from '../../state-machine/sessions/response-limits.js';
-import type { ClientBounds } from '../bounds.js';
-import type { ClientActor, ClientLink } from '../client-actor.js';
+import type { RejectionReason } from '../../protocol/frames.js';
 import { nodeDown } from '../failure.js';
-import type { Routing } from '../routing/routing.js';
-import {
-  type AttemptFailure,
-  type Batch,
-  type BatchDelivery,
-  type BatchOutbox,
-  batchOfOne,
-  type ClientRoute,
-  emptyBatch,
-  unstamped,
-} from './batch.js';
-import type { ClientSession } from './client-session.js';
-
-export interface SenderParts {
-  readonly actor: ClientActor;
-  readonly routing: Routing;
-  readonly clock: Clock;
-  readonly bounds: ClientBounds;
-  /** Provides the jitter for back-off delays. */
-  readonly prng: Prng;
-  /** `hostFormat` and `owner` are documented on `Requests`. */
-  readonly hostFormat: () => number;
-  readonly owner: string;
-}
-
-/** An event that occurred during sending, and that `Requests` must handle. */
-export type SenderReport =
-  /**
-   * The sender created a batch that registers a session. Its deadline must be tracked like any
-   * other.
-   */
-  | { readonly kind: 'registering'; readonly batch: Batch }
-  /**
-   * The outcome of this failed batch is unknown, and the nodes are about to discard its response.
-   */
-  | { readonly kind: 'in-doubt'; readonly batch: Batch }
-  /** The batch can never be sent, and was removed from its outbox. */
-  | { readonly kind: 'undeliverable'; readonly batch: Batch; readonly reason: unknown };
+import type { AttemptFailure, Batch, BatchOutbox, ClientRoute } from './batch.js';
+import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
+import { SerialAssigner } from './serial-assigner.js';
+import { Transmitter } from './transmitter.js';
 
 const noReports: readonly SenderReport[] = [];
-const requestIdMax = 0x7fffffff;
 /** The shortest time in which a node that is not overloaded can be expected to respond. */
 const lastAttemptMs = 25;
 
 export class Sender {
-  /** The total size of the batches that have been sent and are not settled. */
-  sentBytes = 0;
+  readonly transmitter: Transmitter;
+  readonly #serials: SerialAssigner;
   readonly #parts: SenderParts;
   /**
    * The routes that `pumpAll` visits. The route of a named session is included only while it has
    * work.
    */
   readonly #routes = new Set<ClientRoute>();
-  /** The attempts that may still get a response, by request id. Rejected attempts are removed. */
-  readonly #awaited = new Map<number, Batch>();
-  readonly #counts = { attempts: 0, blocked: 0 };
-  #lastId = 0;
   #sequence = 0;
-  #registrations = 0;
-  #movedBytes = 0;
-  /**
-   * Routes that are waiting to register a session because `registrationsMax` was reached, oldest
-   * first.
-   */
-  readonly #unregistered = new Set<ClientRoute>();
   readonly #reports: SenderReport[] = [];
 
   constructor(parts: SenderParts) {
     this.#parts = parts;
-  }
-
-  /** See `ClientCounters`. */
-  get counters(): { attempts: number; blocked: number; awaited: number } {
-    return { ...this.#counts, awaited: this.#awaited.size };
+    this.transmitter = new Transmitter(parts, this.#reports);
+    this.#serials = new SerialAssigner(parts, this.transmitter, this.#reports);
   }
 
   addRoute(route: ClientRoute): void {
     this.#routes.add(route);
-  }
-
-  /**
-   * Returns the batch that was sent with this request id, if a response to that attempt is still
-   * accepted.
-   */
-  batchOf(requestId: number): Batch | undefined {
-    return this.#awaited.get(requestId);
   }
 
   // ── sending ──
@@ -135,13 +70,13 @@ export class Sender {
       const isRemoved = route.pin !== undefined && !this.#parts.routing.has(route.pin);
       this.#pump(route, route.writes);
       this.#pump(route, route.reads);
-      if (route.writes.inFlight === 0) this.#confirm(route);
+      if (route.writes.inFlight === 0) this.transmitter.confirm(route);
       if (isRemoved) this.#routes.delete(route);
       if (route.session.name !== '' && this.#hasNoWork(route)) this.#routes.delete(route);
     }
-    for (const route of this.#unregistered) {
-      if (this.#registrations >= this.#parts.bounds.registrationsMax) break;
-      this.#unregistered.delete(route);
+    for (const route of this.#serials.unregistered) {
+      if (this.#serials.isAtRegistrationLimit) break;
+      this.#serials.unregistered.delete(route);
       this.#routes.add(route);
       this.#pump(route, route.writes);
     }
@@ -191,7 +126,7 @@ export class Sender {
    * longer match the shortened batch, so they are ignored.
    */
   sendRemainder(batch: Batch): void {
-    this.#forgetAttempts(batch);
+    this.transmitter.forgetAttempts(batch);
     this.#queue(batch, 'repeats');
   }
 
@@ -240,7 +175,7 @@ export class Sender {
 
   /** Records that a node rejected the attempt with this request id. */
   recordRejection(batch: Batch, requestId: number, reason: RejectionReason): void {
-    this.#awaited.delete(requestId);
+    this.transmitter.forgetAttempt(requestId);
     if (reason !== 'in-doubt') clearDoubt(batch);
   }
 
@@ -265,7 +200,7 @@ export class Sender {
   }
 
   #renumber(batch: Batch): void {
-    this.#forgetAttempts(batch);
+    this.transmitter.forgetAttempts(batch);
     deliveryOf(batch).session = undefined;
     this.#queue(batch, 'fresh');
   }
@@ -285,15 +220,9 @@ export class Sender {
    * can proceed.
    */
   forget(batch: Batch): void {
-    this.#forgetAttempts(batch);
-    this.sentBytes -= batch.delivery.sentBytes;
-    this.#movedBytes -= batch.delivery.movedBytesMax;
-    if (batch.delivery.attempts > 0) batch.outbox.inFlight -= 1;
-    if (batch.outbox.inFlight === 0) batch.outbox.largestResponseBytes = 0;
-    batch.delivery.session?.predecessorOf(batch);
+    this.transmitter.forget(batch);
+    this.#serials.forget(batch);
     if (batch.registers === undefined) return;
-    batch.registers.registration = undefined;
-    this.#registrations -= 1;
     // Move the route to the end of the iteration order, or it would overtake routes whose sessions
     // opened earlier.
     this.#routes.delete(batch.options.route);
@@ -321,15 +250,6 @@ export class Sender {
     this.#routes.add(batch.options.route);
   }
 
-  #forgetAttempts(batch: Batch): void {
-    const delivery = deliveryOf(batch);
-    if (delivery.attempts === 0) return;
-    this.#awaited.delete(delivery.requestId);
-    if (delivery.earlierIds === undefined) return;
-    for (const id of delivery.earlierIds) this.#awaited.delete(id);
-    delivery.earlierIds = undefined;
-  }
-
   /**
    * Whether the route of a named session has nothing to send until a response or another call
    * arrives.
@@ -337,7 +257,7 @@ export class Sender {
   #hasNoWork(route: ClientRoute): boolean {
     const { writes, session } = route;
     if (writes.repeats.peek() !== undefined) return false;
-    const isWaiting = session.registration !== undefined || this.#unregistered.has(route);
+    const isWaiting = session.registration !== undefined || this.#serials.unregistered.has(route);
     return isWaiting || writes.fresh.peek() === undefined;
   }
 
@@ -364,7 +284,7 @@ export class Sender {
   #pumpRepeats({ repeats, fresh }: BatchOutbox, nowMs: number): boolean {
     for (let batch = repeats.peek(); batch; batch = repeats.peek()) {
       if (wantsSerials(batch)) fresh.push(batch);
-      else if (!isTooLate(batch, nowMs) && !this.#attempt(batch, nowMs)) return false;
+      else if (!isTooLate(batch, nowMs) && !this.transmitter.attempt(batch, nowMs)) return false;
       repeats.shift();
     }
     return true;
@@ -375,153 +295,12 @@ export class Sender {
     const { underWayMax } = this.#parts.bounds;
     for (let batch = fresh.peek(); batch; batch = fresh.peek()) {
       if (batch.delivery.attempts === 0 && outbox.inFlight >= underWayMax) return;
-      if (wantsSerials(batch) && !this.#takeSerials(route, batch, nowMs)) return;
+      if (wantsSerials(batch) && !this.#serials.assign(route, batch, nowMs)) return;
       fresh.shift();
-      if (this.#attempt(batch, nowMs)) continue;
+      if (this.transmitter.attempt(batch, nowMs)) continue;
       repeats.push(batch);
       return;
     }
-  }
-
-  /**
-   * Assigns serial numbers to a write batch. Returns false while the batch must wait for its
-   * session, or for space in the window.
-   */
-  #takeSerials(route: ClientRoute, batch: Batch, nowMs: number): boolean {
-    const { session } = route;
-    if (session.mustRegister(this.#parts.hostFormat())) {
-      if (session.registration === undefined) this.#register(route, batch, nowMs);
-      return false;
-    }
-    for (const one of session.takeDoubts()) this.#reports.push({ kind: 'in-doubt', batch: one });
-    if (route.expired?.lastOpen() || !session.admits(batch.commands)) return false;
-    const delivery = deliveryOf(batch);
-    if (batch.movedBytesMax > delivery.movedBytesMax && !this.#mayDefer(session)) {
-      const wanted = this.#movedBytes + batch.movedBytesMax;
-      if (this.#movedBytes > 0 && wanted > this.#parts.bounds.movedBytesMax) return false;
-      this.#movedBytes = wanted;
-      delivery.movedBytesMax = batch.movedBytesMax;
-    }
-    route.expired = undefined;
-    delivery.session = session;
-    delivery.firstSerial = session.assignSerials(batch);
-    return true;
-  }
-
-  /**
-   * Whether the nodes may defer this session's batches. Deferral requires new serial numbers, which
-   * is impossible in a named session because the caller chooses them.
-   */
-  #mayDefer({ name }: ClientSession<Batch>): boolean {
-    return name === '' && this.#parts.hostFormat() >= deferringRules;
-  }
-
-  /**
-   * Confirms the responses received so far with an empty batch, so that the nodes can discard large
-   * ones. If this frame is lost, the nodes merely keep them longer.
-   */
-  #confirm({ session, pin }: ClientRoute): void {
-    const { actor, routing, bounds } = this.#parts;
-    const stamp = session.takeConfirmation(bounds.unconfirmedBytesMax);
-    const nodeId = stamp && this.#mayDefer(session) && (pin ?? routing.leaderId);
-    if (!stamp || !nodeId || !routing.has(nodeId)) return;
-    const link = actor.link(routing.actorOf(nodeId));
-    link?.send('bulk', clientFrame.write, emptyBatch(stamp), this.#nextId());
-  }
-
-  /**
-   * Registers the route's session on behalf of its first write, `waiting`. The registration has the
-   * same deadline as that write.
-   */
-  #register(route: ClientRoute, waiting: Batch, nowMs: number): void {
-    const { name } = route.session;
-    if (name !== '' && this.#registrations >= this.#parts.bounds.registrationsMax) {
-      this.#unregistered.add(route);
-      return;
-    }
-    this.#registrations += 1;
-    const options = { ...waiting.options, signal: undefined };
-    const command = route.session.beginRegistration(this.#parts.owner, this.#parts.hostFormat());
-    const batch = batchOfOne(options, waiting.deadlineMs, command);
-    batch.registers = route.session;
-    route.session.registration = batch;
-    this.#reports.push({ kind: 'registering', batch });
-    if (!this.#attempt(batch, nowMs)) route.writes.repeats.push(batch);
-  }
-
-  /**
-   * Sends one attempt of a batch. Returns false if the batch must wait, because no node can accept
-   * it now.
-   */
-  #attempt(batch: Batch, nowMs: number): boolean {
-    const { actor, routing } = this.#parts;
-    const nodeId = batch.options.route.pin ?? routing.pick(nowMs);
-    if (nodeId === undefined) return false;
-    const destination = routing.actorOf(nodeId);
-    const link = actor.link(destination);
-    if (link === undefined) return false;
-    const requestId = this.#nextId();
-    if (!this.#write(batch, link, requestId)) return this.#handleSendFailure(link, batch, nodeId);
-    const delivery = deliveryOf(batch);
-    if (delivery.attempts > 0) {
-      delivery.earlierIds ??= [];
-      delivery.earlierIds.push(delivery.requestId);
-      // With `retry` there is no limit on attempts, so only the most recent ones are tracked.
-      if (delivery.earlierIds.length > this.#parts.bounds.earlierAttemptsMax)
-        this.#awaited.delete(delivery.earlierIds.shift() ?? 0);
-    }
-    delivery.requestId = requestId;
-    delivery.nodeId = nodeId;
-    delivery.actor = destination;
-    delivery.incarnation = link.destinationIncarnation;
-    if (link.isDetoured) delivery.isDetoured = true;
-    delivery.sentAtMs = nowMs;
-    if (delivery.attempts === 0) batch.outbox.inFlight += 1;
-    delivery.attempts += 1;
-    this.sentBytes += batch.byteLength - delivery.sentBytes;
-    delivery.sentBytes = batch.byteLength;
-    delivery.doubts.sent();
-    delivery.isSent = true;
-    this.#awaited.set(requestId, batch);
-    this.#counts.attempts += 1;
-    return true;
-  }
-
-  #write(batch: Batch, link: ClientLink, requestId: number): boolean {
-    const { memory, byteLength } = batch;
-    const { session, firstSerial } = batch.delivery;
-    const { isRead } = batch.options;
-    const stamp = session
-      ? {
-          clientId: session.clientId,
-          firstSerial,
-          lowestSerial: session.lowestSerial,
-          follows: session.follows(batch),
-        }
-      : unstamped;
-    stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
-    if (session && batch.codes[0] !== op.claim && this.#mayDefer(session)) {
-      memory[firstFlagsOffset] = (memory[firstFlagsOffset] ?? 0) | commandFlag.mayDefer;
-    }
-    const kind = isRead ? clientFrame.read : clientFrame.write;
-    const body = bytesIn({ bytes: memory, start: 0, end: byteLength });
-    return link.send('bulk', kind, body, requestId);
-  }
-
-  /**
-   * Handles a batch that the link's ring buffer did not accept. Returns true if it never will, in
-   * which case the batch is reported as undeliverable.
-   */
-  #handleSendFailure(link: ClientLink, batch: Batch, nodeId: NodeId): boolean {
-    if (link.refusal === 'too-large') {
-      this.#reports.push({ kind: 'undeliverable', batch, reason: tooLarge(batch.byteLength - 1) });
-      return true;
-    }
-    if (link.refusal === 'full') {
-      this.#counts.blocked += 1;
-      batch.outbox.lastFailure = { nodeId, reason: 'full' };
-    }
-    return false;
   }
 
   /**
@@ -538,17 +317,6 @@ export class Sender {
   #takeReports(): readonly SenderReport[] {
     return this.#reports.length === 0 ? noReports : this.#reports.splice(0);
   }
-
-  #nextId(): number {
-    do this.#lastId = this.#lastId >= requestIdMax ? 1 : this.#lastId + 1;
-    while (this.#awaited.has(this.#lastId));
-    return this.#lastId;
-  }
-}
-
-/** Returns a writable view of `batch.delivery`, which is read-only everywhere outside this file. */
-function deliveryOf(batch: Batch): BatchDelivery {
-  return batch.delivery;
 }
 
 /**

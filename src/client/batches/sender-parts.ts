@@ -1,0 +1,56 @@
+/**
+ * The definitions shared by the three classes that send the store client's batches (groups of calls
+ * sent as one request): `Sender` schedules a batch, `SerialAssigner` numbers it within a session,
+ * and `Transmitter` writes it to a node.
+ *
+ * These classes never settle a call. They add a `SenderReport` to a common list instead, which
+ * `Sender` returns to the client's request loop, `Requests`.
+ */
+
+import type { Prng } from '../../base/prng.js';
+import type { Clock } from '../../base/time/clock.js';
+import { deferringRules } from '../../state-machine/sessions/response-limits.js';
+import type { ClientBounds } from '../bounds.js';
+import type { ClientActor } from '../client-actor.js';
+import type { Routing } from '../routing/routing.js';
+import type { Batch, BatchDelivery } from './batch.js';
+import type { ClientSession } from './client-session.js';
+
+export interface SenderParts {
+  readonly actor: ClientActor;
+  readonly routing: Routing;
+  readonly clock: Clock;
+  readonly bounds: ClientBounds;
+  /** Provides the jitter for back-off delays. */
+  readonly prng: Prng;
+  /** `hostFormat` and `owner` are documented on `Requests`. */
+  readonly hostFormat: () => number;
+  readonly owner: string;
+}
+
+/** An event that occurred during sending, and that `Requests` must handle. */
+export type SenderReport =
+  /**
+   * The sender created a batch that registers a session. Its deadline must be tracked like any
+   * other.
+   */
+  | { readonly kind: 'registering'; readonly batch: Batch }
+  /**
+   * The outcome of this failed batch is unknown, and the nodes are about to discard its response.
+   */
+  | { readonly kind: 'in-doubt'; readonly batch: Batch }
+  /** The batch can never be sent, and was removed from its outbox. */
+  | { readonly kind: 'undeliverable'; readonly batch: Batch; readonly reason: unknown };
+
+/** Returns a writable view of `batch.delivery`, which only the three sending classes may change. */
+export function deliveryOf(batch: Batch): BatchDelivery {
+  return batch.delivery;
+}
+
+/**
+ * Whether the nodes may defer this session's batches. Deferral requires new serial numbers, which
+ * is impossible in a named session because the caller chooses them.
+ */
+export function mayDefer({ name }: ClientSession<Batch>, parts: SenderParts): boolean {
+  return name === '' && parts.hostFormat() >= deferringRules;
+}

@@ -1,0 +1,170 @@
+/**
+ * Writes the store client's batches (groups of calls sent as one request) to the nodes, and tracks
+ * the attempts that may still get a response. `Sender` decides when a batch is sent.
+ *
+ * An _attempt_ is one transmission of a batch, as one frame in the ring buffer to a node. Each
+ * attempt has its own request id, which the node repeats in its response. A resent batch keeps the
+ * ids of its earlier attempts, because a late response to any of them settles it too.
+ */
+
+import { tooLarge } from '../../api/write-limits.js';
+import { bytesIn, viewOf } from '../../protocol/bytes.js';
+import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
+import { clientFrame, readHeaderBytes } from '../../protocol/frames.js';
+import type { NodeId } from '../../raft/index.js';
+import type { ClientLink } from '../client-actor.js';
+import { type Batch, type ClientRoute, emptyBatch, unstamped } from './batch.js';
+import { deliveryOf, mayDefer, type SenderParts, type SenderReport } from './sender-parts.js';
+
+const requestIdMax = 0x7fffffff;
+
+export class Transmitter {
+  /** The total size of the batches that have been sent and are not settled. */
+  sentBytes = 0;
+  readonly #parts: SenderParts;
+  readonly #reports: SenderReport[];
+  /** The attempts that may still get a response, by request id. Rejected attempts are removed. */
+  readonly #awaited = new Map<number, Batch>();
+  readonly #counts = { attempts: 0, blocked: 0 };
+  #lastId = 0;
+
+  constructor(parts: SenderParts, reports: SenderReport[]) {
+    this.#parts = parts;
+    this.#reports = reports;
+  }
+
+  /** See `ClientCounters`. */
+  get counters(): { attempts: number; blocked: number; awaited: number } {
+    return { ...this.#counts, awaited: this.#awaited.size };
+  }
+
+  /**
+   * Returns the batch that was sent with this request id, if a response to that attempt is still
+   * accepted.
+   */
+  batchOf(requestId: number): Batch | undefined {
+    return this.#awaited.get(requestId);
+  }
+
+  /**
+   * Sends one attempt of a batch. Returns false if the batch must wait, because no node can accept
+   * it now.
+   */
+  attempt(batch: Batch, nowMs: number): boolean {
+    const { actor, routing } = this.#parts;
+    const nodeId = batch.options.route.pin ?? routing.pick(nowMs);
+    if (nodeId === undefined) return false;
+    const destination = routing.actorOf(nodeId);
+    const link = actor.link(destination);
+    if (link === undefined) return false;
+    const requestId = this.#nextId();
+    if (!this.#write(batch, link, requestId)) return this.#handleSendFailure(link, batch, nodeId);
+    const delivery = deliveryOf(batch);
+    if (delivery.attempts > 0) this.#keepEarlierId(batch);
+    delivery.requestId = requestId;
+    delivery.nodeId = nodeId;
+    delivery.actor = destination;
+    delivery.incarnation = link.destinationIncarnation;
+    if (link.isDetoured) delivery.isDetoured = true;
+    delivery.sentAtMs = nowMs;
+    if (delivery.attempts === 0) batch.outbox.inFlight += 1;
+    delivery.attempts += 1;
+    this.sentBytes += batch.byteLength - delivery.sentBytes;
+    delivery.sentBytes = batch.byteLength;
+    delivery.doubts.sent();
+    delivery.isSent = true;
+    this.#awaited.set(requestId, batch);
+    this.#counts.attempts += 1;
+    return true;
+  }
+
+  /**
+   * Confirms the responses received so far with an empty batch, so that the nodes can discard large
+   * ones. If this frame is lost, the nodes merely keep them longer.
+   */
+  confirm({ session, pin }: ClientRoute): void {
+    const { actor, routing, bounds } = this.#parts;
+    const stamp = session.takeConfirmation(bounds.unconfirmedBytesMax);
+    const nodeId = stamp && mayDefer(session, this.#parts) && (pin ?? routing.leaderId);
+    if (!stamp || !nodeId || !routing.has(nodeId)) return;
+    const link = actor.link(routing.actorOf(nodeId));
+    link?.send('bulk', clientFrame.write, emptyBatch(stamp), this.#nextId());
+  }
+
+  /** Ignores any further response to the attempt with this request id. */
+  forgetAttempt(requestId: number): void {
+    this.#awaited.delete(requestId);
+  }
+
+  /** Ignores any further response to all attempts that were made for a batch so far. */
+  forgetAttempts(batch: Batch): void {
+    const delivery = deliveryOf(batch);
+    if (delivery.attempts === 0) return;
+    this.#awaited.delete(delivery.requestId);
+    if (delivery.earlierIds === undefined) return;
+    for (const id of delivery.earlierIds) this.#awaited.delete(id);
+    delivery.earlierIds = undefined;
+  }
+
+  /** Drops the attempts of a settled batch, and stops counting the batch as in flight. */
+  forget(batch: Batch): void {
+    this.forgetAttempts(batch);
+    this.sentBytes -= batch.delivery.sentBytes;
+    if (batch.delivery.attempts > 0) batch.outbox.inFlight -= 1;
+    if (batch.outbox.inFlight === 0) batch.outbox.largestResponseBytes = 0;
+  }
+
+  /** Keeps accepting responses to the current attempt, which a new attempt is about to replace. */
+  #keepEarlierId(batch: Batch): void {
+    const delivery = deliveryOf(batch);
+    delivery.earlierIds ??= [];
+    delivery.earlierIds.push(delivery.requestId);
+    // With `retry` there is no limit on attempts, so only the most recent ones are tracked.
+    if (delivery.earlierIds.length > this.#parts.bounds.earlierAttemptsMax) {
+      this.#awaited.delete(delivery.earlierIds.shift() ?? 0);
+    }
+  }
+
+  #write(batch: Batch, link: ClientLink, requestId: number): boolean {
+    const { memory, byteLength } = batch;
+    const { session, firstSerial } = batch.delivery;
+    const { isRead } = batch.options;
+    const stamp = session
+      ? {
+          clientId: session.clientId,
+          firstSerial,
+          lowestSerial: session.lowestSerial,
+          follows: session.follows(batch),
+        }
+      : unstamped;
+    stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
+    if (session && batch.codes[0] !== op.claim && mayDefer(session, this.#parts)) {
+      memory[firstFlagsOffset] = (memory[firstFlagsOffset] ?? 0) | commandFlag.mayDefer;
+    }
+    const kind = isRead ? clientFrame.read : clientFrame.write;
+    const body = bytesIn({ bytes: memory, start: 0, end: byteLength });
+    return link.send('bulk', kind, body, requestId);
+  }
+
+  /**
+   * Handles a batch that the link's ring buffer did not accept. Returns true if it never will, in
+   * which case the batch is reported as undeliverable.
+   */
+  #handleSendFailure(link: ClientLink, batch: Batch, nodeId: NodeId): boolean {
+    if (link.refusal === 'too-large') {
+      this.#reports.push({ kind: 'undeliverable', batch, reason: tooLarge(batch.byteLength - 1) });
+      return true;
+    }
+    if (link.refusal === 'full') {
+      this.#counts.blocked += 1;
+      batch.outbox.lastFailure = { nodeId, reason: 'full' };
+    }
+    return false;
+  }
+
+  #nextId(): number {
+    do this.#lastId = this.#lastId >= requestIdMax ? 1 : this.#lastId + 1;
+    while (this.#awaited.has(this.#lastId));
+    return this.#lastId;
+  }
+}
