@@ -1,7 +1,8 @@
 /**
  * The `tx` object that a transaction's callback receives. A `TransactionRun` is one run (attempt)
  * of the callback: it records what was read and buffers the writes. `transaction.ts` then commits
- * them, or starts another run after a conflict.
+ * them, or starts another run after a conflict. `run-engine.ts` defines what a run needs from its
+ * store.
  *
  * All reads of a run must be consistent with one revision, but that revision is not chosen in
  * advance. Each value that is read (an `Observation`) is known to be valid over an interval of
@@ -30,15 +31,14 @@ import type {
   TransactionRange,
   TransactionRangeOptions,
 } from './balsa-store.js';
-import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
+import type { CheckedCall, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
-import type { EngineLimits } from './engine-limits.js';
-import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
+import type { KeyLocker, Observation } from './key-locks.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
-import type { Page, PageQuery, RawEntry } from './operation.js';
+import type { Page, PageQuery } from './operation.js';
 import { optionalRead, optionalWrite } from './optional-access.js';
-import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
-import type { ReadBudget } from './read-budget.js';
+import { type Hold, pagesOf, type ReadPage } from './pages.js';
+import { fetchKey, type InTransaction, type RunEngine } from './run-engine.js';
 import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
 import { deferError, rejectSoon } from './store-errors.js';
 import { decodeAt } from './stored-value.js';
@@ -50,28 +50,7 @@ import {
   rangeQueryOf,
 } from './transaction-range.js';
 import { mergeWrites, valueAfter, type Write } from './transaction-writes.js';
-import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
-
-/** What a run needs from its store. */
-export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
-  readonly info: StoreInfo;
-  readonly bounds: EngineLimits;
-  readonly readBudget?: ReadBudget;
-  readonly keyBytesMax: number;
-  readonly options: MethodOptions;
-  readonly readPage: ReadPage;
-  /** Reads a key synchronously, if the engine can. Revision 0 means the latest. */
-  readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
-}
-
-/** The extra field that a transaction's reads pass to the engine along with their options. */
-export interface InTransaction {
-  /**
-   * When the transaction was called. A read at a past revision rejects with `RAFT_COMPACTED` if it
-   * finds a key that had expired by then. The next run gets a revision without that key.
-   */
-  readonly beganMs?: number;
-}
+import { bytesOfWrite, tooLarge } from './write-limits.js';
 
 /** What all runs of a transaction share. */
 export interface RunOwner extends Required<InTransaction> {
@@ -156,8 +135,12 @@ export class TransactionRun implements BalsaTransaction {
       this.#checkOpen();
       const name = checkedKeyText(key, this.#engine);
       const written = this.writes.get(name);
-      if (mode !== optionalRead) this.#optional?.delete(name);
-      else if (!this.reads.has(name)) this.#optional = (this.#optional ?? new Set()).add(name);
+      if (mode !== optionalRead) {
+        this.#optional?.delete(name);
+      } else if (!this.reads.has(name)) {
+        this.#optional ??= new Set();
+        this.#optional.add(name);
+      }
       const { readBudget } = this.#engine;
       if (needsStore(written)) this.#hold ??= this.#engine.hold(0);
       if (readBudget?.isSpent()) return readBudget.wait().then(() => this.#get<T>(name, written));
@@ -197,10 +180,12 @@ export class TransactionRun implements BalsaTransaction {
    * lock. The commit checks that the record is still missing.
    */
   async getRecord(key: Uint8Array): Promise<Value | undefined> {
-    const [from, to] = [this.#from, this.#to];
+    const from = this.#from;
+    const to = this.#to;
     const record = await this.get(key);
     if (record !== undefined || this.#hints.trustsOnlyStore) return record;
-    [this.#from, this.#to] = [from, to];
+    this.#from = from;
+    this.#to = to;
     this.areReadsFresh = false;
     return undefined;
   }
@@ -240,9 +225,11 @@ export class TransactionRun implements BalsaTransaction {
   async count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number> {
     const read = this.#beginRange(this.#queryOf(range, options));
     let count = 0;
-    if (read.isPlain)
+    if (read.isPlain) {
       for await (const page of this.#pages(read, 'count')) count = read.counted(page);
-    else for await (const _ of read.merge(this.#pages(read, 'keys'))) count += 1;
+    } else {
+      for await (const _ of read.merge(this.#pages(read, 'keys'))) count += 1;
+    }
     return count;
   }
 
@@ -259,7 +246,9 @@ export class TransactionRun implements BalsaTransaction {
     if (mode === optionalWrite) {
       this.optionalWrites ??= new Map();
       this.optionalWrites.set(nameOf(key, bytes), writeOf());
-    } else this.#write(nameOf(key, bytes), writeOf);
+    } else {
+      this.#write(nameOf(key, bytes), writeOf);
+    }
   }
 
   delete(key: Key, extra?: never): void {
@@ -379,12 +368,8 @@ export class TransactionRun implements BalsaTransaction {
     for (let agrees = false; !agrees; ) {
       this.#checkOpen();
       const call = { ...this.#call, ...order, revision: this.#revision };
-      for await (const page of pagesOf(
-        { readPage, bounds: this.#engine.bounds },
-        span,
-        call,
-        what,
-      )) {
+      const pages = pagesOf({ readPage, bounds: this.#engine.bounds }, span, call, what);
+      for await (const page of pages) {
         // Only the first page can fall outside the interval, if a concurrent read has narrowed it
         // in the meantime. In that case, start again.
         agrees = this.#narrowTo({ since: page.revision, seenAt: page.revision });
@@ -458,30 +443,6 @@ export class TransactionRun implements BalsaTransaction {
       throw error;
     }
   }
-}
-
-/** Reads the latest state of a key, outside any run. */
-export async function observeLatest(
-  engine: RunEngine,
-  key: string,
-  call: CheckedCall,
-): Promise<Observation> {
-  return (
-    engine.observe(key, 0, call) ??
-    (await fetchKey(engine.readPage, keyBytes(key, engine), 0, call))
-  );
-}
-
-async function fetchKey(
-  readPage: ReadPage,
-  key: Uint8Array,
-  revision: number,
-  call: CheckedCall,
-): Promise<Observation> {
-  const query = { ...oneEntry(spanOfKey(key), revision), isRaw: true };
-  const page = await readPage(query, { ...call, consistency: 'linearizable' });
-  const entry = page.entries[0] as RawEntry | undefined;
-  return observationOf(entry?.value, entry?.revision ?? 0, revision || page.revision);
 }
 
 export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {

@@ -27,17 +27,11 @@ import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key
 import { anyKey, keyBytes } from './key-range.js';
 import type { Nesting, Runner } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
+import { observeLatest, type RunEngine } from './run-engine.js';
 import type { TransactionOptions } from './store.js';
 import { rejectSoon } from './store-errors.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
-import {
-  observeLatest,
-  type RunEngine,
-  type RunHints,
-  type RunOwner,
-  TransactionRun,
-  tooMany,
-} from './transaction-run.js';
+import { type RunHints, type RunOwner, TransactionRun, tooMany } from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from './write-outcome.js';

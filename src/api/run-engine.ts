@@ -1,0 +1,63 @@
+/**
+ * The interface between a transaction and the _engine_ that stores its data, which is balsa's own
+ * cluster or etcd. `RunEngine` is what one run (attempt) of the transaction's callback needs from
+ * the engine. The functions read one key through it, as an `Observation`: the key's value and the
+ * interval of revisions over which that value is known to be valid.
+ */
+
+import type { StoreInfo } from './balsa-store.js';
+import type { CheckedCall, MethodOptions } from './call-options.js';
+import type { EngineLimits } from './engine-limits.js';
+import { type Observation, observationOf } from './key-locks.js';
+import { keyBytes, spanOfKey } from './key-range.js';
+import type { RawEntry } from './operation.js';
+import { type Holder, oneEntry, type ReadPage } from './pages.js';
+import type { ReadBudget } from './read-budget.js';
+import type { Key } from './store.js';
+import type { WriteLimits } from './write-limits.js';
+
+/** What a run needs from its store. */
+export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
+  readonly info: StoreInfo;
+  readonly bounds: EngineLimits;
+  readonly readBudget?: ReadBudget;
+  readonly keyBytesMax: number;
+  readonly options: MethodOptions;
+  readonly readPage: ReadPage;
+  /** Reads a key synchronously, if the engine can. Revision 0 means the latest. */
+  readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
+}
+
+/** The extra field that a transaction's reads pass to the engine along with their options. */
+export interface InTransaction {
+  /**
+   * When the transaction was called. A read at a past revision rejects with `RAFT_COMPACTED` if it
+   * finds a key that had expired by then. The next run gets a revision without that key.
+   */
+  readonly beganMs?: number;
+}
+
+/** Reads the latest state of a key, outside any run. */
+export async function observeLatest(
+  engine: RunEngine,
+  key: string,
+  call: CheckedCall,
+): Promise<Observation> {
+  return (
+    engine.observe(key, 0, call) ??
+    (await fetchKey(engine.readPage, keyBytes(key, engine), 0, call))
+  );
+}
+
+/** Reads a key with a linearizable request. Revision 0 means the latest. */
+export async function fetchKey(
+  readPage: ReadPage,
+  key: Uint8Array,
+  revision: number,
+  call: CheckedCall,
+): Promise<Observation> {
+  const query = { ...oneEntry(spanOfKey(key), revision), isRaw: true };
+  const page = await readPage(query, { ...call, consistency: 'linearizable' });
+  const entry = page.entries[0] as RawEntry | undefined;
+  return observationOf(entry?.value, entry?.revision ?? 0, revision || page.revision);
+}
