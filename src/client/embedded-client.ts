@@ -12,7 +12,8 @@
  * Calls made in the same tick (before the next `process.nextTick` callback) travel together as one
  * _batch_, through a ring buffer in shared memory. `Batcher` fills the batch, `Requests` tracks it
  * until it is settled, `Sender` sends and resends it, and `batches/responses.ts` turns the response
- * into results. `ClientCore` holds these components.
+ * into results. `ClientCore` holds these components. `batch-options.ts` derives the options of a
+ * batch from those of a call, and `machine-clients.ts` serves the calls to custom state machines.
  *
  * The other directories contain:
  *
@@ -46,8 +47,7 @@ import { anyList, checkOption, integer, type Option } from '../base/options/opti
 import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
-import type { BatchOptions } from './batches/batch.js';
-import type { Batcher } from './batches/batcher.js';
+import { BatchOptionsResolver } from './batch-options.js';
 import type { DecodedResponse } from './batches/responses.js';
 import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
@@ -59,16 +59,14 @@ import { LocalLeases } from './leases/local-leases.js';
 import { listLocks } from './leases/lock-list.js';
 import { checkLockName } from './leases/lock-name.js';
 import { readTimeLeft } from './leases/time-left.js';
-import { machineClient, noMachine } from './machine-client.js';
+import { MachineClients } from './machine-clients.js';
 import { unreadable } from './reads/memory-reads.js';
-import { type CallStart, MessageReads } from './reads/message-reads.js';
+import { MessageReads } from './reads/message-reads.js';
 import { throwIfRevisionUnavailable } from './revision-errors.js';
 import type { ClientSetup } from './setup.js';
 import { WallClockWatch } from './wall-clock.js';
 import { WatchIterator } from './watches/watch.js';
 import { CommitSender } from './writes/commit-sender.js';
-
-type BatchCall = CommitCall & Partial<ReadCall> & CallStart;
 
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 const compactable = integer({ min: 1 });
@@ -79,6 +77,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly owner: string;
   readonly #core: ClientCore;
   readonly #encoder: CommandEncoder;
+  readonly #batchOptions: BatchOptionsResolver;
   readonly #messages: MessageReads;
   readonly #commits: CommitSender;
   readonly #leave: () => Promise<void>;
@@ -87,7 +86,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #wallClock: WallClockWatch | undefined;
   readonly #keepAlive: ClientSetup['keepAlive'];
   readonly #size: ClientSetup['size'];
-  readonly #machines = new Map<string, MachineClient>();
+  readonly #machines: MachineClients;
   #closing: Promise<void> | undefined;
 
   /**
@@ -105,11 +104,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#size = isHandle ? origin.#size : origin.size;
     this.#keepAlive = isHandle ? undefined : origin.keepAlive;
     this.#encoder = new CommandEncoder(core.engine, core.ttlSlackMs);
+    this.#batchOptions = new BatchOptionsResolver(this, core.routes);
     this.#messages = new MessageReads(core, (call, instead) =>
-      this.#optionsOf(call, true, instead),
+      this.#batchOptions.of(call, true, instead),
     );
     this.#commits = new CommitSender(core, this.#encoder, {
-      optionsOf: (call) => this.#optionsOf(call, false),
+      optionsOf: (call) => this.#batchOptions.of(call, false),
       now: (call) => this.#messages.now({ ...call, consistency: 'linearizable' }),
     });
     this.decider = this.#commits;
@@ -120,6 +120,13 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#wallClock = isHandle
       ? origin.#wallClock
       : origin.wallClock && new WallClockWatch(core, clock.steady ?? clock, origin.wallClock);
+    this.#machines = new MachineClients({
+      client: this,
+      core,
+      methodOptions: this.common.options,
+      batchOptions: this.#batchOptions,
+      wallClock: this.#wallClock,
+    });
     this.#leave = async () => {
       this.closing.abort(stopped('rejected'));
       await Promise.all([this.#holdings.close(), isHandle || this.#wallClock?.close()]);
@@ -283,7 +290,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     try {
       checkValue(value);
       const own = this.#encoder.value(value);
-      return writes.add(this.#defaultOptions(writes), op.set, this.#encoder.key(key), own);
+      return writes.add(this.#batchOptions.defaultsOf(writes), op.set, this.#encoder.key(key), own);
     } catch (error) {
       return rejectSoon(error);
     }
@@ -305,7 +312,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
     const call = checkOption(this.common.options.call, '', options);
     const oldest = checkOption(compactable, 'revision', revision);
-    const batch = this.#optionsOf(call, false);
+    const batch = this.#batchOptions.of(call, false);
     const { writes } = this.#core;
     const response = await writes.add<DecodedResponse>(batch, op.compact, '', undefined, [oldest]);
     throwIfRevisionUnavailable(response, oldest);
@@ -315,7 +322,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   protected override openLease(call: CheckedLease): Promise<api.Lease> {
     const { ttlMs, reserveBytes } = call;
-    return this.#holdings.lease({ options: this.#optionsOf(call, false), ttlMs, reserveBytes });
+    return this.#holdings.lease({
+      options: this.#batchOptions.of(call, false),
+      ttlMs,
+      reserveBytes,
+    });
   }
 
   protected override takeLock(
@@ -325,7 +336,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   ): Promise<api.Lock> {
     const timeoutMs = hasLimit ? call.timeoutMs : undefined;
     const { ttlMs, reserveBytes } = call;
-    const request = { options: this.#optionsOf(call, false), ttlMs, reserveBytes, timeoutMs };
+    const request = { options: this.#batchOptions.of(call, false), ttlMs, reserveBytes, timeoutMs };
     return this.#holdings.lock(checkLockName(name, this.common), request);
   }
 
@@ -334,23 +345,23 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const { reads, requests } = this.#core;
     return await listLocks(
       reads,
-      this.#optionsOf({ ...call, sinceMs: requests.clock.nowMs() }, true),
+      this.#batchOptions.of({ ...call, sinceMs: requests.clock.nowMs() }, true),
     );
   }
 
   protected override timeLeft(leaseId: api.LeaseId, call: ReadCall): Promise<number> {
-    return readTimeLeft(this.#core, this.#optionsOf(call, true), leaseId);
+    return readTimeLeft(this.#core, this.#batchOptions.of(call, true), leaseId);
   }
 
   /** @internal Resolves to the ms until a lease, or the TTL of a key, expires. */
   timeLeftOf(leaseId: api.LeaseId): Promise<number> {
-    return readTimeLeft(this.#core, this.#defaultOptions(this.#core.reads), leaseId);
+    return readTimeLeft(this.#core, this.#batchOptions.defaultsOf(this.#core.reads), leaseId);
   }
 
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
     const call = checkOption(this.common.options.breakLock, '', options);
     const response = await this.#core.writes.add<DecodedResponse>(
-      this.#optionsOf(call, false),
+      this.#batchOptions.of(call, false),
       op.breakLock,
       checkLockName(name, this.common),
       undefined,
@@ -362,12 +373,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
   // ── custom state machines ──
 
   machine(name: string): MachineClient {
-    return { ...this.#machine(name) };
+    return { ...this.#machines.get(name) };
   }
 
   submit(command: Value, options?: api.WriteOptions): Promise<api.SubmitResult> {
     try {
-      return this.#machine('').submit(command, options);
+      return this.#machines.get('').submit(command, options);
     } catch (error) {
       return rejectSoon(error);
     }
@@ -375,35 +386,10 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   query(question: Value, options?: api.ReadOptions): Promise<Value> {
     try {
-      return this.#machine('').query(question, options);
+      return this.#machines.get('').query(question, options);
     } catch (error) {
       return rejectSoon(error);
     }
-  }
-
-  #machine(name: string): MachineClient {
-    const { machines } = this.#core;
-    if (!machines.includes(name)) throw noMachine(name, machines);
-    return this.#machines.get(name) ?? this.#openMachine(name);
-  }
-
-  #openMachine(name: string): MachineClient {
-    const { writes, reads } = this.#core;
-    const { read, write } = this.common.options;
-    const client = machineClient(name, this.#core, {
-      check: (options) => checkOption(write, '', options),
-      writeOptions: (call) => {
-        // The command may read `context.nowMs`, so report any wall-clock jump first.
-        if (!this.isClosed) this.#wallClock?.checkBeforeCommand();
-        return call ? this.#optionsOf(call, false) : this.#defaultOptions(writes);
-      },
-      readOptions: (options) =>
-        options === undefined
-          ? this.#defaultOptions(reads)
-          : this.#optionsOf(checkOption(read, '', options), true),
-    });
-    this.#machines.set(name, client);
-    return client;
   }
 
   // ── for the code that runs the client ──
@@ -457,7 +443,13 @@ export class EmbeddedClient extends StoreMethods implements Client {
   ): Promise<DecodedResponse> {
     const { writes, owner } = this.#core;
     const value = part && new EncodedValue(part);
-    return await writes.add(this.#optionsOf(call, false), code, `${owner} ${id}`, value, args);
+    return await writes.add(
+      this.#batchOptions.of(call, false),
+      code,
+      `${owner} ${id}`,
+      value,
+      args,
+    );
   }
 
   // ── closing ──
@@ -483,35 +475,6 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const { pendingCalls } = this.counters;
     if (this.isClosed) return 'Client (closed)';
     return `Client: ${this.leaderId ?? 'nobody'} leads, ${pendingCalls} calls are pending`;
-  }
-
-  /** Returns the batch options for a call made without options. Throws if the client is closed. */
-  #defaultOptions({ options }: Batcher): BatchOptions {
-    if (this.isClosed) throw stopped('rejected');
-    return options;
-  }
-
-  /** Returns the batch options for a call's validated options. Throws if the client is closed. */
-  #optionsOf(
-    call: BatchCall,
-    isRead: boolean,
-    consistency = call.consistency ?? 'linearizable',
-  ): BatchOptions {
-    if (this.isClosed) throw stopped('rejected');
-    const { timeoutMs, signal, sinceMs } = call;
-    // The route of a named session carries only writes. An empty write is sent as a read, so its
-    // `once` is ignored.
-    const once = isRead ? undefined : call.once;
-    const route = this.#core.routes.to(call.node, once?.session);
-    return {
-      route,
-      isRead,
-      timeoutMs,
-      signal,
-      consistency,
-      serial: once?.serial,
-      sinceMs,
-    };
   }
 }
 

@@ -1,0 +1,58 @@
+/**
+ * Turns the options of a store client's call into `BatchOptions`, which say where the call is sent
+ * and which other calls may share its batch (a group of calls sent as one request).
+ *
+ * Every call that is sent to a node needs these options, so this is also where calls on a closed
+ * client are rejected. Each handle of a client has its own resolver, because each can be closed
+ * independently.
+ */
+
+import type { ReadCall } from '../api/call-options.js';
+import type { CommitCall } from '../api/operation.js';
+import type { Consistency } from '../api/store.js';
+import { stopped } from '../api/store-errors.js';
+import type { BatchOptions } from './batches/batch.js';
+import type { Batcher } from './batches/batcher.js';
+import type { CallStart } from './reads/message-reads.js';
+import type { Routes } from './routing/routes.js';
+
+type BatchCall = CommitCall & Partial<ReadCall> & CallStart;
+
+export class BatchOptionsResolver {
+  readonly #client: { readonly isClosed: boolean };
+  readonly #routes: Routes;
+
+  constructor(client: { readonly isClosed: boolean }, routes: Routes) {
+    this.#client = client;
+    this.#routes = routes;
+  }
+
+  /** Returns the batch options for a call made without options. Throws if the client is closed. */
+  defaultsOf({ options }: Batcher): BatchOptions {
+    if (this.#client.isClosed) throw stopped('rejected');
+    return options;
+  }
+
+  /** Returns the batch options for a call's validated options. Throws if the client is closed. */
+  of(
+    call: BatchCall,
+    isRead: boolean,
+    consistency: Consistency = call.consistency ?? 'linearizable',
+  ): BatchOptions {
+    if (this.#client.isClosed) throw stopped('rejected');
+    const { timeoutMs, signal, sinceMs } = call;
+    // The route of a named session carries only writes. An empty write is sent as a read, so its
+    // `once` is ignored.
+    const once = isRead ? undefined : call.once;
+    const route = this.#routes.to(call.node, once?.session);
+    return {
+      route,
+      isRead,
+      timeoutMs,
+      signal,
+      consistency,
+      serial: once?.serial,
+      sinceMs,
+    };
+  }
+}

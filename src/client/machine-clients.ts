@@ -1,0 +1,61 @@
+/**
+ * Looks up the `MachineClient` for each custom state machine that an application replicates
+ * alongside the key-value store. Each handle of a store client has its own `MachineClients`, which
+ * creates a machine's client on first use (`machine-client.ts`) and keeps it for later calls.
+ */
+
+import type { MethodOptions } from '../api/call-options.js';
+import { checkOption } from '../base/options/options.js';
+import type { BatchOptionsResolver } from './batch-options.js';
+import type { MachineClient } from './client.js';
+import type { ClientCore } from './core.js';
+import { machineClient, noMachine } from './machine-client.js';
+import type { WallClockWatch } from './wall-clock.js';
+
+export interface MachineClientsParts {
+  /** The handle of the store client that owns the machine clients. */
+  readonly client: { readonly isClosed: boolean };
+  readonly core: ClientCore;
+  readonly methodOptions: MethodOptions;
+  readonly batchOptions: BatchOptionsResolver;
+  readonly wallClock: WallClockWatch | undefined;
+}
+
+export class MachineClients {
+  readonly #parts: MachineClientsParts;
+  readonly #opened = new Map<string, MachineClient>();
+
+  constructor(parts: MachineClientsParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Returns the client of the named machine. The empty name stands for the cluster's `stateMachine`
+   * option. Throws `RAFT_WRONG_MACHINE` if there is no such machine.
+   */
+  get(name: string): MachineClient {
+    const { machines } = this.#parts.core;
+    if (!machines.includes(name)) throw noMachine(name, machines);
+    return this.#opened.get(name) ?? this.#open(name);
+  }
+
+  #open(name: string): MachineClient {
+    const { client, core, methodOptions, batchOptions, wallClock } = this.#parts;
+    const { writes, reads } = core;
+    const { read, write } = methodOptions;
+    const machine = machineClient(name, core, {
+      check: (options) => checkOption(write, '', options),
+      writeOptions: (call) => {
+        // The command may read `context.nowMs`, so report any wall-clock jump first.
+        if (!client.isClosed) wallClock?.checkBeforeCommand();
+        return call ? batchOptions.of(call, false) : batchOptions.defaultsOf(writes);
+      },
+      readOptions: (options) =>
+        options === undefined
+          ? batchOptions.defaultsOf(reads)
+          : batchOptions.of(checkOption(read, '', options), true),
+    });
+    this.#opened.set(name, machine);
+    return machine;
+  }
+}
