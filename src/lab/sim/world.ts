@@ -1,11 +1,12 @@
 /**
  * The simulator's event loop, and the owner of everything in a simulated cluster: real replicas and
  * real clients on one thread, their network and disks, the virtual clock, and the invariant checks.
- * `SimulatedCluster` adds fault injection on top.
+ * `SimulatedCluster` adds fault injection on top. The options are in `world-options.ts`.
  *
  * The world processes one event at a time, either a timer or a frame that the network releases. An
- * event that may have settled a promise calls `requestFlush`, and the world then lets all promise callbacks
- * run before the next event. No other work on the thread can interleave, so a run is deterministic.
+ * event that may have settled a promise calls `requestFlush`, and the world then lets all promise
+ * callbacks run before the next event. No other work on the thread can interleave, so a run is
+ * deterministic.
  *
  * The first invariant violation passed to `report` stops the loop.
  */
@@ -13,28 +14,25 @@
 import type { MemberRow, MemberTable } from '../../base/memory/member-table.js';
 import { Prng } from '../../base/prng.js';
 import type { ReportedMembership } from '../../cluster/membership/member-list.js';
-import type { Machine } from '../../protocol/custom-machine.js';
 import type { MemberChange } from '../../raft/index.js';
 import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
-import { failoverCandidate } from '../../replica/failover.js';
-import { boundsOf } from './bounds.js';
 import type { Report } from './checks/cluster-history.js';
 import { Invariants } from './checks/invariants.js';
 import { type ClientWorld, SimClient } from './client.js';
-import { BlockingDisk } from './disk/blocking-disk.js';
-import { type Disk, MemoryDisk } from './disk/disk.js';
-import { FileDisk } from './disk/file-disk.js';
+import { createDisk } from './disk/create-disk.js';
+import type { Disk } from './disk/disk.js';
 import type { StorageObserver } from './disk/storage-incarnation.js';
 import type { SimFrame } from './inbox.js';
+import { notifyOfLeaderDeath } from './leader-death.js';
 import { Operators } from './members/operators.js';
 import { NodeSlots } from './members/slots.js';
 import { type NodeWorld, SimNode } from './node.js';
+import { NodeRecorder } from './node-recorder.js';
 import { ProcessHost } from './process-host.js';
-import type { Probe } from './recording/probe.js';
-import { diskSizesOf, type ScenarioOptions } from './scenario.js';
 import { nodeText, Trace } from './trace.js';
 import { untilSettled, VirtualTime } from './virtual-time.js';
 import { type Endpoint, Wiring } from './wire.js';
+import type { WorldOptions } from './world-options.js';
 
 /** A violated invariant. */
 export interface Violation {
@@ -44,36 +42,6 @@ export interface Violation {
   readonly atMs: number;
   /** The error that was thrown, if the violation is an exception. */
   readonly error?: unknown;
-}
-
-export interface WorldOptions {
-  readonly seed: number;
-  /** The ids of the cluster's initial voters. */
-  readonly nodes: readonly string[];
-  readonly clients: number;
-  /** The maximum number of clients, including those added with `addClient`. Default: `clients`. */
-  readonly clientsMax?: number;
-  /** A factory for each custom state machine, by name. Default: none. */
-  readonly machines?: ReadonlyMap<string, (nodeId: string) => Machine>;
-  readonly options: ScenarioOptions;
-  /** The speed of the clock of the node in each slot, relative to virtual time. Default 1. */
-  readonly clockRates?: readonly number[];
-  /**
-   * Whether the first client watches the wall clock for jumps. Its timer runs forever. Default
-   * false.
-   */
-  readonly hasWallClock?: boolean;
-  /** The virtual clock to use. Default: a new one that starts at 0. */
-  readonly time?: VirtualTime;
-  /** Called with a line of text for every event. */
-  readonly trace?: ((line: string) => void) | undefined;
-  /**
-   * Whether to check the invariants at each step, which keeps a record of every log entry. Default
-   * true.
-   */
-  readonly checksInvariants?: boolean;
-  /** Records the run for the dashboard. */
-  readonly probe?: Probe | undefined;
 }
 
 /** The actor id of the first client. All nodes have lower ids. */
@@ -127,8 +95,7 @@ export class World implements NodeWorld, ClientWorld {
   #deliveries = 0;
   #violation: Violation | undefined;
   #needsFlush = false;
-  /** The nodes that were leaders when last seen. Used only to trace leader changes. */
-  readonly #leading = new Set<string>();
+  readonly #recorder: NodeRecorder;
   readonly #afterTurns = new Set<() => void>();
 
   constructor(options: WorldOptions) {
@@ -138,6 +105,7 @@ export class World implements NodeWorld, ClientWorld {
     this.prng = new Prng(options.seed).fork('run');
     this.#notificationPrng = this.prng.fork('news');
     this.trace = new Trace(options.trace);
+    this.#recorder = new NodeRecorder(this.time, this.trace, options.probe);
     const clients = Array.from({ length: options.clients }, (_, position) => ({
       id: `client ${position + 1}`,
       actor: firstClientActor + position,
@@ -248,40 +216,21 @@ export class World implements NodeWorld, ClientWorld {
   /** Adds an event to the trace, and lets the probe record the current state of every node. */
   traceEvent(text: string): void {
     this.trace.record(this.time.nowMs(), text);
-    for (const node of this.nodes) this.#record(node);
+    for (const node of this.nodes) this.#recorder.record(node);
   }
 
   /**
    * Simulates the supervisor's notification that a node has died. All clients receive it 1 ms
    * later. If the node was the leader of `endedTerm`, the other nodes are notified too, so that
-   * they can hold an election early. Some nodes get the notification late, as if the application
-   * were busy, and some never get it.
+   * they can hold an election early (`leader-death.ts`).
    */
   announceDeath(endedTerm: number | undefined): void {
     const { run } = this.host;
     this.time.setTimer(1, () => {
       if (this.host.run !== run) return;
       for (const client of [...this.clients, ...this.extraActors.values()]) client.peerDown();
-      if (endedTerm !== undefined) this.#callElection(endedTerm);
+      if (endedTerm !== undefined) notifyOfLeaderDeath(this, endedTerm, this.#notificationPrng);
     });
-  }
-
-  #callElection(endedTerm: number): void {
-    const prng = this.#notificationPrng;
-    const living = this.nodes.flatMap(({ booted }) => (booted ? [booted.raft.status()] : []));
-    // A real supervisor may have outdated information about the logs, so sometimes pick the
-    // successor at random.
-    const isKnown = prng.chance(0.8);
-    const successor = isKnown ? failoverCandidate(living) : prng.pick(this.nodes).id;
-    for (const node of this.nodes) {
-      const delayMs = prng.pick([0, 0, 0, 0, 10, 300, 2_000, Number.POSITIVE_INFINITY]);
-      if (delayMs === Number.POSITIVE_INFINITY) continue;
-      this.time.setTimer(delayMs, () => {
-        const campaigns = node.id === successor;
-        this.countCoverage(delayMs > 0 ? 'late news of a death' : 'news of a death');
-        if (!node.isPaused) node.act(({ raft }) => raft.leaderEnded(endedTerm, { campaigns }));
-      });
-    }
   }
 
   /** Processes all events that are due up to the time `ms`, and then advances the clock to `ms`. */
@@ -352,10 +301,10 @@ export class World implements NodeWorld, ClientWorld {
   turned(node: SimNode): void {
     const { booted } = node;
     if (booted === undefined) return;
-    this.#record(node);
+    this.#recorder.record(node);
     const { commitIndex, currentTerm } = booted.raft;
     this.trace.turned(this.time.nowMs(), node.actor, commitIndex, currentTerm);
-    if (this.setup.trace !== undefined) this.#traceLeadership(node);
+    if (this.setup.trace !== undefined) this.#recorder.traceLeadership(node);
     this.#checks?.turned(node);
     this.operators.turned(node);
     for (const callback of this.#afterTurns) callback();
@@ -434,25 +383,6 @@ export class World implements NodeWorld, ClientWorld {
     });
   }
 
-  #record({ id, booted, isPaused, isRefused, storage }: SimNode): void {
-    const { probe } = this.setup;
-    if (probe === undefined) return;
-    const state = booted === undefined ? 'down' : isPaused ? 'paused' : 'running';
-    const failure = isRefused ? 'its storage lets it down' : undefined;
-    const log = booted && storage?.log;
-    probe.inspect(this.time.nowMs(), { id, state, booted, log, failure });
-  }
-
-  #traceLeadership({ id, booted }: SimNode): void {
-    const { role, currentTerm } = booted?.raft ?? {};
-    const isLeading = role === 'leader';
-    if (isLeading === this.#leading.has(id)) return;
-    if (isLeading) this.#leading.add(id);
-    else this.#leading.delete(id);
-    const text = isLeading ? `${id} leads term ${currentTerm}` : `${id} leads no more`;
-    this.trace.remark(this.time.nowMs(), text);
-  }
-
   #createNode(row: MemberRow): SimNode {
     const clockRate = this.setup.clockRates?.[row.slot] ?? 1;
     const node = new SimNode(this, row, this.#createDisk(row.id), clockRate);
@@ -461,28 +391,14 @@ export class World implements NodeWorld, ClientWorld {
   }
 
   #createDisk(nodeId: string): Disk {
-    const { options } = this.setup;
     const prng = this.prng.fork(nodeId).fork('disk');
-    const { minMs, maxMs } = options.syncMs ?? { minMs: 0, maxMs: 0 };
-    const sizes = diskSizesOf(options);
     const watch: StorageObserver = {
       append: (entries, storage) => this.#checks?.append(nodeId, entries, storage),
       recovered: (storage) => this.#checks?.clusterHistory.recovered(nodeId, storage),
       countCoverage: (what) => this.countCoverage(what),
     };
-    if (options.disk !== undefined) {
-      const report: Report = (invariant, text) => this.report(invariant, text);
-      const bounds = boundsOf(options);
-      return new FileDisk({ nodeId, sizes, bounds, ...options.disk, watch, prng, report });
-    }
-    return new (options.hasBlockingDisk ? BlockingDisk : MemoryDisk)({
-      sizes,
-      time: this.time,
-      watch,
-      isDelayed: options.syncMs !== undefined,
-      drawSyncMs: () => minMs + (maxMs - minMs) * prng.next(),
-      drawKept: (writes) => prng.int(0, writes),
-    });
+    const report: Report = (invariant, text) => this.report(invariant, text);
+    return createDisk(this.setup.options, { nodeId, time: this.time, prng, watch, report });
   }
 }
 

@@ -1,0 +1,45 @@
+/**
+ * Records the state of simulated nodes for people who inspect a run: for the dashboard through a
+ * `Probe`, and as remarks about leader changes in the text trace. The recorder only reads the
+ * nodes, so it has no effect on the run.
+ */
+
+import type { SimNode } from './node.js';
+import type { Probe } from './recording/probe.js';
+import type { Trace } from './trace.js';
+import type { VirtualTime } from './virtual-time.js';
+
+export class NodeRecorder {
+  readonly #time: VirtualTime;
+  readonly #trace: Trace;
+  readonly #probe: Probe | undefined;
+  /** The nodes that were leaders when last seen. Used only to trace leader changes. */
+  readonly #leading = new Set<string>();
+
+  constructor(time: VirtualTime, trace: Trace, probe: Probe | undefined) {
+    this.#time = time;
+    this.#trace = trace;
+    this.#probe = probe;
+  }
+
+  /** Lets the probe, if there is one, record the current state of a node. */
+  record({ id, booted, isPaused, isRefused, storage }: SimNode): void {
+    const probe = this.#probe;
+    if (probe === undefined) return;
+    const state = booted === undefined ? 'down' : isPaused ? 'paused' : 'running';
+    const failure = isRefused ? 'its storage lets it down' : undefined;
+    const log = booted && storage?.log;
+    probe.inspect(this.#time.nowMs(), { id, state, booted, log, failure });
+  }
+
+  /** Adds a remark to the trace if the node has gained or lost leadership since the last call. */
+  traceLeadership({ id, booted }: SimNode): void {
+    const { role, currentTerm } = booted?.raft ?? {};
+    const isLeading = role === 'leader';
+    if (isLeading === this.#leading.has(id)) return;
+    if (isLeading) this.#leading.add(id);
+    else this.#leading.delete(id);
+    const text = isLeading ? `${id} leads term ${currentTerm}` : `${id} leads no more`;
+    this.#trace.remark(this.#time.nowMs(), text);
+  }
+}
