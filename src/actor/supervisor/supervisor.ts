@@ -3,9 +3,10 @@
  * connects them with shared-memory links, monitors and restarts them, and can pause or crash them
  * for fault testing. It also admits guests, which are actors in threads that it did not start.
  *
- * The supervisor owns the actor ids, the links (`../mailbox/links.ts`) and the state that all
- * actors share (`../space.ts`). It delegates the restart policy to `children.ts`, and notifies
- * running actors of new links and dead peers through control calls (`../control.ts`).
+ * The supervisor owns the links (`../mailbox/links.ts`) and the state that all actors share
+ * (`../space.ts`). It delegates the restart policy to `children.ts`, the tracking of guests to
+ * `guests.ts`, and the allocation of ids to `actor-ids.ts`. It notifies running actors of new links
+ * and dead peers through control calls (`../control.ts`).
  *
  * The supervisor is also an actor itself, with id 0 and a link to and from every other actor.
  * Frames between two actors normally bypass it. If their link is set to "routed", they go through
@@ -20,9 +21,8 @@ import { KeepAlive } from '../../base/runtime/keep-alive.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import { timeToAdopt } from '../../base/time/thread-time.js';
 import { throwUncaught } from '../actor.js';
-import { ControlClient } from '../control.js';
 import type { DownNotice } from '../down-notice.js';
-import { acceptGuests, type GuestPort, guestLeft } from '../guest.js';
+import { acceptGuests, type GuestPort } from '../guest.js';
 import { Loop } from '../loop.js';
 import { envelopeBytes } from '../mailbox/envelope.js';
 import type { LinkBuffers, LinkMemory, LinkWriter, RingOptions } from '../mailbox/link.js';
@@ -32,9 +32,11 @@ import type { Messenger } from '../messages/messenger.js';
 import { rejected, stopped } from '../request-errors.js';
 import { type ActorRecord, RunningActor } from '../running-actor.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../space.js';
+import { ActorIds } from './actor-ids.js';
 import type { Child } from './child.js';
 import { type ChildSpec, childSpec, type ValidChildSpec } from './child-spec.js';
 import { Children } from './children.js';
+import { Guests } from './guests.js';
 import type { SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
 import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.js';
 
@@ -95,16 +97,12 @@ export class Supervisor implements AsyncDisposable {
   readonly #self: RunningActor;
   readonly #links: Links;
   readonly #children: Children;
-  readonly #guests = new Map<ActorId, ControlClient>();
+  readonly #guests: Guests;
+  readonly #ids: ActorIds;
   readonly #guestAcceptor: Disposable;
   readonly #createdMs: number;
   /** The hub lists no event kinds, because subscribers receive all events. */
   readonly #events = new EventHub<SupervisorEvent>([]);
-  /** The latest incarnation of each actor id. The count continues when an id is reused. */
-  readonly #incarnations: number[] = [];
-  readonly #freeActors: ActorId[] = [];
-  #actorsUsed = 1;
-  #router: ActorId = supervisorId;
   #unrouted = 0;
   #disposal: Promise<void> | undefined;
 
@@ -129,6 +127,7 @@ export class Supervisor implements AsyncDisposable {
     this.tell = this.#self.tell;
     this.ask = this.#self.ask;
     this.space.setIncarnation(supervisorId, 1);
+    this.#ids = new ActorIds(this.space.actorsMax);
     this.#children = new Children({
       ...checked,
       space: this.space,
@@ -137,6 +136,15 @@ export class Supervisor implements AsyncDisposable {
       onDown: (notice, how) => this.#handleDeath(notice, how),
       onEvent: (event) => this.#events.emit(event),
       isWatched: (actor) => this.#events.listenerCount > 0 || this.#self.isMonitoring(actor),
+    });
+    this.#guests = new Guests({
+      space: this.space,
+      clock,
+      monitor: (actor, listener) => this.monitor(actor, listener),
+      onDown: (notice) => {
+        this.#handleDeath(notice);
+        void this.#releaseActor(notice.actor);
+      },
     });
     this.#createdMs = systemClock.nowMs();
     this.#guestAcceptor = acceptGuests(this.#createdMs, {
@@ -169,8 +177,7 @@ export class Supervisor implements AsyncDisposable {
    * the router's actor id, which is the highest one. Call this before allocating any other id.
    */
   allocateRouter(): ActorId {
-    this.#router = this.space.actorsMax - 1;
-    return this.#router;
+    return this.#ids.reserveRouter();
   }
 
   /** @internal Returns all links to and from an actor, oldest first. */
@@ -180,13 +187,9 @@ export class Supervisor implements AsyncDisposable {
 
   #allocate(ownRings: RingOptions = {}): ActorId {
     this.#assertOpen();
-    const actor = this.#freeActors.pop() ?? this.#actorsUsed;
-    if (actor >= this.space.actorsMax || actor === this.#router) {
-      throw rejected('RAFT_OVERLOADED', `all ${actor} actor ids are in use`);
-    }
-    this.#actorsUsed = Math.max(this.#actorsUsed, actor + 1);
+    const actor = this.#ids.allocate();
     this.#self.attach(this.#links.connect(supervisorId, actor, ownRings));
-    this.#links.connect(this.#router, actor);
+    this.#links.connect(this.#ids.router, actor);
     return actor;
   }
 
@@ -290,7 +293,7 @@ export class Supervisor implements AsyncDisposable {
 
   /** @internal Returns how many incarnations an id has had, across all the actors that used it. */
   incarnationsOf(actor: ActorId): number {
-    return this.#incarnations[actor] ?? 0;
+    return this.#ids.incarnationsOf(actor);
   }
 
   /** Calls `listener` each time the actor dies, until the result is disposed. */
@@ -310,7 +313,8 @@ export class Supervisor implements AsyncDisposable {
    */
   async connect(a: ActorName, b: ActorName, options: RingOptions = {}): Promise<void> {
     this.#assertOpen();
-    const [from, to] = [this.#resolveEndpoint(a), this.#resolveEndpoint(b)];
+    const from = this.#resolveEndpoint(a);
+    const to = this.#resolveEndpoint(b);
     if (from === to) throw invalidValue('peer', b, 'another actor');
     checkOptions(ringOptions, options);
     if (this.#links.memory(from, to)) return;
@@ -321,7 +325,8 @@ export class Supervisor implements AsyncDisposable {
 
   /** Removes the links between two actors. Unread frames are lost. */
   async disconnect(a: ActorName, b: ActorName): Promise<void> {
-    const [from, to] = [this.#actorOf(a), this.#actorOf(b)];
+    const from = this.#actorOf(a);
+    const to = this.#actorOf(b);
     if (!this.#links.memory(from, to)) return;
     this.#links.disconnect(from, to);
     this.#events.emit({ kind: 'disconnected', at: this.#clock.nowMs(), actors: [from, to] });
@@ -387,7 +392,8 @@ export class Supervisor implements AsyncDisposable {
       throw invalidValue('id', id, 'a name that no other child has');
     }
     if (actor === undefined) return valid;
-    const isTaken = this.#guests.has(actor) || children.some((child) => child.actor === actor);
+    const isTaken =
+      this.#guests.find(actor) !== undefined || children.some((child) => child.actor === actor);
     if (isTaken || !this.#isAllocated(actor)) {
       throw invalidValue('actor', actor, 'an id from allocateActor that no other has');
     }
@@ -398,13 +404,7 @@ export class Supervisor implements AsyncDisposable {
     // Close the requesters before the children that serve them, so that pending requests fail
     // because of the shutdown rather than because a child died.
     this.messenger.close(stopped('the supervisor'));
-    const guests = [...this.#guests].map(async ([actor, control]) => {
-      const death = new Promise((resolve) => this.monitor(actor, resolve));
-      this.space.setIncarnation(actor, 0);
-      control.close(stopped(`actor ${actor}`));
-      await death;
-    });
-    await Promise.all(guests);
+    await this.#guests.close();
     await this.#children.close();
     // Mark the supervisor as dead, so that a late guest does not wait for a response.
     this.space.setIncarnation(supervisorId, 0);
@@ -442,9 +442,9 @@ export class Supervisor implements AsyncDisposable {
    * Assigns the actor's next incarnation number, and builds the record that its thread starts from.
    */
   #recordOf(id: ActorId): ActorRecord {
-    const incarnation = (this.#incarnations[id] ?? 0) + 1;
-    this.#incarnations[id] = incarnation;
-    const [links, router] = [this.linksOf(id), this.#router];
+    const incarnation = this.#ids.nextIncarnation(id);
+    const links = this.linksOf(id);
+    const { router } = this.#ids;
     return { id, incarnation, space: this.space.buffers, links, router, time: timeToAdopt() };
   }
 
@@ -452,10 +452,10 @@ export class Supervisor implements AsyncDisposable {
   #admit(control: MessagePort, peers: readonly ActorId[], name?: string): void {
     try {
       if (name !== undefined) this.checkGuestName?.(name);
-      const actor = this.#allocate(this.#router === supervisorId ? {} : unusedRings);
+      const actor = this.#allocate(this.#ids.router === supervisorId ? {} : unusedRings);
       // Publish the incarnation before connecting, because the peers read it as soon as they
       // connect.
-      this.space.setIncarnation(actor, (this.#incarnations[actor] ?? 0) + 1);
+      this.space.setIncarnation(actor, this.#ids.incarnationsOf(actor) + 1);
       for (const peer of this.peersOfGuests?.() ?? peers) {
         if (this.#isAllocated(peer)) void this.connect(actor, peer);
       }
@@ -463,31 +463,11 @@ export class Supervisor implements AsyncDisposable {
       this.onGuest?.(actor, name);
       const own = this.guestDataOf?.(actor);
       control.postMessage({ ...record, data: own ?? this.guestData }, own ? [own.port] : []);
-      this.#guests.set(actor, new ControlClient(control, `actor ${actor}`, this.#clock));
-      this.#watchGuest(control, record);
+      this.#guests.add(control, record);
     } catch (error) {
       control.postMessage(packError(error));
       control.close();
     }
-  }
-
-  /**
-   * Cleans up after a guest when its channel closes, which happens both when the guest closes and
-   * when its thread exits for any reason.
-   */
-  #watchGuest(control: MessagePort, { id: actor, incarnation }: ActorRecord): void {
-    let hasLeft = false;
-    control.on('message', (message: unknown) => {
-      hasLeft ||= message === guestLeft;
-    });
-    control.unref();
-    control.once('close', () => {
-      this.space.setIncarnation(actor, 0);
-      this.#guests.delete(actor);
-      const reason = hasLeft ? 'normal' : 'crashed';
-      this.#handleDeath({ kind: 'down', actor, incarnation, reason });
-      void this.#releaseActor(actor);
-    });
   }
 
   /**
@@ -508,12 +488,12 @@ export class Supervisor implements AsyncDisposable {
     await Promise.all(peers.map((peer) => this.disconnect(actor, peer)));
     this.#links.disconnect(actor, supervisorId);
     this.#self.detach(actor);
-    this.#freeActors.push(actor);
+    this.#ids.free(actor);
   }
 
   /** Sends an update to an actor's runtime. An actor that is dead or dies does not need it. */
   async #call(actor: ActorId, method: string, update: unknown): Promise<void> {
-    const callee = this.#guests.get(actor) ?? this.#children.find(actor)?.thread;
+    const callee = this.#guests.find(actor) ?? this.#children.find(actor)?.thread;
     try {
       await callee?.call(method, [update], { isUpdate: true });
     } catch (error) {
