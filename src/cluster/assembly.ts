@@ -7,17 +7,18 @@
  * directories and the gateway, the thread through which other processes reach the nodes.
  *
  * Nodes report leadership changes, configurations, state digests and storage failures to the
- * supervisor. The assembly dispatches these reports and turns them into `ClusterEvent`s. A node
- * whose storage fails is stopped and stays down until it is restarted explicitly.
+ * supervisor. The assembly dispatches these reports to `Elections`, `ClusterMembers`,
+ * `CorruptionMonitor` and `NodeFailures`, and emits the resulting `ClusterEvent`s.
  */
 
 import type { Host } from '../actor/host.js';
 import type { Delivered } from '../actor/messages/messenger.js';
 import type { ChildSpec } from '../actor/supervisor/child-spec.js';
+import type { Inheritance } from '../actor/supervisor/preloads.js';
 import { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
-import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
+import { packError, RaftError } from '../base/errors.js';
 import { startsOf } from '../base/memory/member-table.js';
 import { checkCallbackOptions } from '../base/options/callback-options.js';
 import { EventHub } from '../base/runtime/events.js';
@@ -26,18 +27,13 @@ import { allSettled } from '../base/runtime/promises.js';
 import { type Clock, systemClock, wallClockMs } from '../base/time/clock.js';
 import { shareBudget } from '../client/batches/call-board.js';
 import { type ClientPort, type PortOptions, portOptions } from '../client/port.js';
-import { FailureBoard } from '../client/routing/failure-board.js';
 import { wallClockOffset } from '../client/wall-clock.js';
 import type { NodeId } from '../raft/index.js';
-import { hasQuorum } from '../raft/quorum.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
-import type { StorageNotice } from '../replica/node/failed-node.js';
 import type { NodeNotice } from '../replica/node/node.js';
 import type { Access } from '../sharing/gateway/startup-record.js';
 import { type ClusterEvent, eventKinds } from '../status/event.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
-import type { DiskFaults } from '../storage/file-system/faulty.js';
-import { withRecoveryAdvice } from '../storage/storage-error.js';
 import { restoreCluster } from './backups/restore.js';
 import { saveBeforeClose } from './closing-snapshots.js';
 import { CorruptionMonitor } from './corruption-monitor.js';
@@ -53,6 +49,7 @@ import { bulkBytesOf } from './inflight-window.js';
 import { handleLostClaim } from './lost-claim.js';
 import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
+import { NodeFailures } from './node-failures.js';
 import { inheritanceOf } from './node-preloads.js';
 import { type SharedParts, serialWindowOf, specOf, startsEmpty } from './node-spec.js';
 import { createHostThreads, nodeScriptUrlOf, startNodes } from './node-threads.js';
@@ -64,14 +61,6 @@ import { stopThreadsForExit } from './stop-on-exit.js';
 /** The number of actor ids. They are shared by the nodes, the supervisor and all open clients. */
 const actorsMax = 1024;
 
-/** The storage error that stopped one incarnation (one run, from start to exit) of a node. */
-interface StorageFailure {
-  readonly incarnation: number;
-  readonly code: string;
-  readonly message: string;
-  readonly error: Error;
-}
-
 /**
  * The internals of one cluster. Construct it, call `start`, and call `close` even if that fails.
  */
@@ -81,22 +70,17 @@ export class Assembly implements AsyncDisposable {
   readonly members: ClusterMembers;
   readonly networkFaults: NetworkFaults;
   readonly corruption: CorruptionMonitor;
+  readonly failures: NodeFailures;
   readonly events: EventHub<ClusterEvent> = new EventHub(eventKinds);
   readonly startedMs: number = systemClock.nowMs();
   /** The number of elections won and of node restarts since the cluster started. */
   readonly counts: { elections: number; restarts: number } = { elections: 0, restarts: 0 };
   readonly #closing = new AbortController();
   readonly elections: Elections = new Elections(this);
-  /** The nodes whose storage has failed. An entry is removed once a later incarnation is ready. */
-  readonly failures: Map<NodeId, StorageFailure> = new Map();
-  /** The disk faults injected into each node. They are cleared when the node starts again. */
-  readonly diskFaults: Map<NodeId, DiskFaults> = new Map();
   /** Handles the requests that the gateway forwards from operators, such as CLI commands. */
   onOperator: ((delivered: Delivered) => void) | undefined;
   /** Awaited on close. Resolves once no membership change is using threads or directories. */
   onClosing: (() => Promise<void>) | undefined;
-  /** Publishes node failures in shared memory, so that clients see them immediately. */
-  readonly #failureBoard: FailureBoard;
   #data: NodeDirectories | undefined;
   readonly #access: Access | undefined;
   #gateway: GatewayThread | undefined;
@@ -105,6 +89,7 @@ export class Assembly implements AsyncDisposable {
   readonly #budget: ClientPort['budget'];
   /** The custom state machines that `#warnUnversioned` has already warned about. */
   readonly #unversioned = new Set<string>();
+  readonly #onceWarning: OnceWarning;
   #hosts: readonly Host[] = [];
   #shared: SharedParts | undefined;
   #exit: Disposable | undefined;
@@ -132,7 +117,7 @@ export class Assembly implements AsyncDisposable {
     const router = this.supervisor.allocateRouter();
     const allocateActor = (): number => this.supervisor.allocateActor();
     this.members = new ClusterMembers(options, allocateActor, storedMembershipRecord(options));
-    this.#failureBoard = new FailureBoard(this.members.failures, this.members.table);
+    this.failures = new NodeFailures(this);
     this.corruption = new CorruptionMonitor(this, options.corruptionCheckMs);
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
@@ -143,6 +128,14 @@ export class Assembly implements AsyncDisposable {
       onInstalled: (name) => this.emit({ kind: 'fault-installed', name, at: systemClock.nowMs() }),
       onHealed: (name) => this.emit({ kind: 'fault-healed', name, at: systemClock.nowMs() }),
     });
+    this.#acceptClients();
+    this.supervisor.subscribe((event) => this.#onSupervisor(event));
+    this.#onceWarning = new OnceWarning(options);
+    this.supervisor.messenger.onReceive((delivered) => this.#onNotice(delivered));
+  }
+
+  /** Sets up how the supervisor admits clients, which join it as guests. */
+  #acceptClients(): void {
     // A client receives the nodes' store memories when it connects, not as part of its port,
     // because the application may keep a port after the cluster has closed.
     this.supervisor.guestDataOf = (actor) => this.members.stores.subscribe(actor);
@@ -156,22 +149,6 @@ export class Assembly implements AsyncDisposable {
         this.members.stores.unsubscribe(actor);
       });
     };
-    this.supervisor.subscribe((event) => this.#onSupervisor(event));
-    const onceWarning = new OnceWarning(options);
-    this.supervisor.messenger.onReceive((delivered) => {
-      const notice = delivered.message as NodeNotice;
-      // Ignore a notice that a removed node sent just before it stopped.
-      if ('nodeId' in notice && !this.members.table.withId(notice.nodeId)) return;
-      if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
-      else if (notice.kind === 'leadership') this.elections.handleRoleChange(notice);
-      else if (notice.kind === 'membership') this.recordConfiguration(notice);
-      else if (notice.kind === 'digest') this.corruption.handleDigest(notice);
-      else if (notice.kind === 'unversioned') this.#warnUnversioned(notice.slot);
-      else if (notice.kind === 'storage') this.#onStorageFailure(notice);
-      else if (notice.kind === 'once-records') onceWarning.report(notice);
-      else if (notice.kind === 'store-nearly-full')
-        this.emit({ ...notice, at: systemClock.nowMs() });
-    });
   }
 
   /** The clock that timeouts are measured on. It runs slower in slow motion. */
@@ -200,9 +177,13 @@ export class Assembly implements AsyncDisposable {
     return this.#closing.signal;
   }
 
+  get isClosing(): boolean {
+    return this.#disposal !== undefined;
+  }
+
   /** Throws `RAFT_STOPPED` once closing has begun. */
   assertOpen(): void {
-    if (this.#disposal !== undefined) throw stopped();
+    if (this.isClosing) throw stopped();
   }
 
   emit(event: ClusterEvent): void {
@@ -226,13 +207,6 @@ export class Assembly implements AsyncDisposable {
     return specOf(node, this.#shared as SharedParts, this.options);
   }
 
-  /** Discards the recorded failure and the disk faults of a node that is about to be removed. */
-  forgetFailures(nodeId: NodeId): void {
-    this.#failureBoard.clear(nodeId);
-    this.failures.delete(nodeId);
-    this.diskFaults.delete(nodeId);
-  }
-
   /**
    * Connects all nodes, starts them unless `autostart` is false, and resolves when they are ready.
    * If no majority can serve, rejects with the error of a node's storage or state machine.
@@ -248,21 +222,7 @@ export class Assembly implements AsyncDisposable {
     await this.#gateway?.removeLeftovers();
     const inheritance = await inheritanceOf(this.options);
     const worker = nodeScriptUrlOf(this.options);
-    this.#hosts = createHostThreads(this.options, worker, this.supervisor);
-    const wallClockOffsetMs = wallClockOffset(wallClockMs, this.supervisor.space.clock);
-    this.#shared = {
-      members: this.members,
-      data: this.#data,
-      hosts: this.#hosts,
-      worker,
-      calendarOffsetMs: wallClockOffsetMs,
-      gateway: this.#gateway,
-      inheritance,
-      capacity: this.#capacity,
-      corruption: this.corruption,
-      isOpening: () =>
-        dataDir !== undefined && this.options.autostart && !this.elections.wasTriggered,
-    };
+    this.#shared = this.#createSharedParts(worker, inheritance);
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
@@ -283,6 +243,26 @@ export class Assembly implements AsyncDisposable {
     if (!isNeeded) listen()?.catch(() => undefined);
   }
 
+  /** Creates the threads that nodes share, and gathers what the specs of all nodes need. */
+  #createSharedParts(worker: URL, inheritance: Inheritance): SharedParts {
+    const { dataDir } = this.options;
+    this.#hosts = createHostThreads(this.options, worker, this.supervisor);
+    const wallClockOffsetMs = wallClockOffset(wallClockMs, this.supervisor.space.clock);
+    return {
+      members: this.members,
+      data: this.#data,
+      hosts: this.#hosts,
+      worker,
+      calendarOffsetMs: wallClockOffsetMs,
+      gateway: this.#gateway,
+      inheritance,
+      capacity: this.#capacity,
+      corruption: this.corruption,
+      isOpening: () =>
+        dataDir !== undefined && this.options.autostart && !this.elections.wasTriggered,
+    };
+  }
+
   /**
    * Checks that a majority can serve. Unless the cluster is new and in memory, also triggers the
    * first election and waits while the nodes replay a long log from the previous run.
@@ -291,7 +271,7 @@ export class Assembly implements AsyncDisposable {
     const { nodes } = this.members;
     const { dataDir, machines } = this.options;
     if (dataDir !== undefined || Object.keys(machines).length > 0)
-      await this.#assertMajorityCanServe();
+      await this.failures.assertMajorityCanServe();
     if (startsEmpty(this.options)) return;
     const terms = nodes.map((node) => node.gauges().currentTerm);
     this.elections.triggerElection(Math.max(...terms));
@@ -334,102 +314,14 @@ export class Assembly implements AsyncDisposable {
     for (const [at, start] of starts.entries()) {
       if (start.status === 'rejected' && staying.includes(ids[at] ?? '')) throw start.reason;
     }
-    const [startError] = (await this.#startErrorsOf(staying)).values();
+    const [startError] = (await this.failures.startErrorsOf(staying)).values();
     if (startError !== undefined) throw startError;
-  }
-
-  /** Throws unless a majority of the nodes can serve. */
-  async #assertMajorityCanServe(): Promise<void> {
-    const { ids, configuration } = this.members.table;
-    const startErrors = await this.#startErrorsOf(ids);
-    const [first] = startErrors.values();
-    if (!hasQuorum(configuration, (id) => !startErrors.has(id))) throw withRecoveryAdvice(first);
-  }
-
-  /**
-   * Checks whether each node could open its storage and its state machines, and stops the nodes
-   * that could not. Resolves to their errors.
-   */
-  async #startErrorsOf(ids: readonly NodeId[]): Promise<Map<NodeId, Error>> {
-    const startErrors = await Promise.all(
-      ids.map(async (nodeId) => {
-        const child = this.supervisor.child(nodeId);
-        const error = (await child.call('refusal').catch(() => undefined)) as unknown;
-        if (error !== undefined && this.members.table.withId(nodeId) !== undefined) {
-          const { incarnation } = child;
-          this.#onStorageFailure({ nodeId, incarnation, error: error as ErrorRecord });
-        }
-        const failure = this.failures.get(nodeId);
-        // Wait until the node is down, so that a caller who gets this error finds it down.
-        if (failure !== undefined) await this.supervisor.crash(nodeId, { restart: false });
-        return failure === undefined ? [] : [[nodeId, failure.error] as const];
-      }),
-    );
-    return new Map(startErrors.flat());
-  }
-
-  /**
-   * Injects faults into a node's disk. Resolves to false if the node has no disk. Rejects with
-   * `RAFT_NODE_DOWN`.
-   */
-  async failDisk(nodeId: NodeId, faults: DiskFaults): Promise<boolean> {
-    const child = this.supervisor.child(nodeId);
-    const { incarnation } = child;
-    const hasFailed = (): boolean => this.failures.get(nodeId)?.incarnation === incarnation;
-    const hadFailed = hasFailed();
-    try {
-      if (!(await child.call('failDisk', [faults]))) return false;
-    } catch (error) {
-      // A fault that strikes immediately may stop the node before its response arrives.
-      if (hadFailed || !hasFailed()) throw error;
-    }
-    const { seed: _, ...kinds } = faults;
-    const activeFaults = Object.entries(kinds).filter(([, value]) => value !== undefined);
-    if (activeFaults.length === 0) this.diskFaults.delete(nodeId);
-    else this.diskFaults.set(nodeId, Object.fromEntries(activeFaults));
-    return true;
-  }
-
-  #warnUnversioned(slot: string): void {
-    if (this.#unversioned.has(slot)) return;
-    this.#unversioned.add(slot);
-    const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
-    const message = `${which} replays commands that were logged before it had a version`;
-    process.emitWarning(message, { code: 'RAFT_WRONG_MACHINE' });
   }
 
   /** Treats a node as if its storage had failed with this error. */
   fail(nodeId: NodeId, error: unknown): void {
     const { incarnation } = this.supervisor.child(nodeId);
-    this.#onStorageFailure({ nodeId, incarnation, error: packError(error) });
-  }
-
-  /**
-   * Records and reports a storage failure, and stops the node. The node is not restarted
-   * automatically.
-   */
-  #onStorageFailure(notice: Omit<StorageNotice, 'kind'>): void {
-    const { nodeId, incarnation } = notice;
-    if (this.failures.get(nodeId)?.incarnation === incarnation) return;
-    const error = unpackError(notice.error);
-    const { code = 'RAFT_STORAGE_FAILED', message } = notice.error;
-    this.failures.set(nodeId, { incarnation, code, message, error });
-    this.#data?.checkClaims();
-    this.#failureBoard.set({ nodeId, code, message });
-    if (notice.error.details?.['divergedAt']) this.members.node(nodeId).board.isDiverged = true;
-    this.emit({ kind: 'storage-failed', nodeId, code, message, at: systemClock.nowMs() });
-    this.#stopIfFailed(nodeId);
-  }
-
-  /**
-   * Stops a node whose storage has failed, but only once the node is ready. That way, the caller
-   * who started the node gets the storage error instead of a report that its thread died.
-   */
-  #stopIfFailed(nodeId: NodeId): void {
-    const { state, incarnation } = this.supervisor.child(nodeId);
-    const hasFailed = this.failures.get(nodeId)?.incarnation === incarnation;
-    if (state !== 'ready' || !hasFailed || this.#disposal !== undefined) return;
-    void this.supervisor.crash(nodeId, { restart: false });
+    this.failures.handleStorageFailure({ nodeId, incarnation, error: packError(error) });
   }
 
   /** Creates a port: the plain data with which any thread can open a client of this cluster. */
@@ -489,18 +381,38 @@ export class Assembly implements AsyncDisposable {
     this.events.close(stopped());
   }
 
+  /** Dispatches a message that a node or the gateway has sent to the supervisor. */
+  #onNotice(delivered: Delivered): void {
+    const notice = delivered.message as NodeNotice;
+    // Ignore a notice that a removed node sent just before it stopped.
+    if ('nodeId' in notice && !this.members.table.withId(notice.nodeId)) return;
+    if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
+    else if (notice.kind === 'leadership') this.elections.handleRoleChange(notice);
+    else if (notice.kind === 'membership') this.recordConfiguration(notice);
+    else if (notice.kind === 'digest') this.corruption.handleDigest(notice);
+    else if (notice.kind === 'unversioned') this.#warnUnversioned(notice.slot);
+    else if (notice.kind === 'storage') this.failures.handleStorageFailure(notice);
+    else if (notice.kind === 'once-records') this.#onceWarning.report(notice);
+    else if (notice.kind === 'store-nearly-full') this.emit({ ...notice, at: systemClock.nowMs() });
+  }
+
+  #warnUnversioned(slot: string): void {
+    if (this.#unversioned.has(slot)) return;
+    this.#unversioned.add(slot);
+    const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
+    const message = `${which} replays commands that were logged before it had a version`;
+    process.emitWarning(message, { code: 'RAFT_WRONG_MACHINE' });
+  }
+
   #onSupervisor(event: SupervisorEvent): void {
     if (event.kind === 'connected' || event.kind === 'disconnected') return;
     const { id: nodeId, at } = event;
     const row = this.members.table.withId(nodeId);
     if (row === undefined) return;
     if (event.kind === 'started') {
-      this.#failureBoard.clear(nodeId);
-      this.diskFaults.delete(nodeId);
+      this.failures.handleStarted(nodeId);
     } else if (event.kind === 'ready') {
-      if (this.failures.get(nodeId)?.incarnation !== event.incarnation)
-        this.failures.delete(nodeId);
-      this.#stopIfFailed(nodeId);
+      this.failures.handleReady(nodeId, event.incarnation);
       const incarnation = startsOf(row, event.incarnation);
       if (incarnation > 1) this.counts.restarts += 1;
       this.emit({ kind: 'node-started', nodeId, incarnation, at });
@@ -510,8 +422,7 @@ export class Assembly implements AsyncDisposable {
       const isLeaving = this.members.leaving.has(nodeId);
       if (!isLeaving) this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });
     } else if (event.kind === 'gave-up') {
-      const message = `${nodeId} died too often and is not started again`;
-      this.#failureBoard.set({ nodeId, code: 'RAFT_NODE_DOWN', message });
+      this.failures.handleGivenUp(nodeId);
       this.emit({ kind: 'node-given-up', nodeId, at });
     }
   }

@@ -15,12 +15,13 @@ import { failoverCandidate } from '../replica/failover.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
 import type { ClusterEvent } from '../status/event.js';
 import type { ClusterMembers } from './members.js';
+import type { NodeFailures } from './node-failures.js';
 
 /** The parts of `Assembly` that `Elections` uses. */
 interface ElectionParts {
   readonly supervisor: Supervisor;
   readonly members: ClusterMembers;
-  readonly failures: ReadonlyMap<NodeId, unknown>;
+  readonly failures: Pick<NodeFailures, 'has'>;
   readonly counts: { elections: number };
   readonly closing: AbortSignal;
   emit(event: ClusterEvent): void;

@@ -51,7 +51,7 @@ export class ClusterObserver {
     const nodes = this.#assembly.members.nodes.map((node): NodeStatus => {
       const { incarnation, state } = this.#assembly.supervisor.child(node.id);
       const failure = this.#assembly.failures.get(node.id);
-      const diskFaults = this.#assembly.diskFaults.get(node.id);
+      const diskFaults = this.#assembly.failures.diskFaults.get(node.id);
       const starts = startsOf(node, this.#assembly.supervisor.incarnationsOf(node.actor));
       // A node that is being added exists briefly before its first start. Show it as starting, not
       // down.

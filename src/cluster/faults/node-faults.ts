@@ -85,7 +85,7 @@ export class NodeFaults {
       for (const [at, nodeId] of ids.entries()) {
         // With the same seed, all disks would fail at the same moment.
         const own = { ...checked, seed: seed + at };
-        if (await this.#assembly.failDisk(nodeId, own)) continue;
+        if (await this.#assembly.failures.failDisk(nodeId, own)) continue;
         throw new RaftError('RAFT_INVALID_OPTION', `${nodeId} has no disk; expected a dataDir`, {
           details: { option: 'dataDir', nodeId },
         });

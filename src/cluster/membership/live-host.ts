@@ -100,7 +100,7 @@ export class LiveHost implements ChangeHost {
     // Loop, because the application may restart the node while it is being stopped.
     do await supervisor.crash(id, { restart: false });
     while (supervisor.child(id).state !== 'down');
-    assembly.forgetFailures(id);
+    assembly.failures.forget(id);
     members.remove(id, options);
     assembly.networkFaults.removeNode(id);
     const forgotten = assembly.gateway?.removeNode(node);

@@ -113,14 +113,14 @@ export class OperatorSessions {
 
   /** Describes the faults that are currently active, whoever injected them. */
   #activeFaults(): FaultCondition {
-    const { networkFaults, diskFaults } = this.#assembly;
+    const { networkFaults, failures } = this.#assembly;
     const { nodes } = this.#observer.status();
     return {
       atMs: systemClock.nowMs(),
       hopMs: networkFaults.hopMs,
       faults: networkFaults.all.map((fault) => this.#numbered(fault)),
       starting: nodes.filter(({ state }) => state === 'starting').map(({ id }) => id),
-      disks: [...diskFaults],
+      disks: [...failures.diskFaults],
     };
   }
 
