@@ -17,7 +17,7 @@ import { spreadOf } from '../src/base/format/spread.js';
 import { integer, invalidOption } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import type { ClusterOptions } from '../src/cluster/options.js';
+import type { ClusterOptions } from '../src/cluster/public-options.js';
 import type { Elapsed } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { measureSteps, type RecoverySteps, stepNames } from './harness/recovery-steps.js';

@@ -13,7 +13,7 @@ import { spreadOf } from '../src/base/format/spread.js';
 import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { builtFile } from '../src/built-file.js';
-import type { ClusterOptions } from '../src/cluster/options.js';
+import type { ClusterOptions } from '../src/cluster/public-options.js';
 import { openScript } from '../src/replica/node/node-script.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 

@@ -88,13 +88,13 @@ export type {
   ChangeLimit,
   ReplaceNodeOptions,
 } from './cluster/membership/options.js';
+export type { ResolvedOptions } from './cluster/options.js';
 export type {
   ClusterOptions,
-  ResolvedOptions,
   RestartOptions,
   SyncPolicy,
   TimeoutRange,
-} from './cluster/options.js';
+} from './cluster/public-options.js';
 export type { Distribution } from './network/distribution.js';
 export type { PartitionOptions, ReleaseOptions } from './network/installed.js';
 export type { PartitionShape } from './network/partition.js';

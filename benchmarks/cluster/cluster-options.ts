@@ -4,7 +4,7 @@
  * measure the same setup. Timeouts scale with the election timeout and the expected queue of
  * writes.
  */
-import type { ClusterOptions } from '../../src/cluster/options.js';
+import type { ClusterOptions } from '../../src/cluster/public-options.js';
 import { backlogMs } from './backlog.js';
 import { electionTimeoutOf, heartbeatOf, type Point, usualTimeoutMsMin } from './point.js';
 

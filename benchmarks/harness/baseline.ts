@@ -11,7 +11,8 @@ import type { Client } from '../../src/client/client.js';
 import { openClient } from '../../src/client/port.js';
 import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
 import { serialWindowOf } from '../../src/cluster/node-spec.js';
-import { type ClusterOptions, resolveOptions } from '../../src/cluster/options.js';
+import { resolveOptions } from '../../src/cluster/options.js';
+import type { ClusterOptions } from '../../src/cluster/public-options.js';
 
 export interface Baseline extends AsyncDisposable {
   readonly client: Client;

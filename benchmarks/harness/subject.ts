@@ -11,7 +11,7 @@ import { RaftError } from '../../src/base/errors.js';
 import { invalidOption } from '../../src/base/options/options.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { createCluster } from '../../src/cluster/create-cluster.js';
-import type { ClusterOptions } from '../../src/cluster/options.js';
+import type { ClusterOptions } from '../../src/cluster/public-options.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import type { Context } from './benchmark.js';
 import { type DiskFigures, measureDisk } from './disk.js';

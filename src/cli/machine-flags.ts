@@ -6,7 +6,7 @@
 import { pathToFileURL } from 'node:url';
 import { invalidOption, optional, text } from '../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../base/options/setting.js';
-import type { ClusterOptions } from '../cluster/options.js';
+import type { ClusterOptions } from '../cluster/public-options.js';
 
 export type MachineModules = Pick<ClusterOptions, 'machines' | 'stateMachine'>;
 

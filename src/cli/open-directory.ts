@@ -29,7 +29,7 @@ import {
   storedClusterIn,
 } from '../cluster/directories/stored-cluster.js';
 import { onCopy, resolveStored } from '../cluster/directories/stored-nodes.js';
-import type { ClusterOptions } from '../cluster/options.js';
+import type { ClusterOptions } from '../cluster/public-options.js';
 import {
   checkUpgrade,
   type Operator,

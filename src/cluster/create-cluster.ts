@@ -10,8 +10,9 @@ import { copyOptions } from '../base/options/options.js';
 import { simulatedStore } from '../base/runtime/simulated.js';
 import { Cluster } from './cluster.js';
 import { openWith } from './opening.js';
-import { type ClusterOptions, clusterOptions } from './options.js';
+import { clusterOptions } from './options.js';
 import { openAfterCommands, rejectSharedOption, warnInClusterWorker } from './other-processes.js';
+import type { ClusterOptions } from './public-options.js';
 
 /**
  * Starts a cluster, and resolves when all of its nodes are running. The first leader is elected

@@ -25,7 +25,8 @@ import { LiveHost } from './membership/live-host.js';
 import { MemberChanges } from './membership/member-changes.js';
 import { ClusterObserver } from './observer.js';
 import { OperatorSessions } from './operators/operator-sessions.js';
-import type { ClusterOptions, ResolvedOptions } from './options.js';
+import type { ResolvedOptions } from './options.js';
+import type { ClusterOptions } from './public-options.js';
 
 /** The parts that the `Cluster` class delegates to. */
 export interface ClusterParts {

@@ -17,7 +17,7 @@ import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
-import type { ClusterOptions } from '../options.js';
+import type { ClusterOptions } from '../public-options.js';
 import { allNodesLostError } from './decision.js';
 import { foldersOf } from './found-clusters.js';
 import { type Directories, pathIn } from './layout.js';

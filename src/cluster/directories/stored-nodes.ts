@@ -12,12 +12,8 @@ import type { StoredMembership } from '../../storage/directory/members-file.js';
 import { hasDataError } from '../../storage/directory/restore.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { fitToProcess } from '../default-limits.js';
-import {
-  type ClusterOptions,
-  type ResolvedOptions,
-  resolveOptions,
-  withDefaults,
-} from '../options.js';
+import { type ResolvedOptions, resolveOptions, withDefaults } from '../options.js';
+import type { ClusterOptions } from '../public-options.js';
 import { nodeMismatchError } from './decision.js';
 import type { FoundCluster } from './found-clusters.js';
 import { type Directories, formatNodeList, homeOf } from './layout.js';

@@ -10,8 +10,8 @@ import { connect } from '../../client/open-clusters.js';
 import { Cluster } from '../../cluster/cluster.js';
 import { copyClusterOptions } from '../../cluster/create-cluster.js';
 import { openWith } from '../../cluster/opening.js';
-import type { ClusterOptions } from '../../cluster/options.js';
 import { openAfterCommands, rejectSharedOption } from '../../cluster/other-processes.js';
+import type { ClusterOptions } from '../../cluster/public-options.js';
 
 /** Registers a function that a test runner calls at the end of the test. */
 export type Teardown = (close: () => Promise<void>) => unknown;

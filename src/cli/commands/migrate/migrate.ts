@@ -16,7 +16,7 @@ import { isAddress } from '../../../base/options/address.js';
 import { flag, invalidOption, optional, text } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { clusterIn } from '../../../cluster/directories/stored-cluster.js';
-import type { ClusterOptions } from '../../../cluster/options.js';
+import type { ClusterOptions } from '../../../cluster/public-options.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import { dataFormat } from '../../../storage/format.js';
 import { type CommandMaker, exitCode } from '../../command.js';

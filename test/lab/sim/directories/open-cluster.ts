@@ -17,7 +17,7 @@ import { NodeDirectories } from '../../../../src/cluster/directories/node-direct
 import { resolveStored } from '../../../../src/cluster/directories/stored-nodes.js';
 import { findingIn, readLogs } from '../../../../src/cluster/directories/survey.js';
 import type { MembershipRecord } from '../../../../src/cluster/membership/membership-record.js';
-import type { ClusterOptions } from '../../../../src/cluster/options.js';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
 import { encodeConfiguration } from '../../../../src/protocol/configuration-entry.js';
 import type { Configuration, Entry } from '../../../../src/raft/index.js';
 import { directoryIdOf } from '../../../../src/storage/directory/identity.js';

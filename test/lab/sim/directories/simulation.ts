@@ -12,7 +12,7 @@ import { Prng } from '../../../../src/base/prng.js';
 import { hasChanged } from '../../../../src/cluster/directories/logged-members.js';
 import { recover } from '../../../../src/cluster/directories/recovery.js';
 import { planRecovery, remainsIn } from '../../../../src/cluster/directories/recovery-plan.js';
-import type { ClusterOptions } from '../../../../src/cluster/options.js';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
 import { Disks, isWithin } from './disks.js';
 import { finish, type OpenCluster, open, storage, writesIn } from './open-cluster.js';
 

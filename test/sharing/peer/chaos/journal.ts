@@ -3,7 +3,7 @@
  * call is there even if the process is killed while it makes it.
  */
 import { readFileSync } from 'node:fs';
-import type { ClusterOptions } from '../../../../src/cluster/options.js';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
 import type { HistoryEvent } from '../../../../src/lab/check/event.js';
 import type { WorkloadName } from '../../../../src/lab/faults/workload.js';
 

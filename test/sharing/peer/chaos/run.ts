@@ -4,7 +4,7 @@ import type { ExecutionContext } from 'ava';
 import { Prng } from '../../../../src/base/prng.js';
 import { sleep, systemClock } from '../../../../src/base/time/clock.js';
 import type { Client } from '../../../../src/client/client.js';
-import type { ClusterOptions } from '../../../../src/cluster/options.js';
+import type { ClusterOptions } from '../../../../src/cluster/public-options.js';
 import { checkHistory } from '../../../../src/lab/check/history-check.js';
 import { fullLabelOf } from '../../../../src/lab/check/label.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';

@@ -1,0 +1,229 @@
+/**
+ * The options that an application passes to `createCluster`, with their documentation.
+ *
+ * This file has only the types. The ranges and defaults that the comments state are enforced by the
+ * `clusterOptions` table in `options.ts`, so change both files together.
+ */
+
+import type { CodecName } from '../api/codec.js';
+import type { SyncPolicy } from '../storage/index.js';
+
+export type { SyncPolicy };
+
+/** The range of `electionTimeout`, in ms. Both bounds are inclusive. */
+export interface TimeoutRange {
+  /** The shortest timeout. Must be at least two heartbeat intervals. Default 150 ms. */
+  readonly minMs: number;
+  /** The longest timeout, greater than `minMs`. Default: twice `minMs`. */
+  readonly maxMs: number;
+}
+
+/** How often a node's thread may die before it is no longer restarted, as in OTP. */
+export interface RestartOptions {
+  /** How many deaths within `periodMs` still lead to a restart. Whole number >= 0, default 100. */
+  readonly intensity?: number;
+  /** The time window in which deaths are counted. Whole ms > 0, default 10,000. */
+  readonly periodMs?: number;
+}
+
+/**
+ * The options of `createCluster`. All are optional, and without any you get three nodes in memory.
+ */
+export interface ClusterOptions {
+  /**
+   * The name by which other threads find the cluster: `connect({ name })`. Default: none. A process
+   * with one cluster needs no name.
+   */
+  readonly name?: string;
+  /**
+   * Number of nodes. An even size is allowed, but tolerates no more failures than the odd size
+   * below it. 1 to 9, default 3.
+   */
+  readonly size?: number;
+  /**
+   * The names of the nodes, which must be unique and non-empty. This also sets the size. Passing a
+   * number is the same as setting `size`. Default: `n1`, `n2` and so on.
+   */
+  readonly nodes?: readonly string[] | number;
+  /**
+   * Whether the nodes start immediately. If false, each stays down until you call `restart`.
+   * Default true.
+   */
+  readonly autostart?: boolean;
+  /**
+   * How long a follower waits for a leader before it campaigns. Each timeout is picked at random
+   * from this range (§5.2). Default: 150 to 300 ms.
+   */
+  readonly electionTimeout?: Partial<TimeoutRange>;
+  /** Time between heartbeats of an idle leader. Whole ms >= 10, default 50. */
+  readonly heartbeatMs?: number;
+  /** The resolution of all timers of a node. Whole ms >= 1, default 10. */
+  readonly tickMs?: number;
+  /**
+   * Whether a node checks that it could win an election before it raises its term. This is the
+   * PreVote phase (dissertation §9.6). Default true.
+   */
+  readonly preVote?: boolean;
+  /**
+   * Whether a leader steps down after an election timeout without contact with a quorum. See
+   * dissertation §6.2. Default true.
+   */
+  readonly checkQuorum?: boolean;
+  /**
+   * How far clocks may drift apart during an election timeout, in ms. The leader's lease for
+   * serving reads is shortened by this much. Whole ms >= 0, default 20.
+   */
+  readonly leaseDriftMs?: number;
+  /** The timeout for calls that do not set `timeoutMs`. Whole ms > 0, default 5,000. */
+  readonly requestTimeoutMs?: number;
+  /**
+   * Whether to retry calls through transient faults, such as an election or a host failover. Each
+   * call takes effect exactly once, and only its own `signal` or `timeoutMs` stops the retries.
+   * Calls beyond `outstandingMax` wait. Default false.
+   */
+  readonly retry?: boolean;
+  /**
+   * The maximum number of operations that one client may have in flight. 1 to 1,048,576, default
+   * 65,536.
+   */
+  readonly outstandingMax?: number;
+  /**
+   * The maximum encoded size of the writes that one client may have in flight. Further writes
+   * reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is at
+   * most an eighth of the memory limit, and all clients of the cluster share that eighth.
+   */
+  readonly outstandingBytesMax?: number;
+  /**
+   * The maximum number of watches that one client may have open. 1 to 8,388,608, default 250,000.
+   */
+  readonly watchesMax?: number;
+  /** The maximum number of client sessions that the nodes keep. 1 to 1,000,000, default 10,000. */
+  readonly sessionsMax?: number;
+  /** The maximum encoded size of a value. 64 bytes to half of `entryBytesMax`; default 512 KiB. */
+  readonly valueBytesMax?: number;
+  /** The maximum payload of a log entry, in bytes. 4 KiB to 16 MiB, default 1 MiB. */
+  readonly entryBytesMax?: number;
+  /**
+   * The maximum number of unacknowledged entries in flight to one follower. From 1, which disables
+   * pipelining, to `entryBytesMax / 32`. Default: 1,024, or that maximum if it is lower.
+   */
+  readonly inflightEntriesMax?: number;
+  /**
+   * The maximum unacknowledged payload in flight to one follower, in bytes. One entry always fits.
+   * From 1 to the default, which is twice `entryBytesMax` rounded up to a power of two (2 MiB).
+   */
+  readonly inflightBytesMax?: number;
+  /**
+   * The maximum size of one node's log, in bytes. Default: 256 MiB; with a `dataDir`, twice the
+   * size of its snapshot if that is more. Memory is used only as the log grows, and with a
+   * `dataDir` only for its newest entries. A quarter of the log is retained for lagging followers;
+   * those that lag further receive a snapshot. While the log is full, writes wait until a snapshot
+   * has freed space. Without a `dataDir`, a container's memory limit lowers the default.
+   */
+  readonly logBytesMax?: number;
+  /**
+   * How many bytes of log trigger a snapshot, after which the node trims its log. Default 16 MiB. A
+   * large state is saved less often on disk, and more often in memory. If you do not set this
+   * option, a small state is saved sooner so that a start has little to replay, and a high write
+   * rate postpones snapshots.
+   */
+  readonly checkpointBytes?: number;
+  /**
+   * The size limit of the store. Keys, values, leases, locks and custom state machines count
+   * towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most 1.75
+   * GiB, which is also the default. A container or `ulimit -v` can lower that default. In a
+   * container, keys are then counted at their real memory cost. The store uses memory only as it
+   * grows.
+   *
+   * A full store rejects writes that add data with `RAFT_OVERLOADED`. All other calls still work.
+   * The limit may differ from one start to the next, and may be less than the current size of the
+   * store.
+   */
+  readonly storeBytesMax?: number;
+  /** @deprecated Use `storeBytesMax`. This option only sets the default of `storeBytesMax`. */
+  readonly snapshotBytesMax?: number;
+  /**
+   * How many bytes of history each node always keeps for watches and reads at a revision. 0 to 256
+   * MiB, default 4 MiB.
+   */
+  readonly historyBytes?: number;
+  /**
+   * The maximum history that each node keeps for a lagging watch or scan, in bytes. A reader that
+   * lags further fails with `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB. A
+   * container's memory limit lowers the default.
+   */
+  readonly historyBytesMax?: number;
+  /**
+   * Where the nodes keep their data. Pass one directory, in which each node gets a subdirectory, or
+   * a directory for each node name, so that the nodes can use different disks. Missing directories
+   * are created. A relative path is resolved against the current working directory, and is not
+   * affected if the process changes that later.
+   *
+   * Default: none. Without it, the nodes keep their data in memory, and lose it when the process
+   * exits. See `docs/operations/durability.md`.
+   */
+  readonly dataDir?: string | Readonly<Record<string, string>>;
+  /**
+   * A file written by `exportSnapshot`, which provides the new cluster's initial state. Directories
+   * that already contain data are rejected: to reopen them, omit this option. Default: the cluster
+   * starts empty.
+   */
+  readonly restoreFrom?: string;
+  /**
+   * When a node calls fsync. With `always` (default), it does so before it acknowledges a write.
+   * `interval` and `none` may lose acknowledged writes if a majority of the nodes loses power at
+   * the same time.
+   */
+  readonly syncPolicy?: SyncPolicy;
+  /**
+   * The time between two fsyncs when `syncPolicy` is `interval`. Whole ms from 1 to 60,000, default
+   * 100.
+   */
+  readonly syncIntervalMs?: number;
+  /** Seeds election timeouts, backoff and random network faults. Default: a random one. */
+  readonly seed?: number;
+  /** Limits how often a node is restarted after its thread dies. */
+  readonly restart?: RestartOptions;
+  /**
+   * A directory in which each node records all of its input, in one log per start. The command
+   * `balsa sim playback` replays such a log. Recording costs one write per loop iteration of a
+   * node, and works only for in-memory key-value stores. Default: no input logs.
+   */
+  readonly recordTo?: string;
+  /** The startup timeout of a node's thread. Whole ms > 0, default 30,000. */
+  readonly startTimeoutMs?: number;
+  /**
+   * Custom state machines that run alongside the store and share its log. Each entry maps a name to
+   * the URL of a module that exports `createStateMachine` (see `Machine`). Every node imports the
+   * module in its own thread. Use `cluster.machine(name)` to access a state machine. Default: none.
+   */
+  readonly machines?: Readonly<Record<string, URL>>;
+  /** One unnamed custom state machine, accessed through `cluster.submit` and `query`. */
+  readonly stateMachine?: URL;
+  /**
+   * How values are encoded. `balsa` (default) accepts whatever `structuredClone` does, while `json`
+   * and `bytes` can be read by applications in other languages. A `dataDir` and an export record
+   * their codec, which then becomes the default; any other codec is rejected.
+   */
+  readonly codec?: CodecName;
+  /** A client session expires after this time without a write. Default: a day. */
+  readonly sessionTtlMs?: number;
+  /**
+   * How often the nodes compare their states while clients write, in ms. A node that differs from
+   * the majority is stopped. Above 2 MiB, the interval doubles each time the store size doubles. 0
+   * disables the check. Default 5,000.
+   */
+  readonly corruptionCheckMs?: number;
+  /**
+   * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes, the
+   * nodes share them. Individual calls are faster with `1`. They are fastest with `0`, where the
+   * nodes run on the caller's thread and are blocked while it is busy. See docs/guide/cluster.md
+   * for how to choose. Default: one thread for each node.
+   */
+  readonly threads?: number;
+  /**
+   * A copy of the file `balsa/worker` for the nodes' threads to run. Default: they run the same
+   * code from this package.
+   */
+  readonly worker?: URL;
+}
