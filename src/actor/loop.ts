@@ -171,7 +171,7 @@ export class Loop {
   #isPaused({ runnable }: Registration): boolean {
     const { owner } = runnable.mailbox;
     if (!this.space.isPaused(owner)) return false;
-    if (this.space.confirmPause(owner)) {
+    if (this.space.standStill(owner)) {
       void this.space.whenResumed(owner).then(() => this.#wakeLocally(owner));
     }
     return true;

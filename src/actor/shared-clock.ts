@@ -52,7 +52,7 @@ export class SharedClock implements Clock {
    * A variant of this clock for timeouts, which stands still while the process is frozen, for
    * example by a debugger. It corresponds to `limitClock` for the system clock.
    */
-  readonly forTimeouts: Clock = {
+  readonly forLimits: Clock = {
     nowMs: () => {
       const nowMs = systemClock.nowMs();
       const frozen = this.#frozen;
@@ -159,7 +159,7 @@ class SharedTimer implements Disposable {
   constructor(setup: SharedTimerSetup) {
     const { clock, delayMs, options } = setup;
     this.#setup = setup;
-    this.#clock = options?.keepsAlive === false ? clock : clock.forTimeouts;
+    this.#clock = options?.keepsAlive === false ? clock : clock.forLimits;
     this.#dueMs = this.#clock.nowMs() + delayMs;
     this.#wait(delayMs);
   }

@@ -381,7 +381,7 @@ export class Space {
    * Confirms, from the actor's own thread, that a requested pause has taken effect. Returns true
    * only the first time for each pause.
    */
-  confirmPause(id: ActorId): boolean {
+  standStill(id: ActorId): boolean {
     if (Atomics.compareExchange(this.#pauses, id, pauseRequested, paused) !== pauseRequested)
       return false;
     Atomics.notify(this.#pauses, id);

@@ -113,7 +113,7 @@ async function openOnce(
     const opened = new EmbeddedClient({
       actor: context,
       id,
-      clock: context.space.clock.forTimeouts,
+      clock: context.space.clock.forLimits,
       members,
       ...(failures ? { failures: new FailureBoard(failures, members) } : {}),
       options: { ...options, ...(retry !== undefined && { retry }) },

@@ -153,7 +153,7 @@ export class Assembly implements AsyncDisposable {
 
   /** The clock that timeouts are measured on. It runs slower in slow motion. */
   get clock(): Clock {
-    return this.supervisor.space.clock.forTimeouts;
+    return this.supervisor.space.clock.forLimits;
   }
 
   /** The codec to record in an export, or `undefined` if the existing data did not name one. */

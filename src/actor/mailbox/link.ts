@@ -223,12 +223,12 @@ export class LinkMemory implements FrameMemory {
     this.words[word.sent] = (this.words[word.sent] ?? 0) + 1;
   }
 
-  countRejection(): void {
+  countRefusal(): void {
     addFenced(this.words, word.refusedFull, 1);
   }
 
   /** Asks the receiver to wake the sender when it next frees space in a ring. */
-  requestSpace(): void {
+  askForSpace(): void {
     Atomics.store(this.words, word.wantsSpace, 1);
   }
 
@@ -397,11 +397,11 @@ export class LinkWriter {
     let at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;
     const ringMemory = this.#isRouted && this.#detour ? this.#detour.memory : this.memory;
-    ringMemory.requestSpace();
+    ringMemory.askForSpace();
     // Try again: if the receiver freed space just before it saw the request, no wake-up will come.
     at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;
-    this.memory.countRejection();
+    this.memory.countRefusal();
     this.refusal = 'full';
     return -1;
   }
