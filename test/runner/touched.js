@@ -26,6 +26,7 @@ export const testedBy = [
   ],
   ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/']],
   ['src/etcd/connection/grpc', ['package/bundled', 'package/next', 'package/nitro']],
+  ...['errors.ts', 'prng.ts'].map((name) => [`src/base/${name}`, ['']]),
   ['src/base/format/', ['cli/bench/']],
   ['src/lab/live/', ['web/', 'cli/lab/']],
   ['src/lab/load/', ['cli/bench/']],

@@ -43,8 +43,9 @@ test('a file without a known place touches all tests, and a setting of the linte
     'package-lock.json',
     'test/runner/groups.js',
   ];
+  const withBase = new Map([...texts, ['base/a.test.ts', '']]);
 
-  for (const path of unknown) t.is(touched(path).length, 4, path);
+  for (const path of unknown) t.is(touchedTests([path], withBase).length, 5, path);
   t.deepEqual(touched('biome.json'), []);
 });
 

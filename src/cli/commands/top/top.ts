@@ -122,7 +122,7 @@ async function clusterOf(
 
 /**
  * Runs the interactive screen until the user presses `q` or the command is interrupted. Without
- * `execute`, the screen is read-only. The `attached` signal aborts once an application runs the
+ * `carryOut`, the screen is read-only. The `attached` signal aborts once an application runs the
  * cluster, and from then on each fault requires confirmation.
  */
 async function show(
