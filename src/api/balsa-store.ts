@@ -108,7 +108,7 @@ export type TransactionCode<T, V = Value> = {
 export interface MoveRange {
   /** The prefix, which also matches a key equal to it. */
   readonly prefix: Key;
-  /** The maximum number of keys to move. A whole number from 1 to 1,024. */
+  /** The maximum number of keys to move. An integer from 1 to 1,024. */
   readonly limit: number;
 }
 

@@ -12,7 +12,7 @@ import type { LeaseId, Lock } from './lease.js';
  */
 export interface CallOptions {
   /**
-   * The timeout of the call. Whole ms > 0, default 5,000. The store's `requestTimeoutMs` changes
+   * The timeout of the call. An integer > 0, default 5,000. The store's `requestTimeoutMs` changes
    * the default, and a store with `retry` has no default timeout.
    */
   readonly timeoutMs?: number;
@@ -63,7 +63,7 @@ export interface ReserveOptions {
   /**
    * The number of bytes that the call may add even if the store is full. The bytes come from
    * reserved space that all calls share, as long as any is left. Data that the call deletes or
-   * replaces is subtracted. A whole number from 0 to 1,048,576. etcd ignores this option. Default:
+   * replaces is subtracted. An integer from 0 to 1,048,576. etcd ignores this option. Default:
    * none.
    */
   readonly reserveBytes?: number;
@@ -74,7 +74,7 @@ export interface IdempotencyKey {
   /** A string of 1 to 1,000 bytes. */
   readonly key: string;
   /**
-   * The TTL of the idempotency key: how long a retry is recognized. Whole ms > 0. Default: a day.
+   * The TTL of the idempotency key: how long a retry is recognized. An integer > 0. Default: a day.
    */
   readonly ttlMs?: number;
   /**
@@ -96,7 +96,7 @@ export interface WriteName {
   /** The name of the session: a string of 1 to 1,024 bytes that no other application uses. */
   readonly session: string;
   /**
-   * The serial number of the write in its session. Use the numbers roughly in order. Whole number >
+   * The serial number of the write in its session. Use the numbers roughly in order. An integer >
    * 0.
    */
   readonly serial: number;
@@ -121,7 +121,7 @@ export interface ReadOptions extends CallOptions {
 
 /** The options of a range read. */
 export interface RangeOptions extends ReadOptions {
-  /** The maximum number of entries. Whole number > 0. Default: all. */
+  /** The maximum number of entries. An integer > 0. Default: all. */
   readonly limit?: number;
   /** Reads in descending key order. Default false. */
   readonly reverse?: boolean;
@@ -134,7 +134,7 @@ export interface RangeOptions extends ReadOptions {
 export interface ExpiryOptions {
   /**
    * The TTL: the key is deleted after this time, unless it is set again. The time keeps running
-   * while the store is closed. Whole ms > 0. Default: no TTL.
+   * while the store is closed. An integer > 0. Default: no TTL.
    */
   readonly ttlMs?: number;
   /**
@@ -168,8 +168,8 @@ export interface DeleteOptions extends WriteOptions {
 /** The options of `increment`. */
 export interface IncrementOptions extends WriteOptions {
   /**
-   * The TTL to set if the call creates the key. The expiry of an existing key is not changed. Whole
-   * ms > 0.
+   * The TTL to set if the call creates the key. The expiry of an existing key is not changed. An
+   * integer > 0.
    */
   readonly ttlMs?: number;
 }
@@ -194,7 +194,7 @@ export interface WatchOptions {
 /** The options of `lease` and `lock`. */
 export interface LeaseOptions extends CallOptions, ReserveOptions {
   /**
-   * The TTL: how long the lease may outlive its thread or process. Whole ms > 0, default 10,000.
+   * The TTL: how long the lease may outlive its thread or process. An integer > 0, default 10,000.
    */
   readonly ttlMs?: number;
 }

@@ -11,7 +11,7 @@ import { checkOptions, integer, type Option, type OptionTable } from '../base/op
  * The options of a client. All have defaults, and a cluster passes its own limits to its clients.
  */
 export interface ClientOptions {
-  /** The timeout of a call that does not specify its own. Whole ms > 0, default 5,000. */
+  /** The timeout of a call that does not specify its own. An integer > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /** @internal See `PortOptions`. */
   readonly resendMs?: number;

@@ -61,7 +61,7 @@ export interface PortOptions {
   /**
    * How long clients wait for a response before they resend a call. The wait is at most a third of
    * the call's timeout, and restarts when the leader reports that a write is still being
-   * replicated. Raise it if the client's own link is slow. Whole ms, default 500.
+   * replicated. Raise it if the client's own link is slow. An integer, default 500.
    */
   readonly resendMs?: number;
 }

@@ -20,9 +20,9 @@ export interface TimeoutRange {
 
 /** How often a node's thread may die before it is no longer restarted, as in OTP. */
 export interface RestartOptions {
-  /** How many deaths within `periodMs` still lead to a restart. Whole number >= 0, default 100. */
+  /** How many deaths within `periodMs` still lead to a restart. An integer >= 0, default 100. */
   readonly intensity?: number;
-  /** The time window in which deaths are counted. Whole ms > 0, default 10,000. */
+  /** The time window in which deaths are counted. An integer > 0, default 10,000. */
   readonly periodMs?: number;
 }
 
@@ -55,9 +55,9 @@ export interface ClusterOptions {
    * from this range (§5.2). Default: 150 to 300 ms.
    */
   readonly electionTimeout?: Partial<TimeoutRange>;
-  /** Time between heartbeats of an idle leader. Whole ms >= 10, default 50. */
+  /** Time between heartbeats of an idle leader. An integer >= 10, default 50. */
   readonly heartbeatMs?: number;
-  /** The resolution of all timers of a node. Whole ms >= 1, default 10. */
+  /** The resolution of all timers of a node. An integer >= 1, default 10. */
   readonly tickMs?: number;
   /**
    * Whether a node checks that it could win an election before it raises its term. This is the
@@ -71,10 +71,10 @@ export interface ClusterOptions {
   readonly checkQuorum?: boolean;
   /**
    * How far clocks may drift apart during an election timeout, in ms. The leader's lease for
-   * serving reads is shortened by this much. Whole ms >= 0, default 20.
+   * serving reads is shortened by this much. An integer >= 0, default 20.
    */
   readonly leaseDriftMs?: number;
-  /** The timeout for calls that do not set `timeoutMs`. Whole ms > 0, default 5,000. */
+  /** The timeout for calls that do not set `timeoutMs`. An integer > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
    * Whether to retry calls through transient faults, such as an election or a host failover. Each
@@ -176,7 +176,7 @@ export interface ClusterOptions {
    */
   readonly syncPolicy?: SyncPolicy;
   /**
-   * The time between two fsyncs when `syncPolicy` is `interval`. Whole ms from 1 to 60,000, default
+   * The time between two fsyncs when `syncPolicy` is `interval`. An integer from 1 to 60,000, default
    * 100.
    */
   readonly syncIntervalMs?: number;
@@ -190,7 +190,7 @@ export interface ClusterOptions {
    * node, and works only for in-memory key-value stores. Default: no input logs.
    */
   readonly recordTo?: string;
-  /** The startup timeout of a node's thread. Whole ms > 0, default 30,000. */
+  /** The startup timeout of a node's thread. An integer > 0, default 30,000. */
   readonly startTimeoutMs?: number;
   /**
    * Custom state machines that run alongside the store and share its log. Each entry maps a name to

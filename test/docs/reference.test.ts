@@ -177,7 +177,7 @@ function rowOf(name: string, doc: string): ReturnType<typeof optionRow> {
 }
 
 test('an option has the range and the default of its table, and they are said once', (t) => {
-  t.deepEqual(rowOf('waitMs', 'How long it waits. Whole ms > 0, default 50.'), {
+  t.deepEqual(rowOf('waitMs', 'How long it waits. An integer > 0, default 50.'), {
     range: '1 to 1,000 ms',
     standard: '50 ms',
     description: 'How long it waits.',

@@ -25,10 +25,10 @@ const onlyLiteral = new RegExp(
 );
 /** 'Default: the leader.' */
 const statedWords = /(?:(?<=\.)\s+Default|^Default|([,;]) default):? ((?:[^.]|\.\S)+)\.(?= |$)/;
-const kind = '(?:(?:A whole|Whole) (?:ms|number)|[Mm]s|From)?';
+const kind = '(?:An integer|[Mm]s|From)?';
 const start = '(?:>=? |from |(?=\\d))';
 const amount = '[\\d,]+(?: [KMG]iB)?';
-/** 'Whole ms > 0.' and '1 to 9.' */
+/** 'An integer > 0.' and '1 to 9.' */
 const onlyRange = new RegExp(`(?<=^|\\. )${kind} ?${start}${amount}(?: to ${amount})?\\.(?: |$)`);
 
 export function optionRow(option: Member, limits: Limits | undefined): OptionRow {

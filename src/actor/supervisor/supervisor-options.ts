@@ -36,7 +36,7 @@ export interface Backoff {
 }
 
 export interface RestartLimits {
-  /** The maximum number of restarts within `periodMs`. Whole number >= 0, default 5. */
+  /** The maximum number of restarts within `periodMs`. An integer >= 0, default 5. */
   readonly intensity: number;
   /** The sliding window in which restarts count toward `intensity`. Ms > 0. Default 10,000. */
   readonly periodMs: number;

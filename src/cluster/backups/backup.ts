@@ -27,7 +27,7 @@ export type { ExportedSnapshot };
 
 /** How long an export or an import may take. */
 export interface BackupOptions {
-  /** Whole ms > 0, default 60,000. The timeout of the call. */
+  /** An integer > 0, default 60,000. The timeout of the call. */
   readonly timeoutMs?: number;
   /** Aborts the call with the signal's reason. A file that is already complete is kept. */
   readonly signal?: AbortSignal;

@@ -8,21 +8,21 @@ import type { Transaction, Value } from '../../api/store.js';
 /** The options of `openCache`. */
 export interface CacheOptions {
   /**
-   * The size limit: the most bytes that the cache may use in the store. Whole number from 1,024.
+   * The size limit: the most bytes that the cache may use in the store. An integer from 1,024.
    */
   readonly bytesMax: number;
-  /** The TTL for entries that are stored without their own. Whole ms > 0. Default: no TTL. */
+  /** The TTL for entries that are stored without their own. An integer > 0. Default: no TTL. */
   readonly ttlMs?: number | undefined;
-  /** The timeout for every call except `getOrLoad`. Whole ms > 0. Default: that of the store. */
+  /** The timeout for every call except `getOrLoad`. An integer > 0. Default: that of the store. */
   readonly timeoutMs?: number | undefined;
   /**
    * How long `getOrLoad` waits for the store to respond. After that, it continues without the
-   * cache. Whole ms > 0. Default: 1,000, or `timeoutMs` if that is given.
+   * cache. An integer > 0. Default: 1,000, or `timeoutMs` if that is given.
    */
   readonly storeWaitMs?: number | undefined;
   /**
    * How long `getOrLoad` waits for another caller's load. After that, it loads the value itself.
-   * Whole ms > 0, default 30,000.
+   * An integer > 0, default 30,000.
    */
   readonly loadWaitMs?: number | undefined;
   /**
@@ -33,7 +33,7 @@ export interface CacheOptions {
 
 /** The timeout and abort signal of a cache call. */
 export interface CacheCallOptions {
-  /** The timeout for this call. Whole ms > 0. Default: `timeoutMs` of the cache. */
+  /** The timeout for this call. An integer > 0. Default: `timeoutMs` of the cache. */
   readonly timeoutMs?: number | undefined;
   /** Rejects the call with the signal's reason when aborted. */
   readonly signal?: AbortSignal | undefined;
@@ -42,7 +42,7 @@ export interface CacheCallOptions {
 /** Options that control when an entry expires or is invalidated. */
 export interface CacheEntryOptions {
   /**
-   * The entry's time to live. Whole ms > 0, or `Infinity` for none. Default: `ttlMs` of the cache.
+   * The entry's time to live. An integer > 0, or `Infinity` for none. Default: `ttlMs` of the cache.
    */
   readonly ttlMs?: number | undefined;
   /** Up to 128 tags. Passing any of them to `invalidate` invalidates the entry. Default: none. */

@@ -36,7 +36,7 @@ import type { Exhausted, Verdict } from './search.js';
 /** Options for `checkHistory`. */
 export interface HistoryCheckOptions extends Partial<CheckLimits> {
   /**
-   * The maximum number of worker threads for slow parts. A whole number from 1; default: 1.5 for
+   * The maximum number of worker threads for slow parts. An integer from 1; default: 1.5 for
    * each core.
    */
   readonly threads?: number;

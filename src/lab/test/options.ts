@@ -46,7 +46,7 @@ export interface SimulateOptions {
   readonly exactlyOnce?: boolean;
   /** The number of nodes. 1 to 9, default 3. */
   readonly size?: number;
-  /** The timeout of calls in `sim.run` that do not set `timeoutMs`. Whole ms > 0, default 5,000. */
+  /** The timeout of calls in `sim.run` that do not set `timeoutMs`. An integer > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /** How values are encoded, as in `createCluster`. Default `balsa`. */
   readonly codec?: CodecName;
@@ -63,7 +63,7 @@ export interface SimulateOptions {
   readonly checkRepeat?: boolean;
   /**
    * The number of steps after which a seed fails, which stops endless loops. A step is a timer, a
-   * message or one loop iteration of a node. A whole number > 0, default 1,000,000.
+   * message or one loop iteration of a node. An integer > 0, default 1,000,000.
    */
   readonly stepsMax?: number;
   /**
