@@ -11,6 +11,9 @@ import { deleted, previousVersionOf, revisionOf, valueBytesOf } from './version.
 /** The size of the header that precedes a key's bytes. `key-table.ts` shows its layout. */
 export const keyHeadBytes = 12;
 
+/** The offsets of a key's 32-bit fields, as in `words[2 * key + keyWord.length]`. */
+export const keyWord = { newest: 0, length: 1, published: 2, text: 3 } as const;
+
 export class KeyView<Memory extends MemoryView = MemoryView> {
   readonly memory: Memory;
 

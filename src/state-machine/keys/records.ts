@@ -12,8 +12,9 @@
  *     history ──────────────────┘
  *
  * Keys and versions live in shared memory and are identified by their `Address`, where 0 means
- * none. `key-table.ts` and `version.ts` show their layouts, which the code here accesses by word
- * offset. Other threads see a change only after `publish`.
+ * none. `key-table.ts` and `version.ts` show their layouts. An address counts 8-byte units, so a
+ * 32-bit field is at `words[2 * address + offset]`, and a 64-bit one at `floats[address + offset]`.
+ * Other threads see a change only after `publish`.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';
@@ -22,7 +23,7 @@ import { commandFlag, op } from '../../protocol/command.js';
 import { type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
 import { onceEnd, onceStart } from '../../protocol/once-keys.js';
 import { LeasedKeys } from '../leases/leased-keys.js';
-import type { Address, MemoryView, Pages } from '../memory/memory.js';
+import type { Address, Pages } from '../memory/memory.js';
 import {
   publishOldest,
   publishRevision,
@@ -31,12 +32,12 @@ import {
   publishVersions,
 } from '../memory/published.js';
 import { Slab } from '../memory/slab.js';
-import { copyIn, unitCopyBytesMax } from '../memory/unit-copy.js';
+import { allocateKey, copyValue, writeKey } from './copy-in.js';
 import { Defragmenter } from './defragmenter.js';
 import { type ChangeNumber, column, History, type RowVisitor, rowWords } from './history.js';
 import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
 import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
-import { KeyView, keyHeadBytes } from './key-view.js';
+import { KeyView, keyWord } from './key-view.js';
 import { isCommandRecordKey, isRecordKey, OnceUsage } from './once-usage.js';
 import {
   createRevisionOf,
@@ -44,11 +45,11 @@ import {
   deleted,
   leaseOf,
   previousVersionOf,
-  valueAt,
   valueBytesOf,
-  valueStartOf,
   versionBytes,
+  versionFloat,
   versionHeadBytes,
+  versionWord,
 } from './version.js';
 
 /** The revision of an empty store. The first write creates the next one. */
@@ -178,7 +179,7 @@ export class Records extends KeyView<Pages> {
 
   /** Returns a key's current version, or 0 if the key is absent or deleted. */
   newest(key: Address): Address {
-    const version = key === 0 ? 0 : (this.memory.words[2 * key] ?? 0);
+    const version = key === 0 ? 0 : (this.memory.words[2 * key + keyWord.newest] ?? 0);
     return version === 0 || valueBytesOf(this.memory, version) === deleted ? 0 : version;
   }
 
@@ -204,11 +205,15 @@ export class Records extends KeyView<Pages> {
     const own = key || this.#addKey(source, keyStart, keyEnd);
     const version = this.#slab.allocate(versionBytes(valueEnd - valueStart, leaseId));
     const { words, floats } = memory;
-    const before = words[2 * own] ?? 0;
-    const isNew = before === 0 || words[2 * before + 1] === deleted;
-    floats[version + 2] = isNew ? revision : Math.abs(floats[before + 2] ?? 0);
-    words[2 * version + 6] = isNew ? 1 : (words[2 * before + 6] ?? 0) + 1;
-    copy(source, valueStart, valueEnd, memory, version);
+    const before = words[2 * own + keyWord.newest] ?? 0;
+    const isNew = before === 0 || words[2 * before + versionWord.valueBytes] === deleted;
+    floats[version + versionFloat.createRevision] = isNew
+      ? revision
+      : Math.abs(floats[before + versionFloat.createRevision] ?? 0);
+    words[2 * version + versionWord.setCount] = isNew
+      ? 1
+      : (words[2 * before + versionWord.setCount] ?? 0) + 1;
+    copyValue(source, valueStart, valueEnd, memory, version);
     this.#link(own, version, valueEnd - valueStart, revision, leaseId);
   }
 
@@ -218,8 +223,8 @@ export class Records extends KeyView<Pages> {
    */
   delete(key: Address): void {
     const version = this.#slab.allocate(versionHeadBytes);
-    this.memory.floats[version + 2] = 0;
-    this.memory.words[2 * version + 6] = 0;
+    this.memory.floats[version + versionFloat.createRevision] = 0;
+    this.memory.words[2 * version + versionWord.setCount] = 0;
     this.#link(key, version, deleted, this.revision, 0);
   }
 
@@ -232,20 +237,25 @@ export class Records extends KeyView<Pages> {
     if (revision > this.revision) this.revision = revision;
     const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), leaseId));
     const { words, floats } = this.memory;
-    floats[version + 2] = entry.createRevision;
-    words[2 * version + 6] = entry.version;
-    copy(entry, valueStart, valueStart + Math.max(0, valueBytes), this.memory, version);
-    if (words[2 * key] !== 0 || leaseId !== 0 || valueBytes < 0 || revision > this.history.oldest) {
+    floats[version + versionFloat.createRevision] = entry.createRevision;
+    words[2 * version + versionWord.setCount] = entry.version;
+    copyValue(entry, valueStart, valueStart + Math.max(0, valueBytes), this.memory, version);
+    if (
+      words[2 * key + keyWord.newest] !== 0 ||
+      leaseId !== 0 ||
+      valueBytes < 0 ||
+      revision > this.history.oldest
+    ) {
       this.#link(key, version, valueBytes, revision, leaseId);
       return;
     }
     // Fast path. Nearly every entry is a key's first version, has no lease, and predates the
     // history.
-    words[2 * version] = 0;
-    words[2 * version + 1] = valueBytes;
-    floats[version + 1] = revision;
-    words[2 * version + 7] = 0;
-    words[2 * key] = version;
+    words[2 * version + versionWord.previous] = 0;
+    words[2 * version + versionWord.valueBytes] = valueBytes;
+    floats[version + versionFloat.revision] = revision;
+    words[2 * version + versionWord.lease] = 0;
+    words[2 * key + keyWord.newest] = version;
     publishVersion(this.memory, key, version);
     this.size += 1;
     this.byteLength += versionHeadBytes + keyEnd - keyStart + valueBytes;
@@ -274,9 +284,10 @@ export class Records extends KeyView<Pages> {
     this.#table.guessKeys(keys, count);
     this.#prefetchedCount = count;
     let sum = 0;
-    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
+    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0;
     for (let at = 0; at < count; at += 1) {
-      sum ^= words[2 * (words[2 * (keys[at] ?? 0)] ?? 0) + 1] ?? 0;
+      const version = words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0;
+      sum ^= words[2 * version + versionWord.valueBytes] ?? 0;
     }
     memory.prefetched = sum;
   }
@@ -346,9 +357,9 @@ export class Records extends KeyView<Pages> {
       keys[count] = this.#order.next(range.start);
     }
     let sum = 0;
-    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
+    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0;
     for (let at = 0; at < count; at += 1) {
-      const word = 2 * (words[2 * (keys[at] ?? 0)] ?? 0);
+      const word = 2 * (words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0);
       // A cache line holds 16 words, so this touches three consecutive lines.
       sum ^= (words[word] ?? 0) ^ (words[word + 16] ?? 0) ^ (words[word + 32] ?? 0);
     }
@@ -385,7 +396,7 @@ export class Records extends KeyView<Pages> {
       if (rows[row + column.valueBytes] !== deleted) continue;
       const key = rows[row + column.key] ?? 0;
       const version = rows[row + column.version] ?? 0;
-      if (this.memory.words[2 * key] === version) this.#removeKey(key, version);
+      if (this.memory.words[2 * key + keyWord.newest] === version) this.#removeKey(key, version);
     }
   };
 
@@ -395,24 +406,25 @@ export class Records extends KeyView<Pages> {
    */
   #replace(key: Address, source: ByteSource, start: number, end: number): boolean {
     const { memory, revision } = this;
-    const before = memory.words[2 * key] as number;
+    const before = memory.words[2 * key + keyWord.newest] as number;
     // This field is 0 in a tombstone, and negative if the key has a TTL.
-    const createRevision = memory.floats[before + 2] as number;
-    if (createRevision <= 0 || memory.words[2 * before + 7] !== 0) return false;
+    const createRevision = memory.floats[before + versionFloat.createRevision] as number;
+    if (createRevision <= 0 || memory.words[2 * before + versionWord.lease] !== 0) return false;
     const valueBytes = end - start;
     const version = this.#slab.allocate(versionHeadBytes + valueBytes);
     const { words, floats } = memory;
-    const bytesBefore = words[2 * before + 1] as number;
-    words[2 * version] = before;
-    words[2 * version + 1] = valueBytes;
-    floats[version + 1] = revision;
-    floats[version + 2] = createRevision;
-    words[2 * version + 6] = (words[2 * before + 6] as number) + 1;
-    words[2 * version + 7] = 0;
-    copy(source, start, end, memory, version);
-    words[2 * key] = version;
+    const bytesBefore = words[2 * before + versionWord.valueBytes] as number;
+    words[2 * version + versionWord.previous] = before;
+    words[2 * version + versionWord.valueBytes] = valueBytes;
+    floats[version + versionFloat.revision] = revision;
+    floats[version + versionFloat.createRevision] = createRevision;
+    words[2 * version + versionWord.setCount] =
+      (words[2 * before + versionWord.setCount] as number) + 1;
+    words[2 * version + versionWord.lease] = 0;
+    copyValue(source, start, end, memory, version);
+    words[2 * key + keyWord.newest] = version;
     this.byteLength += valueBytes - bytesBefore;
-    const counted = (words[2 * key + 1] as number) + Math.max(valueBytes, bytesBefore);
+    const counted = (words[2 * key + keyWord.length] as number) + Math.max(valueBytes, bytesBefore);
     this.history.add(revision, key, version, before, valueBytes, counted);
     return true;
   }
@@ -429,28 +441,30 @@ export class Records extends KeyView<Pages> {
     leaseId: number,
   ): void {
     const { words, floats } = this.memory;
-    const before = words[2 * key] ?? 0;
-    words[2 * version] = before;
-    words[2 * version + 1] = valueBytes;
-    words[2 * version + 7] = leaseId;
-    floats[version + 1] = revision;
-    const bytesBefore = before === 0 ? deleted : (words[2 * before + 1] ?? 0);
+    const before = words[2 * key + keyWord.newest] ?? 0;
+    words[2 * version + versionWord.previous] = before;
+    words[2 * version + versionWord.valueBytes] = valueBytes;
+    words[2 * version + versionWord.lease] = leaseId;
+    floats[version + versionFloat.revision] = revision;
+    const bytesBefore = before === 0 ? deleted : (words[2 * before + versionWord.valueBytes] ?? 0);
     // This inlines `leaseOf`, because calling it would allocate a heap number on every write.
     const hadLease =
-      bytesBefore !== deleted && (words[2 * before + 7] !== 0 || (floats[before + 2] ?? 0) < 0);
+      bytesBefore !== deleted &&
+      (words[2 * before + versionWord.lease] !== 0 ||
+        (floats[before + versionFloat.createRevision] ?? 0) < 0);
     if (bytesBefore === deleted || valueBytes === deleted) {
       const change = Number(valueBytes !== deleted) - Number(bytesBefore !== deleted);
       if (change > 0 && before !== 0) this.#order.revive(key);
       this.size += change;
-      this.byteLength += change * (versionHeadBytes + (words[2 * key + 1] ?? 0));
+      this.byteLength += change * (versionHeadBytes + (words[2 * key + keyWord.length] ?? 0));
     }
     this.byteLength += Math.max(0, valueBytes) - Math.max(0, bytesBefore);
     if (hadLease) this.#linkLeased(key, version, this.leaseOf(before), leaseId);
     else if (leaseId !== 0) this.#linkLeased(key, version, 0, leaseId);
-    else words[2 * key] = version;
+    else words[2 * key + keyWord.newest] = version;
     // A snapshot begins with versions that predate its history. Those are published directly.
     const { history } = this;
-    const counted = (words[2 * key + 1] ?? 0) + Math.max(0, valueBytes, bytesBefore);
+    const counted = (words[2 * key + keyWord.length] ?? 0) + Math.max(0, valueBytes, bytesBefore);
     if (revision > history.oldest) history.add(revision, key, version, before, valueBytes, counted);
     else publishVersion(this.memory, key, version);
   }
@@ -460,7 +474,7 @@ export class Records extends KeyView<Pages> {
     const { memory, leased } = this;
     if (leaseId >= firstDeadlineId) {
       memory.floats[deadlineAt(version, valueBytesOf(memory, version))] = leaseId;
-      memory.floats[version + 2] = -createRevisionOf(memory, version);
+      memory.floats[version + versionFloat.createRevision] = -createRevisionOf(memory, version);
     }
     this.byteLength += versionBytes(0, leaseId) - versionBytes(0, leaseBefore);
     if (isRecordKey(memory, key)) {
@@ -471,7 +485,7 @@ export class Records extends KeyView<Pages> {
     }
     const hasLeft = leaseBefore !== 0 && leaseBefore !== leaseId;
     if (hasLeft) leased.remove(key, leaseBefore);
-    memory.words[2 * key] = version;
+    memory.words[2 * key + keyWord.newest] = version;
     if (leaseId !== 0 && leaseId !== leaseBefore) leased.add(key, leaseId);
     if (hasLeft) this.#onLeaseDetached(leaseBefore);
   }
@@ -491,7 +505,7 @@ export class Records extends KeyView<Pages> {
   }
 
   #seek(bytes: Buffer, start: number, end: number): KeyPosition {
-    const probe = this.#allocateKey(end - start);
+    const probe = allocateKey(this.memory, this.#slab, end - start);
     copyBytes({ bytes, start, end }, this.memory.bytes, this.keyStart(probe));
     const position = this.#order.seek(probe);
     this.#slab.free(probe);
@@ -499,7 +513,7 @@ export class Records extends KeyView<Pages> {
   }
 
   #addKey(source: ByteSource, start: number, end: number): Address {
-    const key = this.#writeKey(source, start, end);
+    const key = writeKey(this.memory, this.#slab, source, start, end);
     this.#table.add(hashOf(source, start, end), key);
     this.#order.add(key);
     return key;
@@ -510,7 +524,7 @@ export class Records extends KeyView<Pages> {
    * key that sorts after all others needs no search.
    */
   #restoreKey(source: ByteSource, start: number, end: number): Address {
-    const key = this.#writeKey(source, start, end);
+    const key = writeKey(this.memory, this.#slab, source, start, end);
     if (this.#order.append(key)) {
       this.#table.addBuffered(hashOf(source, start, end), key);
       return key;
@@ -529,37 +543,4 @@ export class Records extends KeyView<Pages> {
     this.#slab.free(version);
     this.#slab.free(key);
   }
-
-  /** Copies a key into the store's memory, without a version. */
-  #writeKey({ bytes, view }: ByteSource, start: number, end: number): Address {
-    const key = this.#allocateKey(end - start);
-    const { words } = this.memory;
-    let word = 2 * key + 3;
-    let at = start;
-    for (; at + 4 <= end; at += 4) words[word++] = view.getInt32(at, true);
-    let tail = 0;
-    for (let last = end - 1; last >= at; last -= 1) tail = (tail << 8) | (bytes[last] ?? 0);
-    if (at < end) words[word] = tail;
-    return key;
-  }
-
-  /** Allocates a key of `length` bytes, and initializes everything but those bytes. */
-  #allocateKey(length: number): Address {
-    const key = this.#slab.allocate(keyHeadBytes + length);
-    const { words, floats } = this.memory;
-    // Pad the key with zeros, so that it can be compared a word at a time.
-    if (length > 0) floats[key + ((keyHeadBytes + length - 1) >> 3)] = 0;
-    words[2 * key] = 0;
-    words[2 * key + 1] = length;
-    words[2 * key + 2] = 0;
-    return key;
-  }
-}
-
-/** Copies a value into its version. */
-function copy(source: ByteSource, start: number, end: number, to: MemoryView, at: Address): void {
-  const { bytes, view } = source;
-  const hasWholeUnits = end + 8 <= bytes.length;
-  if (hasWholeUnits && end - start <= unitCopyBytesMax) copyIn(view, start, end, to, valueAt(at));
-  else bytes.copy(to.bytes, valueStartOf(at), start, end);
 }

@@ -20,6 +20,18 @@ export const versionHeadBytes = 32;
 /** The value length that marks a version as a tombstone. */
 export const deleted = -1;
 
+/** The offsets of a version's 32-bit fields, as in `words[2 * version + versionWord.lease]`. */
+export const versionWord = {
+  previous: 0,
+  valueBytes: 1,
+  /** The `version` field: how many times the key has been set since it was created. */
+  setCount: 6,
+  lease: 7,
+} as const;
+
+/** The offsets of a version's 64-bit fields, as in `floats[version + versionFloat.revision]`. */
+export const versionFloat = { revision: 1, createRevision: 2 } as const;
+
 /** Returns the total size of a version in bytes. */
 export function versionBytes(valueBytes: number, leaseId: number): number {
   return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);

@@ -148,7 +148,7 @@ export const store: readonly Mutant[] = [
     edits: [
       {
         file: 'state-machine/keys/records.js',
-        find: 'createRevision <= 0 || memory.words[2 * before + 7] !== 0',
+        find: 'createRevision <= 0 || memory.words[2 * before + versionWord.lease] !== 0',
         replace: 'createRevision === 0',
       },
     ],
