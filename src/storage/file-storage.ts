@@ -1,7 +1,7 @@
 /**
  * The on-disk implementation of a Raft node's `Storage`. It combines a write-ahead log (`Wal`), an
  * in-memory index and cache of that log (`DiskLog`), snapshot files, and disk space management
- * (`DiskSpace`).
+ * (`DiskSpace`). `open-log.ts` creates or recovers the log when the storage is opened.
  *
  *     change ──> `DiskLog` validates it ──> `Wal` buffers a record ──sync──> disk
  *     read   <── `DiskLog`: newest entries from memory, older ones <──────── disk
@@ -19,15 +19,14 @@
  */
 
 import { RaftError } from '../base/errors.js';
-import { releaseScratch } from '../base/memory/scratch.js';
 import { isOutOfSpace } from '../base/system/system.js';
 import type { Entry, HardState } from '../raft/index.js';
 import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';
 import { disposeOnError, type FileSystem, nodeFileSystem } from './file-system/file-system.js';
+import { logBytesMaxOf, type OpenedLog, openLog } from './open-log.js';
 import { readBack } from './read-back.js';
-import { type RecoveredState, recoverState } from './recovery.js';
 import {
   listSnapshots,
   SnapshotFiles,
@@ -41,10 +40,9 @@ import type {
   StorageResult,
   StorageUsage,
 } from './storage.js';
-import { logLostError, storageFailure, withRepairAdvice } from './storage-error.js';
-import { DiskLog } from './wal/disk-log.js';
-import { Wal } from './wal/wal.js';
-import { corruptionError, segmentPath } from './wal/wal-segment.js';
+import { storageFailure } from './storage-error.js';
+import type { DiskLog } from './wal/disk-log.js';
+import type { Wal } from './wal/wal.js';
 
 const mebi = 2 ** 20;
 /**
@@ -52,12 +50,6 @@ const mebi = 2 ** 20;
  * pause therefore always checks.
  */
 const checkEveryMs = 10;
-/**
- * With `logGrows`, the log limit is at least this multiple of the snapshot size. A snapshot is due
- * after a quarter of the log at the latest, so each byte of log then costs about two bytes of
- * snapshot writes, however large the state is.
- */
-const logBytesPerSnapshotByte = 2;
 /** Phrases for error messages that say what the storage was doing when the disk failed. */
 const writingLog = 'writing to its log';
 const writingSnapshot = 'writing a snapshot';
@@ -135,9 +127,13 @@ class FileStorage implements Storage {
         this.#syncNow();
       },
     });
-    const { wal, log } = this.#attempt('opening it', () => this.#openNode());
+    const { wal, log, snapshotBytes, fallbackIndex } = this.#attempt('opening it', () =>
+      this.#openLog(),
+    );
     this.#wal = wal;
     this.log = log;
+    this.#snapshotBytes = snapshotBytes;
+    this.#fallbackIndex = fallbackIndex;
     this.snapshots = new SnapshotFiles(this.#fs, options, (action) => {
       this.#assertUsable();
       return this.#attempt('reading a snapshot', action);
@@ -263,7 +259,7 @@ class FileStorage implements Storage {
     // If most of the store was deleted, drop the large fallback snapshot to release its space.
     const hasShrunk = this.#snapshotBytes > 4 * byteLength + 8 * mebi;
     this.#snapshotBytes = byteLength;
-    this.log.logBytesMax = Math.max(this.log.logBytesMax, this.#logBytesMax);
+    this.log.logBytesMax = Math.max(this.log.logBytesMax, logBytesMaxOf(this.#options, byteLength));
     this.#fallbackIndex = continues && !hasShrunk && !this.disk.isScarce ? before : index;
     this.#hasGarbage = true;
   }
@@ -359,53 +355,15 @@ class FileStorage implements Storage {
     this.close();
   }
 
-  /** Opens the files. For an existing node, adds repair instructions to corruption errors. */
-  #openNode(): { readonly wal: Wal; readonly log: DiskLog } {
-    try {
-      return this.#open();
-    } catch (error) {
-      const { directory, mustExist = false } = this.#options;
-      throw mustExist ? withRepairAdvice(error, directory) : error;
-    }
-  }
-
-  #open(): { readonly wal: Wal; readonly log: DiskLog } {
-    const fs = this.#fs;
-    const { directory, directoryId, bounds } = this.#options;
-    fs.makeDirectory(directory);
-    const state = recoverState(fs, directory);
-    const beforeRoll = (): void => this.#assertInPlace();
-    const options = { fs, directory, ...this.disk.segments, beforeRoll, bounds };
-    if (state === undefined) {
-      if (this.#options.mustExist === true) throw logLostError(directory);
-      return { wal: Wal.create(options, directoryId), log: this.#logOf(undefined) };
-    }
-    if (state.wal.directoryId !== directoryId) {
-      const path = segmentPath(directory, state.wal.segments[0]?.sequence ?? 1);
-      throw corruptionError(path, 16, 'this log belongs to another directory');
-    }
-    this.#snapshotBytes = state.snapshotBytes;
-    this.#fallbackIndex = state.fallbackIndex;
-    const log = this.#logOf(state);
-    const wal = Wal.resume(options, state.wal);
-    releaseScratch(state.wal.active.bytes);
-    return { wal, log };
-  }
-
-  #logOf(state: RecoveredState | undefined): DiskLog {
-    const { directory, directoryId, entriesMax = 2 ** 18, entryBytesMax = mebi } = this.#options;
-    const attempt = (action: () => number): number => {
-      this.#assertUsable();
-      return this.#attempt('reading its log', action);
-    };
-    const limits = { logBytesMax: this.#logBytesMax, entriesMax, entryBytesMax };
-    const parts = { fs: this.#fs, attempt, bounds: this.#options.bounds };
-    return new DiskLog({ ...limits, ...parts, directory, directoryId }, state);
-  }
-
-  get #logBytesMax(): number {
-    const { logBytesMax = 256 * mebi, logGrows = false } = this.#options;
-    return Math.max(logBytesMax, logGrows ? logBytesPerSnapshotByte * this.#snapshotBytes : 0);
+  #openLog(): OpenedLog {
+    return openLog(this.#fs, this.#options, {
+      segments: this.disk.segments,
+      beforeRoll: () => this.#assertInPlace(),
+      attemptRead: (action) => {
+        this.#assertUsable();
+        return this.#attempt('reading its log', action);
+      },
+    });
   }
 
   /** Appends a record with the log's current index range and newest snapshot. */

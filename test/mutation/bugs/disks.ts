@@ -277,9 +277,9 @@ export const disks: readonly Mutant[] = [
     seen: 'Jepsen: NATS 2.12.1; etcd-io/etcd #14143',
     edits: [
       {
-        file: 'storage/file-storage.js',
-        find: 'if (this.#options.mustExist === true)',
-        replace: 'if (this.#options.mustExist === undefined)',
+        file: 'storage/open-log.js',
+        find: 'if (options.mustExist === true)',
+        replace: 'if (options.mustExist === undefined)',
       },
     ],
   },
