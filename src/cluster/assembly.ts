@@ -30,7 +30,7 @@ import { type ClientPort, type PortOptions, portOptions } from '../client/port.j
 import { wallClockOffset } from '../client/wall-clock.js';
 import type { NodeId } from '../raft/index.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
-import type { NodeNotice } from '../replica/node/node.js';
+import type { NodeNotice } from '../replica/node/node-notices.js';
 import type { Access } from '../sharing/gateway/startup-record.js';
 import { type ClusterEvent, eventKinds } from '../status/event.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';

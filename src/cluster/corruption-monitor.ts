@@ -16,7 +16,7 @@ import { RaftError } from '../base/errors.js';
 import { systemClock } from '../base/time/clock.js';
 import type { NodeId } from '../raft/index.js';
 import { DigestTally } from '../replica/corruption/digest-tally.js';
-import type { DigestNotice } from '../replica/node/node.js';
+import type { DigestNotice } from '../replica/node/node-notices.js';
 import type { ReplicaLimits } from '../replica/replica-options.js';
 import { MemoryView } from '../state-machine/memory/memory.js';
 import { withdrawState } from '../state-machine/memory/published.js';

@@ -12,7 +12,7 @@ import { systemClock } from '../base/time/clock.js';
 import { isVoter } from '../raft/configuration.js';
 import type { NodeId } from '../raft/index.js';
 import { failoverCandidate } from '../replica/failover.js';
-import type { LeadershipNotice } from '../replica/node/node.js';
+import type { LeadershipNotice } from '../replica/node/node-notices.js';
 import type { ClusterEvent } from '../status/event.js';
 import type { ClusterMembers } from './members.js';
 import type { NodeFailures } from './node-failures.js';

@@ -17,7 +17,7 @@ import { isRaftError } from '../base/errors.js';
 import type { MemberRow } from '../base/memory/member-table.js';
 import { wallClockMs } from '../base/time/clock.js';
 import type { NodeId } from '../raft/index.js';
-import type { NodeRecord } from '../replica/node/node.js';
+import type { NodeRecord } from '../replica/node/node-record.js';
 import { allocateTimeline, RevisionTimeline } from '../replica/node/revision-timeline.js';
 import type {
   Access,

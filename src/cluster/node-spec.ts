@@ -13,7 +13,7 @@ import type { Inheritance } from '../actor/supervisor/preloads.js';
 import { packError } from '../base/errors.js';
 import { wallClockMs } from '../base/time/clock.js';
 import { isAbsentMachine } from '../replica/node/absent-machine.js';
-import type { NodeRecord } from '../replica/node/node.js';
+import type { NodeRecord } from '../replica/node/node-record.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
 import type { InitialLimits } from '../storage/descriptions.js';
 import { threadLimits } from './address-space.js';

@@ -6,7 +6,7 @@ import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
 import type { ClusterMembers, MemberNode } from '../../src/cluster/members.js';
 import { specOf } from '../../src/cluster/node-spec.js';
 import { resolveOptions } from '../../src/cluster/options.js';
-import type { NodeRecord } from '../../src/replica/node/node.js';
+import type { NodeRecord } from '../../src/replica/node/node-record.js';
 import { encodeMessage } from '../../src/replica/wire.js';
 
 for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {

@@ -3,12 +3,12 @@
  * thread and restarts if it crashes. Each start is a new incarnation, which reopens the storage of
  * the previous one.
  *
- * `startNode` loads any custom state machines and creates a `Node`, which connects the synchronous
- * `Replica` to the mailbox and the real clock. The actor runtime then calls `Node.turn` for each
- * loop iteration. An iteration advances time, passes the incoming frames to the replica, flushes
- * it, and publishes the node's status in shared memory. `Node.control` implements the
- * administrative calls (`NodeCalls`), and events such as leader changes are sent to the supervisor
- * as notices.
+ * `startNode` loads any custom state machines and creates a `Node` from its `NodeRecord`. The node
+ * boots the synchronous `Replica` (`node-boot.ts`) and connects it to the mailbox and the real
+ * clock. The actor runtime then calls `Node.turn` for each loop iteration. An iteration advances
+ * time, passes the incoming frames to the replica, flushes it, and publishes the node's status in
+ * shared memory. `Node.control` implements the administrative calls (`NodeCalls`), and events such
+ * as leader changes are sent to the supervisor as notices (`node-notices.ts`).
  *
  * If the storage or a custom state machine fails, a restart would not help. The node then does not
  * crash, but becomes a `FailedNode`, which only reports the error.
@@ -17,117 +17,37 @@
 import { runActor } from '../../actor/actor.js';
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { actorRef } from '../../actor/messages/message.js';
 import { nodeDown } from '../../actor/request-errors.js';
-import { supervisorId } from '../../actor/space.js';
 import { isRaftError } from '../../base/errors.js';
 import { collector } from '../../base/memory/collection.js';
 import { MemberTable } from '../../base/memory/member-table.js';
 import { SizeBoard } from '../../base/memory/size-board.js';
 import { nextTurn, systemClock } from '../../base/time/clock.js';
-import type { Machine } from '../../protocol/custom-machine.js';
-import type { MemberChange, RaftMembership, Ready } from '../../raft/index.js';
-import { MachineHost } from '../../state-machine/machine-host.js';
+import type { MemberChange } from '../../raft/index.js';
 import type { Work } from '../../state-machine/work.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import { readAhead } from '../../storage/file-system/queued-file-system.js';
-import type { Storage } from '../../storage/storage.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import { bootReplica, type Incarnation, type ReplicaRecord } from '../boot.js';
-import type { Exchange } from '../channel.js';
-import type { DigestReport } from '../corruption/digest-tally.js';
 import { GaugeBoard, type Gauges } from '../gauges.js';
-import {
-  bootWithInputLog,
-  type InputLogDestination,
-  type LoggedReplica,
-} from '../input-log/logged-boot.js';
+import type { LoggedReplica } from '../input-log/logged-boot.js';
 import { tailOf } from '../log-tail.js';
 import type { ChangeCondition } from '../membership/leader-changes.js';
 import { costOf } from '../snapshots/pace.js';
-import type { OnceNotice, UsageNotice } from '../usage-warning.js';
-import { isAbsentMachine } from './absent-machine.js';
 import { type ClosingSaveOptions, saveAtClose } from './closing-save.js';
-import { FailedNode, packFailure, type StorageNotice } from './failed-node.js';
+import { FailedNode, packFailure } from './failed-node.js';
 import { loadMachine } from './machine-module.js';
+import { bootNode, type Machines } from './node-boot.js';
 import { handleCall, type NodeCalls } from './node-calls.js';
 import { NodeExports } from './node-exports.js';
+import type { NodeRecord } from './node-record.js';
 import { reportOf } from './node-reports.js';
-import {
-  isStorageFailure,
-  type OpenedStorage,
-  openNodeStorage,
-  type StorageRecord,
-} from './node-storage.js';
+import { isStorageFailure, type OpenedStorage, openNodeStorage } from './node-storage.js';
 import { RevisionTimeline } from './revision-timeline.js';
 import { stoppingMsMax, waitForFilesFreed } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter } from './turn-meter.js';
 import { WriteLatency } from './write-latency.js';
-
-/** The configuration that a node's thread is started with. Structured-cloneable. */
-export interface NodeRecord extends ReplicaRecord, StorageRecord {
-  /** The shared memory of the `MemberTable`. */
-  readonly members: SharedArrayBuffer;
-  readonly gauges: SharedArrayBuffer;
-  /** The shared memory of the `SizeBoard`, in which the leader publishes the store's size. */
-  readonly storeSize?: SharedArrayBuffer;
-  /** True if the cluster is new and this node should start the first election immediately. */
-  readonly isFirst?: boolean;
-  /** Where to record each incarnation's inputs for playback. Default: nothing is recorded. */
-  readonly recordTo?: InputLogDestination;
-  /**
-   * The module URLs of the custom state machines, by slot (the key under which each is registered).
-   */
-  readonly machines: Readonly<Record<string, string>>;
-  /** The shared memory that holds the store's keys. */
-  readonly memory: SharedArrayBuffer;
-  /**
-   * The shared memory of the node's `RevisionTimeline`. Present if other processes can connect
-   * through a gateway.
-   */
-  readonly timeline?: SharedArrayBuffer;
-}
-
-/** Notifies the supervisor that a node's role, leader or term has changed. */
-export interface LeadershipNotice extends NonNullable<Ready['leadership']> {
-  readonly kind: 'leadership';
-  readonly nodeId: string;
-}
-
-/** Notifies the supervisor that the leader is using a new configuration. */
-export interface MembershipNotice extends RaftMembership {
-  readonly kind: 'membership';
-  readonly term: number;
-}
-
-/** Reports a state digest to the supervisor for the corruption check. */
-export interface DigestNotice extends DigestReport {
-  readonly kind: 'digest';
-  readonly nodeId: string;
-}
-
-/**
- * Reports that a versioned state machine will replay commands that were logged without a version.
- */
-export interface UnversionedNotice {
-  readonly kind: 'unversioned';
-  readonly slot: string;
-}
-
-/** The notices that the supervisor handles, by kind. */
-export type ClusterHandlers = {
-  readonly leadership: (notice: LeadershipNotice) => void;
-  readonly membership: (notice: MembershipNotice) => void;
-  readonly digest: (notice: DigestNotice) => void;
-  readonly unversioned: (notice: UnversionedNotice) => void;
-  readonly storage: (notice: StorageNotice) => void;
-  readonly 'store-nearly-full': (notice: UsageNotice) => void;
-  readonly 'once-records': (notice: OnceNotice) => void;
-};
-
-export type NodeNotice = Parameters<ClusterHandlers[keyof ClusterHandlers]>[0];
 
 /**
  * Runs a node as the actor of the current worker thread. Resolves once the actor has started, and
@@ -149,9 +69,6 @@ export async function startNode(context: ActorContext<NodeRecord>): Promise<Beha
     (error: unknown) => new FailedNode(context, packFailure(error)),
   );
 }
-
-/** The custom state machines of a node, by slot. */
-type Machines = ReadonlyMap<string, Machine>;
 
 /**
  * Opens the storage and boots the node. If the storage or a state machine cannot be opened, returns
@@ -209,7 +126,8 @@ class Node implements Behavior {
     });
     this.#opened = opened;
     try {
-      this.#booted = this.#boot(opened.storage, members, machines);
+      const onSpaceFreed = (): void => void this.#publishGauges();
+      this.#booted = bootNode(context, opened.storage, members, machines, onSpaceFreed);
     } catch (error) {
       // A shared thread outlives this node, so the files would otherwise stay open.
       opened.storage.abandon?.();
@@ -465,54 +383,5 @@ class Node implements Behavior {
     this.#context.mailbox.release();
     this.#booted.replica.close();
     this.#failed = new FailedNode(this.#context, packFailure(error));
-  }
-
-  #boot(storage: Storage, members: MemberTable, machines: Machines): LoggedReplica {
-    const { data, incarnation, mailbox, space } = this.#context;
-    const clients = Array.from(
-      this.#context.peers(),
-      (peer) => [peer, space.incarnation(peer)] as const,
-    );
-    const exchange: Exchange = {
-      channel: (to) => this.#context.link(to),
-      hold: (source) => mailbox.hold(source),
-      unhold: (source) => mailbox.unhold(source),
-      wake: (to) => this.#context.space.ring(to),
-      hasFaults: () => this.#context.space.isWaiting(supervisorId),
-    };
-    const hosts = Array.from(machines, ([slot, machine]) => {
-      const isPlaceholder = isAbsentMachine(data.machines[slot] ?? '');
-      return [slot, new MachineHost(machine, { isPlaceholder })] as const;
-    });
-    const nodeId = data.self.id;
-    const own: Incarnation = {
-      members,
-      incarnation,
-      nowMs: () => space.clock.nowMs(),
-      storage,
-      exchange,
-      clients,
-      onLeadership: (leadership) =>
-        this.#notifySupervisor({ kind: 'leadership', nodeId, ...leadership }),
-      onMembership: (membership) => this.#reportMembership(membership),
-      onWarning: (notice) => this.#notifySupervisor(notice),
-      onDigest: (report) => this.#notifySupervisor({ kind: 'digest', nodeId, ...report }),
-      onUnversioned: (slot) => this.#notifySupervisor({ kind: 'unversioned', slot }),
-      onDurable: () => this.#context.wake(),
-      onSpaceFreed: () => void this.#publishGauges(),
-      machines: new Map(hosts),
-      memory: data.memory,
-    };
-    const { recordTo } = data;
-    return recordTo ? bootWithInputLog(data, own, recordTo) : bootReplica(data, own);
-  }
-
-  #reportMembership(membership: RaftMembership): void {
-    const { currentTerm: term } = this.#booted.raft;
-    this.#notifySupervisor({ kind: 'membership', term, ...membership });
-  }
-
-  #notifySupervisor(notice: NodeNotice): void {
-    this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
   }
 }

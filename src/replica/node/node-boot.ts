@@ -1,0 +1,76 @@
+/**
+ * Boots the `Replica` of a cluster node that runs as an actor (`node.ts`). The replica knows nothing
+ * about threads, so this file supplies what it needs from the actor runtime: links to other actors,
+ * the clock, and callbacks that report its events to the supervisor as notices. The simulator
+ * supplies the same things under virtual time (`lab/sim/node.ts`).
+ */
+
+import type { ActorContext } from '../../actor/behavior.js';
+import { actorRef } from '../../actor/messages/message.js';
+import { supervisorId } from '../../actor/space.js';
+import type { MemberTable } from '../../base/memory/member-table.js';
+import type { Machine } from '../../protocol/custom-machine.js';
+import { MachineHost } from '../../state-machine/machine-host.js';
+import type { Storage } from '../../storage/storage.js';
+import { bootReplica, type Incarnation } from '../boot.js';
+import type { Exchange } from '../channel.js';
+import { bootWithInputLog, type LoggedReplica } from '../input-log/logged-boot.js';
+import { isAbsentMachine } from './absent-machine.js';
+import type { ClusterHandlers, NodeNotice } from './node-notices.js';
+import type { NodeRecord } from './node-record.js';
+
+/** The custom state machines of a node, by slot. */
+export type Machines = ReadonlyMap<string, Machine>;
+
+/**
+ * Boots a replica from an open storage, and records its inputs if `recordTo` is set. `onSpaceFreed`
+ * is called when a write has freed space in the store, before the write is acknowledged.
+ */
+export function bootNode(
+  context: ActorContext<NodeRecord>,
+  storage: Storage,
+  members: MemberTable,
+  machines: Machines,
+  onSpaceFreed: () => void,
+): LoggedReplica {
+  const { data, incarnation, mailbox, space } = context;
+  const clients = Array.from(context.peers(), (peer) => [peer, space.incarnation(peer)] as const);
+  const exchange: Exchange = {
+    channel: (to) => context.link(to),
+    hold: (source) => mailbox.hold(source),
+    unhold: (source) => mailbox.unhold(source),
+    wake: (to) => context.space.ring(to),
+    hasFaults: () => context.space.isWaiting(supervisorId),
+  };
+  const hosts = Array.from(machines, ([slot, machine]) => {
+    const isPlaceholder = isAbsentMachine(data.machines[slot] ?? '');
+    return [slot, new MachineHost(machine, { isPlaceholder })] as const;
+  });
+  const notifySupervisor = (notice: NodeNotice): void => {
+    context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
+  };
+  const nodeId = data.self.id;
+  const own: Incarnation = {
+    members,
+    incarnation,
+    nowMs: () => space.clock.nowMs(),
+    storage,
+    exchange,
+    clients,
+    onLeadership: (leadership) => notifySupervisor({ kind: 'leadership', nodeId, ...leadership }),
+    onMembership: (membership) =>
+      notifySupervisor({ kind: 'membership', term: booted.raft.currentTerm, ...membership }),
+    onWarning: (notice) => notifySupervisor(notice),
+    onDigest: (report) => notifySupervisor({ kind: 'digest', nodeId, ...report }),
+    onUnversioned: (slot) => notifySupervisor({ kind: 'unversioned', slot }),
+    onDurable: () => context.wake(),
+    onSpaceFreed,
+    machines: new Map(hosts),
+    memory: data.memory,
+  };
+  const { recordTo } = data;
+  const booted: LoggedReplica = recordTo
+    ? bootWithInputLog(data, own, recordTo)
+    : bootReplica(data, own);
+  return booted;
+}
