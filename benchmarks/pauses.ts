@@ -87,8 +87,8 @@ class FilledStore {
   #index = 0;
 
   /**
-   * Encodes a log entry of `setsPerEntry` writes, and returns a function that applies it. This keeps
-   * the encoding out of the measured time.
+   * Encodes a log entry of `setsPerEntry` writes, and returns a function that applies it. This
+   * keeps the encoding out of the measured time.
    */
   entry(keyAt: (at: number) => number): () => void {
     const bytes = this.#bytes;

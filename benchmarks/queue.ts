@@ -7,8 +7,9 @@
  * `QueueDriver` in `jobs/queues.ts`. A round times how long the workers take to finish `--jobs`
  * jobs.
  *
- * `measureThroughput` and `measureStartLatency` compare balsa with BullMQ on Redis, if both are installed. `measureFeatures` and
- * `measureBacklogs` measure how much job results, groups, limits and large backlogs slow balsa down.
+ * `measureThroughput` and `measureStartLatency` compare balsa with BullMQ on Redis, if both are
+ * installed. `measureFeatures` and `measureBacklogs` measure how much job results, groups, limits
+ * and large backlogs slow balsa down.
  */
 
 import { join } from 'node:path';
@@ -222,8 +223,8 @@ function speedOf(name: string, rounds: readonly Round[]): Figure {
 async function measureBacklogs(run: Run): Promise<RatioRow[]> {
   const { host, jobs, backlog } = run;
   /**
-   * Runs the rounds with `left` jobs waiting or active at the start of each. If `backlogKind` is given,
-   * the queue first gets a backlog of that kind, which the rounds never process.
+   * Runs the rounds with `left` jobs waiting or active at the start of each. If `backlogKind` is
+   * given, the queue first gets a backlog of that kind, which the rounds never process.
    */
   const roundsWith = async (left: number, backlogKind?: JobKind): Promise<Round[]> => {
     await useQueue(run);

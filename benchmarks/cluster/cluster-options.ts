@@ -28,7 +28,9 @@ export function clusterOptionsOf(point: Point): ClusterOptions {
   };
 }
 
-/** The timeout of a call in milliseconds. It allows for two elections, and for a queue of writes. */
+/**
+ * The timeout of a call in milliseconds. It allows for two elections, and for a queue of writes.
+ */
 export function requestTimeoutOf(point: Point): number {
   return Math.max(5_000, 5 * electionTimeoutOf(point), Math.ceil(3 * backlogMs(point)));
 }

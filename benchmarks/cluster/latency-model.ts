@@ -2,8 +2,8 @@
  * An analytical latency model for a `balsa bench` configuration (a `Point`), based on its network
  * delays, bandwidth and disk sync time.
  *
- * `latencyBoundsOf` gives the best case, the theoretical minimum latency that is shown alongside the
- * measurements. The `slow…` functions give the worst case, which is used to check the election
+ * `latencyBoundsOf` gives the best case, the theoretical minimum latency that is shown alongside
+ * the measurements. The `slow…` functions give the worst case, which is used to check the election
  * timeout and to recommend a better one.
  */
 import { majorityOf } from '../../src/raft/quorum.js';

@@ -1,7 +1,7 @@
 /**
- * A minimal substitute for a Raft node, with which `latency-floor.ts` measures the lowest possible latency of
- * a replicated write. The thread does only the work that no real node can avoid: it wakes up,
- * signals the next thread, and syncs one record to disk.
+ * A minimal substitute for a Raft node, with which `latency-floor.ts` measures the lowest possible
+ * latency of a replicated write. The thread does only the work that no real node can avoid: it
+ * wakes up, signals the next thread, and syncs one record to disk.
  *
  *     caller ──> leader ──> follower        both sync at the same time
  *     caller <── leader <── follower

@@ -2,8 +2,8 @@
  * Measures the "floor" for the single-write benchmark: the lowest latency that a write could have
  * in a three-node cluster with one thread per node.
  *
- * A write needs a majority, so `LatencyFloor` starts two threads, a leader and a follower. They do nothing
- * but wake each other and sync a record (`bare-node.ts`).
+ * A write needs a majority, so `LatencyFloor` starts two threads, a leader and a follower. They do
+ * nothing but wake each other and sync a record (`bare-node.ts`).
  */
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';

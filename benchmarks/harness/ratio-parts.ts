@@ -251,7 +251,9 @@ async function opening(run: Run): Promise<Ratio[]> {
 interface Comparison {
   readonly labels: readonly string[];
   readonly unit: Ratio['unit'];
-  /** Measures `build`, or by default this build, and returns a figure for each label in `labels`. */
+  /**
+   * Measures `build`, or by default this build, and returns a figure for each label in `labels`.
+   */
   readonly measure: (build?: OtherBuild) => Promise<readonly number[]>;
 }
 

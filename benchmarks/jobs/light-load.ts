@@ -1,7 +1,7 @@
 /**
  * Measures the CPU use of a store that receives only a few sequential writes per second, for
- * `balsa bench idle`. `measureCpuUnderLoad` works with any store, and `lightLoad` applies it to balsa in a
- * child process.
+ * `balsa bench idle`. `measureCpuUnderLoad` works with any store, and `lightLoad` applies it to
+ * balsa in a child process.
  */
 
 import { systemClock } from '../../src/base/time/clock.js';

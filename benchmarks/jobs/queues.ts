@@ -2,9 +2,9 @@
  * The workloads of `balsa bench queue`. They run in a participant, a child process that the
  * benchmark controls by calling the methods of `QueueDriver` over IPC.
  *
- * The driver adds jobs, runs a worker and reads the job counts through the `QueueBackend` interface,
- * which has one implementation for balsa's queue and one for BullMQ. Both therefore get the same
- * workload.
+ * The driver adds jobs, runs a worker and reads the job counts through the `QueueBackend`
+ * interface, which has one implementation for balsa's queue and one for BullMQ. Both therefore get
+ * the same workload.
  */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
 import { spreadOf } from '../../src/base/format/spread.js';

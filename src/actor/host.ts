@@ -1,7 +1,7 @@
 /**
  * Host threads, which let several actors of the actor runtime share one thread instead of having a
- * worker each. `HostThread` is a dedicated worker, and `currentThreadHost` uses the caller's own thread. The
- * actors on a host start and terminate independently.
+ * worker each. `HostThread` is a dedicated worker, and `currentThreadHost` uses the caller's own
+ * thread. The actors on a host start and terminate independently.
  *
  * A hosted actor cannot be killed by terminating its thread, so the supervisor
  * (`supervisor/thread.ts`) asks the host (`startHosted` in `actor.ts`) to drop it:

@@ -66,7 +66,9 @@ export class ReadBudget {
   }
 
   readonly #loop: EventLoop;
-  /** Invariant: while any read is waiting, `#resumeWaiting` is either scheduled or resuming reads. */
+  /**
+   * Invariant: while any read is waiting, `#resumeWaiting` is either scheduled or resuming reads.
+   */
   #state: 'free' | 'ordered' | 'spent' = 'free';
   #sliceBeganMs = 0;
   #checkedMs = 0;

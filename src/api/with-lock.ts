@@ -70,7 +70,8 @@ export async function withLock<T>(
 }
 
 /**
- * Builds the store that the callback receives. Its writes are kept in `pendingWrites` until they settle.
+ * Builds the store that the callback receives. Its writes are kept in `pendingWrites` until they
+ * settle.
  */
 function lockedStoreOf(scope: Scope, pendingWrites: Set<Promise<unknown>>): LockedStore {
   const { store, locks } = scope;

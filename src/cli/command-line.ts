@@ -3,8 +3,8 @@
  * one.
  *
  * A call goes from `main.ts` to `runCommandLine`, which expands shorthands such as a bare `balsa`,
- * and then to `runProgram` (`command.ts`), which checks the arguments, lets Commander dispatch them,
- * and maps errors to exit codes. Each command is a `CommandMaker` built with `define`
+ * and then to `runProgram` (`command.ts`), which checks the arguments, lets Commander dispatch
+ * them, and maps errors to exit codes. Each command is a `CommandMaker` built with `define`
  * (`define-command.ts`), which parses and validates its flags. A command writes its output to a
  * `Terminal` and resolves to an exit code. Commands that work on a data directory open it through
  * `open-directory.ts`.

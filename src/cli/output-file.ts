@@ -1,9 +1,10 @@
 /**
  * Checks and writes the output files and directories that a user passes to a CLI command.
  *
- * A command checks its outputs (`checkOutputFile`, `prepareOutputDirectory`) before it does any work, because a bad path
- * discovered at the end would waste the whole run. An existing file is overwritten only if it is
- * empty or looks like the same kind of output. Every failure is reported as `RAFT_INVALID_OPTION`.
+ * A command checks its outputs (`checkOutputFile`, `prepareOutputDirectory`) before it does any
+ * work, because a bad path discovered at the end would waste the whole run. An existing file is
+ * overwritten only if it is empty or looks like the same kind of output. Every failure is reported
+ * as `RAFT_INVALID_OPTION`.
  */
 import {
   closeSync,

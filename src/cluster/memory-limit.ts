@@ -2,9 +2,9 @@
  * A model of how much memory a cluster uses, for sizing it under a process memory limit.
  *
  * In a container, the kernel kills a process that exceeds its limit, so the store must report that
- * it is full before that happens. `default-limits.ts` uses these functions to lower the default limits on
- * the store, the log, the history of recent changes, and the clients' calls in flight. The budget
- * is:
+ * it is full before that happens. `default-limits.ts` uses these functions to lower the default
+ * limits on the store, the log, the history of recent changes, and the clients' calls in flight.
+ * The budget is:
  *
  *     limit = 1/8 for the application + Node.js + calls in flight + nodes × (thread + log + store)
  *

@@ -176,8 +176,8 @@ export interface ClusterOptions {
    */
   readonly syncPolicy?: SyncPolicy;
   /**
-   * The time between two fsyncs when `syncPolicy` is `interval`. An integer from 1 to 60,000, default
-   * 100.
+   * The time between two fsyncs when `syncPolicy` is `interval`. An integer from 1 to 60,000,
+   * default 100.
    */
   readonly syncIntervalMs?: number;
   /** Seeds election timeouts, backoff and random network faults. Default: a random one. */

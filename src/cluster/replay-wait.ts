@@ -21,8 +21,8 @@ const pollIntervalMs = 5;
 const stallMsMax = 3_000;
 
 /**
- * Polls the nodes' progress through `readProgress`. Resolves when a leader has applied the log that it
- * started with, or when all nodes have stalled.
+ * Polls the nodes' progress through `readProgress`. Resolves when a leader has applied the log that
+ * it started with, or when all nodes have stalled.
  */
 export async function waitForReplay(
   readProgress: () => readonly Progress[],

@@ -44,7 +44,9 @@ export interface EtcdOptions {
    * `json` and `bytes`.
    */
   readonly codec?: CodecName;
-  /** The timeout for `openStore` and for calls without `timeoutMs`. An integer > 0, default 5,000. */
+  /**
+   * The timeout for `openStore` and for calls without `timeoutMs`. An integer > 0, default 5,000.
+   */
   readonly requestTimeoutMs?: number;
   /**
    * Retries calls through transient faults, such as a lost member. Each call takes effect exactly

@@ -9,8 +9,8 @@
  *
  * `Connection` passes responses to `compare` for the first two. For the third, a periodic check
  * reads the witness again, which also keeps the newest known revision fresh for the next watch. A
- * detected restore ends the current timeline (one continuous history of etcd, see `newest-revision.ts`),
- * which fails its watches.
+ * detected restore ends the current timeline (one continuous history of etcd, see
+ * `newest-revision.ts`), which fails its watches.
  */
 import type { Clock, Timer } from '../base/time/clock.js';
 import type { EtcdEnvironment } from './environment.js';

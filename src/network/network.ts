@@ -5,8 +5,8 @@
  * Frames travel on links, and a link is one direction between two endpoints. There are two kinds of
  * fault. A rule (`rule.ts`) drops, delays, duplicates, reorders, corrupts, throttles or holds the
  * frames that it matches. A partition (`partition.ts`) cuts a set of links. `link-table.ts` tracks
- * which faults apply to each link, `rule-evaluation.ts` evaluates the rules for a frame, and `pending.ts`
- * queues the frame until it is due.
+ * which faults apply to each link, `rule-evaluation.ts` evaluates the rules for a frame, and
+ * `pending.ts` queues the frame until it is due.
  *
  *     submit(frame, now) --> rules, partitions --+--> scheduled --> due(now) --> the destination
  *                                                +--> held      --> released, or dropped

@@ -70,7 +70,9 @@ export function bufferCopyOf(range: ByteRange): Buffer {
   return copy;
 }
 
-/** Returns bytes that span their whole `ArrayBuffer`, copying them out of a larger one if needed. */
+/**
+ * Returns bytes that span their whole `ArrayBuffer`, copying them out of a larger one if needed.
+ */
 export function unpooled(bytes: Uint8Array): Uint8Array {
   return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }

@@ -214,8 +214,8 @@ export const op = {
   move: 40,
   /**
    * Records how much of an earlier, partly deferred batch was applied
-   * (`state-machine/sessions/deferral-markers.ts`). Arguments: log index, session id, serial number,
-   * and the number of applied commands.
+   * (`state-machine/sessions/deferral-markers.ts`). Arguments: log index, session id, serial
+   * number, and the number of applied commands.
    */
   deferral: 41,
 } as const;

@@ -19,9 +19,9 @@ import type { Value } from './value.js';
  * A custom state machine. Every node creates its own instance and applies the same commands to it
  * in the same order.
  *
- * A state machine must be deterministic: its state and results must not depend on the clock, timers,
- * random numbers or files. Its methods must be synchronous. A method that is `async` or returns a
- * promise fails with `RAFT_MACHINE_FAILED`.
+ * A state machine must be deterministic: its state and results must not depend on the clock,
+ * timers, random numbers or files. Its methods must be synchronous. A method that is `async` or
+ * returns a promise fails with `RAFT_MACHINE_FAILED`.
  */
 export interface Machine {
   /**

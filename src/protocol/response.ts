@@ -1,8 +1,8 @@
 /**
  * Encodes and decodes the response to a batch of commands. A node writes one response for each
- * client batch (`ResponseWriter`), and the client reads it (`ResponseReader`). A response has a header,
- * followed by one outcome (a result code and an optional value) per command. Numbers are little
- * endian.
+ * client batch (`ResponseWriter`), and the client reads it (`ResponseReader`). A response has a
+ * header, followed by one outcome (a result code and an optional value) per command. Numbers are
+ * little endian.
  *
  *     header     0       4       8       16
  *                | bytes | count | index | revision |

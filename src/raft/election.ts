@@ -5,8 +5,9 @@
  *
  * A node grants at most one vote per term, and only to a candidate whose log is at least as
  * up-to-date as its own (§5.2, §5.4.1). Two more checks keep a healthy leader from being disrupted
- * (dissertation 4.2.3): `isLeaderProtected` and `isDisruptiveNonVoter`. They run before the request's term
- * is adopted. The last few rejections are recorded with their reasons, for diagnostics only.
+ * (dissertation 4.2.3): `isLeaderProtected` and `isDisruptiveNonVoter`. They run before the
+ * request's term is adopted. The last few rejections are recorded with their reasons, for
+ * diagnostics only.
  */
 import { isVoter } from './configuration.js';
 import { lastIndex, lastTerm } from './log.js';

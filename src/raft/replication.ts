@@ -88,7 +88,9 @@ export function sendAppend(state: RaftState, peer: Progress): void {
   else peer.nextIndex = Math.max(peer.nextIndex, last + 1);
 }
 
-/** Sends a heartbeat, which carries the commit index and the id of the pending ReadIndex request. */
+/**
+ * Sends a heartbeat, which carries the commit index and the id of the pending ReadIndex request.
+ */
 export function sendHeartbeat(state: RaftState, peer: Progress): void {
   // Cap the commit index at `matchIndex`. A heartbeat does not check the follower's log, which may
   // differ from the leader's beyond that point.

@@ -5,8 +5,8 @@
  *
  * Each kind of shortage is handled differently:
  *
- * - The store is at its size limit. The leader writes that limit to the log (`takeLimitBatch`), and the
- *   state machine enforces it (`quota.ts`).
+ * - The store is at its size limit. The leader writes that limit to the log (`takeLimitBatch`), and
+ *   the state machine enforces it (`quota.ts`).
  * - A disk or a node's memory is full. The leader rejects commands that add data, because there is
  *   no space even for the command itself.
  * - A disk is full, but the commit (an atomic group of commands) has `reserveBytes`, which lets it

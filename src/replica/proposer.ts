@@ -1,9 +1,9 @@
 /**
  * The leader's write path: turns batches of commands into Raft log entries.
  *
- * `addClientBatch` checks a client's batch for space (`Admission`) and order (`WriteOrder`), and buffers it
- * in `Proposals`. `propose` passes the buffered batches to the Raft core as one entry. A batch that
- * cannot be proposed is rejected with a reason.
+ * `addClientBatch` checks a client's batch for space (`Admission`) and order (`WriteOrder`), and
+ * buffers it in `Proposals`. `propose` passes the buffered batches to the Raft core as one entry. A
+ * batch that cannot be proposed is rejected with a reason.
  *
  * The leader also adds its own batches, whose origin is `nobody`: lease expiries, changes of the
  * store size limit, and deferral markers. Its first batch in each term is a clock batch, which

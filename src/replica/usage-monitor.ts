@@ -2,9 +2,9 @@
  * Measures how full a node is, for four resources: the store's bytes, its number of keys, memory
  * and disk.
  *
- * `measure` takes a measurement and acts on it. It warns when a resource reaches 80%, makes the node
- * free disk space when necessary, and publishes any shortage of disk or memory to the other nodes
- * through shared memory. The leader reads these shortages to decide which writes to accept
+ * `measure` takes a measurement and acts on it. It warns when a resource reaches 80%, makes the
+ * node free disk space when necessary, and publishes any shortage of disk or memory to the other
+ * nodes through shared memory. The leader reads these shortages to decide which writes to accept
  * (`admission.ts`).
  */
 

@@ -136,9 +136,9 @@ export class StateMachine {
   }
 
   /**
-   * Applies a log entry. Call this once for each entry that has commands, in log order. `onResponse`
-   * receives the response to each batch, which is valid only during that call. Returns the number
-   * of client commands in the entry, or 0 if the entry has paused (see `resume`).
+   * Applies a log entry. Call this once for each entry that has commands, in log order.
+   * `onResponse` receives the response to each batch, which is valid only during that call. Returns
+   * the number of client commands in the entry, or 0 if the entry has paused (see `resume`).
    *
    * A command that cannot be executed also has an outcome, the same on every replica, and the rest
    * of the batch continues. A malformed payload, which no client can have written, throws before

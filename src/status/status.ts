@@ -3,8 +3,8 @@
  * `src/status/`. `ClusterStatus` and `NodeStatus` give roles, terms and membership, and
  * `ClusterMetrics` and `NodeMetrics` give counters.
  *
- * Each node publishes its current values (`Gauges`) in shared memory. `status-builder.ts` assembles them
- * into a status, and `prometheus.ts` renders status and metrics for Prometheus. `event.ts` and
+ * Each node publishes its current values (`Gauges`) in shared memory. `status-builder.ts` assembles
+ * them into a status, and `prometheus.ts` renders status and metrics for Prometheus. `event.ts` and
  * `shared-event.ts` define the events that report changes, and `network-status.ts` describes
  * injected network faults.
  */

@@ -4,10 +4,10 @@
  * time-ordered list of events, either embedded in the page or streamed from the server.
  *
  * Events flow into a `Projector`, which computes the cluster's state (a `Scene`) at any moment, and
- * a `RecordingSummary`, which summarizes the whole recording. On each animation frame, `renderFrame` advances the
- * `Playhead` and passes the scene at that time to the widgets: the ring of nodes, the log table,
- * the charts and so on. User actions go back to the server as commands (`Order`). A live page also
- * has a second view for the store's data, `StorePage`.
+ * a `RecordingSummary`, which summarizes the whole recording. On each animation frame,
+ * `renderFrame` advances the `Playhead` and passes the scene at that time to the widgets: the ring
+ * of nodes, the log table, the charts and so on. User actions go back to the server as commands
+ * (`Order`). A live page also has a second view for the store's data, `StorePage`.
  */
 
 import { confirmationFor } from '../../src/lab/recording/fault-confirmation.js';

@@ -1,8 +1,8 @@
 /**
  * The web dashboard's summary of a whole cluster recording, as opposed to its state at one moment.
- * `RecordingSummary` consumes recorded events and accumulates leadership periods, fault intervals, joint
- * configurations, call outcomes, load samples and a list of notable events. The timeline strip, the
- * event list and the load charts are drawn from it.
+ * `RecordingSummary` consumes recorded events and accumulates leadership periods, fault intervals,
+ * joint configurations, call outcomes, load samples and a list of notable events. The timeline
+ * strip, the event list and the load charts are drawn from it.
  */
 
 import { electionText } from '../../src/lab/recording/headline.js';

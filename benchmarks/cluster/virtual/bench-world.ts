@@ -26,7 +26,9 @@ import { entriesMaxDefault } from '../../../src/storage/memory/layout.js';
 import { clusterOptionsOf, resendIntervalOf } from '../cluster-options.js';
 import type { Point } from '../point.js';
 
-/** How long a node or client takes to wake up. It is not 0, so a busy node cannot stop the clock. */
+/**
+ * How long a node or client takes to wake up. It is not 0, so a busy node cannot stop the clock.
+ */
 const wakeMs = 0.001;
 /**
  * The ring buffer size of each link, large enough not to be a bottleneck. On real threads, delayed

@@ -20,7 +20,9 @@ import { BenchWorld } from './bench-world.js';
 import { instantCallGuard } from './checks.js';
 import { adaptCluster } from './cluster-adapter.js';
 
-/** How often the simulation yields to the event loop, in real milliseconds, so that Ctrl-C works. */
+/**
+ * How often the simulation yields to the event loop, in real milliseconds, so that Ctrl-C works.
+ */
 const yieldIntervalMs = 20;
 
 export async function openSimulatedTestbed(
@@ -60,8 +62,8 @@ export async function openSimulatedTestbed(
 }
 
 /**
- * Returns a clock in virtual time. Each timer calls `requestFlush`, so that the simulator lets promise
- * callbacks run before its next event.
+ * Returns a clock in virtual time. Each timer calls `requestFlush`, so that the simulator lets
+ * promise callbacks run before its next event.
  */
 function clockOf(world: BenchWorld): Clock {
   return {

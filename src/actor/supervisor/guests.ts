@@ -38,7 +38,9 @@ export class Guests {
     return this.#controls.size;
   }
 
-  /** Returns the client for control calls to a guest, or `undefined` if the actor is not a guest. */
+  /**
+   * Returns the client for control calls to a guest, or `undefined` if the actor is not a guest.
+   */
   find(actor: ActorId): ControlClient | undefined {
     return this.#controls.get(actor);
   }

@@ -14,7 +14,9 @@ import { addressSpaceLeft } from './lazy-memory.js';
 const collectFromBytes = 2 ** 26;
 /** Once this many released bytes are uncollected, the next release collects immediately. */
 const uncollectedBytesMax = 2 ** 29;
-/** A thread counts as idle if it was busy for less than this fraction of the last `checkIntervalMs`. */
+/**
+ * A thread counts as idle if it was busy for less than this fraction of the last `checkIntervalMs`.
+ */
 const idleShare = 0.05;
 const checkIntervalMs = 1_000;
 const checksMax = 60;

@@ -8,8 +8,9 @@ import { checkOption, group, type OptionTable } from './options.js';
 
 /**
  * The parameter type in a hidden overload that lets a method be used as a callback. It cannot be
- * `unknown`: TypeScript infers the arguments of a wrapper such as `(...args) => cluster.port(...args)`
- * from all overloads, and would then reject the call inside the wrapper.
+ * `unknown`: TypeScript infers the arguments of a wrapper such as
+ * `(...args) => cluster.port(...args)` from all overloads, and would then reject the call inside
+ * the wrapper.
  */
 // biome-ignore lint/suspicious/noExplicitAny: Only `any` absorbs `unknown` in a union.
 export type PassedOn = any;

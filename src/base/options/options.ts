@@ -113,7 +113,8 @@ export function rejectExtraOptions(extra: unknown, expected: string): void {
 }
 
 /**
- * Creates an option that is an object of nested options. `defaultValue` is used if no object is given.
+ * Creates an option that is an object of nested options. `defaultValue` is used if no object is
+ * given.
  */
 export function group<T>(table: OptionTable<T>, defaultValue?: object): Option<T> {
   const names = Object.keys(table);

@@ -10,7 +10,9 @@
 import { close, closeSync, fstat } from 'node:fs';
 import { tryOrUndefined } from '../errors.js';
 
-/** The descriptors whose `fstat` is in progress, each with the function that reports it as closed. */
+/**
+ * The descriptors whose `fstat` is in progress, each with the function that reports it as closed.
+ */
 const waiting = new Map<number, () => void>();
 const pending = new Set<Promise<void>>();
 

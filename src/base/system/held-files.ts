@@ -33,8 +33,8 @@ export function isHeldExclusively(error: unknown): boolean {
 }
 
 /**
- * Retries `call` while its file is held, blocking the thread between attempts. `isTransient` decides
- * which errors are transient.
+ * Retries `call` while its file is held, blocking the thread between attempts. `isTransient`
+ * decides which errors are transient.
  */
 export function whenFreeSync<T>(
   call: () => T,

@@ -5,8 +5,8 @@
  * advances only on command, which makes runs reproducible. There are two real clocks:
  *
  * - `systemClock` reads the machine's monotonic time.
- * - `timeoutClock` is for timeouts. It excludes periods in which the process was frozen (by SIGSTOP,
- *   a debugger or a suspended machine), so that a freeze does not make calls time out.
+ * - `timeoutClock` is for timeouts. It excludes periods in which the process was frozen (by
+ *   SIGSTOP, a debugger or a suspended machine), so that a freeze does not make calls time out.
  *
  * Both ignore the fake timers of test frameworks.
  */

@@ -50,8 +50,8 @@ const pollIntervalMs = 2;
 const slowPollIntervalMs = 50;
 
 /**
- * Resolves to the first result of `check` that is not `undefined`. Rejects with `RAFT_TIMEOUT` or an
- * abort reason.
+ * Resolves to the first result of `check` that is not `undefined`. Rejects with `RAFT_TIMEOUT` or
+ * an abort reason.
  */
 export async function waitUntil<T>(wait: Wait<T>): Promise<T> {
   const { clock, what, check, onChange, timeoutMs, signal, closing } = wait;

@@ -2,9 +2,9 @@
  * The types and HTML building blocks shared by all chapters of `balsa report`, the command that
  * tests and benchmarks balsa and writes up the results.
  *
- * Each chapter is produced by an `Experiment`: a function that takes its settings (`ExperimentContext`),
- * runs its measurements and returns a `Chapter`. The functions below render figures, plots, tables,
- * paragraphs and verdicts.
+ * Each chapter is produced by an `Experiment`: a function that takes its settings
+ * (`ExperimentContext`), runs its measurements and returns a `Chapter`. The functions below render
+ * figures, plots, tables, paragraphs and verdicts.
  */
 import { type Markup, markup } from '../../base/format/markup.js';
 import { drawLinePlot, type LinePlot } from '../../base/format/plot/line-plot.js';

@@ -75,8 +75,8 @@ export interface BatcherParts {
   readonly sameKeys: { readonly uncounted: number };
 }
 
-// The batch to which `captureResolvers` adds a new promise's resolve and reject functions. A promise
-// executor runs synchronously, so all calls can share one, which saves a closure per call.
+// The batch to which `captureResolvers` adds a new promise's resolve and reject functions. A
+// promise executor runs synchronously, so all calls can share one, which saves a closure per call.
 let filling: Batch | undefined;
 const captureResolvers = (resolve: Resolve, reject: Reject): void => {
   filling?.resolves.push(resolve);

@@ -10,8 +10,8 @@
  *
  * The sender owns the outboxes, and has two components: `SerialAssigner` registers sessions and
  * assigns serial numbers, and `Transmitter` writes each attempt to a node. Only these three change
- * a batch's `BatchDelivery`. They never settle a call and never call `Requests`. Instead, `send` and
- * `pumpAll` return reports for `Requests` to act on.
+ * a batch's `BatchDelivery`. They never settle a call and never call `Requests`. Instead, `send`
+ * and `pumpAll` return reports for `Requests` to act on.
  */
 
 import type { RejectionReason } from '../../protocol/frames.js';

@@ -1,6 +1,7 @@
 /**
- * Gives the store client's write batches (groups of calls sent as one request) their serial numbers,
- * by which the nodes recognize retries. `Sender` asks for them before it first sends a batch.
+ * Gives the store client's write batches (groups of calls sent as one request) their serial
+ * numbers, by which the nodes recognize retries. `Sender` asks for them before it first sends a
+ * batch.
  *
  * The numbers come from the session (`ClientSession`) of the batch's _route_, which leads to the
  * leader or to one specific node. `SerialAssigner` registers that session with the nodes when it is

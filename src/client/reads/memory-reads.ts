@@ -101,8 +101,8 @@ export class MemoryReads {
   }
 
   /**
-   * Runs `readMemory` at a revision that was current when the call was made. Unlike a historical read,
-   * this never returns a key that is due.
+   * Runs `readMemory` at a revision that was current when the call was made. Unlike a historical
+   * read, this never returns a key that is due.
    */
   #forPresent<T>(readMemory: (past: number) => T, past: number): T {
     const reader = this.#reader;

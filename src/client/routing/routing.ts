@@ -33,8 +33,8 @@ export class Routing {
    */
   #fallbackSlot = 0;
   /**
-   * The version of the member table that `checkMembership` last saw. `#known` lists the nodes in that
-   * version.
+   * The version of the member table that `checkMembership` last saw. `#known` lists the nodes in
+   * that version.
    */
   #version: number;
   #known: readonly NodeId[];
@@ -228,7 +228,8 @@ export class Routing {
   }
 
   /**
-   * Returns the first live node that matches, starting at slot `#fallbackSlot`, and remembers its slot.
+   * Returns the first live node that matches, starting at slot `#fallbackSlot`, and remembers its
+   * slot.
    */
   #fallbackWhere(isWanted: (id: NodeId) => boolean): NodeId | undefined {
     const count = this.#members.slotCount;

@@ -27,8 +27,8 @@ import { DecodedResponse } from '../batches/responses.js';
 import type { ClientCore } from '../core.js';
 
 /**
- * Builds the commit to pass to `Batcher.addCommit`. The call resolves to the `CommandResponse` of the first
- * command that was submitted with this key.
+ * Builds the commit to pass to `Batcher.addCommit`. The call resolves to the `CommandResponse` of
+ * the first command that was submitted with this key.
  */
 export function idempotentCommand(
   core: ClientCore,

@@ -4,8 +4,8 @@
  *
  * `MemberChanges` turns each public call, such as `addNode`, into a `Plan`. The coordinator
  * validates the plan and has a `RunningChange` carry it out, which talks to the Raft leader through
- * `LeaderConnection`. All access to the cluster goes through `ChangeHost`, so the same code also runs in
- * the simulator.
+ * `LeaderConnection`. All access to the cluster goes through `ChangeHost`, so the same code also
+ * runs in the simulator.
  *
  * Every change ends by "settling" (`settle`): deleting the nodes that are not in the committed
  * configuration, and storing the membership record. After a failure or a restart, settling

@@ -5,8 +5,8 @@
  * The process that locks the directory becomes the host and runs the nodes. The others connect to
  * it over a socket, and one of them takes over if it exits. `Peer` (`sharing/peer/peer.ts`)
  * implements that protocol. This file supplies its cluster-specific parts: how to become the host,
- * the check that this process could do so (`host-eligibility.ts`), the settings to compare with the host's,
- * and the client that the application gets (`shared-client.ts`).
+ * the check that this process could do so (`host-eligibility.ts`), the settings to compare with the
+ * host's, and the client that the application gets (`shared-client.ts`).
  */
 import { resolve } from 'node:path';
 import { invalidOption } from '../../base/options/options.js';

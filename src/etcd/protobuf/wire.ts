@@ -97,7 +97,9 @@ function fieldSpecsOf(message: MessageName): readonly FieldSpec[] {
   return specs;
 }
 
-/** The protobuf wire types: `varintType` is a varint, and `lengthDelimitedType` is length-delimited. */
+/**
+ * The protobuf wire types: `varintType` is a varint, and `lengthDelimitedType` is length-delimited.
+ */
 const varintType = 0;
 const lengthDelimitedType = 2;
 

@@ -1,8 +1,8 @@
 /**
  * Limits the size in bytes of a page that the etcd-backed store reads from a range. etcd limits a
  * page only by its number of keys, and does not reveal its size in advance. However, a response
- * begins with its length, so gRPC can reject an oversized one at that point. `readPageThatFits` then
- * requests the page again with fewer keys.
+ * begins with its length, so gRPC can reject an oversized one at that point. `readPageThatFits`
+ * then requests the page again with fewer keys.
  *
  * grpc-js supports that size limit only for a whole connection, and other responses cannot be
  * split. Large pages therefore use a separate connection (`connection/member.ts`).
@@ -18,7 +18,9 @@ const shortPage = { entries: 4, bareKeys: 1_000 } as const;
 /** Shrink quickly, because etcd has already done the work of building each rejected response. */
 const shrinkFactor = 8;
 
-/** Whether a request is subject to the size limit, and must therefore go through `readPageThatFits`. */
+/**
+ * Whether a request is subject to the size limit, and must therefore go through `readPageThatFits`.
+ */
 export function isLongPage({ limit = 0, keysOnly }: Outgoing<'RangeRequest'>): boolean {
   return limit > (keysOnly ? shortPage.bareKeys : shortPage.entries);
 }

@@ -38,7 +38,8 @@ export interface KeyLayouts {
    */
   readonly caches: CacheNames;
   /**
-   * If several Keyv instances share one adapter, their namespaces. `current` belongs to the last one.
+   * If several Keyv instances share one adapter, their namespaces. `current` belongs to the last
+   * one.
    */
   readonly shared?: readonly string[];
 }

@@ -3,9 +3,9 @@
  *
  * Each session is one key, with a TTL that follows its cookie. Concurrent requests often read and
  * save the same session, and a plain overwrite would lose updates or undo a logout. This class
- * therefore remembers the version that each request read (`MergeBase`), and saves with a three-way merge
- * in a transaction: only the properties that the request changed are applied to the stored session.
- * A session that was destroyed or has expired in the meantime is not recreated.
+ * therefore remembers the version that each request read (`MergeBase`), and saves with a three-way
+ * merge in a transaction: only the properties that the request changed are applied to the stored
+ * session. A session that was destroyed or has expired in the meantime is not recreated.
  */
 
 import type { Call } from '../../api/bounds/bounded-call.js';

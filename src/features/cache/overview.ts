@@ -42,8 +42,9 @@ export async function cacheOverviewOf(store: BalsaStore, name: string): Promise<
 }
 
 /**
- * Computes the statistics of a cache. A handle passes its `sizeLimit` and `readLog`, so that the result
- * reflects its own size limit and unreported counts. `store` carries the call's timeout and signal.
+ * Computes the statistics of a cache. A handle passes its `sizeLimit` and `readLog`, so that the
+ * result reflects its own size limit and unreported counts. `store` carries the call's timeout and
+ * signal.
  */
 export async function statsOf(
   {

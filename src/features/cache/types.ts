@@ -42,7 +42,8 @@ export interface CacheCallOptions {
 /** Options that control when an entry expires or is invalidated. */
 export interface CacheEntryOptions {
   /**
-   * The entry's time to live. An integer > 0, or `Infinity` for none. Default: `ttlMs` of the cache.
+   * The entry's time to live. An integer > 0, or `Infinity` for none. Default: `ttlMs` of the
+   * cache.
    */
   readonly ttlMs?: number | undefined;
   /** Up to 128 tags. Passing any of them to `invalidate` invalidates the entry. Default: none. */

@@ -150,7 +150,8 @@ export class Adder {
   }
 
   /**
-   * Reads the position for new jobs. Throws `RAFT_OLD_WORKER` if a live worker would ignore `feature`.
+   * Reads the position for new jobs. Throws `RAFT_OLD_WORKER` if a live worker would ignore
+   * `feature`.
    */
   async positionFor(feature: string | undefined): Promise<number> {
     if (feature) this.#usesNewerFeatures = true;

@@ -56,8 +56,8 @@ export const noReserve: typeof reserve = { reserveBytes: 0 };
 const backoffMsMax = 86_400_000;
 
 /**
- * How `afterWorkerLoss` spreads out jobs that lost a worker before: the maximum gap between two jobs, and
- * the maximum delay across all of them.
+ * How `afterWorkerLoss` spreads out jobs that lost a worker before: the maximum gap between two
+ * jobs, and the maximum delay across all of them.
  */
 const staggerMs = { gap: 1_000, all: 10_000 } as const;
 

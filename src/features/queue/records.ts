@@ -2,10 +2,10 @@
  * The stored form of a job in the job queue, and its encoding.
  *
  * `JobRecord` is the value of a job's key. The job's state and priority are in the key itself
- * (`keys.ts`). `RecordCodec` converts records to and from store values under any of the store's codecs,
- * and enforces their size limit. User values (data, progress and result) are encoded separately
- * inside the record, so the queue can move a job without decoding them. This file also converts
- * thrown values to the stored `JobError`.
+ * (`keys.ts`). `RecordCodec` converts records to and from store values under any of the store's
+ * codecs, and enforces their size limit. User values (data, progress and result) are encoded
+ * separately inside the record, so the queue can move a job without decoding them. This file also
+ * converts thrown values to the stored `JobError`.
  */
 import type { Codec } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';

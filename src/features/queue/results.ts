@@ -1,10 +1,10 @@
 /**
  * Job results in the job queue: storing a handler's return value, and implementing `queue.result`.
  *
- * A job with `keepMs` stays in the store after it completes, with its result in its record. `waitForFinishedJob`
- * waits for a job to complete or fail by watching its keys, and `resultOf` returns the result or
- * throws the job's error. `job.finish` completes a job before its handler returns, so in that case
- * the wait continues until the worker stores the result or dies.
+ * A job with `keepMs` stays in the store after it completes, with its result in its record.
+ * `waitForFinishedJob` waits for a job to complete or fail by watching its keys, and `resultOf`
+ * returns the result or throws the job's error. `job.finish` completes a job before its handler
+ * returns, so in that case the wait continues until the worker stores the result or dies.
  */
 
 import type { Value } from '../../api/store.js';

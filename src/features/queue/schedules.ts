@@ -2,9 +2,9 @@
  * The job queue's cron schedules: storing, listing and firing them.
  *
  * A schedule is one key, which holds its cron pattern, a template for its jobs, and its next due
- * time. When that time comes, any worker may call `fireSchedules`. The commit that adds the job also
- * advances the due time, and is conditional on the schedule's revision, so a due time never adds
- * two jobs. Due times that were missed during downtime are merged into a single job.
+ * time. When that time comes, any worker may call `fireSchedules`. The commit that adds the job
+ * also advances the due time, and is conditional on the schedule's revision, so a due time never
+ * adds two jobs. Due times that were missed during downtime are merged into a single job.
  */
 
 import { Cron } from 'croner';

@@ -6,9 +6,9 @@
  * Inside `simulate`, balsa's deterministic simulator, they therefore follow virtual time and the
  * seed.
  *
- * There are two kinds of timer. `startTimer` is for durations that the user chose, and obeys fake timers
- * in the user's tests. `startRealTimer` is for a feature's internal waits, which fake timers must not
- * stall.
+ * There are two kinds of timer. `startTimer` is for durations that the user chose, and obeys fake
+ * timers in the user's tests. `startRealTimer` is for a feature's internal waits, which fake timers
+ * must not stall.
  */
 import { randomBytes } from 'node:crypto';
 import timers from 'node:timers';

@@ -34,7 +34,8 @@ const fallbackLimits: Omit<StoreInfo, 'codec' | 'client'> = {
 };
 
 /**
- * Returns the traits of a store, falling back to the `fallbackLimits` limits if it does not report them.
+ * Returns the traits of a store, falling back to the `fallbackLimits` limits if it does not report
+ * them.
  */
 export function traitsOf(store: Store): StoreTraits {
   const info = infoOf(store) ?? { ...fallbackLimits, codec: likelyCodecOf(store), client: store };

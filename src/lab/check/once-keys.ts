@@ -122,8 +122,8 @@ function leavesKeyFree({ op, error }: Operation): boolean {
 }
 
 /**
- * Whether `call` may be the original attempt whose result `response` reports. A failed call qualifies
- * only if `response` failed too, since it may have found its condition false.
+ * Whether `call` may be the original attempt whose result `response` reports. A failed call
+ * qualifies only if `response` failed too, since it may have found its condition false.
  */
 function mayBeOriginal(call: Operation, response: Operation): boolean {
   if (writeIdentityOf(call) !== writeIdentityOf(response) || call.completion?.isRepeat)

@@ -7,8 +7,8 @@
  *     retry                                           |--- ok, revision 7 ---|
  *     the write     |------------------------------|
  *
- * `findInconsistentRetry` checks that all responses agree. `mergeRetries` then merges the attempts into
- * one operation for the search, so a write that was applied twice shows up as a change that no
+ * `findInconsistentRetry` checks that all responses agree. `mergeRetries` then merges the attempts
+ * into one operation for the search, so a write that was applied twice shows up as a change that no
  * operation explains.
  *
  * `info` means that a call's outcome is unknown. A client can resolve it later with `settle()`,
@@ -93,8 +93,8 @@ function isSettledAsNotApplied({ outcome, completion }: Operation): boolean {
 }
 
 /**
- * Whether the outcome of `call` is ruled out by `response`, another attempt of the same write. If two
- * responses disagree, the later one is blamed.
+ * Whether the outcome of `call` is ruled out by `response`, another attempt of the same write. If
+ * two responses disagree, the later one is blamed.
  */
 export function contradicts(call: Operation, response: Operation): boolean {
   if (!wasEvaluated(call)) return isSettledAsNotApplied(call) && response.outcome === 'ok';

@@ -1,7 +1,7 @@
 /**
  * Converts between the store API's write options and results and their form in a recorded history,
- * which the linearizability checker reads. `caller.ts` and `transaction.ts` use these functions when
- * they execute a test workload's requests.
+ * which the linearizability checker reads. `caller.ts` and `transaction.ts` use these functions
+ * when they execute a test workload's requests.
  */
 import type { ExpiryOptions, StoreEntry, WriteResult } from '../../api/store.js';
 import { precondition } from '../check/event.js';

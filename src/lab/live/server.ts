@@ -1,6 +1,6 @@
 /**
- * The dashboard's HTTP server. It listens on 127.0.0.1, authenticates each request (`request-guard.ts`), and
- * passes it to the callbacks in `ServerParts`:
+ * The dashboard's HTTP server. It listens on 127.0.0.1, authenticates each request
+ * (`request-guard.ts`), and passes it to the callbacks in `ServerParts`:
  *
  *     GET  /         the page
  *     GET  /events   the cluster's recording, as server-sent events

@@ -2,8 +2,8 @@
  * Reconstructs a cluster's state at any moment from its recording, a time-ordered list of events.
  * The web dashboard and `balsa top` draw the result, which is called a `Scene`.
  *
- * `Projector` folds events into scenes. It keeps a checkpoint scene every `eventsPerCheckpoint` events,
- * so a seek is a binary search plus a short replay.
+ * `Projector` folds events into scenes. It keeps a checkpoint scene every `eventsPerCheckpoint`
+ * events, so a seek is a binary search plus a short replay.
  */
 import { allVoting } from './members.js';
 import type {

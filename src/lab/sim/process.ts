@@ -2,10 +2,10 @@
  * Runs the planned client operations of a simulator scenario, and records them for the
  * linearizability checker.
  *
- * A `ClientProcess` is a process in Jepsen's sense, not an operating-system process: a logical client
- * that has at most one call in flight. Several of them can share one store client. All processes
- * write the invocation and completion of each call to one `HistoryWriter`. A call completes as
- * `ok`, as `fail` (it certainly had no effect) or as `info` (its outcome is unknown).
+ * A `ClientProcess` is a process in Jepsen's sense, not an operating-system process: a logical
+ * client that has at most one call in flight. Several of them can share one store client. All
+ * processes write the invocation and completion of each call to one `HistoryWriter`. A call
+ * completes as `ok`, as `fail` (it certainly had no effect) or as `info` (its outcome is unknown).
  */
 import type { ReadOptions } from '../../api/store.js';
 import { type HistoryEvent, keyUsed, precondition } from '../check/event.js';

@@ -5,10 +5,10 @@
  *
  * `drawScenario` (`swarm/`) turns a seed into a `Scenario`: plain data that lists the options,
  * faults and calls. `runScenario` builds a `SimulatedCluster` for it. A `Nemesis` injects the
- * planned faults, while logical clients (`ClientProcess`) make the planned calls and record a history, or
- * self-checking workloads (`programs/`) use the store. The checks in `checks/` report violations,
- * and the first violation ends the run. The outcome is a `RunResult`, and `shrink.ts` can minimize
- * a failing scenario.
+ * planned faults, while logical clients (`ClientProcess`) make the planned calls and record a
+ * history, or self-checking workloads (`programs/`) use the store. The checks in `checks/` report
+ * violations, and the first violation ends the run. The outcome is a `RunResult`, and `shrink.ts`
+ * can minimize a failing scenario.
  *
  * A run has these phases:
  *

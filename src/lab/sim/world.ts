@@ -240,8 +240,8 @@ export class World implements NodeWorld, ClientWorld {
   }
 
   /**
-   * Processes events while `shouldContinue` returns true, calling it before each one. Also returns when
-   * no event is left or an invariant is violated.
+   * Processes events while `shouldContinue` returns true, calling it before each one. Also returns
+   * when no event is left or an invariant is violated.
    */
   async runWhile(shouldContinue: () => boolean): Promise<void> {
     do if (this.#needsFlush) await this.flushPromises();
@@ -325,7 +325,9 @@ export class World implements NodeWorld, ClientWorld {
     if (found) this.report('the corruption check finds nothing', `${found} at ${report.index}`);
   }
 
-  /** Calls `callback` after every loop iteration of any node, until the returned object is disposed. */
+  /**
+   * Calls `callback` after every loop iteration of any node, until the returned object is disposed.
+   */
   afterEachTurn(callback: () => void): Disposable {
     this.#afterTurns.add(callback);
     return { [Symbol.dispose]: () => void this.#afterTurns.delete(callback) };

@@ -46,7 +46,9 @@ export interface SimulateOptions {
   readonly exactlyOnce?: boolean;
   /** The number of nodes. 1 to 9, default 3. */
   readonly size?: number;
-  /** The timeout of calls in `sim.run` that do not set `timeoutMs`. An integer > 0, default 5,000. */
+  /**
+   * The timeout of calls in `sim.run` that do not set `timeoutMs`. An integer > 0, default 5,000.
+   */
   readonly requestTimeoutMs?: number;
   /** How values are encoded, as in `createCluster`. Default `balsa`. */
   readonly codec?: CodecName;

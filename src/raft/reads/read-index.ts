@@ -28,7 +28,9 @@ import type { ReadIndexResult } from '../ready.js';
 import { sendHeartbeat } from '../replication.js';
 import { advanceCommitTo, type RaftState } from '../state.js';
 
-/** Queues a read for a local client and returns its id. `sendReadRequest` sends the request later. */
+/**
+ * Queues a read for a local client and returns its id. `sendReadRequest` sends the request later.
+ */
 export function queueRead(state: RaftState): ReadIndexResult {
   const { reads, options, leaderId } = state;
   if (leaderId === undefined) return { accepted: false, reason: 'no-leader' };

@@ -60,8 +60,8 @@ export interface OpenedStorage {
 }
 
 /**
- * Opens the storage. `scheduleInTurn` must schedule a callback for the node's next loop iteration, and is
- * used when queued disk operations finish.
+ * Opens the storage. `scheduleInTurn` must schedule a callback for the node's next loop iteration,
+ * and is used when queued disk operations finish.
  */
 export function openNodeStorage(
   { storage, isShared }: StorageRecord,

@@ -30,7 +30,10 @@ export class WriteLatency {
   #before: Gauges | undefined;
   #requestedMs = Number.NEGATIVE_INFINITY;
 
-  /** Whether measuring is active, in which case the node must call `recordTurn` after each iteration. */
+  /**
+   * Whether measuring is active, in which case the node must call `recordTurn` after each
+   * iteration.
+   */
   isMeasuring = false;
 
   /** Returns the recent percentiles. The first call starts the measurement. */

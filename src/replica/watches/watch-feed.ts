@@ -1,7 +1,8 @@
 /**
  * Streams changes to one client's watches at one node. A feed is a cursor in the store's change
  * history, and it collects the matching changes into messages called reports. `watches.ts` drives
- * each feed: it calls `begin`, then `recordMatch` and `add` for each matching change, and then `finish`.
+ * each feed: it calls `begin`, then `recordMatch` and `add` for each matching change, and then
+ * `finish`.
  *
  *     history   ……………│…………………………│……………………│
  *                 rewindTo     position      end

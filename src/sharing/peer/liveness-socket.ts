@@ -1,5 +1,6 @@
 /**
- * The liveness socket (`LivenessSocket`) of a peer, which is one process's client of a shared store.
+ * The liveness socket (`LivenessSocket`) of a peer, which is one process's client of a shared
+ * store.
  *
  * The peer listens on a socket named after the owner of its leases and locks. While the peer is not
  * connected to the host's gateway, the gateway connects to this socket to learn whether the process
@@ -31,7 +32,10 @@ export interface LivenessSocket {
    */
   nextVisit(): Promise<void>;
   remove(): void;
-  /** Like `remove`, for a failed start. Also removes the directories that `openLivenessSocket` created. */
+  /**
+   * Like `remove`, for a failed start. Also removes the directories that `openLivenessSocket`
+   * created.
+   */
   withdraw(): void;
 }
 

@@ -10,7 +10,8 @@
  * - `HostSearch` connects to the host, or opens the cluster in this process.
  * - `RoamingActor` routes the ordinary client's frames over the socket, or directly to the nodes if
  *   they are local.
- * - `LivenessSocket` is the liveness socket, which keeps the peer's leases alive across host failovers.
+ * - `LivenessSocket` is the liveness socket, which keeps the peer's leases alive across host
+ *   failovers.
  * - `GatewayCalls` makes calls to the gateway itself.
  * - `Healer` restarts failed nodes while this peer is the host.
  */

@@ -15,7 +15,9 @@ export interface ProcessRun {
   readonly since: number;
 }
 
-/** A process that has hosted the store. Releases up to 0.4.0 know only the fields of `ProcessRun`. */
+/**
+ * A process that has hosted the store. Releases up to 0.4.0 know only the fields of `ProcessRun`.
+ */
 export interface HostRun extends ProcessRun {
   /** Whether the previous host was killed or exited with an error. */
   readonly followsCrash?: boolean | undefined;

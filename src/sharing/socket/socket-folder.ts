@@ -243,8 +243,8 @@ export async function requestYield(folder: SocketFolder): Promise<boolean> {
 }
 
 /**
- * Handles a connection to the `yield` socket in the CLI command. Calls `onYieldRequest` if the connection
- * came from `requestYield`.
+ * Handles a connection to the `yield` socket in the CLI command. Calls `onYieldRequest` if the
+ * connection came from `requestYield`.
  */
 export function handleYieldRequest(
   folder: SocketFolder,

@@ -6,9 +6,9 @@
  *     op.atomic | lock guards | other guards | operations | op.once or op.move
  *
  * A first pass (`evaluate`) checks all commands without changing anything. A second pass then
- * either applies all of them (`applyCommands`) or rejects all of them (`rejectCommands`). The response has one
- * outcome for the whole commit, followed by one for each command. `op.once` makes the commit
- * idempotent (`once-command.ts`), and `op.move` renames keys (`move-command.ts`).
+ * either applies all of them (`applyCommands`) or rejects all of them (`rejectCommands`). The
+ * response has one outcome for the whole commit, followed by one for each command. `op.once` makes
+ * the commit idempotent (`once-command.ts`), and `op.move` renames keys (`move-command.ts`).
  *
  * Each pass is a plain loop. It returns false if it has to pause or has reached a key range or a
  * move, and continues at the reader's position when it is called again. Only then does a generator

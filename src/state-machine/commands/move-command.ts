@@ -2,9 +2,10 @@
  * The state machine's handler for `op.move`, which renames the first keys under one prefix by
  * giving them another prefix. Values, leases and TTLs are preserved.
  *
- * A move is the last command of an atomic commit (`commit.ts`), and runs in two phases: `selectKeysToMove`
- * selects the keys while the commit is evaluated, and `moveKeys` moves them. The result is a
- * number, which is 1 if more keys remain under the prefix, followed by the moved entries.
+ * A move is the last command of an atomic commit (`commit.ts`), and runs in two phases:
+ * `selectKeysToMove` selects the keys while the commit is evaluated, and `moveKeys` moves them. The
+ * result is a number, which is 1 if more keys remain under the prefix, followed by the moved
+ * entries.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';

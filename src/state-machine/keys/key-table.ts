@@ -38,7 +38,8 @@ const slotBitsMin = 2;
 const slotBitsKept = 6;
 const slotBitsMax = 32 - partBits;
 /**
- * A table with up to this many keys fits into the CPU caches, so `addBuffered` adds them immediately.
+ * A table with up to this many keys fits into the CPU caches, so `addBuffered` adds them
+ * immediately.
  */
 const laterMin = 4_096;
 /**

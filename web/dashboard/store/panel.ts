@@ -44,8 +44,8 @@ export type Refreshable = Pick<Panel<Part>, 'refresh'>;
 
 const pollIntervalMs = 1_000;
 /**
- * The delay before the next poll is this many times the last response time, but at least `pollIntervalMs`
- * and at most `pollIntervalMsMax`.
+ * The delay before the next poll is this many times the last response time, but at least
+ * `pollIntervalMs` and at most `pollIntervalMsMax`.
  */
 const backoffFactor = 10;
 const pollIntervalMsMax = 15_000;

@@ -4,8 +4,8 @@
  *
  * Windows has neither signals nor process groups. The console delivers Ctrl-C directly to the
  * command, so nothing is forwarded. When Node.js dies it terminates its direct children, but not
- * their descendants. A separate watchdog process (`TreeWatchdog`) therefore finds them in the process
- * table.
+ * their descendants. A separate watchdog process (`TreeWatchdog`) therefore finds them in the
+ * process table.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { exitCode } from '../../command.js';

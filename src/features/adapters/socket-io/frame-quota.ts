@@ -18,7 +18,8 @@ import type { Writer } from './writer.js';
 const freeSpaceShare = 1 / 4;
 
 /**
- * The polling interval: `min` while more than `fastPollBytesMin` of frames are kept, and otherwise `max`.
+ * The polling interval: `min` while more than `fastPollBytesMin` of frames are kept, and otherwise
+ * `max`.
  */
 const pollMs = { min: 100, max: 1_000 } as const;
 const fastPollBytesMin = 2 ** 14;

@@ -1,10 +1,10 @@
 /**
  * Serializes the messages that socket.io servers exchange through balsa's adapter.
  *
- * A message is a list of text or binary _parts_. The first is a JSON header (`MessageHeader`), and the
- * second holds the other fields as JSON. A broadcast packet or a client's acknowledgement follows
- * in the encoding of the server's own parser, so clients on other servers receive exactly what
- * local clients do. Other payloads are included in the JSON.
+ * A message is a list of text or binary _parts_. The first is a JSON header (`MessageHeader`), and
+ * the second holds the other fields as JSON. A broadcast packet or a client's acknowledgement
+ * follows in the encoding of the server's own parser, so clients on other servers receive exactly
+ * what local clients do. Other payloads are included in the JSON.
  */
 
 import { RaftError } from '../../../base/errors.js';

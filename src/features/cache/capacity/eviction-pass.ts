@@ -5,8 +5,8 @@
  * write while `taken - freed` is within the capacity. Only an eviction pass raises `freed`:
  *
  * 1. It begins a new _epoch_, which cancels all unused grants.
- * 2. It scans the records written before the epoch (`EvictionScan`), and deletes expired and invalidated
- *    ones. Whatever the scan did not find counts as freed.
+ * 2. It scans the records written before the epoch (`EvictionScan`), and deletes expired and
+ *    invalidated ones. Whatever the scan did not find counts as freed.
  * 3. If the cache is still too full, it evicts the least recently used records, raising `freed` as
  *    it goes.
  *

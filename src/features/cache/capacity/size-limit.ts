@@ -1,8 +1,8 @@
 /**
  * Decides which size limit applies when handles open the same cache with different `bytesMax`.
  *
- * The most recently opened handle stores its limit in the cache's shared `CacheState`. While that limit
- * is in use, the other handles obey it if it is lower than their own. A new deployment can
+ * The most recently opened handle stores its limit in the cache's shared `CacheState`. While that
+ * limit is in use, the other handles obey it if it is lower than their own. A new deployment can
  * therefore lower the limit while the old processes are still running.
  */
 import { nowMs } from '../../shared/ambient.js';
@@ -26,7 +26,9 @@ type Precedence = 'own' | 'stored';
 export class SizeLimit {
   readonly bytesMax: number;
   readonly #openedAt = Math.floor(nowMs());
-  /** A handle is `joining` until it first updates the shared state, and `established` afterwards. */
+  /**
+   * A handle is `joining` until it first updates the shared state, and `established` afterwards.
+   */
   #phase: 'joining' | 'established' = 'joining';
 
   constructor(bytesMax: number) {
@@ -43,7 +45,8 @@ export class SizeLimit {
    * Whether the handle must store its limit before it writes, so that other handles learn of it.
    */
   needsStoringIn(state: CacheState): boolean {
-    // A newer handle stores even an equal limit, so that handles opened in between cannot replace it.
+    // A newer handle stores even an equal limit, so that handles opened in between cannot replace
+    // it.
     if (this.#openedAt > state.openedAt) return true;
     return this.bytesMax !== state.bytesMax && this.#precedenceIn(state) === 'own';
   }
@@ -79,8 +82,8 @@ export class SizeLimit {
     if (this.#phase === 'established') return 'stored';
     // Both handles were opened in the same millisecond, so the one that joins later wins.
     if (this.#openedAt === stored.openedAt) return 'own';
-    // A stored `openedAt` in the future means that the wall clock was set back, so it does not count
-    // as newer.
+    // A stored `openedAt` in the future means that the wall clock was set back, so it does not
+    // count as newer.
     return stored.openedAt > nowMs() ? 'own' : 'stored';
   }
 }

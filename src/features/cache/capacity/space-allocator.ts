@@ -8,10 +8,10 @@
  * result minus `freed` is within the capacity. Later writes draw on the grant without touching the
  * counters.
  *
- * When the cache is nearly full, the allocator starts an eviction pass (`EvictionPass`), or waits for
- * another handle's pass to raise `freed`. Each pass begins a new _epoch_, which cancels all unused
- * grants, including those of dead processes. Every commit that uses a grant must therefore check
- * its epoch.
+ * When the cache is nearly full, the allocator starts an eviction pass (`EvictionPass`), or waits
+ * for another handle's pass to raise `freed`. Each pass begins a new _epoch_, which cancels all
+ * unused grants, including those of dead processes. Every commit that uses a grant must therefore
+ * check its epoch.
  */
 import type { ExpiryOptions } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -281,8 +281,8 @@ export class SpaceAllocator {
   }
 
   /**
-   * Polls until an eviction pass has raised the `freed` counter to the given value, or can no longer
-   * do so. A dead pass is detected by adding up our own pauses, without the wall clock.
+   * Polls until an eviction pass has raised the `freed` counter to the given value, or can no
+   * longer do so. A dead pass is detected by adding up our own pauses, without the wall clock.
    */
   async #waitForSpace(epoch: number, freed: number): Promise<WaitOutcome> {
     const { space } = this.#parts;

@@ -2,8 +2,8 @@
  * Shrinks the caches in a store as the store fills up, so that they don't crowd out other data.
  * Together, the caches may use at most 75% of the space that the other data leaves.
  *
- * `monitorFreeSpace` polls the store's free space in the background: once per second, or every 100 ms
- * while it is changing. When the caches exceed their share, `shrinkCaches` runs an eviction pass
+ * `monitorFreeSpace` polls the store's free space in the background: once per second, or every 100
+ * ms while it is changing. When the caches exceed their share, `shrinkCaches` runs an eviction pass
  * (`EvictionPass`) on each of them, including caches that this process never opened.
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';

@@ -36,8 +36,9 @@ const builtInPrototypes: readonly object[] = [Date, Buffer, Array, Map, Set, Reg
 );
 
 /**
- * Returns a copy of `value` in which each object with a custom `toJSON` is replaced by the result of
- * that method. Dates, byte arrays and other objects without children are shared with the original.
+ * Returns a copy of `value` in which each object with a custom `toJSON` is replaced by the result
+ * of that method. Dates, byte arrays and other objects without children are shared with the
+ * original.
  *
  * Throws `RAFT_VALUE_NOT_CLONEABLE` if a `toJSON` or a getter throws, and `RAFT_VALUE_TOO_LARGE` as
  * soon as the result is certain to exceed `bytesMax`.
@@ -84,7 +85,10 @@ class Copier {
     }
   }
 
-  /** Like `JSON.stringify`, this applies `toJSON` to the children of a result, but not to the result. */
+  /**
+   * Like `JSON.stringify`, this applies `toJSON` to the children of a result, but not to the
+   * result.
+   */
   #convert(part: unknown, key: string): unknown {
     this.#partCount += 1;
     this.#checkSize(0);
@@ -109,7 +113,8 @@ class Copier {
 
   #copy(part: unknown): unknown {
     if (!isObject(part)) {
-      // JSON omits these, so a `toJSON` may leave them in its result. Elsewhere the codec rejects them.
+      // JSON omits these, so a `toJSON` may leave them in its result. Elsewhere the codec rejects
+      // them.
       const isOmitted = typeof part === 'function' || typeof part === 'symbol';
       return isOmitted && this.#resultDepth > 0 ? undefined : part;
     }
@@ -205,8 +210,8 @@ function isObject(value: unknown): value is object {
 }
 
 /**
- * Treats a proxy for an array or a plain object as its target, because ORMs use such proxies to track
- * changes. Returns `undefined` for an object that the codec will reject, such as a `Promise`.
+ * Treats a proxy for an array or a plain object as its target, because ORMs use such proxies to
+ * track changes. Returns `undefined` for an object that the codec will reject, such as a `Promise`.
  */
 function kindBehindProxy(object: object): ObjectKind | undefined {
   if (!isProxy(object)) return tryOrUndefined(() => kindOf(object));

@@ -54,8 +54,8 @@ interface Run {
 }
 
 /**
- * The states of a waiting call, named after the loads that it will still wait for. A call only moves
- * down this list.
+ * The states of a waiting call, named after the loads that it will still wait for. A call only
+ * moves down this list.
  *
  *     any-load    a load in any handle
  *     local-load  only a load in this handle, because one elsewhere finished without a value

@@ -4,8 +4,8 @@
  *
  * Two workers that admit the same jobs make each other's commits fail, so one worker leads and the
  * others stand by. Initially the leader is the first in the list of workers. If it stalls, the
- * standby that does its work becomes the leader. Nobody is elected: each worker infers its role from
- * its own commits, and a wrong guess costs only a failed commit or a delay.
+ * standby that does its work becomes the leader. Nobody is elected: each worker infers its role
+ * from its own commits, and a wrong guess costs only a failed commit or a delay.
  */
 
 import type { MaintenanceScope } from '../maintenance/scope.js';
@@ -63,12 +63,16 @@ export class AdmissionLeadership {
     this.#backlog = undefined;
   }
 
-  /** Records that some worker has deleted a change marker, which shows that it is making progress. */
+  /**
+   * Records that some worker has deleted a change marker, which shows that it is making progress.
+   */
   recordProgress(): void {
     this.#hasSeenProgress = true;
   }
 
-  /** Updates the role after this worker has tried to admit jobs. A full store leaves it unchanged. */
+  /**
+   * Updates the role after this worker has tried to admit jobs. A full store leaves it unchanged.
+   */
   recordResult(result: AdmissionResult): void {
     if (result === 'won') this.#role = 'leader';
     // A sole worker can also lose a race, against `cancel` or `remove`, but it remains the leader.

@@ -17,7 +17,8 @@
  * - `admission-committer.ts` commits the admissions, and rations them if the store is full.
  * - `group-queue.ts` finds the first job of a group.
  * - `fairness.ts` chooses an admitted job's place among the waiting jobs.
- * - `priority-gate.ts` and `hints.ts` keep claims from overtaking a job that is about to be admitted.
+ * - `priority-gate.ts` and `hints.ts` keep claims from overtaking a job that is about to be
+ *   admitted.
  * - `grace.ts` and `repair.ts` free groups after a cancellation, or after a 0.4.0 worker ran their
  *   job.
  */

@@ -200,7 +200,8 @@ export class PriorityGate {
   }
 
   async #hasUrgent(groups: readonly string[]): Promise<boolean> {
-    // This check also covers the markers seen so far, so `awaitUrgentJobs` does not need to repeat it.
+    // This check also covers the markers seen so far, so `awaitUrgentJobs` does not need to repeat
+    // it.
     this.#hasUpdates = false;
     if (!(await this.#mayBeOvertaken(this.#hints.priority))) return false;
     this.#hasUpdates = true;

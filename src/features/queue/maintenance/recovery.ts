@@ -3,9 +3,9 @@
  *
  * A worker is alive as long as its key exists, which is attached to its lease. Each step compares
  * the active jobs with the list of workers. The jobs of a missing worker normally lose an attempt,
- * and are requeued or failed (`afterWorkerLoss`). Every worker runs this step, and conditional writes
- * ensure that only one takeover succeeds. If a full store rejects the takeover, the jobs stay
- * active as _orphans_, and the step is retried.
+ * and are requeued or failed (`afterWorkerLoss`). Every worker runs this step, and conditional
+ * writes ensure that only one takeover succeeds. If a full store rejects the takeover, the jobs
+ * stay active as _orphans_, and the step is retried.
  *
  * Because the step reads the list of workers, it also updates this worker's position in that list
  * (`Rotation`).

@@ -2,8 +2,9 @@
  * The job queue's maintenance task that fires cron schedules when they are due.
  *
  * Each worker keeps the next due time of every schedule in memory, and updates it from its watch. A
- * step therefore reads only the schedules that are due, adds their jobs with `fireSchedules`, and sets a
- * timer for the next due time. If several workers fire the same schedule, only one commit succeeds.
+ * step therefore reads only the schedules that are due, adds their jobs with `fireSchedules`, and
+ * sets a timer for the next due time. If several workers fire the same schedule, only one commit
+ * succeeds.
  */
 
 import type { Change as KeyChange } from '../../../api/store.js';

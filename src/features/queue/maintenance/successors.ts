@@ -64,8 +64,8 @@ export class Successors {
   }
 
   /**
-   * Handles a change to a `meta/next/ID` key. `markedGroups` lists the groups in the change marker of
-   * the same commit.
+   * Handles a change to a `meta/next/ID` key. `markedGroups` lists the groups in the change marker
+   * of the same commit.
    *
    * When a successor leaves a group, the admission step has to check that group again. Release
    * 0.5.0 writes no marker for that, so a missing one is written here.

@@ -83,8 +83,8 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   readonly #parts: AttemptParts;
   readonly #job: RunningJob;
   /**
-   * The controller, `FinishTransaction` and `Progress` are created on first use. The controller alone costs
-   * more than all the rest.
+   * The controller, `FinishTransaction` and `Progress` are created on first use. The controller
+   * alone costs more than all the rest.
    */
   #controller: AbortController | undefined;
   #finish: FinishTransaction | undefined;

@@ -1,7 +1,7 @@
 /**
  * Builds and sends one commit of a job queue worker. The commit stores the outcomes of finished
- * attempts and claims waiting jobs in the same atomic write. `claim-loop.ts` decides when to commit and
- * how many jobs it wants.
+ * attempts and claims waiting jobs in the same atomic write. `claim-loop.ts` decides when to commit
+ * and how many jobs it wants.
  *
  * `ClaimCommitter.run` reduces that number to what the queue's limits allow and what fits into the
  * commit. It normally claims with the store's `move`, which renames the first keys under `waiting/`

@@ -5,7 +5,8 @@
  * To claim a job is to move its key from `waiting/` to `active/WORKER/`. The loop has one commit in
  * flight at a time. Each commit stores the outcomes of finished attempts and claims as many jobs as
  * there are free slots. Nothing is prefetched, and jobs that finish together share a commit. This
- * class decides when to commit and how many jobs to request, and `ClaimCommitter` builds the commit.
+ * class decides when to commit and how many jobs to request, and `ClaimCommitter` builds the
+ * commit.
  *
  * The loop is level-triggered. Events only update its state, and after each step `#stepInMs`
  * derives from that state when the next one is needed. A step therefore does not have to finish

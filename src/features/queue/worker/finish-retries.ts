@@ -3,8 +3,8 @@
  * also completes the job (`finish.ts`).
  *
  * The queue adds its own writes to that transaction, and they can be the reason that the store
- * rejects it as too large or for lack of space. These rules decide whether and how to retry it then,
- * and how much time the retry gets.
+ * rejects it as too large or for lack of space. These rules decide whether and how to retry it
+ * then, and how much time the retry gets.
  */
 
 import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';

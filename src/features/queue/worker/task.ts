@@ -3,8 +3,8 @@
  *
  * A `Task` wraps an async step, and runs it when woken, either immediately or on a timer. Runs
  * never overlap, and any wake-ups during a run cause exactly one more. If the step throws, the
- * error is reported and the step is retried with backoff. `retryUntilDone` gives a one-off operation the
- * same retries. Both stop when the signal of their `TaskScope` aborts.
+ * error is reported and the step is retried with backoff. `retryUntilDone` gives a one-off
+ * operation the same retries. Both stop when the signal of their `TaskScope` aborts.
  */
 
 import { ExponentialBackoff } from '../../../base/time/backoff.js';

@@ -8,8 +8,8 @@
  * - `Maintenance` watches the queue, wakes the claim loop, and runs the background tasks.
  * - `ClaimLoop` is the claim loop. It claims jobs for the free `Slots`, and runs the handler in one
  *   `Attempt` per job.
- * - `PendingOutcomes` buffers the outcomes of attempts, and `Exchange` commits them together with the next
- *   claim.
+ * - `PendingOutcomes` buffers the outcomes of attempts, and `Exchange` commits them together with
+ *   the next claim.
  *
  * `close` stops claiming and waits for the running handlers. If its timeout or signal fires first,
  * the handlers are aborted and their attempts count as failed.

@@ -3,8 +3,8 @@
  * the linearizability checker. Input arrives line by line, but a map may span lines or share a line
  * with others. The maps may be wrapped in a list and separated by commas.
  *
- * `MapSplitter` only tracks braces, strings and comments. It passes the text and first line number of
- * each complete map to a callback, which parses it.
+ * `MapSplitter` only tracks braces, strings and comments. It passes the text and first line number
+ * of each complete map to a callback, which parses it.
  */
 
 import { skipAll } from '../../text/scanning.js';

@@ -1,7 +1,8 @@
 /**
  * The table of commands in `.chi` scripts, with each command's options and handler. Some commands
- * come from the original chistributed simulator (`originalCommand`, `rawTextCommand`), and the others are balsa's
- * extensions (`extensionCommand`). The handlers for `get`, `set`, `wait`, `seed` and `quit` are also here.
+ * come from the original chistributed simulator (`originalCommand`, `rawTextCommand`), and the
+ * others are balsa's extensions (`extensionCommand`). The handlers for `get`, `set`, `wait`, `seed`
+ * and `quit` are also here.
  */
 
 import { PythonError } from '../python.js';

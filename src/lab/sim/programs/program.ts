@@ -41,8 +41,8 @@ export type Marked = `${number} ${string}`;
 export const longTimeout = { timeoutMs: 5_000 } as const;
 
 /**
- * The number of attempts that `mustSucceed` makes. The nodes may have expired a client's session, in
- * which case its next call uses a new one.
+ * The number of attempts that `mustSucceed` makes. The nodes may have expired a client's session,
+ * in which case its next call uses a new one.
  */
 const triesMax = 4;
 

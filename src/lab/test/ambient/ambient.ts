@@ -7,7 +7,8 @@
  * these ways:
  *
  * - Its timers are moved to virtual time (`timers.ts`), bypassing any fake timers (`fakes.ts`).
- * - Clocks and random functions are wrapped in proxies (`global-proxies.ts`, `clocks-and-random.ts`).
+ * - Clocks and random functions are wrapped in proxies (`global-proxies.ts`,
+ *   `clocks-and-random.ts`).
  * - Real I/O (`real-work.ts`), calls to live stores (`live-stores.ts`) and unhandled rejections
  *   fail the run.
  *

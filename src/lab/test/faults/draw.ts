@@ -3,11 +3,11 @@
  * `seeded-faults.ts` then injects them.
  *
  * A test may run for a millisecond or a day of virtual time, so faults cannot be scheduled at fixed
- * times. Instead, a fault begins at an injection point (a `InjectionPoint`), or shortly after one. An
- * injection point occurs when a client makes a call, sends or receives a message, or acquires
+ * times. Instead, a fault begins at an injection point (a `InjectionPoint`), or shortly after one.
+ * An injection point occurs when a client makes a call, sends or receives a message, or acquires
  * something. Its probability of a fault falls with the number of similar points before it
- * (`injection-points.ts`), so a line that runs once, after a thousand writes, is hit as often as the first
- * write.
+ * (`injection-points.ts`), so a line that runs once, after a thousand writes, is hit as often as
+ * the first write.
  *
  * `drawnFaults` combines an untargeted source of faults with sources that aim at vulnerable
  * clients:

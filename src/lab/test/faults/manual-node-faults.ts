@@ -3,8 +3,8 @@
  * `crash`, `restart`, `pause` and `resume`, as well as `waitForLeader`. `SimCluster` documents the
  * methods.
  *
- * A node that the test has crashed or paused is listed in `TestBed.manuallyStoppedNodes`, so that the seed's random
- * faults do not restart or resume it.
+ * A node that the test has crashed or paused is listed in `TestBed.manuallyStoppedNodes`, so that
+ * the seed's random faults do not restart or resume it.
  */
 
 import { RaftError } from '../../../base/errors.js';

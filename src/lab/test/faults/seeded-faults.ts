@@ -3,8 +3,8 @@
  *
  * The simulated clients report injection points (`fault-hooks.ts`): events at which a fault may
  * begin, such as making a call or receiving a message. For each point, `SeededFaults` gets an id
- * and a rank (`injection-points.ts`), asks its `FaultSource` which faults to start (`draw.ts`), and applies
- * them:
+ * and a rank (`injection-points.ts`), asks its `FaultSource` which faults to start (`draw.ts`), and
+ * applies them:
  *
  * - client faults through `ClientFaults`;
  * - node and network faults through a `Nemesis` with a single planned fault;

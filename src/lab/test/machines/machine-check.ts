@@ -32,8 +32,8 @@ import {
 } from './trials.js';
 
 /**
- * The cost budget of the checks, in the units of `InstanceFactory`. It grows with the work that the nodes do:
- * per seed, per command and per KiB of state.
+ * The cost budget of the checks, in the units of `InstanceFactory`. It grows with the work that the
+ * nodes do: per seed, per command and per KiB of state.
  */
 const budget = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
 

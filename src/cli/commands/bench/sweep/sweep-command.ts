@@ -4,8 +4,8 @@
  *
  * Flags that are given a list of values form a parameter sweep, in which each combination of values
  * is a "point". `flags.ts` expands the flags into points, and `Sweep`
- * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in an `SweepResult`, which is
- * printed as text or JSON, and optionally written as CSV (`tables.ts`) and HTML (`page.ts`).
+ * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in an `SweepResult`, which
+ * is printed as text or JSON, and optionally written as CSV (`tables.ts`) and HTML (`page.ts`).
  *
  * If the sweep fails or is interrupted, the runs that finished are still reported.
  */

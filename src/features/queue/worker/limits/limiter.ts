@@ -149,8 +149,8 @@ export class Limiter {
   }
 
   /**
-   * Returns unused prepaid starts. If the worker continues (`continues`) and has been busy, the same
-   * commit reserves new ones.
+   * Returns unused prepaid starts. If the worker continues (`continues`) and has been busy, the
+   * same commit reserves new ones.
    */
   async settle(continues: boolean): Promise<void> {
     if (this.#rate)
