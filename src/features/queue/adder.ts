@@ -161,8 +161,8 @@ export class Adder {
   }
 
   /**
-   * Raises the priority hint (`groups/hints.ts`) to cover those of the jobs that belong to a group.
-   * Must be called before the jobs are committed.
+   * Raises the priority hint, a stored upper bound on the priority of the jobs in groups
+   * (`groups/hints.ts`), to cover these jobs. Must be called before the jobs are committed.
    */
   async raisePriorityHint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
     const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
@@ -357,6 +357,7 @@ export class Adder {
     writer.flush();
     this.#committing = write.commit();
     const { succeeded, entries = [] } = await this.#committing;
+    // A failed commit returns the current entry of each checked key, and each id has two checks.
     const taken = new Set([...ids].filter((_, at) => entries[2 * at] ?? entries[2 * at + 1]));
     return calls.filter(({ jobs, resolve }, at) => {
       const id = jobs[0]?.fields.id;

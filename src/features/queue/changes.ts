@@ -104,6 +104,10 @@ export interface Batch {
 }
 
 interface BatchOptions {
+  /**
+   * Further keys that must be unchanged. If they are given, a change with `isOwned` relies on them
+   * and does not check its job's key.
+   */
   readonly fences?: readonly Check[];
   /**
    * Whether other workers make such commits all the time. If so, the commit avoids shared counter

@@ -36,6 +36,10 @@ interface Source {
 
 const etcdShards = 8;
 
+/**
+ * The key range of all counters. Their directions sort before `f`, and all other keys under `meta/`
+ * from `meta/fence` on.
+ */
 const allCounters = { prefix: 'meta/', lt: 'meta/f' } as const;
 
 /** Operations set aside for the increments in a commit that merges counters. */

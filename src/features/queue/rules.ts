@@ -58,8 +58,9 @@ export function isLegacyWorker({ version }: WorkerRecord): boolean {
 }
 
 /**
- * Whether the worker understands key layout version 3. Such a worker uses tickets to claim jobs on
- * etcd, and frees a group after the grace period of a cancelled job.
+ * Whether the worker understands key layout version 3. Such a worker coordinates its claims on etcd
+ * with the others (`worker/tickets.ts`), and frees a group after the grace period of a cancelled
+ * job.
  */
 export function isCurrentWorker({ version = 1 }: WorkerRecord): boolean {
   return version >= 3;

@@ -171,6 +171,7 @@ export async function fireSchedules(
   return true;
 }
 
+/** A due schedule, with the due time that follows the one being fired. */
 interface Firing {
   readonly schedule: StoredSchedule;
   readonly nextAt: number;

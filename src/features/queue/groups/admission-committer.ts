@@ -27,7 +27,7 @@ export const fullStoreDelayMs = 250;
  * - `reserved`: the store is full, but all were committed using its reserved space.
  * - `full`: the store is full, and some were left out.
  *
- * The change markers are deleted only with `won`.
+ * The change markers, which list the groups that need checking, are deleted only with `won`.
  */
 export type AdmissionResult = 'won' | 'lost' | 'reserved' | 'full';
 

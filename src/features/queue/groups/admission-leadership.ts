@@ -46,7 +46,10 @@ export class AdmissionLeadership {
     return this.#role === 'listed' ? this.#scope.rotation.index === 0 : this.#role === 'leader';
   }
 
-  /** How long this worker waits before a step. */
+  /**
+   * How long this worker waits before a step. `rotation` is its position in the list of workers,
+   * and a later position adds a longer delay.
+   */
   get waitMs(): number {
     return this.isLeader ? 0 : standbyTimeoutMs + this.#scope.rotation.maintenanceDelayMs;
   }
@@ -64,7 +67,8 @@ export class AdmissionLeadership {
   }
 
   /**
-   * Records that some worker has deleted a change marker, which shows that it is making progress.
+   * Records that some worker has deleted a change marker (a list of groups to check), which shows
+   * that it is making progress.
    */
   recordProgress(): void {
     this.#hasSeenProgress = true;

@@ -149,8 +149,11 @@ export class Admission {
       this.#successors,
       groups.splice(0, Math.ceil(0.8 * jobStore.limits.pageJobs)),
     );
-    // The hint may be too low, because schedules and release 0.5.0 add jobs without raising it.
+    // The priority hint, a stored upper bound on the priority of the jobs in groups, may be too
+    // low, because schedules and release 0.5.0 add jobs without raising it.
     await raiseHints(jobStore, { priority: topPriorityOf(heads) });
+    // A follower is admitted because the previous job of its group (its `section`) finished. It
+    // lets another waiting job go first, whereas the other jobs keep their original place.
     const follows = (job: StoredJob): boolean => ended.has(job.section) && !isRetried(job.record);
     const followers = heads.filter(follows);
     const first = heads.filter((job) => !follows(job));

@@ -27,7 +27,10 @@ export interface MarkerPage {
 /** The end of the list of markers at which a page begins. */
 export type MarkerEnd = 'oldest' | 'newest';
 
-/** Reads one page of change markers. */
+/**
+ * Reads one page of change markers. The page ends after `pageNotices` markers, or as soon as they
+ * list four times `pageJobs` groups.
+ */
 export async function readMarkers(jobStore: JobStore, end: MarkerEnd): Promise<MarkerPage> {
   const { pageNotices: limit, pageJobs } = jobStore.limits;
   const reverse = end === 'newest';

@@ -109,6 +109,7 @@ export class Fairness {
   }
 }
 
+/** Whether the waiting job at `path` was placed by `Fairness`. Only such a path contains `~`. */
 function isFollower(path = ''): boolean {
   return path.includes('~');
 }

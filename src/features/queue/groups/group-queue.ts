@@ -23,7 +23,7 @@ import { keepsId } from '../succession.js';
 
 /**
  * Returns the first job of each of these groups. A group is left out if its queue is empty or
- * begins with a successor.
+ * begins with a successor. `known` holds the successors that this worker's watch has reported.
  *
  * If a successor becomes an ordinary job between the two reads, the job behind it is admitted by
  * mistake. The worker that claims that job then puts it back.
@@ -36,6 +36,7 @@ export async function headsOf(
   const reads = groups.map((group) => jobStore.jobs({ prefix: `blocked/${group}/`, limit: 1 }));
   const heads = (await Promise.all(reads)).flat();
   if (!known.mayPrecede(heads)) return heads;
+  // The `section` of a blocked job is its group.
   const byGroup = new Map(heads.map((job) => [job.section, job]));
   const successors = await jobStore.paths({ prefix: `blocked/${successorSection}/` });
   const checks = successors.map(async (path) => {

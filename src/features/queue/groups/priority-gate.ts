@@ -1,16 +1,26 @@
 /**
  * Keeps a job queue worker from claiming a lower-priority job just before a higher-priority one
- * becomes available.
+ * becomes available. Also does two other checks on groups for the worker's claim loop (see the
+ * end).
  *
- * Two kinds of job become `waiting` only in a separate commit after their predecessor finishes: the
- * next job of a group, which the admission step moves (`admission.ts`), and a successor, which
- * replaces a running job with the same id. A claim made in that gap would overtake them.
+ * The jobs of a group run one at a time. One job _holds_ the group, and the others are `blocked`.
+ * Once the group is _free_, meaning that no job holds it, the admission step moves its next job to
+ * `waiting` (`admission.ts`). That takes a separate commit, and so does the start of a successor,
+ * which replaces a running job with the same id. A claim made in the gap would overtake them.
  *
- * The worker's claim loop therefore consults `PriorityGate` first. It lets pending successors take
- * over, and waits for the admission of _urgent_ groups, for about a second at most. A group is
- * urgent if its next job has a higher priority than a job that the upcoming claims could take.
- * `PriorityGate` never admits a job itself. It finds the candidate groups in the change markers
- * (`meta/notice/…`), which list the groups that may have a job to admit.
+ * The claim loop therefore consults `PriorityGate` first. It lets pending successors take over, and
+ * waits for the admission of _urgent_ groups, for about a second at most. A group is urgent if its
+ * next job has a higher priority than a job that the upcoming claims could take. `PriorityGate`
+ * never admits a job itself. It finds the candidate groups in the change markers (`meta/notice/…`),
+ * which list the groups that may have a job to admit. A job's priority and group are both encoded
+ * in its _rank_, the sort key at the end of its key.
+ *
+ * The two other checks keep the jobs of a group in order and from overlapping:
+ *
+ * - `displacedAmong` finds claimed jobs that must be put back, because another job has joined their
+ *   group ahead of them.
+ * - `freeStopped` frees a group whose job was cancelled, once its handler on this worker has
+ *   exited.
  */
 
 import { pause } from '../../shared/ambient.js';
@@ -47,8 +57,17 @@ const waitsBeforeReading = 2;
 
 export class PriorityGate {
   readonly #parts: PriorityGateParts;
+  /**
+   * A copy of the queue's _hints_ (`hints.ts`), which let most queues skip the reads in this file.
+   * `priority` is an upper bound on the priority of the jobs in groups, and at least 0.
+   * `hasLateJobs` is whether a retried, delayed or replacement job may have joined a group ahead of
+   * its admitted job.
+   */
   #hints: Hints = noHints;
-  /** Whether a change marker was written since the last claim. */
+  /**
+   * Whether a group may have a new job to admit since the last check, because the watch reported a
+   * change marker or this worker may have freed a group.
+   */
   #hasUpdates = false;
   /**
    * Whether the last claimed job had a negative priority. If so, a group with the default priority
@@ -60,6 +79,7 @@ export class PriorityGate {
   /** The groups that are waiting for a cancelled handler on this worker. */
   #stopping: StoppingGroup[] = [];
 
+  /** Aborted to cut the current pause in `#awaitAdmissions` short. */
   #waiting: AbortController | undefined;
 
   constructor(parts: PriorityGateParts) {
@@ -68,8 +88,8 @@ export class PriorityGate {
 
   /** Whether `awaitUrgentJobs` must be called before the next claim. */
   get mayHaveUrgentJobs(): boolean {
-    // A priority hint is enough even without a marker, because the watch may report an urgent job
-    // only after its `add` has resolved.
+    // If groups can have a positive priority, check even though no new marker was seen. The watch
+    // can lag, so an `add` of an urgent job may have resolved before its marker is reported.
     return (
       this.#hasUpdates ||
       this.#hasNegativePriority ||
@@ -97,6 +117,10 @@ export class PriorityGate {
     );
   }
 
+  /**
+   * Frees the `stopped` groups, except any that another job holds by now, and deletes the keys that
+   * mark them as stopping.
+   */
   async freeStopped(): Promise<void> {
     const { stopped } = this;
     await Promise.all(
@@ -146,7 +170,8 @@ export class PriorityGate {
 
   /**
    * Whether these outcomes must be committed without claiming new jobs, because they release a
-   * successor or an urgent group. Returns synchronously for jobs without a group, to avoid a
+   * successor or an urgent group. A job that will run again (`waiting` or `delayed`) keeps its
+   * group, and so does not release it. Returns synchronously for jobs without a group, to avoid a
    * promise.
    */
   mustCommitBeforeClaim(outcomes: readonly Change[]): boolean | Promise<boolean> {
@@ -199,9 +224,11 @@ export class PriorityGate {
     }
   }
 
+  /** Whether any of these groups is urgent. */
   async #hasUrgent(groups: readonly string[]): Promise<boolean> {
-    // This check also covers the markers seen so far, so `awaitUrgentJobs` does not need to repeat
-    // it.
+    // If even the highest priority in any group cannot be overtaken, the markers seen so far need
+    // no further check, and the flag stays cleared. Otherwise it is set, so that `awaitUrgentJobs`
+    // checks them before the next claim.
     this.#hasUpdates = false;
     if (!(await this.#mayBeOvertaken(this.#hints.priority))) return false;
     this.#hasUpdates = true;
@@ -226,13 +253,17 @@ export class PriorityGate {
 
   /**
    * Whether the next claims of all workers could reach a waiting job with a lower priority than
-   * `priority`.
+   * `priority`. That is so if there is such a job, and too few jobs are ahead of it to occupy every
+   * worker.
    */
   async #mayBeOvertaken(priority: number): Promise<boolean> {
     const { jobStore, rotation, concurrency } = this.#parts;
     const prefix = 'waiting/';
+    // Higher priorities sort first, and `~` sorts after every character of a rank. The paths above
+    // `end` are therefore exactly those with a lower priority.
     const end = `${prefix}${priorityPart(priority)}~`;
     if ((await jobStore.paths({ prefix, gt: end, limit: 1 })).length === 0) return false;
+    // `rotation.count` is the number of live workers. Assume that all have this one's concurrency.
     const limit = concurrency * rotation.count;
     return (await jobStore.paths({ prefix, lt: end, limit })).length < limit;
   }

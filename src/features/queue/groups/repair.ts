@@ -44,8 +44,9 @@ export async function repairGroups(jobStore: JobStore): Promise<void> {
 }
 
 /**
- * Frees a group unless the job in `busy/GROUP` still holds it. If `mark` is given, the same commit
- * checks and deletes that key.
+ * Frees a group unless the job in `busy/GROUP` still holds it. `mark` is the group's
+ * `meta/stopping/` key, which stands for its grace period. If it is given, the same commit checks
+ * and deletes that key.
  */
 export async function freeGroupIfUnheld(
   jobStore: JobStore,

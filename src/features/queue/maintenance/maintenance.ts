@@ -139,6 +139,7 @@ export class Maintenance {
     this.#successors.checkAll();
     const others = [this.#repair, this.#scheduleTimer.task, this.#trimming.task];
     for (const task of isFirst ? others : [...this.#firstTasks, ...others]) task.wake();
+    // This leaves out the `completed` and `deducted` counters, which sort first.
     const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
     try {
       for await (const { changes, revision } of store.watch(range, { since, signal })) {
@@ -181,9 +182,9 @@ export class Maintenance {
   }
 
   /**
-   * Handles a worker joining or leaving. A new worker's slots are added immediately, because
-   * enforcing `activeMax` depends on them. Overcounting is safe until the list of workers is read
-   * again.
+   * Handles a worker joining or leaving. A new worker's slots (its concurrency) are added to the
+   * total immediately, because enforcing `activeMax` depends on them. Overcounting is safe until
+   * the list of workers is read again.
    */
   #handleWorkerChange(change: KeyChange): void {
     const { jobStore, rotation } = this.#parts;

@@ -80,6 +80,7 @@ export class Recovery {
       this.#inDoubt.delete(change);
       if (!active.includes(jobStore.pathOf(change.job.key))) change.onCommit?.();
     }
+    // The `section` of an active job's path is the name of its worker.
     const dead = new Set(active.map((path) => locationOf(path).section));
     for (const { name: worker } of workers) dead.delete(worker);
     let rejection: unknown;
@@ -99,6 +100,10 @@ export class Recovery {
     this.#onStep(involvesOrphans);
   }
 
+  /**
+   * Requeues or fails up to one page of a dead worker's jobs. An `alone/…` key identifies a job
+   * that was the only one running, and that is therefore blamed for the crash.
+   */
   async #takeOver(worker: string): Promise<void> {
     const { jobStore, presence, rotation } = this.#scope;
     const { pageJobs } = jobStore.limits;

@@ -65,10 +65,11 @@ export class Successors {
 
   /**
    * Handles a change to a `meta/next/ID` key. `markedGroups` lists the groups in the change marker
-   * of the same commit.
+   * of the same commit. Such a marker tells the admission step, which starts the next job of each
+   * group, which groups to check.
    *
-   * When a successor leaves a group, the admission step has to check that group again. Release
-   * 0.5.0 writes no marker for that, so a missing one is written here.
+   * When a successor leaves a group, that group has to be checked again. Release 0.5.0 writes no
+   * marker for that, so a missing one is written here.
    */
   handleChange(change: KeyChange, markedGroups: readonly string[]): void {
     const { jobStore, presence, rotation } = this.#scope;
@@ -94,6 +95,7 @@ export class Successors {
     return running;
   }
 
+  /** Schedules a background `replace` for this id, if it has a successor. */
   check(id: string, delayMs = 0): void {
     if (!this.#groupsById.has(id)) return;
     this.#toCheck.add(id);

@@ -83,8 +83,8 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   readonly #parts: AttemptParts;
   readonly #job: RunningJob;
   /**
-   * The controller, `FinishTransaction` and `Progress` are created on first use. The controller
-   * alone costs more than all the rest.
+   * The abort controller of `job.signal`. Like `#finish` and `#progress`, it is created on first
+   * use. The controller alone costs more than all the rest.
    */
   #controller: AbortController | undefined;
   #finish: FinishTransaction | undefined;
@@ -361,6 +361,10 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
     this.#end('withdrawn', this.#outcomeOf(movedAsIs(this.stored, 'waiting'), ignore, exit));
   }
 
+  /**
+   * Builds the outcome for a change. `isOwned` lets the commit skip its check of the job's key, and
+   * is false once `finish` has been called, which may have deleted that key.
+   */
   #outcomeOf({ job, to, isCompleted = false }: Change, onCommit: () => void, exit: Exit): Outcome {
     const isOwned = this.#finish === undefined;
     const onGone = (wasSent: boolean): Promise<void> =>

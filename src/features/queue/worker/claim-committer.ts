@@ -130,6 +130,7 @@ export class ClaimCommitter {
     return allowed > 0 || hasParked ? 'more' : 'none';
   }
 
+  /** Whether other workers compete for the same waiting jobs on etcd. */
   get #isContended(): boolean {
     return this.#parts.jobStore.traits.isEtcd && this.#parts.rotation.hasPeers;
   }
@@ -162,8 +163,8 @@ export class ClaimCommitter {
     let result: Partial<MoveResult> | undefined;
     let count: number;
     try {
-      // Guarded claims all check the same key and so run one at a time, which makes tickets
-      // unnecessary.
+      // A claim with a guard, the shared key that enforces the queue's limits, conflicts with every
+      // other such claim. They thus run one at a time, which makes tickets unnecessary.
       if (this.#isContended && !booking?.guard) share = await this.#tickets.claim(batch, limit, to);
       else batch.write.move({ prefix: `${jobStore.prefix}waiting/`, limit }, to);
       result = await this.#commit(batch, outcomes);

@@ -58,6 +58,7 @@ export class ClaimLoop {
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #task: Task;
+  /** Periodically retries one _parked_ outcome, which a full store had no space for. */
   readonly #unparking: Task;
   readonly #limiter: Limiter;
   readonly #parked: ParkedAnnouncements;
@@ -199,6 +200,10 @@ export class ClaimLoop {
     await this.#outcomes.abandon();
   }
 
+  /**
+   * Wakes the loop after a delay that differs for each worker, so that they do not all claim
+   * together.
+   */
   #wakeInRotation(): void {
     this.wake(this.#parts.rotation.claimDelayMs(this.#committer.serial));
   }
@@ -330,8 +335,9 @@ export class ClaimLoop {
   }
 
   /**
-   * Reads the paused state, the limits and the hints. The fence is read first, so that if they are
-   * outdated, the fence revision is too, and the next commit fails.
+   * Reads the paused state, the limits, and the hints that tell `PriorityGate` which checks it can
+   * skip. The fence is read first, so that if they are outdated, the fence revision is too, and the
+   * next commit fails.
    */
   async #readRules(): Promise<void> {
     const { key, revision } = await this.#jobStore.read(fencePath);

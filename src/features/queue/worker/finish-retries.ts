@@ -23,7 +23,10 @@ import { isRepeatableLastAttempt } from '../writer.js';
  */
 export type Retry = 'without-result' | 'after-waiting' | 'keeping-alone-key';
 
-/** Whether completing the job adds data: the record of a job with `keepMs`, or a group's marker. */
+/**
+ * Whether completing the job adds data: the record of a job with `keepMs`, or the marker that says
+ * that the job's group can start its next job.
+ */
 export function hasOwnWrites(record: JobRecord): boolean {
   return Boolean(record.keepMs) || record.group !== undefined;
 }

@@ -90,7 +90,9 @@ export class FinishTransaction {
   readonly #callTimeoutMs: number | undefined;
   readonly #owner: FinishOwner;
   #isCommitting = false;
+  /** Whether an earlier commit had an unknown outcome, and so may have completed the job. */
   #isInDoubt = false;
+  /** `short` leaves the result out of the provisional record, for a retry in a full store. */
   #detail: 'whole' | 'short' = 'whole';
   /**
    * The keys that the completed job may have. Each commit with an unknown outcome adds another

@@ -49,6 +49,7 @@ const consequences = {
  * parts of the reserved space.
  */
 const probeBytes = 1_000;
+/** The maximum length of a stored error message with `short` or `bare` detail. */
 const messageLength = 80;
 
 /** The poll in progress for each worker whose handlers are waiting for space. */

@@ -60,8 +60,10 @@ export class PendingOutcomes {
   /** The keys of jobs that were part of a commit whose outcome is unknown. */
   readonly #inDoubt = new Set<string>();
   /**
-   * How much detail the next commit stores. A `bare` commit has only one outcome, so that the store
-   * counts it as a small write, which may use more of the reserved space.
+   * How much detail the next commit stores: `whole` is everything, `short` drops results and
+   * progress and shortens errors, and `bare` may shorten errors further. A `bare` commit has only
+   * one outcome, so that the store counts it as a small write, which may use more of the reserved
+   * space.
    */
   #detail: Detail = 'whole';
   /**

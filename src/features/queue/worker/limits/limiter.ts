@@ -84,6 +84,7 @@ export class Limiter {
   readonly #rotation: Rotation;
   readonly #parked: ParkedAnnouncements;
   readonly #wake: () => void;
+  /** Calls `onCapacity` when the rate limit allows the next start. */
   readonly #alarm: Task;
   readonly #watcher: Task;
   readonly #log: StartLog;
@@ -200,8 +201,8 @@ export class Limiter {
   /** Adds the checks and writes to a batch that the limits require for a claim of `count` jobs. */
   book({ write, count: ended }: Batch, { isPrepaid, reading }: Allowance, count: number): Booking {
     const rate = isPrepaid ? undefined : this.#rate;
-    // Finishing a job that was announced as parked frees no capacity, because other workers already
-    // leave it out of their count.
+    // A parked job is active but not running, because a full store rejected its outcome. Once that
+    // was announced, other workers leave it out of their count, so finishing it frees no capacity.
     const isAdding = count > ended || this.#parked.isAnnounced;
     if (this.isAmple && isAdding) write.check(this.#joined as Check);
     if (!rate && !(this.isScarce && isAdding)) return { isPrepaid };

@@ -61,6 +61,7 @@ export class PrepaidStarts {
     return this.#grant?.state ?? 'none';
   }
 
+  /** Whether the current grant was used enough to be worth renewing. */
   get isBusy(): boolean {
     return sumOf([...(this.#grant?.used ?? [])]) >= countMin;
   }
@@ -99,8 +100,9 @@ export class PrepaidStarts {
   }
 
   /**
-   * How many starts the worker would reserve, given the recent `starts`. 0 if too little of the
-   * quota is left.
+   * How many starts the worker would reserve, given the recent `starts`. The remaining quota is
+   * divided by one more than the number of live workers (`rotation.count`). 0 if too little is
+   * left.
    */
   countFor(starts: readonly StartEntry[], { startsMax }: Rate, demand: number): number {
     const part = Math.floor((startsMax - sumOf(starts)) / (this.#rotation.count + 1));
