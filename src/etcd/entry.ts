@@ -56,6 +56,7 @@ export function changeOf(
   decoding: EntryDecoding,
 ): Change | undefined {
   if (kv === undefined) return undefined;
+  // etcd's event type is 0 for a put, and 1 for a delete.
   if (type === 0) return { type: 'set', ...entryOf(kv, decoding) };
   const key = decoding.space.text(kv.key);
   return { type: 'delete', key, value: undefined, revision: kv.modRevision };

@@ -102,7 +102,11 @@ export class KeySpace {
     return { key: this.#withPrefix(start), rangeEnd: this.#withPrefix(isOpen ? last : end) };
   }
 
-  /** Returns the stem of a lock. Each holder or waiter of the lock has a key `STEM/LEASE_ID`. */
+  /**
+   * Returns the stem of a lock: the part of its etcd keys before the last slash. Each holder or
+   * waiter of the lock has a key `STEM/LEASE_ID`. These keys lie among the application's keys, or
+   * among the reserved keys if the store has the `separateLocks` option.
+   */
   lockStem(name: Uint8Array): Uint8Array {
     if (!this.#separateLocks) return this.#withPrefix(name);
     return Buffer.concat([this.internalKey('locks/'), name]);

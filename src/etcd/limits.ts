@@ -107,7 +107,8 @@ export interface EtcdLimits {
    */
   readonly streamsMax: number;
   /**
-   * The most pings per connection and tick. They go to the streams that have been silent longest.
+   * The most pings per connection on each tick of the timer that detects hung watch streams
+   * (`watches/watch-pool.ts`). They go to the streams that have been silent longest.
    */
   readonly pingsMax: number;
   /**

@@ -78,6 +78,7 @@ export class RestoreCheck implements Disposable {
     return this.#newest.timeline;
   }
 
+  /** The state to capture before a request is sent, and to pass to `compare` with its response. */
   get before(): KnownAtSend {
     const { timeline } = this;
     return { timeline, revision: timeline.revision };

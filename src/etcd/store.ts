@@ -104,6 +104,7 @@ export class EtcdStore extends StoreMethods {
   readonly #ttlLeases: TtlLeases;
   readonly #locks: EtcdLocks;
   readonly #pages: PageReader;
+  /** Limits the number of concurrent reads. Used only with `retry` or a memory budget. */
   readonly #reads: CallQueue | undefined;
   readonly #watchesMax: number;
   #watches = 0;
@@ -114,6 +115,7 @@ export class EtcdStore extends StoreMethods {
     addresses: readonly string[],
     options: ResolvedEtcdOptions,
   ) {
+    // `limitClock` is the clock for timeouts. It stops while the process is frozen.
     const { clock, limitClock } = environment;
     const connection = new Connection(environment, addresses, options);
     const { codec, requestTimeoutMs, retry, exactlyOnce, valueBytesMax } = options;
@@ -124,6 +126,7 @@ export class EtcdStore extends StoreMethods {
       clock,
       limitClock,
       codec: codecs[codec],
+      // With `retry`, a call has no default timeout: only its own `timeoutMs` or `signal` ends it.
       requestTimeoutMs: retry ? Number.POSITIVE_INFINITY : requestTimeoutMs,
       retry,
       keyBytesMax,
@@ -169,11 +172,13 @@ export class EtcdStore extends StoreMethods {
   }
 
   /**
-   * Increments a key by reading it and writing the sum, because etcd has no increment operation. An
-   * increment that was queued behind another one reuses that one's result instead of reading.
+   * Increments a key by reading it and writing the sum, because etcd has no increment operation.
+   * Calls on one key are queued. If the previous call was an increment too, its sum is used as a
+   * guess instead of a read, and `Writer` retries if the guess is wrong.
    */
   override async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
     const call = checkOption(this.common.options.increment, '', options);
+    // A `lock` or `once` option needs extra guards, which the general write path adds.
     if (isGuarded(call)) return await super.increment(key, by, options);
     const { ttlMs } = call;
     const own = keyBytes(key, this.common);
@@ -242,15 +247,19 @@ export class EtcdStore extends StoreMethods {
 
   /**
    * Returns an upper bound on the milliseconds until a lease expires, or 0 if it is gone. The lease
-   * may belong to any client.
+   * may belong to any client. `balsa migrate` uses this to copy the TTLs of keys.
    */
   async timeLeftOf(leaseId: api.LeaseId, options?: api.CallOptions): Promise<number> {
     const call = checkOption(this.common.options.call, '', options);
     const { ttl } = await this.#connection.call('leaseTimeToLive', { id: leaseId }, call);
-    // etcd rounds the TTL down to whole seconds.
+    // etcd rounds the TTL down to whole seconds, and reports -1 for a lease that is gone.
     return Math.max(0, ttl + 1) * 1_000;
   }
 
+  /**
+   * Returns a lease's remaining time for `store.ttl`. Unlike `timeLeftOf`, this rounds down to
+   * whole seconds, so the result is already 0 during the lease's last second.
+   */
   protected override async timeLeft(leaseId: api.LeaseId, call: CheckedCall): Promise<number> {
     const { ttl } = await this.#connection.call('leaseTimeToLive', { id: leaseId }, call);
     return Math.max(0, ttl) * 1_000;
@@ -260,6 +269,8 @@ export class EtcdStore extends StoreMethods {
     const call = checkOption(this.common.options.call, '', options);
     const checked = checkOption(integer({ min: 1 }), 'revision', revision);
     const remaining = this.#connection.remainderOf(call);
+    // Wait briefly for this thread's watches that are still starting. The compaction could
+    // otherwise discard their start revision and make them fail.
     await this.#connection.restores.timeline.starts.waitUntilStarted(this.common.clock, call);
     await withAttempts((attempts) => {
       attempts.isRepeatable = true;
@@ -285,6 +296,11 @@ export class EtcdStore extends StoreMethods {
     return this.#reads?.run({ call, closing: this.closing.signal }, read) ?? read(call);
   }
 
+  /**
+   * Whether `commit` supports this guard or operation. The exception is a comparison with a large
+   * value (`cas`), which might not fit in the request together with the new value. The client then
+   * reads the key and compares the value itself.
+   */
   protected override hasOperation(operation: StoreOperation): boolean {
     const { comparedBytesMax } = this.#connection.limits;
     return operation.kind !== 'value' || (operation.expected?.length ?? 0) <= comparedBytesMax;
@@ -359,6 +375,8 @@ export class EtcdStore extends StoreMethods {
 
   async #shutDown(): Promise<void> {
     this.closing.abort(stopped('rejected'));
+    // Cancel the calls in flight and reject new ones. Requests that clean up leases still go
+    // through until the connection is closed below.
     this.#connection.stop();
     // Revoke the leases so that their keys are deleted now rather than when they expire.
     const closing = Array.from(this.#leases, (lease) => lease.close());

@@ -46,6 +46,7 @@ import { RequestLimiter } from './request-limiter.js';
 const attemptTimeoutMs = 1_000;
 /** The pauses before successive retries. The last value applies to all further retries. */
 const pausesMs = [0, 20, 50, 100] as const;
+/** The call options for the reads that check whether etcd was restored from a backup. */
 const checkCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
 /**
  * The call options for the reads that find empty leases. `Connection` recognizes this object, and
@@ -121,8 +122,9 @@ export class Connection {
     let last: RaftError | undefined;
     for (let attempts = 0; ; attempts += 1) {
       let member = await this.#memberFor(method, call, endMs);
-      // Two kinds of request bypass the limit: lease renewals must not be late, and a call for a
-      // specific member must not wait behind calls to another.
+      // A slot is one of the `requestsMax` places for requests in flight. Two kinds of request need
+      // none: lease renewals must not be late, and a call for a specific member (`node`) must not
+      // wait behind calls to another.
       const needsSlot = member && method !== 'leaseKeepAlive' && call.node === undefined;
       let slot = needsSlot ? this.#limiter.tryAcquire() : undefined;
       const waits = needsSlot && !slot;
@@ -278,6 +280,8 @@ export class Connection {
       const member = node === undefined ? this.#members.chosen : this.#members.named(node);
       const leftMs = endMs - this.clock.nowMs();
       if (member || leftMs <= 0) return member;
+      // The next member to respond may have been restored from a backup. Keep a key version that
+      // was seen earlier (the witness), so that the next restore check can look for it.
       this.restores.pinWitness();
       const until = this.#members.choose();
       await sleep(this.clock, leftMs, signal ? { signal, until } : { until });

@@ -117,6 +117,7 @@ export class EtcdMember {
     return this.#send(method, request, options, this.login.metadata);
   }
 
+  /** Classifies a failed request: its possible effect, whether a retry can help, and its error. */
   explain(failure: unknown): ClassifiedFailure {
     const proxyNote = this.isConnected ? undefined : this.#dialer.proxyNote;
     const meaning = classifyFailure({ address: this.address, proxyNote }, failure);
@@ -211,6 +212,10 @@ export class EtcdMember {
     this.#pageChannel = undefined;
   }
 
+  /**
+   * Returns the failure with the request's length added, which `etcdErrorIn` needs. Also expires
+   * the login if etcd rejected its token.
+   */
   #failed(failure: unknown, metadata: Metadata, request: Buffer): unknown {
     const response = etcdErrorIn(failure);
     if (response === 'badToken' || response === 'noUser') this.login.expire(metadata);

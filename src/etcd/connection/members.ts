@@ -196,6 +196,7 @@ function probeResultOf(status: ResponseOf<'status'>, member: EtcdMember): ProbeR
     const why = 'it is a learner, which serves no client; name a member that votes';
     return { member, problem: problemOf(member, 'RAFT_NOT_LEADER', why) };
   }
+  // etcd reports the leader id '0' if the member knows no leader.
   if (leader !== '0') return { member, leader, isBest: leader === member.id };
   const why = `it knows no leader; ${needsMajority}`;
   return { member, problem: problemOf(member, 'RAFT_NO_LEADER', why) };

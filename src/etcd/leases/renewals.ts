@@ -65,6 +65,8 @@ export class Renewals {
   /** Keeps renewing a lease until the result is disposed of. */
   add(lease: Renewable): Disposable {
     const open = this.#open.get(lease.ttlMs);
+    // A group has at most one lease per second of TTL, because grpc-js sends only one message per
+    // stream in each event-loop iteration.
     const sizeMax = Math.min(this.#groupMax, lease.ttlMs / 1_000);
     const group = open && open.leases.size < sizeMax ? open : this.#newGroup(lease.ttlMs);
     group.leases.add(lease);

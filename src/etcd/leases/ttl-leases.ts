@@ -48,6 +48,7 @@ export class TtlLeases {
     if (shared) {
       shared.taken += 1;
       shared.keys += keys.length;
+      // An empty id means that etcd has not granted the lease yet.
       if (shared.id === '') await this.#waitFor(shared, remaining());
       if (shared.id !== '') return shared;
       shared.ended += 1;

@@ -55,7 +55,9 @@ export class TtlLease {
   isChecked = false;
   timer: Timer | undefined;
   readonly beganMs: number;
+  /** The time until which further writes may join the lease. */
   readonly sharedUntilMs: number;
+  /** The number of the time slot (`marginMs` long) in which the lease was first due to expire. */
   readonly slot: number;
 
   constructor(beganMs: number, grantedMs: number) {

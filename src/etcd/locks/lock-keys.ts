@@ -22,6 +22,7 @@ export type KeyValue = Received<'KeyValue'>;
 export type RangeReader = (request: Outgoing<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
 
 const anyLeaseId = /^[1-9a-f][\da-f]{0,15}$/;
+/** Sorts by value in ascending order, so that the keys with empty values come first. */
 const emptyFirst = { sortOrder: 1, sortTarget: 4 } as const;
 /** How many times a scan restarts after a compaction has removed its revision. */
 const restartsMax = 8;
@@ -41,6 +42,7 @@ export function partsOf(key: Uint8Array): { readonly stem: Buffer; readonly last
 
 /**
  * Whether `kv` could be a lock key, given that it was read without its value and perhaps its lease.
+ * A lease of '0' means that the key has none, or that etcd omitted it.
  */
 export function mayBeLockKey(kv: KeyValue): boolean {
   return kv.lease === '0' ? anyLeaseId.test(partsOf(kv.key).last) : endsWithLeaseId(kv);

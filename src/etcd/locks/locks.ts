@@ -39,6 +39,7 @@ export interface LockParts {
 }
 
 const lockName = text('the name of a lock');
+/** The longest `/LEASE_ID`. A lock's name must leave space for it within the key length limit. */
 const longestSuffix = `/${'f'.repeat(16)}`;
 /**
  * A holder starts watching its own key only after this delay. Most locks are released sooner and
@@ -48,6 +49,7 @@ const unwatchedMs = 50;
 
 export class EtcdLocks {
   readonly #parts: LockParts;
+  /** Limits how many `lock` calls create their lease and key concurrently. */
   readonly #entering: Semaphore;
   /** The wait queues by lock name, kept while this store has a holder or waiter in them. */
   readonly #queues = new Map<string, LockQueue>();

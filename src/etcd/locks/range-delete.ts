@@ -45,6 +45,7 @@ export class RangeDelete {
   readonly #read: RangeReader;
   #revision = 0;
   #deleted = 0;
+  /** Whether some keys may have been deleted already, so that an error has an unknown outcome. */
   #mayHaveBegun = false;
 
   constructor(connection: Connection, writer: Writer, call: CheckedCall) {
@@ -88,6 +89,8 @@ export class RangeDelete {
     } as EtcdOperation;
     for (;;) {
       const written = await this.#writer.commit([...guards, pieces], this.#remaining());
+      // A failure with entries means that one of `guards` failed, which is final. Without entries,
+      // the condition of the pieces failed, so read the range and try again.
       if (written.succeeded || written.entries.length > 0) return written;
       const { revision, pieces: spans } = await this.#piecesOf(span);
       pieces = { kind: 'pieces', spans, condition: notCreatedAfter(span, revision) };

@@ -35,6 +35,7 @@ import {
 export type LockKey = Pick<KeyValue, 'key' | 'createRevision'>;
 export type WaitingCall = CheckedCall & { readonly signal: AbortSignal };
 
+/** Sorts by create revision in descending order. */
 const newestFirst = { sortOrder: 2, sortTarget: 2 } as const;
 
 export class LockQueue {
@@ -233,6 +234,7 @@ export async function untilGone(
   }
 }
 
+/** Converts a delete event to a change, and drops a put (type 0). Callers ignore the key. */
 function deletionOf({ type, kv }: Received<'Event'>): Change | undefined {
   if (type === 0) return undefined;
   return { type: 'delete', key: '', value: undefined, revision: kv?.modRevision ?? 0 };

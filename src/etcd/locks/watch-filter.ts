@@ -39,6 +39,8 @@ export class WatchFilter {
    */
   async locksIn(events: readonly Event[], read: RangeReader): Promise<ReadonlySet<Event>> {
     const locks = new Set<Event>();
+    // The deletes that need a read to classify, by revision and then by key. In the loop below,
+    // event type 0 is a put.
     const doubtful = new Map<number, Map<string, Event>>();
     for (const event of events) {
       const { type, kv } = event;

@@ -4,7 +4,8 @@
  * `Outgoing` (to send) and `Received` (decoded) are derived from it.
  *
  * Each field maps its name to its field number and kind. Numbers and meanings follow `rpc.proto`,
- * `kv.proto` and `auth.proto` of etcd 3.4. Fields that are not listed are skipped when decoding. A
+ * `kv.proto` and `auth.proto` of etcd 3.4, the oldest supported version. The same schema serves
+ * newer versions, and is tested up to 3.7. Fields that are not listed are skipped when decoding. A
  * repeated field declared without `many` decodes to its last element. The kinds are:
  *
  *     bytes, text, flag   bytes, a string, a boolean
@@ -115,6 +116,10 @@ export const messages = {
     rangeEnd: [2, 'bytes'],
     startRevision: [3, 'number'],
     progressNotify: [4, 'flag'],
+    /**
+     * Identifies a watch within its stream. Each stream carries one watch, so responses need no id.
+     * Only the ping in `watches/watch-stream.ts` sets this field.
+     */
     watchId: [7, 'number'],
   },
   WatchResponse: {
@@ -194,7 +199,10 @@ export const methods = {
   authenticate: ['/etcdserverpb.Auth/Authenticate', 'AuthenticateRequest', 'AuthenticateResponse'],
 } as const;
 
-/** The methods that read or write keys. Their responses carry etcd's current revision. */
+/**
+ * The methods that read or write keys. Their responses must have a header with etcd's revision,
+ * which the store checks to detect that etcd was restored from a backup.
+ */
 export const keyMethods: ReadonlySet<MethodName> = new Set(['range', 'put', 'deleteRange', 'txn']);
 
 type Messages = typeof messages;

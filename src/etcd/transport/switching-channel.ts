@@ -82,6 +82,7 @@ export class SwitchingChannel implements GrpcChannel {
   }
 }
 
+/** Starts the real timer that fails an overdue request with DEADLINE_EXCEEDED (status 4). */
 function guardOf({ timeoutMs }: GrpcRequest, end: CallCallback): Disposable | undefined {
   if (timeoutMs === undefined) return undefined;
   const details = 'Deadline exceeded';

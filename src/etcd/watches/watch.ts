@@ -59,6 +59,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #span: EtcdSpan;
   readonly #node: string | undefined;
   readonly #view: WatchView;
+  /** The history of etcd that this watch follows. A restore from a backup ends it and the watch. */
   readonly #timeline: EtcdTimeline;
   readonly #controller = new AbortController();
   readonly #held: Disposable[] = [];
@@ -91,6 +92,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     const { timeline } = connection.restores;
     this.#timeline = timeline;
     this.#next = (since ?? timeline.revision) + 1;
+    // Such a revision can only have come from a history that etcd lost in a restore.
     if (since && since > timeline.revision && since <= timeline.lostRevision) {
       throw restoredError(timeline.revision);
     }
@@ -259,6 +261,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     }
   }
 
+  /** Records the newest revision and put (event type 0), which are used to detect a restore. */
   #remember({ events }: Response): void {
     this.#timeline.recordRevision(events.at(-1)?.kv?.modRevision ?? 0);
     const put = events.findLast(({ type }) => type === 0)?.kv;

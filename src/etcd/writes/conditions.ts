@@ -103,6 +103,10 @@ export class Conditions {
     }
   }
 
+  /**
+   * Requires a key to be at `revision`, or not to exist if that is 0. Two different requirements
+   * for one key become a comparison that never holds.
+   */
   #requireRevision(key: Uint8Array, revision: number): void {
     const name = nameOf(key);
     const isAgreed = (this.#revisions.get(name)?.modRevision ?? revision) === revision;

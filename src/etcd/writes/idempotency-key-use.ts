@@ -34,6 +34,7 @@ export interface IdempotencySession {
    * The keys available for reuse. No earlier attempt that used one of them can still be applied.
    */
   readonly free: IdempotencyKey[];
+  /** The number of keys created so far, which is used to name the next one. */
   count: number;
 }
 

@@ -238,7 +238,9 @@ export class Writer {
 
   /**
    * Evaluates a failed transaction. Returns the `entries` to report if the failure is final, or
-   * `undefined` if the guards hold and the write should be retried.
+   * `undefined` if the guards hold and the write should be retried. `isStale` means that a guarded
+   * range has changed. A range delete around lock keys (`pieces`) whose guards hold gets an empty
+   * list, because `RangeDelete` retries it.
    */
   #failedEntries(
     operations: readonly EtcdOperation[],
