@@ -66,6 +66,7 @@ interface Turn {
    * graph so that its neighbours keep their order.
    */
   begin: (() => void) | undefined;
+  /** The result of the turn that released this one last, which is passed to this turn's task. */
   previous: unknown;
   /** The number of concurrency slots that the call occupies while it runs. */
   readonly slots: number;
@@ -76,6 +77,7 @@ interface Turn {
  * copies its bytes several times.
  */
 const slotBytes = 2 ** 13;
+/** Once this many calls are waiting, further calls fail with `RAFT_OVERLOADED`. */
 const waitingMax = 2 ** 18;
 /** The estimated heap overhead of a waiting call, in bytes. */
 const waitingBytes = 4_000;

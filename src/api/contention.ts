@@ -80,6 +80,7 @@ interface KeyStats {
   stride: number;
   /** The number of conflicts since the client last succeeded twice in a row. */
   losses: number;
+  /** Whether the client's last commit to the key succeeded. */
   hasWon: boolean;
 }
 

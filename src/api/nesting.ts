@@ -35,6 +35,7 @@ export class Nesting {
   #mark = 1;
   #isMarkQueued = false;
   #running = 0;
+  /** How many of the `#running` callbacks are fresh, that is, their mark has not run yet. */
   #fresh = 0;
   /** The number of `run` calls on the synchronous stack. */
   #depth = 0;

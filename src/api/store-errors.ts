@@ -1,7 +1,9 @@
 /**
- * Factories for the `RaftError`s that both engines (balsa's own cluster and etcd) report, so that
- * codes and messages are the same on each. The functions at the end turn synchronous errors into
- * promise rejections or defer them.
+ * Factories for the `RaftError`s of the `Store` methods. Both engines (balsa's own cluster and
+ * etcd) use this file, so that codes and messages are the same on each. An error's `outcome` is
+ * `rejected` if the call had no effect, and `unknown` if it may have had one.
+ *
+ * The functions at the end turn synchronous errors into promise rejections or defer them.
  */
 import { RaftError } from '../base/errors.js';
 import { invalidOption } from '../base/options/options.js';
@@ -57,16 +59,28 @@ export function lockTimedOut(name: string, timeoutMs: number): RaftError {
   });
 }
 
+/**
+ * The error for a `lock` call that lost its place before it could return the lock: its lease
+ * expired, or the lock was broken (forcibly released with `breakLock`).
+ */
 export function lockLost(name: string): RaftError {
   const message = `lock '${name}' was broken, or its lease ended, before this caller had it`;
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 
+/**
+ * The error for a client process whose leases and locks were released, because the store that it
+ * shares with other processes concluded that it had died.
+ */
 export function presumedDead(): RaftError {
   const message = 'the store has taken this process for dead, and has ended its leases and locks';
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 
+/**
+ * The error for a write whose `lock` option names a lock that is no longer held. Unlike with
+ * `lockLost`, the caller did acquire the lock.
+ */
 export function lockNotHeld(name: string): RaftError {
   const message = `lock '${name}' was lost or released, so this write was not done`;
   return new RaftError('RAFT_LEASE_ENDED', message, {
@@ -79,9 +93,10 @@ export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
 }
 
 /**
- * Like `Promise.reject`, but rejects in a microtask, after the caller has had a chance to attach a
- * handler. Node.js tracks every promise that is rejected without a handler, which takes several
- * times as long as a write.
+ * Like `Promise.reject`, but rejects in a microtask, by which time the caller has normally attached
+ * a handler. This is an optimization: a promise from `Promise.reject` has no handler yet, so
+ * Node.js tracks it as a possible unhandled rejection, which takes several times as long as a store
+ * write.
  */
 export function rejectSoon(reason: unknown): Promise<never> {
   return new Promise((_, reject) => void inMicrotask(() => reject(reason)));

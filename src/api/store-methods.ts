@@ -381,7 +381,7 @@ export abstract class StoreMethods implements BalsaStore {
 
   /**
    * Acquires a lease or a lock through `attempt`. Wraps its disposer, so that leaving an
-   * `await using` scope respects the caller's timeout and signal.
+   * `await using` scope respects the caller's signal and explicit timeout (`givenMs`).
    */
   async #acquire<T extends AsyncDisposable>(
     call: CheckedLease,

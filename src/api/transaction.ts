@@ -54,7 +54,11 @@ export interface TransactionEngine extends RunEngine {
 }
 
 type Code<T, Tx = BalsaTransaction> = (tx: Tx) => Promise<T> | T;
-/** What the next run inherits, or `undefined` if the transaction is complete. */
+/**
+ * What the next run inherits, or `undefined` if the transaction is complete. A run inherits
+ * observations: values of keys, each with the interval of revisions over which it is known to be
+ * valid.
+ */
 type Step = RunHints | undefined | Promise<RunHints | undefined>;
 
 /**
@@ -94,6 +98,7 @@ class TransactionLoop<T> implements RunOwner {
   readonly call: WriteCall;
   readonly locker: KeyLocker;
   readonly beganMs: number;
+  /** Checks and writes the idempotency record, if the transaction has the `once` option. */
   readonly #use: IdempotentCall | undefined;
   readonly #code: Code<T, TransactionRun>;
   readonly #contender: Contender;

@@ -62,6 +62,8 @@ export async function withLock<T>(
     const locked = lockedStoreOf({ store, clock, locks: [...outer, lock] }, pendingWrites);
     return await code(locked, end.signal);
   } catch (error) {
+    // Leave no time for the release beyond the grace period of `cleanUp`, so that the error is
+    // reported promptly.
     endMs = beganMs;
     throw error;
   } finally {

@@ -38,6 +38,7 @@ export class BoundedCall implements Call {
   readonly #options: CallOptions;
   /** The number of writes in flight. */
   #inFlight = 0;
+  /** The number of writes that were applied. A write whose condition failed is not counted. */
   #done = 0;
   /** The number of writes that failed but may still have been applied. */
   #inDoubt = 0;

@@ -1,6 +1,7 @@
 /**
  * Executes an atomic write that includes a `move` on the client side, for engines that do not
- * support moves: etcd, or a shared store whose host runs an earlier release.
+ * support moves: etcd, or a store shared between processes whose host (the process that runs its
+ * nodes) has an earlier release.
  *
  * A move renames the first keys under a prefix (the head of the range) to another prefix. The
  * client reads those keys, and commits a set and a delete for each, retrying after a conflict:
@@ -141,6 +142,10 @@ class MovePlan {
     return { checks, writes: decide(found).operations };
   }
 
+  /**
+   * Reads up to `limit` keys to move: as many as fit the size limit, but at least one if any exist.
+   * One further key is read to find out whether more remain.
+   */
   async #head(limit: number): Promise<Head> {
     const { from: prefix, to: target } = this.#move;
     const page = await this.#read({ limit: limit + 1, isRaw: true });

@@ -157,9 +157,9 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /**
- * Returns the parts of a write that are hashed to compare calls. Stored records contain this hash,
- * so the parts must never change. TTLs and leases are omitted, because a restarted application has
- * a different lease and less time left.
+ * Returns the parts of a write that are hashed to compare calls. The numbers 1 to 5 tag the kinds
+ * of operation. Stored records contain this hash, so the parts must never change. TTLs and leases
+ * are omitted, because a restarted application has a different lease and less time left.
  */
 function argumentsOf({ operations }: Write): (Uint8Array | number | undefined)[] {
   const parts: (Uint8Array | number | undefined)[] = [];

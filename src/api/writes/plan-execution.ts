@@ -1,10 +1,12 @@
 /**
  * Executes a write on the client side, for engines that cannot evaluate all of it on the server:
- * etcd, or a shared store whose host runs an earlier release.
+ * etcd, or a store shared between processes whose host (the process that runs its nodes) has an
+ * earlier release.
  *
  * The write's plan (`plans.ts`) lists the keys to read and derives basic operations from their
  * values. This file runs the plan in an optimistic retry loop. It also adds guards for the call's
- * locks, and writes the idempotency record if the call has a `once` key.
+ * locks. If the call has an idempotency key (`once`), it stores the result in an idempotency
+ * record, from which a retry returns it.
  *
  *     wait for earlier writes ──> read ──> commit, if the locks are held, there is ──> done
  *                                  ^       no record yet, and the reads are unchanged

@@ -1,6 +1,6 @@
 /**
- * Plans a write for an engine that cannot evaluate all of it on the server: etcd, or a shared store
- * whose host runs an earlier release.
+ * Plans a write for an engine that cannot evaluate all of it on the server: etcd, or a store shared
+ * between processes whose host (the process that runs its nodes) has an earlier release.
  *
  * A `Plan` lists the keys to read first. Its `decide` function then uses their entries to replace
  * unsupported guards and operations with basic ones. For example, `expire` becomes a `set` of the
@@ -62,6 +62,7 @@ export function planOf({ method, operations }: Write, context: PlanContext): Pla
   const checked = first?.kind === 'check' ? Math.min(first.revision, 1) : undefined;
   const isCounted = isDeleting && checked === undefined;
   const isAdded = method === 'increment';
+  // For each operation, the index of its key in `reads`, or -1 if it needs no read.
   const positions = operations.map((one) => {
     const isKnown = one.kind === 'delete' ? !isCounted : one.kind !== 'increment' || !isAdded;
     const key = isKnown && context.has(one) ? undefined : keyOf(one);

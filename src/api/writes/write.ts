@@ -65,6 +65,7 @@ export function setOf(key: Uint8Array, value: Uint8Array, expiry: Expiry): Store
   return { kind: 'set', key, value, ttlMs, leaseId, keepTtl };
 }
 
+/** Returns a guard that the key has `revision` (0: does not exist), or none for `undefined`. */
 export function checkOf(key: Uint8Array, revision: number | undefined): StoreOperation[] {
   return revision === undefined ? [] : [{ kind: 'check', key, revision }];
 }
