@@ -6,10 +6,12 @@
  * name. For each lease, `#serve` assembles these parts:
  *
  * - `Maintenance` watches the queue, wakes the claim loop, and runs the background tasks.
- * - `ClaimLoop` is the claim loop. It claims jobs for the free `Slots`, and runs the handler in one
- *   `Attempt` per job.
- * - `PendingOutcomes` buffers the outcomes of attempts, and `Exchange` commits them together with
- *   the next claim.
+ * - `ClaimLoop` claims jobs for the free `Slots`, of which there are `concurrency`, and runs the
+ *   handler in one `Attempt` per job. Its `PendingOutcomes` buffers the outcomes of attempts, and
+ *   its `ClaimCommitter` commits them together with the next claim.
+ * - `Rotation` is the worker's position among the live workers, by which they stagger their work.
+ * - `Successors` puts jobs that were added with `replace` into effect.
+ * - `PriorityGate` delays a claim while a job with a higher priority is about to become available.
  *
  * `close` stops claiming and waits for the running handlers. If its timeout or signal fires first,
  * the handlers are aborted and their attempts count as failed.
