@@ -184,6 +184,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const record = change.tx
       ? (await this.#callLimit.run(read, change))[0]
       : (await this.#write(removalOf(keys), change)).replaced;
+    // Kind `l` is a load lock, which occupies the key during a `getOrLoad` and is not an entry.
     return record !== undefined && kindOf(record) !== 'l' && !isExpired(record);
   }
 

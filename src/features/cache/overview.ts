@@ -82,6 +82,7 @@ export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<
   let bytes = 0;
   for await (const page of pagesOf(space, ['', '~'], store)) {
     for (const one of page) {
+      // The keys of entries begin with `e`.
       if (one.key[space.keys.prefix.length] !== 'e' || !isExpired(one.record)) bytes += one.bytes;
     }
   }

@@ -115,6 +115,7 @@ export class Reader {
     return store.get(storeKey).then((stored): LookupResult | Promise<LookupResult> => {
       const record = this.#space.fromValue(stored);
       if (record === undefined || isExpired(record)) return { kind: 'miss', stale: record };
+      // A load lock (kind `l`) is not a hit.
       if (knownStoreKey === undefined && kindOf(record) !== 'l')
         this.#readLog.addHit(key, storeKey);
       if (hasLinks(record) || tags.length > 0) return this.#resolveLinks(record, store, tags);

@@ -78,7 +78,10 @@ export class Reporter {
     });
   }
 
-  /** Starts a new reporting period if the shared counters show that enough was written. */
+  /**
+   * Starts a new reporting period if the shared counters show that enough was written. `taken` is
+   * the total space that writers have ever reserved.
+   */
   onUsageCounters({ taken, state }: UsageCounters): void {
     const period = Math.floor(taken / (1 + periodShare * state.bytesMax));
     if (period === this.#period) return;

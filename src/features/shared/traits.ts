@@ -33,10 +33,7 @@ const fallbackLimits: Omit<StoreInfo, 'codec' | 'client'> = {
   operationsMax: 127,
 };
 
-/**
- * Returns the traits of a store, falling back to the `fallbackLimits` limits if it does not report
- * them.
- */
+/** Returns the traits of a store, using `fallbackLimits` if it does not report them. */
 export function traitsOf(store: Store): StoreTraits {
   const info = infoOf(store) ?? { ...fallbackLimits, codec: likelyCodecOf(store), client: store };
   const { valueBytesMax, writeBytesMax, operationsMax, client } = info;

@@ -29,7 +29,8 @@ import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.j
 
 /**
  * Thresholds, as fractions of the capacity. A pass begins at `high`, so that writers still have
- * space while it runs, and evicts down to `low`. Auxiliary records are not written above `urgent`.
+ * space while it runs, and evicts down to `low`. Auxiliary records, such as the lists of recently
+ * read keys, are not written above `urgent`.
  */
 export const watermarks = { urgent: 0.97, high: 0.94, low: 0.82 } as const;
 /** Above this capacity, a scan takes long enough that writers need extra headroom. */
@@ -63,7 +64,10 @@ export interface EvictionPlan {
   readonly capacityOf: (bytes: number) => number;
   /** The size of the write that triggered the pass. Default: 0. */
   readonly writeBytes?: number;
-  /** The store keys that this handle has read but not yet reported. */
+  /**
+   * The store keys that this handle (one `openCache` result) has read but not yet reported. They
+   * count as recently used.
+   */
   readonly hits?: Iterable<string>;
 }
 
@@ -76,6 +80,7 @@ export class EvictionPass {
   readonly #hasLegacyPages: boolean;
   /** An upper bound on the size of the remaining records from before the epoch. */
   #keptBytes: number;
+  /** Whether the first scan has finished, so that `#keptBytes` is based on a measurement. */
   #isCounted = false;
   /** The number of evictions not yet added to the stored statistics. */
   #evictions = 0;
@@ -198,8 +203,9 @@ export class EvictionPass {
   }
 
   /**
-   * Deletes the garbage, then evicts candidates of at least `rankMin` until `targetBytes` remain.
-   * Resolves to false if there was nothing to delete.
+   * Deletes the garbage, then evicts candidates of at least `rankMin` until `targetBytes` remain. A
+   * candidate's _rank_ is a measure of its age, and higher is older. With a target of `Infinity`,
+   * only the garbage is deleted. Resolves to false if there was nothing to delete.
    */
   async #shrink(scan: EvictionScan, targetBytes: number, rankMin: number): Promise<boolean> {
     const space = this.#space;

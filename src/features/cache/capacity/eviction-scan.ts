@@ -1,6 +1,6 @@
 /**
- * The scanning phase of the cache's eviction pass (`Sweep`). It reads all records of a cache a page
- * at a time, adds up their size, collects garbage, and ranks the rest for eviction.
+ * The scanning phase of the cache's eviction pass (`EvictionPass`). It reads all records of a cache
+ * a page at a time, adds up their size, collects garbage, and ranks the rest for eviction.
  *
  * A _record_ is one key in the store: an entry or load lock, a tag, a chunk of a large value, or an
  * _access report_ (the hashes of keys that a handle recently read). The _epoch_ is the store
@@ -97,7 +97,8 @@ export class EvictionScan {
       }
       yield;
     }
-    // No entry links to the remaining chunks. They are garbage unless they are pinned.
+    // No entry links to the remaining chunks. They are garbage unless they are pinned, which a
+    // count of `Infinity` stands for.
     for (const [token, count] of tokens) {
       const [first, ...chunks] = await this.#chunksOf(token);
       if (first && count === Infinity)
@@ -110,8 +111,8 @@ export class EvictionScan {
 
   /**
    * Takes the oldest records from the pool until they add up to `bytes`, up to one page and only
-   * down to `rankMin`. Once the scan is complete, the result includes the tags that they leave
-   * unused.
+   * down to `rankMin` (a higher rank is older). Once the scan is complete, the result includes the
+   * tags that they leave unused.
    */
   async victims(bytes: number, rankMin: number): Promise<RecordRef[]> {
     const space = this.#space;
@@ -279,7 +280,9 @@ export class EvictionScan {
   }
 
   /**
-   * The first character after the cache's prefix, which gives the type of key (see `CacheKeys`).
+   * The first character after the cache's prefix, which gives the type of key: `a` for an access
+   * report, `c` for a chunk, `e` for an entry or load lock, `t` for a tag, and `o`, `p` or `x` for
+   * the page directory of format version 1.
    */
   #keyTypeOf({ key }: RecordRef): string {
     return key.charAt(this.#space.keys.prefix.length);

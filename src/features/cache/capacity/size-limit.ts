@@ -1,5 +1,6 @@
 /**
- * Decides which size limit applies when handles open the same cache with different `bytesMax`.
+ * Decides which size limit applies when several _handles_ (results of `openCache`, in any process)
+ * open the same cache with different `bytesMax`.
  *
  * The most recently opened handle stores its limit in the cache's shared `CacheState`. While that
  * limit is in use, the other handles obey it if it is lower than their own. A new deployment can

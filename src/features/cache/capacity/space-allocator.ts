@@ -43,7 +43,11 @@ export interface SpaceAllocatorParts {
   readonly onError: (error: unknown) => void;
 }
 
-/** One reading of everything that determines the capacity. */
+/**
+ * One reading of everything that determines the capacity. `usageCounters.kind` is `whole` if all
+ * the counter keys exist. `usage` is the store's free space, if it reports that. `hasLegacyPages`
+ * is whether a process with the older format, version 1, has written since the last eviction pass.
+ */
 interface CapacitySnapshot {
   readonly usageCounters: UsageCounters;
   readonly usage: Usage | undefined;
@@ -70,6 +74,7 @@ export class SpaceAllocator {
   readonly #parts: SpaceAllocatorParts;
   /** The part of the capacity that eviction cannot free. */
   #fixedBytes = 0;
+  /** The unused part of this handle's grant. Epoch 0 means that there is none. */
   #grant = { epoch: 0, bytes: 0 };
   /**
    * The bytes written recently. The size of a grant follows this, so that a quiet or short-lived

@@ -21,6 +21,7 @@ interface CacheSize {
   bytes: number;
 }
 
+/** The poll intervals while the free space is changing, and while it is not. */
 const pollMs = { growing: 100, idle: 1_000 } as const;
 const monitoredStores = new WeakSet<object>();
 

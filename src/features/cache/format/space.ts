@@ -54,6 +54,8 @@ export class CacheSpace {
     this.keys = new CacheKeys(name);
     this.batchBytesMax = Math.floor(0.75 * Math.min(writeBytesMax, commitBytesMax));
     this.recordBytesMax = Math.min(valueBytesMax, this.batchBytesMax);
+    // Identify the codec by probing: only `balsa` encodes a bigint, and only `bytes` rejects a
+    // number.
     this.canStoreBytes = tryOrUndefined(() => codec.encode(0n)) !== undefined;
     this.isRaw = tryOrUndefined(() => codec.encode(0)) === undefined;
   }

@@ -49,6 +49,10 @@ export function placeholderPageBytes(space: CacheSpace): number {
   );
 }
 
+/**
+ * Returns the two keys of the placeholder page. `page` is its number, and `room` is the size that
+ * it claims to have.
+ */
 function placeholderPage(
   { keys: { prefix } }: CacheSpace,
   { room: capacity, page }: { room: number; page: number },

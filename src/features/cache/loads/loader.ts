@@ -36,6 +36,10 @@ export interface LoadRequest extends LoadTarget {
   readonly load: (key: string) => Value;
 }
 
+/**
+ * The result of a load. `packed` is the serialized value, or `undefined` if there is none to copy
+ * or store.
+ */
 interface Loaded {
   readonly request: LoadRequest;
   readonly value: Value;
@@ -254,6 +258,7 @@ export class Loader {
       }
     };
     this.#serial += 1;
+    // Only a lock that this load acquired itself has `use`, the reference to its lease.
     const run: Run = { result: fill(), serial: lock.use ? 0 : this.#serial };
     this.#runs.set(lock.token, run);
     return run.result;

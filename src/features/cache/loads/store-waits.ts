@@ -71,6 +71,7 @@ export class StoreWaits {
     });
   }
 
+  /** `outcome` is `unknown` if the request may still take effect, and `rejected` if it will not. */
   #timeoutError(outcome: FailedOutcome): RaftError {
     const { timeoutMs } = this.#timeouts;
     const message = `the cache has had no answer within storeWaitMs (${timeoutMs} ms); getOrLoad goes on without it`;

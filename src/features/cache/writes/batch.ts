@@ -80,6 +80,7 @@ export class Batch<T extends Task> {
       if (at > 0 && !this.#fits([step])) return false;
       this.neededBytes += step.bytes;
       this.#requestBytes += step.bytes + requestBytesOf(step.key);
+      // Revision 0 is a placeholder, which makes `read` fetch the key's revision too.
       if (step.condition) this.#slots.set(step.key, { revision: 0 });
       else if (!this.#slots.has(step.key)) this.#slots.set(step.key, {});
       if (step.kind === 'tag') this.#tags.add(step.key);
