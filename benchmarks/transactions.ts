@@ -22,6 +22,7 @@ import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.js';
 
+/** How long one store runs before the next one is measured. */
 const sliceMs = 200;
 
 const options = {
@@ -88,6 +89,9 @@ interface Contestant {
   readonly guarantee: string;
   /** For balsa, the number of nodes. Otherwise, the kind of store. */
   readonly store: number | OtherStore['kind'];
+  /**
+   * Where a commit is when it completes: only in memory, written to a file, or also synced to disk.
+   */
   readonly data: 'in memory' | 'written' | 'synced';
 }
 
@@ -115,6 +119,11 @@ interface Run extends ValuesOf<typeof options>, Context {
   readonly redis: Readonly<Record<'synced' | 'unsaved', string>> | undefined;
 }
 
+/**
+ * Runs the benchmark. The setup creates a temporary data directory (`Subject`), starts the Redis
+ * servers, and starts and warms up one child process per contestant. Each store's result is its
+ * median speed over the time slices.
+ */
 async function measure(size: ValuesOf<typeof options>, context: Context) {
   const { signal, reportProgress } = context;
   using subject = new Subject(size, context);
@@ -163,12 +172,14 @@ async function startAndWarmUp(
   } else if (typeof store === 'string') other = { kind: store, directory, isSynced };
   const one = await group.start();
   if (typeof store === 'number') {
+    // `false` spreads to nothing, which leaves the cluster in memory.
     const place = isSynced && { dataDir: directory };
     await one.call('open', { ...place, shared: false, size: store, key: 'key0' });
   }
   if (!(await one.call('useCounters', { keys, other }))) return undefined;
-  // balsa gets a longer warm-up, because its threads need several seconds of JIT compilation,
-  // whereas the other stores are native code.
+  // Warm up for a time in ms that scales with the measured time: twice as long for balsa, and half
+  // as long for the others. balsa's threads need several seconds of JIT compilation, whereas the
+  // other stores are native code.
   await one.call('transactions', { outstanding }, (other ? 500 : 2_000) * seconds);
   return one;
 }

@@ -40,7 +40,13 @@ export class Brush {
     return this.pen.measureText(text).width;
   };
 
-  /** Draws text, truncated with an ellipsis if it does not fit, and returns the width used. */
+  /**
+   * Draws text, truncated with an ellipsis if it is wider than `space`. The cut is estimated from
+   * the average character width, so the result may be slightly too wide or too narrow. If no
+   * character would remain, nothing is drawn.
+   *
+   * Returns the width of the full text or `space`, whichever is smaller.
+   */
   readonly write = (text: string, { x, y, space, size = 12 }: TextBox): number => {
     const width = this.measure(text, size);
     const length = Math.floor((text.length * space) / width) - 1;

@@ -95,7 +95,8 @@ export const collector: Collector = new Collector({
   collect: () => {
     try {
       // V8 counts this buffer as memory pressure, yet it uses no physical memory because it is
-      // never touched.
+      // never touched. The size, 192 MiB, is empirical: one large buffer prompts a collection,
+      // whereas three small ones sometimes do not.
       Buffer.allocUnsafeSlow(3 * collectFromBytes);
     } catch {
       // The process is out of address space, in which case V8 has just collected all it could.

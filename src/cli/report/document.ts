@@ -1,6 +1,10 @@
 /**
- * Assembles the chapters of `balsa report` into one self-contained HTML page: a summary, a table of
- * contents, the chapters, instructions for reproducing the results, a glossary and the appendices.
+ * Assembles the output of `balsa report`, the command that tests and benchmarks balsa, into one
+ * self-contained HTML page. Each `Chapter` holds the rendered results of one experiment.
+ *
+ * The page has a summary, a table of contents, the chapters, instructions for reproducing the
+ * results, a glossary and the appendices. The `markup` template tag escapes interpolated text, and
+ * inserts `Markup` values as they are.
  */
 
 import { Markup, markup } from '../../base/format/markup.js';
@@ -83,10 +87,15 @@ ${body}</section>
   return String(page);
 }
 
+/** Renders one line of the table of contents. */
 function entry({ id, title }: { readonly id: string; readonly title: string }): Markup {
   return markup`<li><a href="#${id}">${title}</a></li>\n`;
 }
 
+/**
+ * Renders the verdict of the whole report. A chapter that found a violation of one of balsa's
+ * guarantees (a "promise") takes precedence over one with an undecided check.
+ */
 function overall(chapters: readonly Chapter[]): Markup {
   const broken = chapters.filter(({ hasPassed }) => !hasPassed).map(({ title }) => title);
   const open = chapters.filter(({ isUndecided }) => isUndecided).map(({ title }) => title);
@@ -97,6 +106,7 @@ function overall(chapters: readonly Chapter[]): Markup {
   return verdictMarkup('bad', `A promise was broken. See: ${broken.join(', ')}.`);
 }
 
+/** Renders a chapter's box in the summary: its title, its headline number and one sentence. */
 function tile({
   id,
   title,

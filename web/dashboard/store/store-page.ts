@@ -2,10 +2,14 @@
  * The live web dashboard's store view, which shows the store's data rather than its Raft nodes, and
  * the switch between those two views.
  *
- * `StorePage` creates the panels for processes, keys, queues, caches and locks. Each is a `Panel`
- * (`panel.ts`) that polls the server and renders into a `Table` (`table.ts`). Buttons that change
- * data call back into this class, which asks for confirmation, sends the command (`StoreOrder`),
- * shows the result and refreshes all panels.
+ * `StorePage` creates the panels for processes, keys, queues, caches and locks. They query the
+ * server through `Panel` (`panel.ts`). The overview of processes polls in both views, because its
+ * response also carries the page's permissions. The other panels poll only while this view is
+ * shown.
+ *
+ * Buttons that change data call back into this class, which sends the command (`StoreOrder`), shows
+ * the result and refreshes all panels. If the button supplies a question, the user must confirm it
+ * first.
  */
 import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
 import type { LoadEvent } from '../../../src/lab/recording/recording.js';
@@ -24,8 +28,9 @@ export interface StoreParts {
   readonly sendQuery: SendQuery;
   readonly order: (order: StoreOrder) => Promise<OrderResult>;
   /**
-   * Receives the page's current permissions, which change when an application takes over the data
-   * directory.
+   * Receives the page's current permissions: which commands the server accepts (`access`), and
+   * whether another process runs the cluster (`isAttached`). Both can change when an application
+   * takes over the data directory.
    */
   readonly onRights: (rights: Pick<Overview, 'access' | 'isAttached'>) => void;
   /** Whether the page opens on this view if the URL does not select one. */
@@ -87,6 +92,7 @@ export class StorePage {
     this.#switch();
   }
 
+  /** Shows the current write rate and latency. */
   showLoad(load: LoadEvent | undefined): void {
     const { writesPerSecond = 0, p50Ms = null, p99Ms = null } = load ?? {};
     const latency = p50Ms === null ? '' : `, median ${msText(p50Ms)}, p99 ${msText(p99Ms)}`;

@@ -1,10 +1,13 @@
 /**
  * The health check of `balsa status --data-dir`, for a running or a closed cluster.
  *
- * If a process runs the cluster, this file connects to it and checks that each node is up, still
- * has its files, serves a linearizable read, has not diverged and is not full. If the cluster is
- * closed, `stored-health.ts` checks its files instead. If the process does not respond, the cluster
- * is reported as unreachable.
+ * If a process runs the cluster, this file connects to its gateway, the thread that serves other
+ * processes. It checks that each node is up, still has its files, serves a linearizable read, has
+ * not diverged and is not full. The result also lists past host failovers (`takeovers`), in which
+ * another process took over running the nodes.
+ *
+ * If the cluster is closed, `stored-health.ts` checks its files instead. If the process does not
+ * respond, the cluster is reported as unreachable.
  */
 
 import { isRaftError } from '../../../base/errors.js';
@@ -120,6 +123,10 @@ function divergenceOf({ id, isDiverged }: NodeStatus): Problem | undefined {
   return { code: 'RAFT_STORAGE_CORRUPT', message };
 }
 
+/**
+ * Reports a full store. If `once` records (the stored results that make retried writes idempotent)
+ * are a notable share of it, the message says how to free them.
+ */
 function fullnessOf(node: NodeStatus): Problem | undefined {
   const { id, usedRatio, storeBytes, onceRecords = 0, onceBytes = 0 } = node;
   if (usedRatio < fullRatio) return undefined;
@@ -133,7 +140,8 @@ function fullnessOf(node: NodeStatus): Problem | undefined {
 
 function rowOf(node: NodeStatus, problem: Problem | undefined): NodeHealth {
   const { id, state, role, currentTerm: term, lastLogIndex, commitIndex, lastApplied } = node;
-  // A dead node's gauges still hold their last values, so leave them out.
+  // A node that is down or still starting is shown as down. Its status figures may be left over
+  // from its previous run, so they are omitted.
   if (state === 'down' || state === 'starting') {
     return nodeHealth({ id, state: 'down' }, { problem: problem ?? null });
   }

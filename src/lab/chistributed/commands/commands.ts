@@ -1,8 +1,13 @@
 /**
- * The table of commands in `.chi` scripts, with each command's options and handler. Some commands
- * come from the original chistributed simulator (`originalCommand`, `rawTextCommand`), and the
- * others are balsa's extensions (`extensionCommand`). The handlers for `get`, `set`, `wait`, `seed`
- * and `quit` are also here.
+ * The table of commands in `.chi` scripts, with each command's options and handler.
+ *
+ * chistributed is a Python simulator from a distributed systems course at the University of
+ * Chicago. Its scripts start nodes, send them requests and inject faults. balsa runs the same
+ * scripts and prints the same text, including Python's error messages (`PythonError`).
+ *
+ * Some commands come from the original (`originalCommand`, `rawTextCommand`), and the others are
+ * balsa's extensions (`extensionCommand`). The handlers for `get`, `set`, `wait`, `seed` and `quit`
+ * are also here.
  */
 
 import { PythonError } from '../python.js';
@@ -33,7 +38,10 @@ export type Command = {
   readonly isInOriginal: boolean;
 } & (
   | { readonly options: readonly OptionSpec[]; readonly act: Act }
-  /** A command without options receives the rest of the line unparsed. */
+  /**
+   * If `options` is absent, the handler receives the rest of the line unparsed. With a list of
+   * options, even an empty one, the line is parsed.
+   */
   | { readonly options?: undefined; readonly act: ActOnText }
 );
 
