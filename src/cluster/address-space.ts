@@ -47,9 +47,10 @@ export function threadLimits(): { readonly codeRangeSizeMb?: number } {
 }
 
 /**
- * Returns the options unchanged if they fit. Otherwise calls `lowered` with a half, a quarter and
- * so on of the store size until they do. Throws `RAFT_OVERLOADED` if nothing fits, because V8 would
- * abort the process when a thread runs out of address space.
+ * Returns the options unchanged if they fit the cluster's share of the address space. Otherwise
+ * calls `lowered` with the store size, then half of it and so on, until they do. At the minimum
+ * size, the cluster may exceed its share. Throws `RAFT_OVERLOADED` if it still does not fit,
+ * because V8 would abort the process when a thread runs out of address space.
  */
 export function fitToAddressSpace<Options extends Sizes>(
   options: Options,

@@ -58,7 +58,10 @@ import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
 import { stopThreadsForExit } from './stop-on-exit.js';
 
-/** The number of actor ids. They are shared by the nodes, the supervisor and all open clients. */
+/**
+ * The number of actor ids. An actor is a participant with a mailbox in shared memory: each node,
+ * the supervisor and each open client.
+ */
 const actorsMax = 1024;
 
 /**
@@ -396,6 +399,7 @@ export class Assembly implements AsyncDisposable {
     else if (notice.kind === 'store-nearly-full') this.emit({ ...notice, at: systemClock.nowMs() });
   }
 
+  /** `slot` is the state machine's key in the `machines` option, or `''` for `stateMachine`. */
   #warnUnversioned(slot: string): void {
     if (this.#unversioned.has(slot)) return;
     this.#unversioned.add(slot);
@@ -413,6 +417,7 @@ export class Assembly implements AsyncDisposable {
       this.failures.handleStarted(nodeId);
     } else if (event.kind === 'ready') {
       this.failures.handleReady(nodeId, event.incarnation);
+      // Events report how often this node has started, whereas the supervisor counts per actor id.
       const incarnation = startsOf(row, event.incarnation);
       if (incarnation > 1) this.counts.restarts += 1;
       this.emit({ kind: 'node-started', nodeId, incarnation, at });

@@ -36,6 +36,7 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
   const sealed = logEnds.filter((end) => end !== undefined);
   // The next version of a custom state machine can restore a snapshot, but may be unable to replay
   // this log. A sealed node must therefore save everything, and gets a longer timeout.
+  //
   const [order, timeoutMs] =
     sealed.length > 0
       ? [{ index: Math.max(...sealed) }, options.startTimeoutMs]

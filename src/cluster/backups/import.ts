@@ -37,8 +37,8 @@ export async function importSnapshot(
   });
   const { machines, codec } = backup.description;
   checkCodec(codec, cluster.codec, path);
-  // Check only that both have the same slots (the keys of the `machines` option). The names that
-  // the state machines declare are known only to the nodes.
+  // Check only that both have the same slots (the keys of the `machines` option, or `''` for
+  // `stateMachine`). The names that the state machines declare are known only to the nodes.
   const own = Object.keys(cluster.machines).map((slot) => [slot, machines[slot] ?? '']);
   checkMachines(machines, Object.fromEntries(own), path);
   const missing = Object.keys(cluster.machines).find((slot) => !Object.hasOwn(machines, slot));

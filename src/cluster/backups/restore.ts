@@ -77,6 +77,7 @@ export async function restoreCluster(
   const recordsBytesMax = isAddressSpaceLimited()
     ? 0
     : commandRecordAllowanceOf(storeBytesMax, { isTight: false });
+  // `reserveStart` is set if the store was full, and so may have used its reserved space.
   const keysBytes = reserveStart === undefined ? storeBytesMax : withReserve(storeBytesMax);
   const availableBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
   if (backup.byteLength > snapshotBytesFor(availableBytes, { sessionBytes })) {
@@ -152,7 +153,8 @@ export function* replaceWithBackup(
 
 /**
  * Turns the record of an interrupted membership change into one without a joint configuration. The
- * non-voters of that change become tentative, so the next start removes them.
+ * non-voters of that change become tentative (added by an unfinished change), so the next start
+ * removes them.
  */
 function withoutJoint(membershipRecord: MembershipRecord): MembershipRecord {
   const { voters, learners: known } = membershipRecord.configuration;

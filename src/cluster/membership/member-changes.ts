@@ -3,8 +3,12 @@
  * `promoteNode`, `removeNode`, `replaceNode` and `resize`.
  *
  * Each method validates its arguments and describes the change as a `Plan`: the nodes to add,
- * promote and remove. The `Coordinator` carries out one plan at a time. Plans are built in a
- * callback, so that they see the membership after the previous change has finished.
+ * promote and remove. The `Coordinator` carries out one plan at a time, within the call's timeout
+ * and abort signal (`ChangeLimit`). Plans are built in a callback, so that they see the membership
+ * after the previous change has finished. The callback also gets `copies`, a `CopyCheck` that asks
+ * nodes whether their files on disk are intact.
+ *
+ * `ChangeHost` is the cluster being changed, and its `list` is the current membership.
  */
 import { RaftError } from '../../base/errors.js';
 import {
@@ -130,8 +134,8 @@ export class MemberChanges {
 
   /**
    * Sorts the voters by how desirable they are to keep when the cluster shrinks. The criteria, in
-   * order, are: intact files, reaching a majority, running, being the leader, and age. A voter that
-   * has no node comes last.
+   * order, are: intact files, reaching a majority, running, and being the leader. The sort is
+   * stable, so on a tie the node that joined first is kept. A voter that has no node comes last.
    */
   #votersByPriority(copies: CopyCheck): NodeId[] {
     const { configuration } = this.#host.list;
