@@ -38,6 +38,9 @@ export function kindOfBatch(view: DataView, start: number, end: number): BatchKi
   return kindOfCommands(view, start + batchHeaderBytes, end, count);
 }
 
+/**
+ * Whether the batch's serial numbers are valid. A batch without a session (client id 0) needs none.
+ */
 function hasSerials(view: DataView, start: number, count: number): boolean {
   const clientId = view.getFloat64(start + batchField.clientId, true);
   if (clientId === 0) return true;
@@ -56,6 +59,7 @@ function kindOfCommands(view: DataView, start: number, end: number, count: numbe
   let at = start;
   for (let left = count; left > 0; left--) {
     if (at + commandHeaderBytes > end) return 'malformed';
+    // The low byte is the opcode, the next holds the flags, and the upper half is the key length.
     const head = view.getUint32(at, true);
     let length = commandHeaderBytes + (head >>> 16) + view.getUint32(at + 4, true);
     if (((head >>> 8) & commandFlag.hasArguments) !== 0) {

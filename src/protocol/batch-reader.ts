@@ -70,8 +70,8 @@ export class BatchReader {
   #lastOp = 0xff;
 
   /**
-   * The data format by which commands are read. Opcodes that were added later appear as
-   * `unknownOp`. Default: all opcodes of this release are known.
+   * The data format (the version of the log's format) by which commands are read. Opcodes that were
+   * added later appear as `unknownOp`. Default: all opcodes of this release are known.
    */
   get format(): number {
     return this.#format;
@@ -105,7 +105,10 @@ export class BatchReader {
     return this.#at - this.batchStart;
   }
 
-  /** For `op.atomic`: the number of commands that belong to the commit. */
+  /**
+   * For `op.atomic`, which begins a commit (an atomic group): the number of commands that belong to
+   * the commit.
+   */
   get partCount(): number {
     const count = this.argument(0);
     return Number.isInteger(count) && count > 0 && count < this.#commandsLeft

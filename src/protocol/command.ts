@@ -45,15 +45,18 @@ export const batchField = {
 } as const;
 
 /**
- * The opcodes. They are persisted in the log, so existing numbers must never change.
+ * The opcodes. They are persisted in the log, so existing numbers must never change. 18 is unused.
  *
- * The comments describe how each command uses its key, value and arguments, with these terms:
+ * The comments describe how each command uses its key, value and arguments. The arguments are f64
+ * numbers in the order listed, and a missing one reads as 0. The comments use these terms:
  *
+ * - A revision is a value of the store's change counter.
  * - A span is a key range. The command's key is its start, and the value is its exclusive end.
  * - A commit is a group of guards (conditions) and operations that is applied atomically.
  * - An owner is the client thread that a lease, lock or session depends on.
  * - A local lease id is a number that the owner chooses to identify its lease or lock request.
  * - `reserveBytes` lets a command use the store's reserved space when the store is full.
+ * - A data format is a numbered version of what balsa stores, and of how it applies commands.
  */
 export const op = {
   /** Sets a key. Arguments: `ifRevision`, `leaseId`, `ttlMs`. */
@@ -93,6 +96,7 @@ export const op = {
    * Adds the value to the number stored at the key. Arguments: `ttlMs`, used if the key is created.
    */
   increment: 10,
+  /** Deletes all keys in a span. The result is the number of deleted keys. */
   deleteSpan: 11,
   /**
    * Creates a lease. The key is its owner, or empty. Arguments: `ttlMs`, the local lease id, and
@@ -113,9 +117,12 @@ export const op = {
    */
   claim: 16,
   /**
-   * Reads one page of a span. Arguments: the maximum number of entries, and the revision. A
-   * transaction passes two more: 1, and its age in milliseconds. If the page contains a key that
-   * had already expired when the transaction began, the outcome is `compacted`.
+   * Reads one page of a span. Arguments: the maximum number of entries, and the revision to read,
+   * or 0 for the current one.
+   *
+   * A read in a transaction adds two arguments: a flag, 1, and the transaction's age in
+   * milliseconds. If the page then contains a key that had already expired when the transaction
+   * began, the outcome is `compacted`.
    */
   page: 17,
   /**
@@ -125,8 +132,9 @@ export const op = {
    */
   stage: 19,
   /**
-   * Completes an import by replacing the state. Arguments: the total length of all chunks. Any
-   * other number cancels the import.
+   * Completes the import whose id is the key, by replacing the state with the chunks that `stage`
+   * has buffered. Its one argument is their total length. If that length is wrong, the chunks are
+   * discarded instead, which is how a client cancels an import.
    */
   adopt: 20,
   /**
@@ -167,9 +175,10 @@ export const op = {
    */
   tickets: 28,
   /**
-   * Sets the leader's size limit for keys and values (`state-machine/commands/quota.ts`).
-   * Arguments: `bytesMax`, and optionally `keyBytes`, `bytesMin` and a 1 for `isOverdrawn`
-   * (`state-machine/capacity.ts`).
+   * Sets the size limit for keys and values, which the leader logs so that all replicas reject the
+   * same writes. The arguments are the fields of a `Quota` (`state-machine/capacity.ts`): the limit
+   * in bytes, and optionally the bytes by which each key lowers it, the minimum to which keys can
+   * lower it, and 1 if `isOverdrawn` is true.
    */
   limit: 29,
   /**
@@ -185,8 +194,10 @@ export const op = {
    */
   checkLock: 32,
   /**
-   * Skips ahead in the revision numbers (`state-machine/commands/revision-skip.ts`). Arguments: the
-   * revision to continue from and, since data format 7, a 1 that closes all anonymous sessions.
+   * Jumps to a higher revision after a restore or recovery, so that the revisions of lost writes
+   * are not reused (`state-machine/commands/revision-skip.ts`). Arguments: the target revision,
+   * which is replaced with a fixed jump if it is implausible, and, since data format 7, 1 to also
+   * close all anonymous sessions.
    */
   skip: 33,
   /** Like `set`, but an existing key keeps its TTL or lease. Arguments: `ifRevision`. */
@@ -235,9 +246,10 @@ export const anyRevision = -1;
 
 const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) => [code, name]));
 
-/** Returns the name of an opcode, such as `set`. */
+/** Returns the name of an opcode for display, such as `set`. */
 export function opName(code: number): string {
-  // `revoke` is the name by which applications know the release of a lease or lock.
+  // Use the names that applications know: they release a lease or lock with `revoke`, and
+  // `op.update` is a `set` with the `keepTtl` option.
   if (code === op.release) return 'revoke';
   if (code === op.update) return 'set';
   return opNames.get(code) ?? `operation ${code}`;
@@ -252,7 +264,11 @@ export const commandFlag = {
   expectsAbsent: 4,
   /** cas: the key is deleted instead of set, and the value is empty. */
   deletes: 8,
-  /** cas: the codec is `balsa` (`expected-value.ts`). Never set in logs of data formats 1 and 2. */
+  /**
+   * cas, checkValue: the expected value uses the `balsa` codec, so it also matches an earlier
+   * release's encoding of the same value (`expected-value.ts`). Never set in logs of data formats 1
+   * and 2.
+   */
   isOfBalsa: 16,
   /** cas: the arguments are the hash of the expected value. */
   expectsHash: 32,
@@ -282,13 +298,17 @@ export interface BatchStamp {
    */
   readonly lowestSerial: number;
   /**
-   * The `firstSerial` of the latest earlier batch that has no response yet, or `followsNone`. The
-   * leader uses it to keep a client's batches in order (`replica/write-order.ts`). Default 0: no
-   * ordering.
+   * Lets the leader keep a client's batches in order (`replica/write-order.ts`). One of:
+   *
+   * - The `firstSerial` of the latest earlier batch that has no response yet. The leader accepts
+   *   this batch only after that one.
+   * - `followsNone`: there is no such batch, but later batches may follow this one.
+   * - 0, the default: the batch takes no part in the ordering.
    */
   readonly follows?: number;
 }
 
+/** The value of `BatchStamp.follows` for an ordered batch that has no pending predecessor. */
 export const followsNone = -1;
 
 /** Writes or rewrites these fields in the header of the batch at offset `start` of `view`. */

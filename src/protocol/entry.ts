@@ -18,7 +18,9 @@ import { type ByteRange, viewOf } from './bytes.js';
 import type { PieceBuffer } from './snapshot-format.js';
 
 const headBytes = 32;
+/** The value length of an entry whose key was deleted. */
 export const wasDeleted = -1;
+/** The value length of an entry whose value is omitted. */
 export const isLeftOut = -2;
 
 /** Lease ids from this number upwards encode expiry times. */
@@ -59,6 +61,7 @@ export interface EntryHead {
   readonly valueBytes: number;
   readonly revision: number;
   readonly createRevision: number;
+  /** How many times the key has been set since it was created. */
   readonly version: number;
   readonly leaseId: number;
 }

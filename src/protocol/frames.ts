@@ -6,7 +6,7 @@
  *     write           client -> node   a batch of commands (command.ts)
  *     redirect-write  node -> leader   the same batch, forwarded under the node's correlation id
  *     read            client -> node   u32 consistency, u32 is for this node only, a read batch
- *     write-reply     node -> client   the response to a write (answer.ts)
+ *     write-reply     node -> client   the response to a write (response.ts)
  *     write-pending   node -> client   empty: the write is in the leader's log, so do not resend it
  *     part-of-reply   node -> client   u32 offset, u32 total, then that part of a response; used
  *                                      for all reads, and for writes with a long response
@@ -48,7 +48,7 @@ export const clientFrame = {
  *     started         gateway -> node   empty: the gateway has started and has no earlier state
  *     owner           node -> gateway   an owner name, to query whether that owner is alive
  *                     gateway -> node   the same name, with its `ownerState` as the correlation id
- *     owner-news      node -> gateway   an owner name, then the body of a `lock-news` frame
+ *     owner-updates   node -> gateway   an owner name, then the body of a `lock-news` frame
  *     watches-ended   gateway -> node   empty; the correlation id is the client's first topic
  */
 export const gatewayFrame = { started: 96, owner: 97, ownerUpdates: 98, watchesEnded: 99 } as const;
@@ -132,6 +132,7 @@ export function isPeerOwner(name: string): boolean {
   return name[0] === '@' && /^@[0-9a-f]{16}$/.test(name);
 }
 
+/** Splits a name that `ownerName` built into its parts. A peer's name has no such parts. */
 export function ownerOf(name: string): {
   readonly ownersRun: string;
   readonly actor: number;

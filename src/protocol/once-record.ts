@@ -105,6 +105,7 @@ function asValue(bytes: Uint8Array, codec: Codec): Value {
   return codec === codecs.json ? bufferOf(bytes).toString('base64') : bytes;
 }
 
+/** Decodes a record. The inverse of `valueOfRecord`. */
 export function recordIn<Result = Value>(value: Value): OnceRecord<Result> {
   const bytes = typeof value === 'string' ? Buffer.from(value, 'base64') : (value as Uint8Array);
   return codecs.balsa.decode(bytes) as OnceRecord<Result>;

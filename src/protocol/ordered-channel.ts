@@ -19,6 +19,10 @@ import type { ByteRange } from './bytes.js';
 
 const channelHeaderBytes = 24;
 
+/**
+ * The bits in a frame's flags. `isLast` marks the last part of a message, `wantsAnswer` requests an
+ * acknowledgement, and `wantsRepeat` requests retransmission of all unacknowledged parts.
+ */
 const flag = { hasPart: 1, isLast: 2, wantsAnswer: 4, wantsRepeat: 8 } as const;
 
 /** Retransmission is requested again after this many further frames have arrived beyond a gap. */

@@ -33,6 +33,7 @@ import { type Outcome, outcome } from './outcome.js';
 
 const headerBytes = 24;
 const outcomeBytes = 8;
+/** The size to which a writer's buffer shrinks again after a large response. */
 const keptBytesMax = 2 ** 21;
 const noValue = 0xffff_ffff;
 
