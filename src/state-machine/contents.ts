@@ -23,7 +23,10 @@ export const stateBytesMax: number = 7 * 2 ** 28;
 /** An import whose parts are still arriving through the log. Snapshots include it. */
 export interface StagedImport {
   readonly id: string;
-  /** The store time at which the import expires. By then its client has given up or exited. */
+  /**
+   * When the import expires, on the store's replicated clock. By then its client has given up or
+   * exited.
+   */
   readonly endsAtMs: number;
   /** The parts received so far. A part is never modified. */
   readonly parts: Uint8Array[];

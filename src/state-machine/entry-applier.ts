@@ -56,7 +56,10 @@ interface OpenEntry extends EntryPosition {
    * response, or if it may contain long results.
    */
   meter: ResponseMeter | undefined;
-  /** Under which condition to add a deferral marker for the batch. See `DeferralMarkers`. */
+  /**
+   * When to record a deferral marker, which tells a replay without the custom state machines' code
+   * how much of the batch was applied. See `DeferralMarkers`.
+   */
   markerPolicy: 'never' | 'if-deferred' | 'always';
   /** The store's revision before the batch. */
   revision: number;
@@ -82,7 +85,10 @@ export class EntryApplier {
   /** The partly applied entry, if one has paused. */
   #paused: OpenEntry | undefined;
 
-  /** For `replayFormat`, see `StoreParts.replayFormat`. */
+  /**
+   * `replayFormat` is the lowest data format (version of the command set) by which entries are
+   * read. See `StateMachineOptions.replayFormat`.
+   */
   constructor(state: State, publisher: Publisher, replayFormat: number | undefined) {
     this.#state = state;
     this.#publisher = publisher;

@@ -20,7 +20,8 @@ export function nextExpiryMs({ leases, records, staged }: Contents): number {
 
 /**
  * Expires everything that is due at the current store time. Each lease that has keys takes one
- * revision, and so does each key with a TTL.
+ * revision, and so does each key with a TTL. The generator pauses whenever the node's work budget
+ * for this loop iteration runs out (`work.ts`).
  */
 export function* expire({ contents, time, budget }: State): Work {
   const { records, leases, staged } = contents;

@@ -19,7 +19,10 @@ import { settingsIn } from '../settings.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 
-/** Applies an `op.clock` or `op.calendar` command. */
+/**
+ * Applies an `op.clock` or `op.calendar` command, as work that may pause. The key of `op.clock` is
+ * the run id.
+ */
 export function* setClock(state: State, command: BatchReader, response: ResponseWriter): Work {
   const { contents, time, budget } = state;
   response.push(outcome.done);
@@ -58,8 +61,8 @@ function* beginRun(state: State, command: BatchReader): Work {
 }
 
 /**
- * Begins a term in a log of data format 2, which has no `op.clock`. In that format, each new term
- * restarts the full TTL of all leases.
+ * Begins a term in a log of data format 2, an early version of the stored data that has no
+ * `op.clock`. In that format, each new term restarts the full TTL of all leases.
  */
 export function* beginFormat2Term(state: State): Work {
   const { contents, time, budget } = state;

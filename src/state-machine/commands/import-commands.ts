@@ -2,13 +2,19 @@
  * The state machine's side of `importSnapshot`, which replaces the data of a running store.
  *
  * The new state arrives through the log in parts (`op.stage`), which are buffered alongside the old
- * state. A final `op.adopt` then replaces the old state, in one revision.
+ * state. A final `op.adopt` then replaces the old state, in one revision. Both commands have the
+ * import's id as their key.
  *
  *     stage 0 ── stage 1 ── … ── adopt
  *
  * Concatenated, the parts have the format of a log entry's payload (`command.ts`): an `op.command`
- * with the state of each custom state machine, and an `op.set` for each key. An import preserves
- * client sessions, locks, and keys whose lease belongs to a live thread.
+ * with the state of each custom (user-supplied) state machine, and an `op.set` for each key.
+ *
+ * An import preserves client sessions and locks. It also preserves each key whose lease has an
+ * _owner_, a client thread that keeps the lease alive, unless the import itself sets that key.
+ *
+ * The functions that return `Work` are generators, which pause when the node's work budget for this
+ * loop iteration runs out (`work.ts`).
  */
 
 import { isRaftError } from '../../base/errors.js';
@@ -31,7 +37,15 @@ interface MachineState {
 }
 
 /**
- * Applies `op.stage`, which buffers one part. The first part of an import cancels any other import.
+ * Applies `op.stage`, which buffers one part. The command's arguments are:
+ *
+ * - 0: the part's offset within the import
+ * - 1: the bytes needed for all parts
+ * - 2: the maximum combined size of the old and the new state
+ * - 3: the milliseconds until an unfinished import is discarded
+ *
+ * The part at offset 0 starts the import and cancels any other one, unless it is rejected as
+ * `full`. A later part gets `mismatch` if it does not continue the current import.
  */
 export function stagePart(contents: Contents, command: BatchReader, nowMs: number): Outcome {
   const id = command.key();
@@ -48,7 +62,11 @@ export function stagePart(contents: Contents, command: BatchReader, nowMs: numbe
   return outcome.done;
 }
 
-/** Applies `op.adopt`, which replaces either all of the state or none of it. */
+/**
+ * Applies `op.adopt`, which replaces either all of the state or none of it. Its argument is the
+ * total length of the parts, and any other number cancels the import. `index` is the log index of
+ * the command's entry.
+ */
 export function* adoptImport(
   state: State,
   command: BatchReader,
@@ -95,8 +113,10 @@ function* commandsIn(parts: readonly Uint8Array[]): Generator<BatchReader> {
 }
 
 /**
- * Collects the imported state of each custom state machine. Returns `undefined` if a state is for a
- * different state machine, or if the parts are not a valid payload.
+ * Collects the imported state of each custom state machine. Returns `undefined` if the import
+ * itself is unusable, which every node finds alike: the parts are not a valid payload, or a state
+ * is for a state machine that the cluster does not have. Throws `RAFT_WRONG_MACHINE` if this node
+ * lacks the state machine, or the version of it, that the log requires.
  */
 function* machineStatesIn(
   parts: readonly Uint8Array[],
@@ -108,6 +128,8 @@ function* machineStatesIn(
     for (const command of commandsIn(parts)) {
       if (state.budget.spend(stepsOf(command))) yield;
       if (command.op !== op.command) continue;
+      // `slot` is the name under which the state machine is configured. `name` and `version` are
+      // what it declares, or empty.
       const [slot, name, version = ''] = JSON.parse(command.key()) as [string, string, string?];
       const machine = loggedMachine(state, slot, index);
       if (machine === undefined || (name !== '' && name !== machine.name)) return undefined;
@@ -152,7 +174,7 @@ function replaceMachines(
   return true;
 }
 
-/** Sets the imported keys, and then deletes all others, except those leased by a live thread. */
+/** Sets the imported keys, and then deletes all others, except those whose lease has an owner. */
 function* replaceKeys(parts: readonly Uint8Array[], { contents, time, budget }: State): Work {
   const { records, leases } = contents;
   records.revision += 1;

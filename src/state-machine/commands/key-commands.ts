@@ -66,6 +66,7 @@ export function problemWith(
     case op.set:
       if (!command.has(commandFlag.hasArguments)) return capacityProblem(contents, command, added);
       if (!hasRevision(contents, command)) return outcome.mismatch;
+      // The arguments of `op.set` are the required revision, the lease id, and the TTL.
       if (!hasLease(contents, command.argument(1))) return outcome.leaseEnded;
       return capacityProblem(contents, command, added);
     case op.update:
@@ -306,7 +307,8 @@ function expire(contents: Contents, command: BatchReader, time: StoreTime): Outc
 
 /**
  * Returns the lease id that represents a TTL starting now, or 0 for no TTL. When a log of data
- * format 2 is replayed, this opens a real lease, as that format did.
+ * format 2 (an early version, in which `run` is undefined) is replayed, this opens a real lease, as
+ * that format did.
  */
 export function leaseFor(contents: Contents, ttlMs: number, { run, nowMs }: StoreTime): number {
   if (ttlMs === 0) return 0;

@@ -24,7 +24,10 @@ import type { Work } from '../work.js';
 import { rejectAsFull } from './quota.js';
 import { admitLease } from './reserve.js';
 
-/** The cost of handling one lease in budget steps, where a step is the cost of one key. */
+/**
+ * The cost of handling one lease in steps of the work budget, which limits how long the node works
+ * before it pauses (`work.ts`). A step is the cost of one key.
+ */
 const leaseSteps = 8;
 
 const leaseOps: ReadonlySet<number> = new Set([

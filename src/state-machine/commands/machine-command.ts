@@ -31,8 +31,9 @@ import { firstUseInRecord, firstUseInSession } from './once-sessions.js';
 import { exceedsQuota, rejectAsFull } from './quota.js';
 
 /**
- * The cost of a thrown error in budget steps. Formatting a stack trace is slow, and a burst of
- * errors must not delay heartbeats.
+ * The cost of a thrown error in steps of the work budget, which limits how long the node works
+ * before it pauses (`work.ts`). Formatting a stack trace is slow, and a burst of errors must not
+ * delay heartbeats.
  */
 const causeSteps = 64;
 const dayMs = 86_400_000;

@@ -37,7 +37,10 @@ export interface MoveSelection {
 
 /** The longest key that a command can encode. */
 const keyBytesMax = 0xffff;
-/** The cost in budget steps of scanning one index block of deleted keys. */
+/**
+ * The cost of scanning one index block of deleted keys, in steps of the work budget. The generators
+ * here pause when that budget runs out (`work.ts`).
+ */
 const blockSteps = 32;
 
 /** A scratch buffer for joining a new key and its value. Longer pairs get their own buffer. */

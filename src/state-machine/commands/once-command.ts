@@ -44,6 +44,8 @@ const scratch = sourceOf(2 ** 11);
 
 /**
  * Returns whether the client requested this detail, one of the `onceFlags` flags, in the record.
+ * The arguments of `op.once` are the record's TTL, the index of the codec, the maximum size of a
+ * value, and these flags.
  */
 export function wantsDetail(once: BatchReader, detail: number): boolean {
   return (once.argument(3) & detail) !== 0;

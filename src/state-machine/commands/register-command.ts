@@ -22,6 +22,7 @@ export function register(
   response: ResponseWriter,
 ): void {
   const { bytes, keyEnd, valueEnd } = command;
+  // A value is the owner's name. The argument is then the id of an open session, or 0 to open one.
   if (command.format >= ownerRules && valueEnd > keyEnd) {
     // If the given session no longer exists, the client finds out with its next batch.
     const clientId = command.argument(0) || sessions.register('', time.sessionMs).clientId;
@@ -29,6 +30,8 @@ export function register(
     response.push(outcome.registered, numbersAsBytes(clientId, 0));
     return;
   }
+  // The key is the session's name. Only `resume` remembers the serial numbers of an evicted session
+  // of that name, and the command requests it by having an arguments field.
   const session = command.has(commandFlag.hasArguments)
     ? sessions.resume(command.key(), time.sessionMs)
     : sessions.register(command.key(), time.sessionMs);

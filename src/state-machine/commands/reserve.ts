@@ -60,7 +60,10 @@ export function trackReserve(state: State, batch: BatchReader): void {
   contents.reserveStart = capacityOf(contents) > 0 ? undefined : startOf(contents);
 }
 
-/** Returns whether a lease or lock command gets the reserved space that it requests, if any. */
+/**
+ * Returns whether a lease or lock command gets the reserved space that it requests, if any.
+ * Argument 2 of such a command is its `reserveBytes`.
+ */
 export function admitLease(state: State, command: BatchReader): boolean {
   return !(command.argument(2) >= leaseBytes) || takeReserve(state, leaseGrowth, leaseBytes);
 }

@@ -71,6 +71,8 @@ export class Defragmenter {
     walk.bytesWritten = history.bytesWritten;
     for (; walk.part < parts; walk.part += 1, walk.slot = 0) {
       // If a part is resized between two calls, this walk may miss some of its keys.
+      // The table is split into parts. A part's words are its sequence number, the address of its
+      // slots, and log2 of their number. A slot's words are a hash and a key's address.
       const part = 2 * this.#keys.table + wordsOfPart * walk.part;
       const slots = 2 * (memory.words[part + 1] ?? 0);
       for (; walk.slot < 2 ** (memory.words[part + 2] ?? 0); walk.slot += 1) {

@@ -22,6 +22,7 @@ export function copyEntry(
 ): boolean {
   const { words, floats } = memory;
   const valueBytes = valueBytesOf(memory, version);
+  // `createRevision` is stored negated if the key has a TTL.
   const createRevision = floats[version + 2] as number;
   if (valueBytes < 0 || valueBytes > unitCopyBytesMax || createRevision < 0) return false;
   const keyBytes = words[2 * key + 1] ?? 0;

@@ -20,7 +20,10 @@ export const versionHeadBytes = 32;
 /** The value length that marks a version as a tombstone. */
 export const deleted = -1;
 
-/** The offsets of a version's 32-bit fields, as in `words[2 * version + versionWord.lease]`. */
+/**
+ * The offsets of a version's 32-bit fields, as in `words[2 * version + versionWord.lease]`.
+ * `version` is an address, which counts units of 8 bytes.
+ */
 export const versionWord = {
   previous: 0,
   valueBytes: 1,

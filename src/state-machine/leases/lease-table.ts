@@ -39,9 +39,15 @@ interface OwnerLeases {
 export class LeaseTable {
   readonly locks: LockTable = new LockTable();
   lastLeaseId = 0;
-  /** A counter that increases whenever a thread without leases acquires one. */
+  /**
+   * A counter that increases whenever a thread without leases acquires one. The leader uses it to
+   * detect new owners to monitor.
+   */
   ownersAdded = 0;
-  /** Called when a waiter acquires its lock, or when a holder's lock is forcibly released. */
+  /**
+   * Called with the lock request's row when a waiter acquires its lock, or when a holder's lock is
+   * forcibly released.
+   */
   onUpdate: ((localLeaseId: LockRequestRow, state: LocalLeaseState) => void) | undefined;
   /** All leases by id, in the order in which they were opened. */
   readonly #leases = new Map<number, LeaseRow>();
@@ -73,7 +79,10 @@ export class LeaseTable {
     return this.#owners.keys();
   }
 
-  /** The store time at which the next lease expires, or Infinity if none will. */
+  /**
+   * The store time (the clock derived from the log's timestamps) at which the next lease expires,
+   * or Infinity if none will.
+   */
   get nextExpiryMs(): number {
     return this.#firstExpiry()?.dueMs ?? Number.POSITIVE_INFINITY;
   }
@@ -147,7 +156,10 @@ export class LeaseTable {
     this.#addExpiry(lease);
   }
 
-  /** Restarts the full TTL of all leases without an owner, as data format 2 requires. */
+  /**
+   * Restarts the full TTL of all leases without an owner. Logs of data format 2, an early version
+   * of the stored data, require this at each new term.
+   */
   *renewAll(nowMs: number, budget: Budget): Work {
     this.#expiries = new DueHeap();
     for (const { leaseId, owner } of this.#leases.values()) {

@@ -30,7 +30,10 @@ export class LeasedKeys {
     this.#order = new KeyOrder(ordering, blockKeysMax);
   }
 
-  /** The store time at which the next key expires, or Infinity if no key has a TTL. */
+  /**
+   * The time on the store's replicated clock at which the next key expires, or Infinity if no key
+   * has a TTL.
+   */
   get nextDeadlineMs(): number {
     this.#nextDeadlineMs ??= deadlineOf(this.leaseFrom(firstDeadlineId));
     return this.#nextDeadlineMs;

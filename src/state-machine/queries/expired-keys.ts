@@ -16,12 +16,14 @@ import type { Address } from '../memory/memory.js';
 import type { State } from '../state.js';
 
 /**
- * Returns the store time at which a read began: the read must not return a key that had expired by
- * then. For a read in a transaction, this is when the transaction began. Returns -Infinity for a
- * read of the past, which ignores expiry. `receivedMs` is the time at which the node received the
- * read.
+ * Returns the time at which a read began, on the store's replicated clock: the read must not return
+ * a key that had expired by then. For a read in a transaction, this is when the transaction began.
+ * Returns -Infinity for a read of the past, which ignores expiry. `receivedMs` is the time at which
+ * the node received the read.
  */
 export function readStartMsOf(query: BatchReader, receivedMs: number): number {
+  // The argument of `get` is the revision, where 0 means the current one. Those of `page` are the
+  // limit, the revision, 1 in a transaction, and the transaction's age in milliseconds.
   if (query.op === op.get && query.argument(0) === 0) return receivedMs;
   const isPresent = query.argument(1) === 0 || query.argument(2) !== 0;
   return query.op === op.page && isPresent ? receivedMs - query.argument(3) : -Infinity;

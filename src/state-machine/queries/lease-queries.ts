@@ -40,6 +40,8 @@ export function readLocalLeases(
     return;
   }
   const updates: LeaseUpdate[] = [];
+  // The two counts are followed by the ids that the thread gave its requests. An argument past the
+  // end reads as 0.
   for (let at = 2; query.argument(at) !== 0; at += 1) {
     const row = leases.byLocalId(owner, query.argument(at));
     if (row !== undefined && isLockRequest(row)) updates.push(leases.locks.updateOf(row));
@@ -48,8 +50,9 @@ export function readLocalLeases(
 }
 
 /**
- * Responds to `op.timeLeft` as of the store time `nowMs`. The result is 0 only if the lease has
- * expired or does not exist.
+ * Responds to `op.timeLeft` as of `nowMs`, a time on the store's replicated clock. The result is 0
+ * only if the lease has expired or does not exist. An id from `firstDeadlineId` up is not a real
+ * lease, but encodes the expiry time of a key with a TTL.
  */
 export function readTimeLeft(
   leases: LeaseTable,

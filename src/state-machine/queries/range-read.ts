@@ -93,6 +93,7 @@ export function readPage(
   const hasValues = !query.has(commandFlag.isKeysOnly);
   const ranges = records.rangesOf(query);
   if (isReverse) ranges.reverse();
+  // There are two cursors if the range spans the idempotency records, which are hidden from it.
   const [range, rest] = ranges as [KeyCursor, KeyCursor?];
   const page = emptyPiece();
   let found = 0;

@@ -35,6 +35,8 @@ export function capacityFor(session: Session, batch: BatchReader, state: State):
   if (!mayDefer) return Infinity;
   if (isOver) return -1;
   const capacity = shareOf(sessions.allBytes, bounds) - session.byteLength;
+  // Only a session with an owner thread can be deferred in part. For any other, estimate the
+  // response and defer all of the batch or none.
   if (session.owner !== '') return capacity;
   return valueBytesFor(batch, contents) > capacity ? -1 : Infinity;
 }

@@ -1,17 +1,26 @@
 /**
  * Tracks which client sessions belong to which client thread (their _owner_), so that they can be
- * removed when that thread exits, as its leases are.
+ * removed when that thread exits, as its leases are. A session caches the responses to a client's
+ * writes, for retries. An owner is identified by its name, and an empty name means no owner.
  *
- * The leader monitors only the owners whose sessions have cached large responses
- * (`replica/leases/lease-expiry.ts`), so the exit of a typical client costs no log entry. The set
- * of monitored owners affects no command's result, and is not part of a snapshot.
+ * The leader monitors an owner for its exit only if it has leases, or sessions that have cached
+ * large responses (`replica/leases/lease-expiry.ts`), so the exit of a typical client costs no log
+ * entry. The sessions of an unmonitored owner remain until they expire, are evicted, or are cleaned
+ * up when the cluster restarts.
  */
 import type { Session } from './session.js';
 
 export class SessionOwners {
-  /** The owners that the leader monitors. */
+  /**
+   * The owners that the leader monitors because of their cached responses. This set affects no
+   * command's result, and is not part of a snapshot: `SessionTable` rebuilds it by calling `watch`
+   * for each restored session that has large responses.
+   */
   readonly watched: Set<string> = new Set();
-  /** A counter that increases whenever an owner is added to `watched`. */
+  /**
+   * The number of additions to `watched` so far. The leader compares it with an earlier value to
+   * detect new owners without scanning the set.
+   */
   added = 0;
   readonly #sessions = new Map<string, Set<Session>>();
 
@@ -19,12 +28,16 @@ export class SessionOwners {
     return this.#sessions.get(owner) ?? [];
   }
 
+  /**
+   * Assigns a session to `owner`. Does nothing if `owner` is empty or the session already has one.
+   */
   add(session: Session, owner: string): void {
     if (owner === '' || session.owner !== '') return;
     session.owner = owner;
     this.#sessions.set(owner, (this.#sessions.get(owner) ?? new Set<Session>()).add(session));
   }
 
+  /** Has the leader monitor the session's owner. Called when the session has large responses. */
   watch({ owner }: Session): void {
     if (owner === '' || this.watched.has(owner)) return;
     this.watched.add(owner);

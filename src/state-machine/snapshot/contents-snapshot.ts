@@ -281,6 +281,7 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
       if (!readValues(cursor)) return;
       entry.reset({ bytes: cursor.bytes, start: cursor.at, end: cursor.bytes.length });
       while (!isComplete && entry.next()) {
+        // Only the end marker (`addEnd`) has version 0 without being a deletion.
         isComplete = entry.version === 0 && entry.valueBytes !== wasDeleted;
         if (isComplete) checkCount(count, entry);
         else records.restore(entry);

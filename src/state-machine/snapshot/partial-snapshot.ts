@@ -41,7 +41,11 @@ export interface PartialSnapshot extends StateSnapshot {
   release(): void;
 }
 
-/** The fields at the end of a partial snapshot, each an f64. */
+/**
+ * The fields at the end of a partial snapshot, each an f64. `table` is the address of the hash
+ * table. The keys are written as of the revision `from`, and `changes` is the number of changes
+ * from there up to `revision`.
+ */
 type Trailer = readonly [
   table: Address,
   from: number,
