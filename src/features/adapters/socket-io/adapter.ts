@@ -176,6 +176,10 @@ export class StoreAdapter extends ClusterAdapter {
     this.onMessage({ uid: from, nsp, type, data: fields } as ClusterMessage);
   }
 
+  /**
+   * Sends a message for the base class. Returns an empty offset, because this adapter does not
+   * support connection state recovery.
+   */
   protected override async doPublish(message: ClusterMessage): Promise<string> {
     this.#member.send(this.#headOf(message.type), 'data' in message ? message.data : {});
     return '';

@@ -10,7 +10,7 @@
  *
  * There is one `StoreAdapter` per socket.io namespace, and one `Member` per server. The member also
  * runs the background tasks that announce the server (`Presence`), exclude servers that hang
- * (`Watchdog`), and limit the space that frames take (`Allowance`, `OrphanCleaner`).
+ * (`Watchdog`), and limit the space that frames take (`FrameQuota`, `OrphanCleaner`).
  */
 import type { Adapter } from 'socket.io-adapter';
 import type { Store } from '../../../api/store.js';

@@ -36,6 +36,7 @@ export class Keys {
     return `${this.prefix}server/${id}`;
   }
 
+  /** The serial number is in fixed-width base 36, so that a server's frame keys sort in order. */
   frame(id: string, serial: number): string {
     return `${this.prefix}frame/${id}/${serial.toString(36).padStart(11, '0')}`;
   }
@@ -48,6 +49,7 @@ export class Keys {
   }
 }
 
+/** Converts a frame to a store value: Base64 text if the store holds JSON, and otherwise bytes. */
 export function frameToValue(frame: Buffer, codec: CodecName): Value {
   return codec === 'json' ? frame.toString('base64') : frame;
 }

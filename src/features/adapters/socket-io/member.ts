@@ -49,6 +49,7 @@ const cleanUpMs = 1_000;
  */
 type Phase = 'joining' | 'serving' | 'closing' | 'leaving' | 'closed';
 
+/** The message type of the response to each type of request. */
 const responseTypes: Partial<Record<MessageType, MessageType>> = {
   [MessageType.BROADCAST]: MessageType.BROADCAST_CLIENT_COUNT,
   [MessageType.FETCH_SOCKETS]: MessageType.FETCH_SOCKETS_RESPONSE,
@@ -185,6 +186,7 @@ export class Member {
     return this.#closing !== undefined && this.scope.signal.aborted;
   }
 
+  /** Whether other servers exist, or the reader has not yet found out. */
   get #mayHaveOthers(): boolean {
     return this.#reader.hasOthers || this.#reader.revision === undefined;
   }
@@ -243,6 +245,7 @@ export class Member {
     }
   }
 
+  /** The ids of the other servers that had joined before this store revision. */
   *#othersAt(revision: number): Generator<string> {
     for (const [id, { joinedAt }] of this.#reader.servers) {
       if (id !== this.scope.id && joinedAt < revision) yield id;

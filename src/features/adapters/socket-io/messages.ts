@@ -52,6 +52,7 @@ export interface MessageFields {
   readonly clientCount?: number;
 }
 
+/** The packet type of an acknowledgement in the socket.io protocol. */
 const ackPacketType = 3;
 
 /**

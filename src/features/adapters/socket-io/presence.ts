@@ -16,8 +16,8 @@ import type { Reader } from './reader.js';
 import type { Scope } from './scope.js';
 
 /**
- * Shorter than the default `timeoutMs`, so that requests outlast a dead server. A live server that
- * loses its lease loses no frames.
+ * The TTL of the presence key's lease. It is shorter than the default `timeoutMs`, so that requests
+ * outlast a dead server. A live server that loses its lease loses no frames.
  */
 const leaseTtlMs = 3_000;
 
@@ -27,8 +27,9 @@ const leaseTtlMs = 3_000;
 const acknowledgeAfter = { ms: 100, bytes: 2 ** 20 };
 
 /**
- * Lets the writes use the store's reserved space. Even in a full store, a server must be able to
- * join, and to acknowledge frames so that the others can delete them.
+ * Lets the writes use the store's reserved space, the headroom that ordinary writes may not use.
+ * Even in a full store, a server must be able to join, and to acknowledge frames so that the others
+ * can delete them.
  */
 const reserveBytes = 1_024;
 

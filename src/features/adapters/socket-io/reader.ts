@@ -123,6 +123,7 @@ export class Reader {
     }
   }
 
+  /** Catches up by listing the keys that exist now, at startup or when the watch cannot resume. */
   async #scan(opened: OpenedStore): Promise<void> {
     const { keys, signal } = this.#scope;
     // The scan is not pinned to a revision, because a store without history could not serve that.

@@ -29,7 +29,8 @@ const frameBytesMax = 2 ** 18;
 
 /**
  * The frame size to fall back to when the store is full. Including its key, and in Base64, such a
- * frame fits in the part of the store's reserved space that is set aside for small calls.
+ * frame fits in the part of the store's reserved space (headroom that ordinary writes may not use)
+ * that is set aside for small calls.
  */
 const smallFrameBytes = 384;
 
@@ -37,8 +38,8 @@ const smallFrameBytes = 384;
 const keyBytes = 512;
 
 /**
- * Frames have a TTL rather than their server's lease, because other servers may still need to read
- * them after the sender is gone.
+ * The TTL of a frame. Frames are not attached to their server's lease, because other servers may
+ * still need to read them after the sender is gone.
  */
 const frameTtlMs = 30_000;
 
@@ -105,6 +106,7 @@ export class Writer {
   async run(opened: OpenedStore): Promise<void> {
     const scope = this.#scope;
     const availableBytes = Math.min(opened.valueBytesMax, opened.writeBytesMax - 2 * keyBytes);
+    // The factor 0.7 leaves space for Base64, which makes a frame a third larger.
     const bytesMax = Math.max(16, Math.min(frameBytesMax, Math.floor(0.7 * availableBytes)));
     // Wait for the reader to start, because it must see this server's own requests.
     await scope.until(() => this.#reader.revision !== undefined);
