@@ -31,8 +31,11 @@ export interface LinkRule {
 export interface LinkState extends LinkOrder {
   /** The rules that apply to this link, in order of installation. */
   rules: readonly LinkRule[];
+  /**
+   * Whether a partition drops or holds this link's frames, or `undefined` if none cuts the link.
+   */
   cut: PartitionMode | undefined;
-  /** The revision of the table for which `rules` and `cut` were computed. */
+  /** The revision of the table for which `rules` and `cut` were computed, or -1 before that. */
   revision: number;
 }
 

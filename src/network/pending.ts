@@ -38,6 +38,7 @@ export interface LinkOrder {
   tailMs: number;
   /** The due time of the last in-order control frame. */
   controlTailMs: number;
+  /** The number of this link's frames that are scheduled. `held` counts those that are held. */
   scheduled: number;
   held: number;
 }

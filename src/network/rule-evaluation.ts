@@ -167,6 +167,7 @@ export function treatmentOf(
   nowMs: number,
 ): Treatment {
   const delays: Delay[] = [];
+  // The time at which the frame has passed all `throttle` rules so far.
   let clearMs = nowMs;
   let isReordered = false;
   let corruption: Corruption | undefined;

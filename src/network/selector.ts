@@ -124,6 +124,7 @@ function resolveOne(one: string, context: SelectorContext): readonly string[] {
       const size = sizeOf(voters.nodes.length);
       if (one.endsWith('with the leader')) return drawWithLeader(size, one, voters);
       if (!one.endsWith('without the leader')) return draw(voters.nodes, size, one, prng);
+      // Throws if no leader is known.
       leaderOf(context, one);
       return draw(followersOf(voters), size, one, prng);
     }

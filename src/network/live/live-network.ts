@@ -33,6 +33,7 @@ import type { Endpoint } from './router-links.js';
 import { RouterThread, type ThreadSpec } from './router-thread.js';
 
 export interface LiveNetworkOptions extends FrameReader {
+  /** The component that starts the cluster's threads and owns the links between them. */
   readonly supervisor: Supervisor;
   /** The router's actor id, from `Supervisor.allocateRouter`. */
   readonly actor: ActorId;
@@ -52,6 +53,7 @@ export class LiveNetwork extends Installer {
   readonly #options: LiveNetworkOptions;
   readonly #routerOptions: RouterOptions;
   readonly #faults = new Map<number, CheckedFault>();
+  /** Runs the router, either in this thread or in the router thread. */
   #host: LocalRouter | RouterThread;
   /** The router thread, started on first use. `failed` means that it could not be created. */
   #thread: RouterThread | 'failed' | undefined;
@@ -148,6 +150,7 @@ export class LiveNetwork extends Installer {
   /** Moves the router to the thread that these faults require (see the diagram above). */
   #placeRouter(faults: readonly CheckedFault[] = [...this.#faults.values()]): void {
     if (this.#isClosed) return;
+    // A fault without an `effect` is a partition.
     const rules = faults.filter((fault) => 'effect' in fault);
     const callsApplication =
       this.#isWatched || rules.some(({ content }) => typeof content === 'function');

@@ -15,9 +15,11 @@ import { type FrameReader, Router, type RouterMethod, type RouterState } from '.
 
 /** The `workerData` of the thread. */
 export interface RouterWorkerData {
+  /** The shared memory through which the cluster's threads wake each other. */
   readonly space: SpaceBuffers;
   readonly actor: ActorId;
   readonly seed: number | string;
+  /** The value for `adoptTime`, which aligns this thread's clock with the application's. */
   readonly time: number | undefined;
   /** Control words in shared memory, indexed by `word`. */
   readonly words: Int32Array;
@@ -25,11 +27,19 @@ export interface RouterWorkerData {
   readonly calls: MessagePort;
 }
 
+/**
+ * A method name followed by its arguments. `takeOver` moves the router into this thread, and
+ * `handOver` moves it out.
+ */
 export type RouterCall =
   | readonly ['takeOver', RouterState]
   | readonly ['handOver']
   | readonly [RouterMethod, ...unknown[]];
 
+/**
+ * The indexes of the control words. `hasRuleTurned` is set to 1 when a fault rule gets past its
+ * `skip` or reaches its `limit`.
+ */
 export const word = { phase: 0, hasRuleTurned: 1 } as const;
 
 /**
@@ -89,6 +99,7 @@ export class RouterLoop {
     const { actor } = this.#record;
     const [space, router] = [this.#space, this.#router];
     space.announceSleep(actor);
+    // Check for wake-ups that came before `announceSleep`, because those would not end the wait.
     const hasRung = router !== undefined && space.takeReasons(actor) !== 0;
     const leftMs = (router?.dueMs ?? Number.POSITIVE_INFINITY) - monotonicMs() - oversleepMs;
     if (!hasRung && leftMs > 0 && this.#phase === phase.idle) space.blockForRing(actor, leftMs);
@@ -111,6 +122,7 @@ export class RouterLoop {
       nowMs: monotonicMs,
       onRuleChange: this.#report,
     };
+    // From now on, frames for the router wake this thread.
     this.#space.setHome(actor, actor);
     this.#router = new Router({ ...this.#reader, ...options }, state);
   }

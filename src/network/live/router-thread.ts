@@ -31,6 +31,10 @@ const sliceMs = 100;
 
 export class RouterThread implements RouterHost {
   readonly #options: RouterOptions;
+  /**
+   * Control words shared with the thread, indexed by `word`. The `phase` word says whether the
+   * thread is starting, idle, handling a call, or has ended.
+   */
   readonly #words = new Int32Array(new SharedArrayBuffer(8));
   readonly #calls = new MessageChannel();
   readonly #started: StartedThread;
@@ -71,6 +75,7 @@ export class RouterThread implements RouterHost {
 
   readonly call: RouterHost['call'] = (method, ...args) => this.#call([method, ...args]);
 
+  /** Moves the router into the thread. `handOver` moves it out again. */
   takeOver(state: RouterState): void {
     this.#call(['takeOver', state]);
   }

@@ -20,7 +20,10 @@ import type { Arrival, Link, NetworkFrame, TrafficCounters } from '../link.js';
 import { Network, type NetworkState } from '../network.js';
 import { type Endpoint, RouterLinks, type SavedLinks } from './router-links.js';
 
-/** A frame passing through the router: its bytes, including the envelope, and its addressing. */
+/**
+ * A frame passing through the router: its bytes, including the envelope (the frame's header), and
+ * its addressing. `lane` says whether it travels on its link's control ring or bulk ring.
+ */
 export interface RoutedFrame {
   readonly bytes: Uint8Array;
   readonly lane: Lane;
@@ -92,6 +95,7 @@ export class Router {
    * wakes the router when it has space again.
    */
   readonly #waiting: RouterState['waiting'];
+  /** True while a frame is being submitted, when a change can only come from a rule. */
   #isRouting = false;
 
   constructor(options: RouterOptions, state?: RouterState) {
