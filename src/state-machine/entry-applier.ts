@@ -49,6 +49,10 @@ export interface EntryPosition {
 interface OpenEntry extends EntryPosition {
   readonly onResponse: ((response: Uint8Array) => void) | undefined;
   commands: number;
+  /**
+   * What comes next for the batch: read its header (`next`), look it up in its session (`open`),
+   * apply its `commands`, or deliver its response (`answer`).
+   */
   stage: 'next' | 'open' | 'commands' | 'answer';
   session: Session | undefined;
   /**
