@@ -1,7 +1,8 @@
 /**
  * Types for the JSON metadata that balsa stores on disk: the `Identity` of a node's data directory
- * (`identity.json`), and the description inside a backup file. The readers for older data formats
- * in `legacy/` produce the same types.
+ * (`identity.json`), and the description inside a backup file. A *data format* is a numbered
+ * version of balsa's on-disk layout (`format.ts`). The readers for older data formats in `legacy/`
+ * produce the same types.
  */
 
 /**
@@ -78,8 +79,9 @@ export type StoredLimits = Readonly<Record<string, number>>;
 export type StoredCodec = 'balsa' | 'json' | 'bytes';
 
 /**
- * The custom state machines of a cluster. Each key is the slot under which a state machine is
- * registered, and the value is the name that it declares, or an empty string if it has none.
+ * The custom state machines of a cluster. Each key is a slot: the key under which the application
+ * registered a state machine, or an empty string for the `stateMachine` option. The value is the
+ * name that the state machine declares, or an empty string if it has none.
  */
 export type MachineNames = Readonly<Record<string, string>>;
 

@@ -91,7 +91,9 @@ export class DiskSpace implements DiskUsage {
   #freeBytes = 0;
   #nextPollMs = Number.NEGATIVE_INFINITY;
   #spaceBytesAtPoll = 0;
+  /** The remaining calls of `maintain` for which the disk counts as full. */
   #exhaustedCalls = 0;
+  /** The number of `recordRemoval` calls whose removals have not finished yet. */
   #removals = 0;
   #freeBytesWhenExhausted = 0;
 
@@ -326,6 +328,7 @@ export function makeSpaceToOpen(fs: FileSystem, { directory }: FileStorageOption
   const remove = (path: string): unknown => fs.exists(path) && fs.remove(path);
   attempt('opening it', directory, () => {
     for (const name of fs.exists(directory) ? fs.list(directory) : []) {
+      // `QueuedFileSystem` names a temporary file `NAME~NUMBER` while its usual name is in use.
       const isEarlyDraft = draftNames.some((draft) => name.startsWith(`${draft}~`));
       if (name === partName || isEarlyDraft) remove(join(directory, name));
     }

@@ -301,8 +301,9 @@ class FileStorage implements Storage {
     return this.#attempt('preparing its log', () => {
       this.#checkFilesIfDue('maintenance');
       const isInterval = this.#options.syncPolicy === 'interval';
-      // While space is scarce, do not recreate the ballast or the spare segment: the snapshot being
-      // written may need the space that they gave up.
+      // While space is scarce, do not recreate the ballast (a placeholder file) or the spare (the
+      // preallocated next log segment): the snapshot being written may need the space that they
+      // gave up.
       const isSaving = this.#isOwnSnapshot && this.#writer?.isAbandoned === false;
       const mayUseSpace = !(isSaving && this.disk.isScarce);
       if (this.disk.maintain({ mayUseSpace })) this.#hasGarbage = true;
@@ -366,7 +367,10 @@ class FileStorage implements Storage {
     });
   }
 
-  /** Appends a record with the log's current index range and newest snapshot. */
+  /**
+   * Appends a record with the log's current index range and newest snapshot. `continues` is false
+   * if the snapshot replaced the log, so that recovery discards the earlier entries.
+   */
   #logBounds({ continues }: { readonly continues: boolean }): void {
     const { firstIndex, lastIndex, snapshotIndex, snapshotTerm } = this.log;
     const termBeforeFirst = this.log.termAt(firstIndex - 1) ?? 0;

@@ -9,7 +9,10 @@ import type { EntryKind } from '../raft/index.js';
 /** The current format. It is written into every identity file, log segment, snapshot and backup. */
 export const dataFormat = 7;
 
-/** The first format in which a cluster has a socket and its directories record their limits. */
+/**
+ * The first format in which a cluster has a socket, through which other processes share its store,
+ * and its directories record their limits.
+ */
 export const sharedFormat = 3;
 
 /**

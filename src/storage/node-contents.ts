@@ -38,8 +38,9 @@ export function readContents(fs: FileSystem, directory: string, identity: Identi
   const state = attempt('reading it', directory, () => recoverState(fs, directory));
   if (state === undefined) throw logLostError(directory);
   const { wal } = state;
-  // The format 1 release misreads commands of later formats, so its snapshot of a mixed log is used
-  // only if the log is incomplete.
+  // A mixed log has commands in data format 1 (that of balsa's oldest release) and in a later
+  // format. That release misreads the later commands, so its snapshot is used only if the log is
+  // incomplete.
   const prefersLog = identity.format1Log?.isMixed === true && wal.rows[0]?.index === 1;
   const name = prefersLog ? { index: 0, term: 0 } : state.snapshot;
   const location = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
@@ -111,6 +112,7 @@ export function* writeContents(
     }
     writer.finish();
   }
+  // Double the segment size until every entry fits, with 512 bytes for the segment's overhead.
   let fitting = segmentBytes;
   for (const { payload } of entries()) while (payload.length + 512 > fitting) fitting *= 2;
   const { directory, directoryId } = location;

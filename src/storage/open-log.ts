@@ -25,6 +25,7 @@ const logBytesPerSnapshotByte = 2;
 
 /** What the log needs from the storage that owns it. */
 interface LogOwner {
+  /** The options that control the sizes of the log's segment files. */
   readonly segments: DiskSpace['segments'];
   /** Called before the log starts a new segment file. */
   readonly beforeRoll: () => void;
@@ -70,6 +71,7 @@ function createOrResume(fs: FileSystem, options: FileStorageOptions, owner: LogO
   }
   if (state.wal.directoryId !== directoryId) {
     const path = segmentPath(directory, state.wal.segments[0]?.sequence ?? 1);
+    // 16 is the offset of the directory id in a segment's header.
     throw corruptionError(path, 16, 'this log belongs to another directory');
   }
   const { snapshotBytes, fallbackIndex } = state;

@@ -116,6 +116,7 @@ function* readSegment(
   readSegmentHeader(header, name.sequence, file.path, file.size());
   let previousEnd = 0;
   for (let offset = segmentHeaderBytes; offset < end; yield) {
+    // A record's header has the length of its body at byte 4, and its own offset at byte 12.
     const first = read(offset, recordHeaderBytes);
     const firstBytes = first.length < recordHeaderBytes ? 0 : recordBytes(first.readUInt32LE(4));
     const bytes = read(offset, Math.min(end - offset, Math.max(stepBytes, firstBytes)));

@@ -1,6 +1,7 @@
 /**
  * Crash recovery for a node's on-disk storage. `recoverState` reads a data directory and returns
  * the state that the node starts from: the newest undamaged snapshot and the log entries after it.
+ * Each entry is returned as a *row*, its metadata and location, and `RowReader` reads the payloads.
  *
  * If the newest snapshot is damaged, recovery falls back to an older one, or to the empty state,
  * provided that the log on disk continues from there without a gap. Nothing here modifies a file.

@@ -1,7 +1,7 @@
 /**
  * Reads and atomically writes the small JSON metadata files in a data directory (`identity.json`
- * and `properties.json`). The last property of each file is a CRC-32 of the others, so that damage
- * can be detected. "Members" in this file are the properties of a JSON object, not cluster members.
+ * and `members.json`). The last property of each file is a CRC-32 of the others, so that damage can
+ * be detected.
  */
 import { dirname } from 'node:path';
 import { crc32 } from '../../base/runtime/builtins.js';

@@ -94,6 +94,7 @@ function inUse(directory: string): RaftError {
   return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }
 
+/** Makes the copy, which takes over `locks` and releases them when it is disposed or fails. */
 async function copyUnder(
   locks: Disposable | undefined,
   originals: Originals,

@@ -1,7 +1,7 @@
 /**
  * Locks nodes' data directories so that only one process uses each at a time. These functions wrap
  * the locking protocol in `storage/owner/`: they create missing directories, lock several together,
- * and report failures as `RaftError`s.
+ * and report failures as `RaftError`s. `assertSyncAllowed` checks that this process may call fsync.
  */
 import { fsyncSync } from 'node:fs';
 import { RaftError } from '../../base/errors.js';

@@ -27,6 +27,7 @@ export class StartupFootprint {
    * since.
    */
   #isOwn: boolean;
+  /** The contents of each directory's `identity.json` when the locks were acquired. */
   #identities: readonly (Identity | undefined)[] = [];
   /** The last log index of the new cluster before it has elected a leader. */
   #lastIndex = 0;
@@ -68,7 +69,8 @@ export class StartupFootprint {
 
   /**
    * Removes the files of a cluster that this startup bootstrapped. The caller must hold the locks,
-   * and no node may be running. `state` is the state that the identity files had before `founded`.
+   * and no node may be running. `state` is the state that the identity files had before `founded`,
+   * which marks a cluster that may have run.
    */
   removeFiles(state: 'founding' | 'restoring'): void {
     if (!this.#isOwn) return;

@@ -62,6 +62,7 @@ function readAsWritten(fs: FileSystem, directory: string): Identity | undefined 
     readJsonObject(fs, path, bytesMax),
   );
   const { checksum, ...identity } = members;
+  // Whether the checksum would match if the file had this format number.
   const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
   const { format } = identity;
   if (writtenVersions.some((one) => one === format && one >= settingsFormat && isSoundAs(one))) {
@@ -112,7 +113,11 @@ export function recordStartInIdentity(
   if (JSON.stringify(claimed) !== JSON.stringify(identity)) writeIdentity(fs, directory, claimed);
 }
 
-/** Throws `RAFT_WRONG_MACHINE` unless the `own` state machines match those that wrote the data. */
+/**
+ * Throws `RAFT_WRONG_MACHINE` unless the `own` state machines match those that wrote the data. Both
+ * map a slot (the key under which a state machine is registered, or '' for the `stateMachine`
+ * option) to the state machine's name, which is '' if it has none.
+ */
 export function checkMachines(written: MachineNames = {}, own: MachineNames, where: string): void {
   for (const [slot, name] of Object.entries(written)) {
     const found = own[slot];

@@ -36,6 +36,10 @@ export function markOf(pid: number): string {
   return textOfMark(nodeSystem.markOf(pid));
 }
 
+/**
+ * Encodes a mark. An unknown start time or pid namespace is written as 0, and an unknown boot id as
+ * the host name.
+ */
 export function textOfMark({ pid, started, pidSpace, boot, host }: ProcessIdentity): string {
   return [pid, started ?? 0, pidSpace ?? 0, boot ?? host, host].join('~');
 }

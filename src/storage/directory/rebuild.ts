@@ -11,8 +11,8 @@
  *   so the other nodes know every term in which the lost node voted for one of them. The rebuilt
  *   node starts one term after the highest of those, in which it has voted for none of them.
  *
- * The other directories are only read. A log in data format 1 is copied as is, and is upgraded
- * later together with the others.
+ * The other directories are only read. A log in data format 1 (the on-disk layout of balsa's oldest
+ * release) is copied as is, and is upgraded later together with the others.
  */
 
 import { join } from 'node:path';

@@ -53,6 +53,7 @@ export class FaultyFileSystem implements FileSystem {
   #isFaultFree = true;
   #isFull = false;
   #freeBytes = Number.POSITIVE_INFINITY;
+  /** The writes that were silently corrupted since `faults` was last set, for `silentMax`. */
   #silent = 0;
   #corruptedWrites = 0;
   /**

@@ -142,6 +142,7 @@ export function freeBytesOf(directory: string): number {
   }
 }
 
+/** The file system type that `statfs` reports for FUSE on Linux. */
 const fuseType = 0x65735546;
 
 /**

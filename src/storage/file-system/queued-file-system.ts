@@ -71,6 +71,7 @@ export class QueuedFileSystem implements FileSystem {
   readonly #draftNames: readonly string[];
   /** The number of queued operations that refer to each draft's path. */
   readonly #pending = new Map<string, number>();
+  /** Numbers the drafts that were created under a temporary `~` name. */
   #earlyDrafts = 0;
   /** For each draft path, the successive paths that the newest draft with that name has on disk. */
   readonly #draftPaths = new Map<string, readonly string[]>();
@@ -186,6 +187,7 @@ export class QueuedFileSystem implements FileSystem {
     if (failure !== undefined) throw failure;
   }
 
+  /** Runs a synchronous operation after all earlier ones. Throws if the queue has failed. */
   run(action: () => void): void {
     if (this.#failure !== undefined) throw this.#failure;
     this.#add({ run: action });

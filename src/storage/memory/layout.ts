@@ -2,8 +2,9 @@
  * The shared-memory layout of a node's in-memory storage (its term, vote, log and snapshots), and
  * `createMemory`, which allocates it.
  *
- * The supervisor allocates the buffers and keeps them across restarts of the node's worker thread.
- * They grow on demand, so a high limit costs only address space.
+ * The supervisor, which starts the nodes' worker threads, allocates the buffers and keeps them
+ * across restarts of a node's thread. They grow on demand, so a high limit costs only address
+ * space.
  */
 
 import { reserveMemory } from '../../base/memory/lazy-memory.js';

@@ -189,7 +189,11 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     return this.#sink;
   }
 
-  /** Makes the snapshot in this slot the newest one, unless the current one is newer. */
+  /**
+   * Makes the snapshot in this slot (one of the three snapshot buffers) the newest one, unless the
+   * current one is newer. A *partial* snapshot omits the keys and refers to the node's store memory
+   * instead.
+   */
   #adopt(
     { index, term, isPartial = false }: SnapshotHead,
     { slot, snapshotBytes }: { readonly slot: SnapshotSlot; readonly snapshotBytes: number },

@@ -118,8 +118,10 @@ export interface Bounds {
   readonly termBeforeFirst: number;
   readonly snapshotIndex: number;
   readonly snapshotTerm: number;
+  /** Which of the three snapshot buffers holds the snapshot. Unrelated to a record's two slots. */
   readonly snapshotSlot: SnapshotSlot;
   readonly snapshotBytes: number;
+  /** Whether the snapshot omits the keys and refers to the node's store memory instead. */
   readonly isPartial: boolean;
 }
 

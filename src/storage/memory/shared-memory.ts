@@ -37,6 +37,10 @@ export class GrowingBytes {
 /** The typed views, each created once, and the methods that write to them. */
 export class SharedMemory {
   readonly buffers: MemoryStorageBuffers;
+  /**
+   * Two views of the control buffer. `cells` holds two copies each of the hard state and the log
+   * bounds, and the sequence words in `words` select the current copies (`record.ts`).
+   */
   readonly words: Int32Array;
   readonly cells: Float64Array;
   readonly rows: Float64Array;
@@ -83,7 +87,9 @@ export class SlotSink implements SnapshotSink {
   #byteLength = 0;
   #isAbandoned = false;
 
-  /** `slot` must be one that nothing reads until `adopt` is called. */
+  /**
+   * `slot` selects one of the three snapshot buffers. Nothing may read it until `adopt` is called.
+   */
   constructor(memory: SharedMemory, slot: SnapshotSlot, adopt: (byteLength: number) => void) {
     this.#memory = memory;
     this.#slot = memory.snapshots[slot];

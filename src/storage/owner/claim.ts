@@ -40,7 +40,8 @@ export interface Claim {
   readonly name: string;
   /**
    * `socket` is a socket without a file: it comes from an earlier release, or its file has not been
-   * created yet. `format-1` is a lock in data format 1.
+   * created yet. `format-1` is a lock file of balsa's oldest release (data format 1), and has an
+   * empty `id`.
    */
   readonly kind: 'file' | 'socket' | 'format-1';
   readonly id: string;
@@ -56,6 +57,7 @@ export interface Claim {
 const socketNameMax = 75;
 const stray = /^(?:owner~[0-9a-f]{16}(?:\.\w+)?|holder\.part~.*)$/;
 
+/** Inspects a directory's disk. `disk.isUsual` means one of the common local Linux file systems. */
 export function claimSiteOf(system: System, directory: string): ClaimSite {
   const disk = system.diskOf(directory);
   const scopeId = disk.scope === undefined ? undefined : hashOf(disk.scope).slice(0, 6);

@@ -1,14 +1,17 @@
 /**
  * Decides whether the process that holds an ownership claim on a data directory is still alive. A
- * claim is a lock file plus a socket on which the process listens (`claim.ts`). A wrong `dead`
- * would give the directory two owners, so that verdict requires proof from a kernel. The first
- * matching rule decides:
+ * claim is a lock file plus a socket on which the process listens (`claim.ts`). Its *scope* is the
+ * set of processes that can reach that socket, such as all users of one local disk.
+ *
+ * A wrong `dead` would give the directory two owners, so that verdict requires proof from a kernel.
+ * The first matching rule decides:
  *
  * 1. The socket accepts a connection: `alive`.
  * 2. The claim no longer exists: `dead`.
- * 3. The socket refuses the connection, and the claim was made in this process's scope, where live
- *    sockets are reachable: `dead`, unless the file is still locked (macOS).
- * 4. The claim is in scope, and is a lock of data format 1 that names a socket: `dead`.
+ * 3. The socket refuses the connection, and the claim was made in this process's scope: `dead`,
+ *    unless the file is still locked (macOS).
+ * 4. The claim is in scope, and is a lock of balsa's oldest release (data format 1) that names a
+ *    socket: `dead`.
  * 5. The claim is in scope, the disk is local, and the claim file predates a reboot or was copied
  *    from another directory: `dead`.
  * 6. Otherwise the process table decides if it can, and the verdict is `unknown` if it cannot.
@@ -25,7 +28,8 @@ export async function evaluateClaim(place: ClaimSite, claim: Claim): Promise<Ver
   if (probeResult === 'accepted') return 'alive';
   const path = join(directory, claim.name);
   if (!system.files.exists(path)) return 'dead';
-  // Earlier releases created sockets only on the common local Linux file systems.
+  // The id of a claim file begins with its 6-character scope id. Other claims count as in scope on
+  // the common local Linux file systems, the only ones where earlier releases created sockets.
   const isInScope = kind === 'file' ? id.slice(0, 6) === scopeId : disk.isUsual;
   if (isInScope && probeResult === 'refused') {
     // macOS also refuses connections when a frozen process's backlog is full, so check the file

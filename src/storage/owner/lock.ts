@@ -67,8 +67,8 @@ export async function lockDirectory(
     const own = await publishClaim(place);
     if (own === undefined) continue;
     try {
-      // Read the format 1 lock first. If another process then takes the next lock number, `hold`
-      // fails.
+      // Read the format 1 lock (the numbered lock files of balsa's oldest release) first. If
+      // another process then takes the next lock number, `hold` fails.
       const earlier = readFormat1Lock(system.files, directory);
       const isAlone = (await rivalsIn(place, own.claim)).length === 0;
       const lock = isAlone ? hold(place, own, earlier) : undefined;
@@ -122,6 +122,10 @@ export async function removeDeadClaims(directory: string): Promise<void> {
   if ((await rivalsIn(place)).length === 0) await removeStrays(place);
 }
 
+/**
+ * Removes the sockets of processes that died before they created their claim file. A refused
+ * connection proves that only if the socket is in scope, meaning reachable from this process.
+ */
 async function removeStrays(place: ClaimSite): Promise<void> {
   const { disk, scopeId } = place;
   for (const name of straysIn(place)) {

@@ -75,6 +75,7 @@ function idOfSocket({ system, disk }: ClaimSite, { socket }: Claim): string | un
   return tryOrUndefined(() => system.files.idOf(join(disk.path, socket)));
 }
 
+/** Listens on the claim's socket. Calls `onReturn` each time the socket has been recreated. */
 function listen(place: ClaimSite, claim: Claim, onReturn: () => void): Promise<Disposable> {
   const { system, disk } = place;
   const [path, file] = [join(disk.path, claim.socket ?? ''), join(disk.path, claim.name)];

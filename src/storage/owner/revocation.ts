@@ -50,7 +50,8 @@ export async function revokeClaims(
   for (const claim of revoked) {
     if (claim.kind !== 'format-1') removeClaim(place, claim);
     const earlier = claim.kind === 'format-1' && readFormat1Lock(system.files, directory);
-    // A later format 1 lock belongs to a different process, which has not been evaluated.
+    // Release a format 1 lock (a numbered lock file of balsa's oldest release) only if it is still
+    // the same one. A later one belongs to a different process, which has not been evaluated.
     if (earlier && earlier.name === claim.name) {
       takeFormat1Lock(system.files, directory, earlier, undefined);
     }

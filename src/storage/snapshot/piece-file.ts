@@ -24,6 +24,7 @@ const headerBytes = 48;
 const crcAt = 40;
 /** A header that declares more metadata than this is damaged. */
 const metadataBytesMax = 65_536;
+/** The trailer of a piece: its CRC-32 and four zero bytes. */
 const crcBytes = 8;
 
 /** The size of each piece except the last. */
@@ -59,6 +60,7 @@ export class PieceWriter implements Disposable {
   /** The length and the running checksum of the current piece. */
   #filled = 0;
   #crc = 0;
+  /** The file offset at which the current piece begins. */
   #at: number;
   #byteLength = 0;
   #isAbandoned = false;

@@ -95,6 +95,7 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
   #last: SnapshotFileReader | undefined;
   /** The snapshot pinned by `keep`, which stays open while others are read. */
   #kept: SnapshotFileReader | undefined;
+  /** Snapshots below this index are no longer opened (see `forgetBefore`). */
   #firstIndex = 0;
 
   constructor(fs: FileSystem, location: SnapshotDirectory, attempt: <T>(action: () => T) => T) {

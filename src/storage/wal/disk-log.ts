@@ -84,6 +84,7 @@ export class DiskLog implements StoredLog {
     this.#windowBytes = readWindowBytes;
     this.cache = new PayloadCache(Math.min(cacheBytesMax, cacheShare * options.logBytesMax));
     const entriesMax = rows.length > options.entriesMax ? rows.length + 1 : options.entriesMax;
+    // The embedded storage holds only empty payloads, which occupy 8 bytes each.
     const sizes = { logBytesMax: 16 * entriesMax + 64, entryBytesMax: 8, snapshotBytesMax: 8 };
     this.#memory = openMemoryStorage(createMemory({ ...sizes, entriesMax }));
     if (state === undefined) return;
@@ -166,7 +167,8 @@ export class DiskLog implements StoredLog {
     if (logBytes > this.logBytesMax) return 'full';
     if (this.#memory.append(entries.map(withoutPayload)) === 'full') return 'full';
     this.#rows.keepFirst(kept);
-    // Cache all payloads before writing any, so that the log stays readable if the disk fails.
+    // Cache all payloads before writing any, so that the log stays readable if the disk fails. The
+    // disk location is 0 until `setPlace` fills it in.
     for (const { byteLength, payload } of entries) {
       this.#rows.add({ sequence: 0, start: 0, byteLength }, this.cache.add(payload));
     }

@@ -8,8 +8,9 @@ import { footprint } from '../memory/layout.js';
 import type { PayloadPlace } from './wal-record.js';
 
 /**
- * The columns of a row. `bytesBefore` is a running total of the sizes of all earlier payloads, from
- * an arbitrary origin, so the size of a range is a subtraction.
+ * The columns of a row. `sequence` is the number of the segment file, and `start` is the payload's
+ * offset in it. `bytesBefore` is a running total of the sizes of all earlier payloads, from an
+ * arbitrary origin, so the size of a range is a subtraction.
  */
 const column = { sequence: 0, start: 1, byteLength: 2, bytesBefore: 3, cached: 4 } as const;
 const columns = 5;

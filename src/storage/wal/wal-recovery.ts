@@ -86,6 +86,10 @@ class Recovery {
    */
   #lastIndex = 0;
   #rows: RecoveredRow[] = [];
+  /**
+   * The offset of the roll record, which says that the log continues in the next segment, if the
+   * segment that was read last has one.
+   */
   #rolledAt: number | undefined;
   #previousEnd = 0;
   #active: RecoveredWal['active'] | undefined;
@@ -153,8 +157,8 @@ class Recovery {
   }
 
   /**
-   * Processes a segment's head record, which also says how much of the previous segment must be
-   * intact.
+   * Processes a segment's head record: its first record, which summarizes the state so far, and
+   * says how much of the previous segment must be intact.
    */
   #begin(position: RecordPosition, bytes: Buffer, path: string): void {
     if (position.type !== recordType.head) {

@@ -23,6 +23,7 @@ export const segmentHeaderBytes = 32;
 const magic = 'balsaWAL';
 const crcAt = 24;
 const nameDigits = 10;
+/** The temporary name of the next segment while it is being preallocated. */
 export const spareSegmentName = 'next.wal';
 /** The number of bytes written per step when a segment is preallocated. */
 const stepBytes = 2 ** 20;
@@ -103,7 +104,8 @@ export function withVersion(segment: Buffer, version: number): Buffer {
 }
 
 /**
- * Builds the error for damage other than a torn tail. The node must not serve from this directory.
+ * Builds the error for damage other than a torn tail (a final write that a crash interrupted). The
+ * node must not serve from this directory.
  */
 export function corruptionError(file: string, offset: number, found: string): RaftError {
   return new RaftError('RAFT_STORAGE_CORRUPT', `${file}, offset ${offset}: ${found}`, {
@@ -129,6 +131,7 @@ export class SegmentMaker implements Disposable {
   readonly #version: number;
   readonly #name: SegmentName;
   readonly #file: OpenFile;
+  /** The number of bytes that have been filled with zeros so far. */
   #made = 0;
   #isWhole = false;
   /**

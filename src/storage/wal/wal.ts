@@ -55,7 +55,10 @@ export interface WalOptions extends SpareOptions {
   readonly bounds?: StorageLimits | undefined;
 }
 
-/** The space kept free at the end of a segment, for one mark record and one roll record. */
+/**
+ * The space kept free at the end of a segment, for one mark record and one roll record, which says
+ * that the log continues in the next segment.
+ */
 const reserveBytes = 2 * recordBytes(0);
 /** An upper bound on a segment's overhead: its header, its head record and `reserveBytes`. */
 const segmentOverheadBytes = 512;
@@ -77,6 +80,7 @@ export class Wal implements Disposable {
   #writtenTo: number;
   #durableTo: number;
   #staging: Buffer;
+  /** The number of bytes in `#staging` that have not been written yet. */
   #staged = 0;
   /**
    * Whether the newest record is a mark, so that the file itself shows everything before it as
@@ -351,7 +355,10 @@ export class Wal implements Disposable {
     return this.#segments.at(-1)?.byteLength ?? 0;
   }
 
-  /** Describes the next segment, which must be large enough for a record of `recordBytes`. */
+  /**
+   * Describes the next segment, which must be large enough for a record of `recordBytes`. 0 means
+   * that any size will do.
+   */
   #request(recordBytes: number): SegmentRequest {
     const name = { ...this.#name, sequence: this.#name.sequence + 1 };
     const bytesMin = recordBytes === 0 ? 0 : recordBytes + segmentOverheadBytes;
