@@ -248,7 +248,7 @@ export class Holdings {
 
   /**
    * Sends the write that acquires a holding. If the write fails but may have been applied, the
-   * holding is still confirmed, so that it gets released. If `isWithinWaitLimit` is true, the write
+   * holding is still confirmed, so that it gets released. If `waitsIndefinitely` is true, the write
    * is retried after a timeout.
    */
   async #acquire(

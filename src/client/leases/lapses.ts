@@ -1,12 +1,14 @@
 /**
- * Detects, on the holder's side, leases and locks that were lost to an injected fault
- * (`actor/silences.ts`). A lease _lapses_ when a fault has kept its client _silent_ (cut off from
- * the nodes) for the lease's `ttlMs`, or when a fault has revoked it. Leases are identified by
- * their local lease id, a number that the client assigns in increasing order.
+ * Detects, in the store client, leases and locks that were lost to an injected fault. The fault
+ * injector records its faults in shared memory (`actor/silences.ts`). A lease _lapses_ when a fault
+ * has kept its client _silent_ (cut off from the nodes) for the lease's `ttlMs`, or when the
+ * injector has explicitly revoked the client's leases. Leases are identified by their local lease
+ * id, a number that the client assigns in increasing order.
  *
- * The holder detects every lease that a leader may have revoked, and releases each lease that it
- * detects. The two sides therefore agree eventually, whichever of them saw the silence last long
- * enough.
+ * The leader reads the same fault state, and independently removes lapsed leases from the store.
+ * This class detects every lease that a leader may have removed, and calls its `onLapse`, in which
+ * `holdings.ts` releases the lease. The two sides therefore agree eventually, whichever of them saw
+ * the silence last long enough.
  */
 import type { Silence } from '../../actor/silences.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
@@ -21,8 +23,15 @@ export class Lapses {
   readonly #silence: Silence | undefined;
   readonly #clock: Clock;
   readonly #watched = new Map<number, Watched>();
-  /** A lower bound on the `ttlMs` of all watched leases. */
+  /**
+   * A lower bound on the `ttlMs` of all watched leases. `forget` does not raise it, so it may
+   * belong to a lease that is no longer watched.
+   */
   #shortestMs = Number.POSITIVE_INFINITY;
+  /**
+   * The fault injector has revoked all leases with ids up to and including this one, as of the last
+   * `check`. 0 if it has revoked none.
+   */
   #revokedLocalLeaseId = 0;
   #timer: Timer | undefined;
 
@@ -54,7 +63,11 @@ export class Lapses {
     if (this.#watched.size === 0) this.#timer?.[Symbol.dispose]();
   }
 
-  /** Checks the fault state, and calls `onLapse` for each lease that has lapsed by now. */
+  /**
+   * Checks the fault state, and calls `onLapse` for each lease that has lapsed by now. Besides
+   * `watch` and the timer, the client calls this in each iteration of its actor loop, and before it
+   * hands a new lease or lock to the application.
+   */
   readonly check = (): void => {
     const silence = this.#silence;
     if (silence === undefined) return;
@@ -75,6 +88,7 @@ export class Lapses {
     this.#timer?.[Symbol.dispose]();
   }
 
+  /** Reports and forgets the leases that were revoked, or whose `ttlMs` is at most `silentMs`. */
   #lapse(silentMs: number): void {
     const lapsed: Watched[] = [];
     this.#shortestMs = Number.POSITIVE_INFINITY;
@@ -91,8 +105,10 @@ export class Lapses {
   }
 
   /**
-   * During a silence, sets a timer for when the next lease would lapse. The timer keeps the thread
-   * alive, because a holder may be waiting for nothing but its lease's abort signal.
+   * During a silence, sets a timer for when the silence reaches `#shortestMs`. That may be before
+   * any lease lapses, in which case `check` recomputes the bound and sets the timer again. The
+   * timer keeps the thread alive, because a holder may be waiting for nothing but its lease's abort
+   * signal.
    */
   #scheduleCheck(silence: Silence): void {
     this.#timer?.[Symbol.dispose]();

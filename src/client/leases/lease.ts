@@ -22,6 +22,10 @@ export class Holding {
   readonly #onEnd: HoldingParts['onEnd'];
   /** Created lazily, because most holders never use `signal`. */
   #controller: AbortController | undefined;
+  /**
+   * Set once the holding has ended. After `close`, it settles with the latest attempt to release
+   * it.
+   */
   #closing: Promise<void> | undefined;
   #hasFailed = false;
 
@@ -63,7 +67,7 @@ export class Holding {
     }
   }
 
-  /** Ends the holding locally without contacting the nodes, for when they do not have it. */
+  /** Ends the holding locally. Unlike `close`, this does not ask the nodes to release it. */
   lose(): void {
     void this.#end(() => Promise.resolve());
   }

@@ -52,6 +52,9 @@ interface Position {
 export class LocalLeases {
   readonly #core: ClientCore;
   readonly #clock: Clock;
+  /**
+   * The lock requests that are waiting or held, by local lease id. `#held` counts the held ones.
+   */
   readonly #positions = new Map<number, Position>();
   #last = 0;
   #held = 0;
@@ -180,6 +183,8 @@ export class LocalLeases {
     const position = this.#positions.get(update.localLeaseId);
     if (position === undefined) return;
     position.token = update.token;
+    // States are numbered in the order in which they occur, so this skips old and duplicate
+    // updates.
     if (update.state <= position.state) return;
     if (update.state === localLeaseState.ended) this.forget(update.localLeaseId);
     else this.#held += 1;

@@ -14,6 +14,8 @@ export function checkLockName(
   name: string,
   options: KeyOptions & { readonly keyBytesMax: number },
 ): string {
+  // A UTF-16 code unit takes at most 3 bytes in UTF-8, and the suffix `/0` takes 2. If this
+  // estimate is too large, `keyBytes` checks the exact size, and throws if the name is invalid.
   const bytesMax = 3 * checkOption(lockName, 'name', name).length + 2;
   const fits = bytesMax <= options.keyBytesMax && isWellFormed(name);
   if (!fits) keyBytes(`${name}/0`, options);

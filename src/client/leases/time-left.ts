@@ -9,7 +9,10 @@ import type { BatchOptions } from '../batches/batch.js';
 import type { DecodedResponse } from '../batches/responses.js';
 import type { ClientCore } from '../core.js';
 
-/** Resolves to the remaining time in ms, excluding any slack that the client added to a TTL. */
+/**
+ * Resolves to the remaining time in ms, excluding the extra tick that the client adds to a key's
+ * TTL for nodes of earlier releases (`ttlSlackMs`).
+ */
 export async function readTimeLeft(
   core: ClientCore,
   given: BatchOptions,
