@@ -41,8 +41,8 @@ export class BatchOptionsResolver {
   ): BatchOptions {
     if (this.#client.isClosed) throw stopped('rejected');
     const { timeoutMs, signal, sinceMs } = call;
-    // The route of a named session carries only writes. An empty write is sent as a read, so its
-    // `once` is ignored.
+    // `once` names a session whose serial numbers the application chooses, and the route of such a
+    // session carries only writes. An empty write is sent as a read, so its `once` is ignored.
     const once = isRead ? undefined : call.once;
     const route = this.#routes.to(call.node, once?.session);
     return {

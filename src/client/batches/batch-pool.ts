@@ -24,12 +24,16 @@ export class BatchPool {
   /** All other free buffers, by their length. */
   readonly #spare = new Map<number, WeakRef<Buffer>[]>();
   readonly #bounds: ClientBounds;
+  /** The number of pooled buffers that are in use. */
   #lent = 0;
 
   constructor(bounds: ClientBounds = clientBounds) {
     this.#bounds = bounds;
   }
 
+  /**
+   * Returns an uninitialized buffer of the standard size, or a larger one if `byteLength` needs it.
+   */
   take(byteLength = 0): Buffer {
     const { pooledBytes } = this.#bounds;
     return this.#take(byteLength > pooledBytes ? lengthFor(byteLength) : pooledBytes);

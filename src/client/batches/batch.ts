@@ -89,12 +89,13 @@ export interface AttemptFailure {
   readonly nodeId: NodeId;
   /**
    * The node's reason for rejecting the attempt, or one of: `silent` (no response arrived), `died`
-   * (the node died), `full` (the ring buffer to the node was full) and `deferred` (the node
-   * postponed the batch).
+   * (the node died), `full` (the ring buffer to the node was full) and `deferred` (the node did not
+   * apply the batch, because it holds too many responses that clients have not confirmed).
    */
   readonly reason: RejectionReason | 'silent' | 'died' | 'full' | 'deferred';
 }
 
+/** The estimated heap bytes per batch, per plain call, and per call in a batch that has commits. */
 const heapBytesOf = { batch: 2_000, call: 300, commit: 800 } as const;
 const noBytes = Buffer.alloc(0);
 const noCalls: never[] = [];
@@ -197,7 +198,7 @@ export class Batch {
 
 /**
  * Creates a batch with one command that the client sends on its own behalf: a session registration,
- * or a settlement claim (`settlement.ts`).
+ * or a settlement claim, which finds out whether a failed write was applied (`settlement.ts`).
  */
 export function batchOfOne(
   options: BatchOptions,

@@ -34,8 +34,8 @@ import {
 import type { Requests } from './requests.js';
 
 /**
- * The limit on pending calls when `retry` is enabled. It equals the largest `outstandingMax` that a
- * cluster accepts.
+ * The limit on pending calls with the `retry` option, which makes calls wait out overload instead
+ * of failing. It equals the largest `outstandingMax` that a cluster accepts.
  */
 const waitingMax = 2 ** 20;
 
@@ -50,6 +50,7 @@ export interface CommitToSend {
   readonly key?: Key;
   /** Writes the commit's commands. Returns false if they do not fit. */
   readonly encode: (writer: BatchWriter) => boolean;
+  /** Interprets the response to the commit. */
   readonly sent: CommitCallState;
   /**
    * An upper limit on the size of a batch that contains only this call, or 0 if that is not known.
@@ -275,6 +276,9 @@ export class Batcher {
     for (const reject of batch.rejects) reject(failureOf(reason, batch.failedOutcome));
   }
 
+  /**
+   * Throws if the client is overloaded, or if user code calls it while a value is being encoded.
+   */
   #admit(code: number): void {
     if (this.#isEncoding) {
       throw invalidOption('value', 'called the client while it was read', 'one that does not');
@@ -387,6 +391,9 @@ export function traceReport(): void {
 
 const idle = Buffer.alloc(batchHeaderBytes);
 
+/**
+ * Writes the header of a read request: its consistency level, and 1 if it is pinned to one node.
+ */
 function writeReadHeader({ memory, options }: Batch): void {
   memory.writeUInt32LE(consistencyCode[options.consistency], 0);
   memory.writeUInt32LE(options.route.pin === undefined ? 0 : 1, 4);

@@ -69,6 +69,10 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   /** The registration request that is in flight, if any. */
   registration: Batch | undefined;
   readonly #serialWindowMax: number;
+  /**
+   * The batches that have serial numbers and are either pending or _in doubt_: failed with an
+   * unknown outcome, which the application may still query with `error.settle()`.
+   */
   readonly #numbered = new BatchQueue<Batch>(
     (batch) => batch.isSettled && !batch.delivery.isInDoubt,
   );
@@ -91,7 +95,8 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
 
   /**
    * Whether a registration must precede the next write. A session that was opened by nodes of an
-   * earlier release registers again after they are upgraded, to name its owner.
+   * earlier release registers again after they are upgraded, to name its owner. `hostFormat` is the
+   * data format version of the nodes' release, which determines the features that they support.
    */
   mustRegister(hostFormat: number): boolean {
     return this.clientId === 0 || (this.#owner !== 'known' && this.#takesOwner(hostFormat));
@@ -231,7 +236,9 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
 
   /**
    * Returns the value for `BatchStamp.follows`, with which the leader keeps a client's writes in
-   * order. Batches of a named session and settlement claims (`settlement.ts`) are unordered.
+   * order: the first serial number of the pending predecessor, or `followsNone`. Returns 0, meaning
+   * unordered, for batches of a named session and for settlement claims, which only find out
+   * whether a failed write was applied (`settlement.ts`).
    */
   follows(batch: Batch): number {
     if (this.name !== '' || batch.codes[0] === op.claim) return 0;

@@ -10,7 +10,10 @@ import { readHeaderBytes } from '../../protocol/frames.js';
 import { permanentRejection } from '../failure.js';
 import type { Batch } from './batch.js';
 
-/** Whether a response with `count` outcomes leaves calls that must be sent again. */
+/**
+ * Whether a response with `count` outcomes leaves calls that must be sent again. A batch is never
+ * split if it is a single multi-key read (`isWhole`), or if the caller chose its serial number.
+ */
 export function hasRemainder({ commands, isWhole, options }: Batch, count: number): boolean {
   return count < commands && !isWhole && options.serial === undefined;
 }

@@ -58,7 +58,10 @@ export class Requests implements RequestLoop {
    * it.
    */
   readonly defaultRoute: ClientRoute;
-  /** Returns the data format version of the nodes; see `PeerSetup.hostFormat`. */
+  /**
+   * Returns the data format version of the nodes' release, which determines the commands that they
+   * support. In a store shared between processes, they may run an earlier release than this client.
+   */
   readonly hostFormat: () => number;
   /**
    * The name under which the nodes record this client's leases and sessions, so that they can be
@@ -83,6 +86,9 @@ export class Requests implements RequestLoop {
   readonly #responses: ResponseHandler;
   readonly #passTimer: PassTimer;
   readonly #unsettled = new Set<Batch>();
+  /**
+   * Sends the requests with which `error.settle()` finds out whether a failed write was applied.
+   */
   readonly #claims: ClaimSender;
   /** The number of attempts that got no response in time. */
   #silences = 0;
@@ -93,6 +99,9 @@ export class Requests implements RequestLoop {
    */
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
   #pendingCalls = 0;
+  /**
+   * Returns false while no process runs the nodes of a shared store. Always true for other stores.
+   */
   readonly #hasHost: () => boolean;
   readonly #isShared: boolean;
   #isClosed = false;

@@ -82,8 +82,9 @@ export class ResponseHandler {
   #handleResponse(batch: Batch, response: ByteRange, reader: ResponseReader = this.#reader): void {
     reader.reset(response);
     this.#loop.newestRevision = Math.max(this.#loop.newestRevision, reader.revision);
-    // A settlement claim receives the response of the batch that it asks about, so a deferral in
-    // that response does not apply to the claim.
+    // A _deferral_ means that the nodes did not apply the batch, and that it must be resent under
+    // new serial numbers. A settlement claim (`settlement.ts`) receives the response of the failed
+    // batch that it asks about, so a deferral in that response does not apply to the claim.
     if (reader.isDeferral && batch.codes[0] !== op.claim) {
       this.#sender.deferred(batch);
       return;
@@ -107,6 +108,9 @@ export class ResponseHandler {
     batch.dropCalls();
   }
 
+  /**
+   * Handles the response to opening a session. `clientId` is 0 if there is no space for its name.
+   */
   #handleRegistration(registration: Batch, clientId: number): void {
     this.#sender.registered(registration, clientId);
     if (clientId !== 0) return;
@@ -117,6 +121,7 @@ export class ResponseHandler {
     }
   }
 
+  /** Handles one part of a response. The frame starts with the part's offset and the total size. */
   #handleResponsePart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
     if (end - start < partHeaderBytes) return;
     const offset = bytes.readUInt32LE(start);
@@ -139,6 +144,9 @@ export class ResponseHandler {
     );
   }
 
+  /**
+   * Handles a rejection. The frame holds the reason and the actor id of the leader, if it is known.
+   */
   #handleRejection(
     batch: Batch,
     nodeId: NodeId,

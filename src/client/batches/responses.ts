@@ -73,6 +73,8 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
     if (reader.next()) batch.resolves[0]?.(responsesOf(reader));
     return true;
   }
+  // The caller chose the serial number, and the response is to something else that used it: an
+  // `error.settle()` that gave the write up, or a different write.
   if (reader.count !== batch.commands && batch.options.serial !== undefined) {
     reader.next();
     batch.rejects[0]?.(reader.outcome === outcome.claimed ? abandonedBySettle() : serialReused());
@@ -82,6 +84,7 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
   const { index, isPlain } = reader;
   const { codes, resolves } = batch;
   let { revision } = reader;
+  // The fast path: every call is a `set` that succeeded, and each took the next revision.
   if (isPlain && batch.hasOnlyPlainSets && calls === codes.length) {
     for (const resolve of resolves) {
       revision += 1;

@@ -23,7 +23,10 @@ export interface SenderParts {
   readonly bounds: ClientBounds;
   /** Provides the jitter for back-off delays. */
   readonly prng: Prng;
-  /** `hostFormat` and `owner` are documented on `Requests`. */
+  /**
+   * `hostFormat` returns the data format version of the nodes' release, which determines what they
+   * support. `owner` is the name under which they record this client's sessions and leases.
+   */
   readonly hostFormat: () => number;
   readonly owner: string;
 }
@@ -48,7 +51,8 @@ export function deliveryOf(batch: Batch): BatchDelivery {
 }
 
 /**
- * Whether the nodes may defer this session's batches. Deferral requires new serial numbers, which
+ * Whether the nodes may _defer_ this session's batches, that is, leave them unapplied while they
+ * hold too many unconfirmed responses. A deferred batch is resent under new serial numbers, which
  * is impossible in a named session because the caller chooses them.
  */
 export function mayDefer({ name }: ClientSession<Batch>, parts: SenderParts): boolean {

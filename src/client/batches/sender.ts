@@ -30,8 +30,8 @@ export class Sender {
   readonly #serials: SerialAssigner;
   readonly #parts: SenderParts;
   /**
-   * The routes that `pumpAll` visits. The route of a named session is included only while it has
-   * work.
+   * The routes that `pumpAll` visits. The route of a named session (one whose serial numbers the
+   * application chooses) is included only while it has work.
    */
   readonly #routes = new Set<ClientRoute>();
   #sequence = 0;
@@ -54,8 +54,8 @@ export class Sender {
     const { route } = batch.options;
     this.#sequence += 1;
     deliveryOf(batch).sequence = this.#sequence;
-    // A settlement claim (`settlement.ts`) already has its serial numbers, so it need not wait
-    // behind batches that still need theirs.
+    // A settlement claim, which finds out whether a failed write was applied (`settlement.ts`),
+    // reuses that write's serial numbers. It need not wait behind batches that still need theirs.
     batch.outbox[batch.delivery.session ? 'repeats' : 'fresh'].push(batch);
     this.#routes.add(route);
     this.#pump(route, batch.outbox);

@@ -24,7 +24,10 @@ export class SerialAssigner {
   readonly #reports: SenderReport[];
   /** The number of registrations that are not settled. */
   #registrations = 0;
-  /** The maximum total size of the pending `move` responses that the nodes cannot defer. */
+  /**
+   * The maximum total size of the pending `move` responses that the nodes cannot defer. Where they
+   * can, the nodes enforce a limit themselves, by making the client resend batches later.
+   */
   #movedBytes = 0;
 
   constructor(parts: SenderParts, transmitter: Transmitter, reports: SenderReport[]) {
@@ -33,7 +36,10 @@ export class SerialAssigner {
     this.#reports = reports;
   }
 
-  /** Whether a named session must wait for another registration to finish before its own starts. */
+  /**
+   * Whether a named session (one whose serial numbers the application chooses) must wait for
+   * another registration to finish before its own starts.
+   */
   get isAtRegistrationLimit(): boolean {
     return this.#registrations >= this.#parts.bounds.registrationsMax;
   }

@@ -74,6 +74,8 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   // deferred the batch before reaching the call.
   if (first >= responses.length) return { done: false, revision: undefined };
   const commit = batch.commits?.[at];
+  // If the caller chose the serial number, the response may belong to a different write that used
+  // the same number.
   const isOwn = responses.length === batch.commands || batch.options.serial === undefined;
   if (commit && isOwn && resultOutcomes.has(code)) {
     const result = tryOrUndefined(() =>

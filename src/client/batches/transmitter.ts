@@ -125,6 +125,9 @@ export class Transmitter {
     }
   }
 
+  /**
+   * Fills in the batch's session header, and sends it. Returns false if the link did not accept it.
+   */
   #write(batch: Batch, link: ClientLink, requestId: number): boolean {
     const { memory, byteLength } = batch;
     const { session, firstSerial } = batch.delivery;

@@ -64,6 +64,10 @@ export class WaitSignal {
     this.#setWaiting(false);
   }
 
+  /**
+   * Whether the oldest batch has waited for `quietMs`. Always true if the transport has no such
+   * limit.
+   */
   get #isOverdue(): boolean {
     return this.#openMs >= (this.#actor.space.quietMs?.() ?? 0);
   }
