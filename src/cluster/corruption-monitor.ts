@@ -106,6 +106,10 @@ export class CorruptionMonitor {
     return nodes.filter((node) => ids.includes(node.id) && !this.#divergenceErrors.has(node));
   }
 
+  /**
+   * Takes an outvoted node out of service. Its state is withdrawn first, so that clients stop
+   * reading it from shared memory.
+   */
   #stop(node: MemberNode, index: number): void {
     const { supervisor, data } = this.#cluster;
     const { id: nodeId } = node;

@@ -38,9 +38,9 @@ export class Elections {
   /** The nodes that are being killed with `announce: false`, which suppresses the fast failover. */
   readonly #unannounced = new Set<NodeId>();
   /**
-   * The latest term whose leader was killed with `announce: false`. That node's gauges still show
-   * it as leader until it has restarted, so without this field a failed restart would trigger the
-   * failover after all.
+   * The latest term whose leader was killed with `announce: false`. That node's gauges (its status
+   * in shared memory) still show it as leader until it has restarted, so without this field a
+   * failed restart would trigger the failover after all.
    */
   #unannouncedTerm = 0;
 
@@ -65,7 +65,10 @@ export class Elections {
     if (role === 'candidate') assembly.emit({ kind: 'campaign-started', nodeId, term, at });
   }
 
-  /** Suppresses the fast failover for the exit of this node's current thread. */
+  /**
+   * Suppresses the fast failover for the exit of this node's current thread. Does nothing if the
+   * node is down, which its incarnation (start number) of 0 indicates.
+   */
   suppressFailover(nodeId: NodeId): void {
     if (this.#assembly.supervisor.child(nodeId).incarnation > 0) this.#unannounced.add(nodeId);
   }

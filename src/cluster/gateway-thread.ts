@@ -59,6 +59,7 @@ export class GatewayThread {
   /** The startup steps that must still finish before the nodes can serve requests. */
   readonly #pendingSteps = new Set(['replay', 'election']);
   #isStarted = false;
+  /** Where the cluster's previous run ended, saved from a removed node for the gateway. */
   #lastRun: EndedRun | undefined;
 
   constructor(parts: GatewayParts) {
@@ -80,14 +81,17 @@ export class GatewayThread {
 
   /**
    * Whether the cluster's start must wait for the gateway. That is the case unless the store is
-   * private and no other process has a liveness socket, because then only a future operator can
-   * need it.
+   * private (open only to operators) and no other process has a liveness socket, by which a process
+   * shows that it uses the store. Only a future operator can then need the gateway.
    */
   get isNeededAtStartup(): boolean {
     return this.#parts.access !== 'private' || this.#folder.livenessSockets.length > 0;
   }
 
-  /** Returns the gateway-related fields of a node's startup data. */
+  /**
+   * Returns the gateway-related fields of a node's startup data. `timeline` is the shared memory in
+   * which the node maps times to revisions, for the watches of other processes.
+   */
   startupDataFor({ id }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
     // With `hasPeers`, a starting node asks which history the watches of other processes still
     // need.

@@ -49,6 +49,7 @@ export interface MemberNode extends MemberRow {
 /** The part of the supervisor that assigns an actor id to a new node. */
 interface ActorSource {
   allocateActor(): number;
+  /** Returns how often this actor id has been started, including by its earlier holders. */
   incarnationsOf(actor: number): number;
 }
 
@@ -119,7 +120,8 @@ export class ClusterMembers {
   add(id: NodeId, actors: ActorSource): MemberNode {
     let slot = 0;
     while (this.table.atSlot(slot) !== undefined) slot += 1;
-    // Allocate the memory first, because that can fail if the process lacks address space.
+    // Allocate the memory first, because that can fail if the process lacks address space. The
+    // actor id -1 is a placeholder until then.
     const draft = createNode({ id, slot, actor: -1 }, this.table, this.#options);
     const actor = actors.allocateActor();
     const node = { ...draft, actor, incarnationsBefore: actors.incarnationsOf(actor) };

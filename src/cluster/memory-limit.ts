@@ -124,8 +124,8 @@ export function unconstrainedStoreBytes(
 
 /**
  * Returns the store size limits for a cluster of one node, two nodes and so on, so that the limit
- * can follow membership changes. The result is empty if the limit does not depend on the node
- * count.
+ * can follow membership changes. `leastBytesBySize` has the lower sizes that are guaranteed for any
+ * keys. The result is empty if the limit does not depend on the node count.
  */
 export function limitsBySize(
   options: Sizes,

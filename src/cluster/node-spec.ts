@@ -59,12 +59,15 @@ export function serialWindowOf({ outstandingMax }: ResolvedOptions): number {
 export interface SharedParts {
   readonly members: ClusterMembers;
   readonly data: NodeDirectories | undefined;
+  /** The threads that several nodes share. Empty if each node has its own. */
   readonly hosts: readonly Host[];
   /** The script that the nodes' threads run. */
   readonly worker: URL;
   /** The wall clock minus the nodes' monotonic clock. */
   readonly calendarOffsetMs?: number;
+  /** The thread through which other processes reach the nodes. */
   readonly gateway?: GatewayThread | undefined;
+  /** The worker options that pass the application's preloaded modules on to the nodes. */
   readonly inheritance?: Inheritance;
   /** The log and entry sizes that the storage must support. Default: those in the options. */
   readonly capacity?: LogCapacity;
@@ -161,8 +164,8 @@ function sessionLimitsOf(options: ResolvedOptions): InitialLimits {
 }
 
 /**
- * Returns the session limits that apply at the start of the log. Data formats 1 and 2 do not record
- * them, so the limits of the first start apply permanently.
+ * Returns the session limits that apply at the start of the log. The two oldest on-disk formats do
+ * not record them, so the limits of the first start apply permanently.
  */
 function initialLimitsIn(data: NodeDirectories, options: ResolvedOptions): InitialLimits {
   return data.initialLimits ?? sessionLimitsOf(options);

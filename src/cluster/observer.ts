@@ -52,6 +52,7 @@ export class ClusterObserver {
       const { incarnation, state } = this.#assembly.supervisor.child(node.id);
       const failure = this.#assembly.failures.get(node.id);
       const diskFaults = this.#assembly.failures.diskFaults.get(node.id);
+      // An incarnation counts the starts of an actor id. `startsOf` counts only those of this node.
       const starts = startsOf(node, this.#assembly.supervisor.incarnationsOf(node.actor));
       // A node that is being added exists briefly before its first start. Show it as starting, not
       // down.
@@ -143,6 +144,7 @@ export class ClusterObserver {
     for (const piece of (await this.#call(node, 'leases', options)) as Float64Array[]) {
       // Yield between chunks, because the nodes may run on this thread.
       if (leases.size > 0) await nextTurn();
+      // A chunk consists of pairs: a lease id, and its remaining TTL in ms.
       for (let at = 0; at < piece.length; at += 2) {
         leases.set((piece[at] ?? 0).toString(16), piece[at + 1] ?? 0);
       }

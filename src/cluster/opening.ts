@@ -73,8 +73,8 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
 }
 
 /**
- * Builds the parts of a cluster, and starts the nodes and the client. If it rejects, nothing is
- * left behind.
+ * Builds the parts of a cluster, and starts the nodes and the client. `access` determines which
+ * other processes may connect. If it rejects, nothing is left behind.
  */
 export async function startParts(
   options: ResolvedOptions,
@@ -112,8 +112,9 @@ export async function startParts(
 }
 
 /**
- * Whether to rehearse the start on a copy of the data. A data format upgrade is irreversible, and
- * only running nodes can tell whether the application's own modules load and match the data.
+ * Whether to rehearse the start on a copy of the data. Upgrading files from an earlier release's
+ * data format is irreversible, and only running nodes can tell whether the application's own
+ * modules load and match the data.
  */
 function needsTrial({ layout, machines, worker, restoreFrom }: ResolvedOptions): boolean {
   const hasModules = Object.keys(machines).length > 0 || worker !== undefined;

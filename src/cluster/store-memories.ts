@@ -24,8 +24,10 @@ import { inheritPromises, publishedBytes } from '../state-machine/memory/publish
 import type { MemorySource } from '../state-machine/reader.js';
 
 export class StoreMemories implements MemorySource {
+  /** Called after each change of the list. */
   onChange: (() => void) | undefined;
   #memories: readonly SharedArrayBuffer[];
+  /** The total size of the buffers of all nodes that were ever removed. */
   #vacatedBytes = 0;
   readonly #counter = new Int32Array(new SharedArrayBuffer(4));
   readonly #ports = new Map<number, MessagePort>();

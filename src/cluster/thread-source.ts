@@ -1,5 +1,6 @@
 /**
- * Locates the code of the cluster's worker threads: the nodes, the gateway and the router.
+ * Locates the code of the cluster's worker threads: the nodes, the gateway (which serves other
+ * processes) and the router (which applies injected network faults).
  *
  * A thread normally starts from a script file in this package. A bundler may drop those files, so
  * the package build also embeds their source text, from which a thread can start through a `data:`

@@ -75,7 +75,10 @@ export interface AdmissionOptions {
   readonly isDefaultCodec?: boolean;
   /** The slots (keys of the `machines` option) of the custom state machines. Default: none. */
   readonly machineSlots?: readonly string[];
-  /** How to convert a log of data format 1. If `undefined`, nodes with such a log are rejected. */
+  /**
+   * How to convert a log of data format 1, the oldest on-disk format. If `undefined`, nodes with
+   * such a log are rejected.
+   */
   readonly upgrade?: Omit<UpgradeOptions, 'segmentBytes'>;
 }
 
@@ -182,7 +185,10 @@ export class Admission {
     for (const node of nodes) if (node.directory === directory) yield* this.#admit(fs, node);
   }
 
-  /** Converts the logs of data format 1. Skips nodes that are not at their configured path. */
+  /**
+   * Converts the logs of data format 1. `leading` are the directories that belong to this cluster.
+   * Skips nodes that are not at their configured path.
+   */
   *#upgrade(
     fs: FileSystem,
     leading: Verdicts['leading'],

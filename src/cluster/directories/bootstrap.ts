@@ -50,7 +50,10 @@ export function* bootstrap(
   }
 }
 
-/** Yields until the queued writes are durable, and converts a failure into a storage error. */
+/**
+ * Yields until the queued writes are durable, and converts a failure into a storage error. Yields
+ * once for each of `steps`, and once by default.
+ */
 export function* untilDurable(
   directory: string,
   steps: Iterable<void> = [undefined],

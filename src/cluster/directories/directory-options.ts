@@ -13,7 +13,8 @@ export function directoryOptionsOf(
   directories: NodeDirectoryOptions['directories'],
 ): NodeDirectoryOptions {
   const { newClusterId, statedCodec, isRaw, machines, sessionsMax, restoreFrom } = options;
-  // Do not assume the default codec for a restored backup, whose values may use any codec.
+  // `statedCodec` is the codec that the caller or the stored data names. Without one, assume the
+  // default, except for raw access to the bytes or a restored backup, which work with any codec.
   const hasDefault = !isRaw && restoreFrom === undefined;
   return {
     directories,
@@ -26,7 +27,8 @@ export function directoryOptionsOf(
     upgrade: {
       sessionsMax,
       serialWindowMax: serialWindowOf(options),
-      // The URL fragment gives the upgrade its own instance of the module, as each node has.
+      // `machines['']` is the `stateMachine` option. The URL fragment gives the upgrade its own
+      // instance of the module, as each node has.
       loadMachine: (): Promise<Machine> => loadMachine(`${machines['']}#upgrade`),
     },
   };

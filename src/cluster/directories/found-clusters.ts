@@ -202,8 +202,8 @@ function followRecords(survey: Survey, seeds: readonly Finding[], clusterId: str
 }
 
 /**
- * Returns the cluster id that most of these directories have, ignoring superseded ids. Falls back
- * to the id in the newest membership record.
+ * Returns the cluster id that most of these directories have, ignoring ids that a recovery or an
+ * import has superseded. Falls back to the id in the newest membership record, and then to `''`.
  */
 function leadingIdOf(findings: readonly Finding[]): string {
   const all = findings.flatMap(({ membershipRecords }) => membershipRecords[0]?.record ?? []);

@@ -125,6 +125,7 @@ export function* deleteNodeFiles(
   const record = tryOrUndefined(() => readMembersFile(fs, membersFilePath(directory)));
   const owner = identity ?? (record && { ...record, nodeId });
   const last = [identityPath(directory), membersFilePath(directory)];
+  // The ballast is a file that holds disk space in reserve for when the disk is full.
   const paths = fs
     .list(directory)
     .filter((name) => isNodeFile(name) || name === ballastName)

@@ -38,6 +38,7 @@ import { membershipRecordOf } from './stored-membership.js';
 import { catchError } from './upgrade.js';
 
 export class MembershipRecorder {
+  /** Empty until `Admission` has read or chosen the cluster's id. */
   clusterId = '';
   /** Called after a node's files have been deleted, while the record still lists its directory. */
   onDeleted: (nodeId: NodeId, directory: string) => void = () => {};
@@ -45,6 +46,7 @@ export class MembershipRecorder {
   readonly #layout: Layout;
   readonly #storage: Partial<FileStorageOptions> | undefined;
   readonly #nodes: Map<NodeId, string>;
+  /** The directories of removed nodes whose files have yet to be deleted. */
   readonly #leaving: Map<NodeId, string>;
   #record: StoredMembership | undefined;
   /** The highest version that may exist in any directory, including that of a failed write. */

@@ -118,11 +118,12 @@ export class NodeDirectories {
     return this.#admission.codec;
   }
 
-  /** This value and `replayFormat` are read from the identity files by `open`. */
+  /** The session limits at the start of the log. `open` reads them from the identity files. */
   get initialLimits(): Identity['initialLimits'] {
     return this.#admission.initialLimits;
   }
 
+  /** Identifies the earlier release whose behaviour a replay of the log must reproduce. */
   get replayFormat(): Identity['replayFormat'] {
     return this.#admission.replayFormat;
   }

@@ -114,7 +114,7 @@ function idOf({ identity }: IdentifiedDirectory): NodeId {
 
 /**
  * Assigns roles to the survivors. Voters remain voters, and learners are promoted only if no voter
- * is left.
+ * is left. `wasTentative` are the nodes that an unfinished membership change had added.
  */
 function membersOf(
   nodes: readonly NodeId[],

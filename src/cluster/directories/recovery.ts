@@ -21,6 +21,7 @@ export async function assertClosed({ folders }: Remains): Promise<void> {
     // A directory that cannot be listed is treated as lost.
     const locked = await whyLocked(directory).catch(() => undefined);
     if (locked === undefined) continue;
+    // `isUnproven` means that it is unknown whether the lock's holder is still alive.
     if (locked.details['isUnproven']) throw locked;
     const message = `${directory} is in use; expected a closed cluster. Stop its program first`;
     throw new RaftError('RAFT_STORAGE_LOCKED', message, {
@@ -67,7 +68,7 @@ export function* recover(
   { clusterId, wallClockMs, segmentBytes }: NewIdentity,
 ): Generator<void> {
   // Merge the state machine names of all survivors, because a node that missed a start may lack a
-  // state machine or its name.
+  // state machine or its name. The sort makes the longest name win.
   const named = survivors.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
   const cluster = {
     ...source.identity,

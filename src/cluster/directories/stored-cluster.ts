@@ -95,7 +95,7 @@ export function clusterIn(path: string): StoredCluster | undefined {
   const [first] = nodes;
   if (first === undefined) throw damageIn(survey) ?? allNodesLostError(cluster);
   // Merge the state machine names of all nodes, because a node that missed a start may lack a state
-  // machine or its name.
+  // machine or its name. The sort makes the longest name win.
   const recorded = nodes.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
   const machines = Object.fromEntries(recorded.toSorted(([, a], [, b]) => a.length - b.length));
   return {
@@ -123,6 +123,7 @@ function joinedAt(path: string, node: Finding): StoredCluster {
   const { directory } = node;
   if (hasIdentity(node)) {
     const { nodeId, nodes, codec, machines = {} } = node.identity;
+    // The other nodes get dummy paths under `?`.
     const paths = nodes.map((id) => [id, id === nodeId ? directory : join(directory, '?', id)]);
     const dataDir = Object.fromEntries(paths);
     const [folder] = socketPlacesOf(dataDir);
@@ -135,6 +136,7 @@ function joinedAt(path: string, node: Finding): StoredCluster {
   throw noCluster(path, 'is the directory of one node');
 }
 
+/** Returns options with a placeholder for each state machine. The key `''` is `stateMachine`. */
 function placeholdersFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {
   const urls = Object.entries(named).map(([slot, name]) => [slot, absentMachineUrl(name)]);
   return {

@@ -2,8 +2,8 @@
  * Determines which codec (value encoding) a cluster's existing data uses.
  *
  * Node directories and backups normally record their codec, which then becomes the default for the
- * cluster. Data in format 2 has no such record, so `isCodecOf` tests a candidate codec on sample
- * values from the log before it is recorded.
+ * cluster. Data from an early release (on-disk format 2) has no such record, so `isCodecOf` tests a
+ * candidate codec on sample values from the log before it is recorded.
  */
 
 import { type CodecName, codecs } from '../../api/codec.js';

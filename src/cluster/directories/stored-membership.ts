@@ -7,8 +7,8 @@ import type { MembershipRecord } from '../membership/membership-record.js';
 import type { ResolvedOptions } from '../options.js';
 
 /**
- * Returns the membership that `resolveStored` read from disk, or `undefined` if the members have
- * never changed.
+ * Returns the membership that `resolveStored` read from disk, or `undefined` if no record is
+ * stored, in which case the nodes are the initial members.
  */
 export function storedMembershipRecord({ layout }: ResolvedOptions): MembershipRecord | undefined {
   return layout?.stored && membershipRecordOf(layout.stored);

@@ -20,6 +20,9 @@ import { type Directories, formatNodeList, homeOf } from './layout.js';
 import { lookUp } from './lookup.js';
 import { findingIn } from './survey.js';
 
+/**
+ * A cluster with a stored membership record (`members.json`). `founders` are its initial members.
+ */
 type ChangedCluster = FoundCluster & { readonly stored: StoredMembership };
 
 /**
@@ -126,7 +129,10 @@ function changedClusterOf(
   throw nodeMismatchError(named, homeOf(near.founders), near.stored.nodes);
 }
 
-/** Returns the lists of names that the `nodes` option may use for the current nodes. */
+/**
+ * Returns the lists of names that the `nodes` option may use for the current nodes: all of them,
+ * all except those of an unfinished addition, or only the voters.
+ */
 function namingsOf({ stored }: ChangedCluster): (readonly string[])[] {
   const { nodes, tentative, configuration } = stored;
   return [nodes, nodes.filter((id) => !tentative.includes(id)), configuration.voters];

@@ -49,6 +49,7 @@ export interface Finding {
   readonly directory: string;
   /** Identifies the physical directory: it is equal for two paths that lead to the same one. */
   readonly place: string;
+  /** The names of the files and subdirectories. */
   readonly names: readonly string[];
   /** The error from listing the directory. */
   readonly listError?: NodeJS.ErrnoException | undefined;

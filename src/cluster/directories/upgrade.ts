@@ -108,8 +108,9 @@ function* mark(fs: FileSystem, directory: string, identity: Identity): Generator
 }
 
 /**
- * Upgrades the readable nodes of a data format 1 cluster. `size` is the total number of nodes.
- * Without a readable majority, it changes nothing and throws the first read error, if there is one.
+ * Upgrades the readable nodes of a cluster in data format 1, the oldest on-disk format. `size` is
+ * the total number of nodes. Without a readable majority, it changes nothing and throws the first
+ * read error, if there is one.
  *
  * A majority contains every committed entry, so its most up-to-date log has all of them (§5.4.1).
  * Every node gets that log, as if its owner had been elected. A single source is needed because

@@ -25,6 +25,7 @@ export const diskFaultOptions: OptionTable<DiskFaults> = {
   freeBytes: optional(integer({ min: 0 })),
   flipChance: probability,
   misdirectChance: probability,
+  // The maximum number of silent faults, which are flipped bits and misdirected writes.
   silentMax: optional(integer({ min: 0 })),
   stallChance: probability,
   stallMs: optional(decimal({ min: 0, max: 86_400_000 })),

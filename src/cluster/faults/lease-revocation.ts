@@ -31,6 +31,8 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
   if (actor === undefined) throw unknownNode(id, members.clients.keys());
   const silence = supervisor.space.silences.of(actor);
   silence.revoke();
+  // The arguments of `hasLeases`: the name under which the client owns leases, and the highest of
+  // its local lease ids that is revoked.
   const queryArgs = [networkFaults.ownerOf(id), silence.revokedLocalLeaseId];
   for (const woken of [...members.table.actors, actor]) supervisor.space.remind(woken);
 

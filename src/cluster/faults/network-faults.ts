@@ -321,6 +321,7 @@ export class NetworkFaults {
     const [from, to] = [members.node(source).actor, members.node(destination).actor];
     const bare = frameOfRecord(record);
     const destinationIncarnation = supervisor.space.incarnation(to);
+    // An incarnation numbers the starts of an actor, and is 0 while the actor is down.
     if (bare === undefined || destinationIncarnation === 0) return false;
     const memory = new ArrayBuffer(envelopeBytes + bare.body.length);
     const bytes = Buffer.from(memory);

@@ -33,6 +33,7 @@ export class SilentClients {
     if (!network.hasFaults && !this.#isAnySilent) return;
     const space = this.#space;
     const { clients, table } = this.#members;
+    // An incarnation of 0 means that the node or client is not running.
     const running = table.all.filter(({ actor }) => {
       return space.incarnation(actor) > 0 && !space.isPaused(actor);
     });

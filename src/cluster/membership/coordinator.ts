@@ -33,12 +33,16 @@ import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
 /** The delay before settling again after a disk has failed to store the membership record. */
 const retryMs = 1_000;
 
-/** Builds the plan for a call, once the previous change is settled. */
+/**
+ * Builds the plan for a call, once the previous change is settled. `copies` can check whether the
+ * nodes' files are intact.
+ */
 type Planner = (signal: AbortSignal, copies: CopyCheck) => Plan | Promise<Plan>;
 
 export class Coordinator {
   readonly #host: ChangeHost;
   readonly #connection: LeaderConnection;
+  /** The change that is running, if any. */
   #call: Promise<unknown> | undefined;
   /** The background task that is settling the last change, if any. Never rejects. */
   #settling: Promise<void> | undefined;

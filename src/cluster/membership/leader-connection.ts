@@ -28,6 +28,7 @@ const responseMsMax = 500;
 
 export class LeaderConnection {
   readonly #host: ChangeHost;
+  /** The highest term of any view so far. */
   #term = 0;
 
   constructor(host: ChangeHost) {

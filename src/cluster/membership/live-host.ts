@@ -4,7 +4,8 @@
  *
  * Most methods delegate to the cluster's internals (`Assembly`) and its observer. `create` and
  * `end` do the real work: they set up and tear down a node's shared memory, its supervisor entry,
- * and its links to the other nodes, the clients and the gateway.
+ * and its links to the other nodes, the clients and the gateway (the thread that serves other
+ * processes).
  */
 
 import { invalidOption } from '../../base/options/options.js';

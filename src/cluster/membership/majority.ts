@@ -8,6 +8,7 @@ import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Connectivity, HostedNode } from './host.js';
 
+/** Whether a node is running or starting, as opposed to down or paused. */
 export function isAwake({ state }: Pick<HostedNode, 'state'>): boolean {
   return state === 'running' || state === 'starting';
 }

@@ -71,6 +71,7 @@ export function checkPlan(plan: Plan, host: ChangeHost): void {
   }
   if (voters.length > votersMax) throw tooMany(voters.length, votersMax, 'voters');
   const count = list.ids.length + plan.add.length;
+  // Each node, voter or learner, needs one of a fixed number of slots in shared memory.
   if (count > slotsMax) throw tooMany(count, slotsMax, 'nodes, with its learners');
   for (const { id, dataDir } of plan.add) {
     list.checkName(id);

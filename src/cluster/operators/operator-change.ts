@@ -1,6 +1,7 @@
 /**
  * Carries out a membership change that an operator (another process, such as `balsa member`) has
- * requested through the gateway, by calling the matching method of `MemberChanges`.
+ * requested through the gateway, the thread that serves other processes. It calls the matching
+ * method of `MemberChanges`.
  *
  * Unlike an injected fault, the change is not tied to the operator's session: it continues, and is
  * not undone, if the operator disconnects.
@@ -27,7 +28,8 @@ const delayMsMax = 1_000;
 
 /**
  * Runs the requested change, and returns the added and removed nodes and the new configuration.
- * Rejects as the membership methods of `Cluster` do.
+ * `untilMs` is the request's deadline on the monotonic clock. Rejects as the membership methods of
+ * `Cluster` do.
  */
 export async function carryOutChange(
   assembly: Assembly,

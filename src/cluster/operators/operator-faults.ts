@@ -33,6 +33,7 @@ export class OperatorFaults {
   readonly #crashed = new Set<NodeId>();
   readonly #disks = new Set<NodeId>();
   #faults: Fault[] = [];
+  /** The slow-motion delay per message that this operator has set, or 0 for none. */
   #hopMs = 0;
 
   constructor(parts: OperatorFaultParts) {

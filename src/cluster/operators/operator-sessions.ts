@@ -1,11 +1,12 @@
 /**
  * Handles, on the supervisor's thread, the requests of operators: other processes, such as CLI
- * commands, that inspect or change this cluster. The gateway forwards their requests
- * (`operator-messages.ts`).
+ * commands, that inspect or change this cluster. The gateway, the thread that listens on the
+ * cluster's socket, forwards their requests (`operator-messages.ts`).
  *
- * Metrics and membership changes need no state. An operator that polls for updates or injects
- * faults gets a session, which buffers the updates between polls and remembers the faults. When the
- * operator leaves or stops polling, the session ends and its faults are undone.
+ * Metrics and membership changes need no state. An operator that polls for updates
+ * (`operator-look`) or injects faults gets a session, which buffers the updates between polls and
+ * remembers the faults. When the operator leaves or stops polling, the session ends and its faults
+ * are undone.
  */
 import type { MessageTo } from '../../actor/messages/message.js';
 import type { Delivered } from '../../actor/messages/messenger.js';

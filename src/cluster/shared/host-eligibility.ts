@@ -71,8 +71,9 @@ function checkNames({ dataDir = {} }: ResolvedOptions, machines: Map<string, Mac
 }
 
 /**
- * Loads the custom state machines, by slot (their key in the `machines` option). The result is
- * empty with the `worker` option, because that script may be the only code that can load them.
+ * Loads the custom state machines, by slot (their key in the `machines` option, or `''` for
+ * `stateMachine`). The result is empty with the `worker` option, because that script may be the
+ * only code that can load them.
  */
 async function machinesOf(options: ResolvedOptions): Promise<Map<string, MachineHost>> {
   const machines = new Map<string, MachineHost>();

@@ -62,6 +62,8 @@ export async function hostedOf(cluster: Cluster): Promise<Hosted> {
     members,
     keepAlive: cluster,
     failures: new FailureBoard(port.failures as SharedArrayBuffer, members),
+    // Joins the cluster's actors as a guest on this thread, and forwards each loop iteration
+    // (`turn`) to the client.
     enter: (client) =>
       openGuest(port.guest, (context) => {
         const feed = new MemoryFeed(context.data as FeedRecord);

@@ -61,8 +61,8 @@ export interface Operator extends AsyncDisposable {
    */
   readonly hostPid: number | undefined;
   /**
-   * False if the operator could not create its liveness socket. A short-lived application may then
-   * start and exit unnoticed.
+   * False if the operator could not create its liveness socket, which shows other processes that it
+   * is using the store. A short-lived application may then start and exit unnoticed.
    */
   readonly hasLivenessSocket: boolean;
   /**
@@ -247,8 +247,9 @@ export function rawOptionsOf(given: ClusterOptions): ResolvedOptions {
 
 async function hostForCommand(options: ResolvedOptions): Promise<Hosted> {
   const cluster = await Cluster.open(options, 'command');
-  // Wait for the election and the log replay here, so that they do not count against the first
-  // call's timeout. Errors are ignored, because that call reports them.
+  // Wait for the election and the log replay here, with a read of an empty key range, so that they
+  // do not count against the first call's timeout. Errors are ignored, because that call reports
+  // them.
   await cluster.count({ lte: '' }, { timeoutMs: options.startTimeoutMs }).catch(() => undefined);
   return await hostedOf(cluster);
 }
