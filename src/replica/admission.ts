@@ -93,6 +93,7 @@ export class Admission {
     const bytes = Buffer.alloc(3 * batchHeaderBytes);
     const writer = new BatchWriter();
     writer.reset(bytes);
+    // The arguments of `op.limit` after `bytesMax` are optional. The final 1 means `isOverdrawn`.
     const count = isOverdrawn ? 4 : keyBytes > 0 ? 3 : 1;
     writer.add(op.limit, '', undefined, [bytesMax, keyBytes, bytesMin, 1].slice(0, count));
     const end = writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
@@ -100,7 +101,8 @@ export class Admission {
   }
 
   /**
-   * Records that the leader is logging an `op.clock` command, which resets the store size limit.
+   * Records that the leader is logging an `op.clock` command, which precedes its other commands and
+   * resets the store size limit.
    */
   resetLimit(): void {
     this.#logged = defaultQuota;

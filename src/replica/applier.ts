@@ -67,7 +67,10 @@ export class Applier {
   readonly #pace: Pace;
   readonly #digestCheck: DigestCheck;
   #incoming: IncomingSnapshot | undefined;
-  /** The remaining work of loading a fully received snapshot into the state machine. */
+  /**
+   * The remaining work of loading a fully received snapshot into the state machine, as a generator
+   * that loads one piece per step.
+   */
   #loading: Work | undefined;
   #lastApplied: number;
   /** The last log entry that `#readAhead` has scanned. */
@@ -207,8 +210,9 @@ export class Applier {
   }
 
   /**
-   * Scans ahead in the log for deferral markers (`DeferralMarkers`). A node that runs a placeholder
-   * for a custom state machine needs them to know how much of a batch was applied.
+   * Scans ahead in the log for deferral markers (`DeferralMarkers`), which record how many commands
+   * of a batch were applied before the rest was deferred. A node that runs a placeholder instead of
+   * a custom state machine cannot work that out itself.
    */
   #readAhead(): void {
     const {

@@ -3,9 +3,18 @@
  * storage, and connects them in a `Replica`. Worker threads, the simulator and tests all use this
  * code.
  *
- * Its input has two parts. `ReplicaRecord` is the node's configuration, which survives restarts.
+ * Its input has two parts. `ReplicaRecord` is the node's configuration, as plain data.
  * `Incarnation` holds the resources and callbacks of one incarnation: one lifetime of the node,
  * from a start until it stops or crashes. A "run" is one lifetime of the whole cluster.
+ *
+ * The configuration has five kinds of limits:
+ *
+ * - `StoreLimits`, in `store`, are replicated rules such as the maximum number of keys. The leader
+ *   writes its own to the log, and every node follows the logged ones.
+ * - `initialLimits` are the `StoreLimits` for the entries before the first logged ones.
+ * - `HistoryLimits`, also in `store`, say how many bytes of recent changes this node keeps.
+ * - `limits` are this node's sizes and timeouts that follow from the cluster's options.
+ * - `bounds` are internal batch sizes and work limits, which no user option changes.
  */
 
 import type { ActorId } from '../actor/space.js';
@@ -30,7 +39,10 @@ import type { UsageOptions } from './usage-warning.js';
  */
 export type StoreOptions = Partial<StoreLimits & HistoryLimits>;
 
-/** The configuration that all incarnations of a node share. Structured-cloneable. */
+/**
+ * The configuration of a node. Structured-cloneable. The caller supplies it at every start, with a
+ * new `startedAtMs`.
+ */
 export interface ReplicaRecord {
   readonly self: Member;
   /**
@@ -46,7 +58,10 @@ export interface ReplicaRecord {
    * the log has settings from its first command on.
    */
   readonly initialLimits?: Partial<StoreLimits> | undefined;
-  /** The data format whose rules apply when replaying an older log. See `Identity.replayFormat`. */
+  /**
+   * The version of the stored data format, if this log was begun by an earlier release whose rules
+   * must be used to replay it. See `Identity.replayFormat`.
+   */
   readonly replayFormat?: number | undefined;
   readonly limits: ReplicaLimits;
   /**
@@ -54,10 +69,14 @@ export interface ReplicaRecord {
    * played back. Default: `nodeBounds`.
    */
   readonly bounds?: NodeBounds | undefined;
+  /** The shared memory in which each node reports that it is out of disk space or memory. */
   readonly shortages?: UsageOptions['shortages'];
   /** The length of a tick, the unit of the Raft core's timers, in ms. */
   readonly tickMs: number;
-  /** When this incarnation began, on the monotonic clock that all nodes of the run share. */
+  /**
+   * When this incarnation began, on the clock that drives the replica. Ignored if
+   * `Incarnation.nowMs` is given.
+   */
   readonly startedAtMs: number;
   /** The wall clock minus the monotonic clock at the start of the run. Default 0. */
   readonly calendarOffsetMs?: number;
@@ -81,10 +100,10 @@ export interface Incarnation
   readonly onWarning?: UsageOptions['onWarning'];
   /**
    * Called for each versioned custom state machine that will replay commands logged without a
-   * version.
+   * version. `slot` is the key under which the application registered that state machine.
    */
   readonly onUnversioned?: (slot: string) => void;
-  /** Counts the starts of this node, from 1. */
+  /** Counts the starts of this node within the run, from 1. */
   readonly incarnation: number;
   /**
    * Reads the shared monotonic clock. If given, the incarnation's start time is taken after the
@@ -93,6 +112,7 @@ export interface Incarnation
   readonly nowMs?: () => number;
   readonly members: MemberTable;
   readonly storage: Storage;
+  /** The links on which the node sends to clients and to other nodes. */
   readonly exchange: Exchange;
   /**
    * The actors that are already connected, with their incarnations. Nodes in this list are ignored.
@@ -129,7 +149,11 @@ export function bootReplica(record: ReplicaRecord, resources: Incarnation): Boot
   const machine = new StateMachine(initialLimits, parts);
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine, bounds.restoreBytes);
   for (const slot of checkReplay(storage.log, machine)) resources.onUnversioned?.(slot);
+  // If a custom state machine is versioned, drop the entries that the snapshot covers. They may be
+  // meant for another version, so a lagging follower must get the snapshot instead.
   if (resources.incarnation === 1) trimEarlierVersions(storage, machines);
+  // Publish the newest term in which this node may have voted. Clients that read a leader's memory
+  // directly use it to detect that the leader may have been deposed.
   machine.promisedTerm = storage.log.hardState.currentTerm;
   const raft = createCore(record, resources, machine.membership);
   const startedAtMs = resources.nowMs?.() ?? record.startedAtMs;
@@ -192,8 +216,9 @@ function createCore(
       ...(membership && { membership }),
     },
     incarnation,
-    // In an earlier process, the node may have promised a leader not to vote for anyone else during
-    // its lease. That leader is gone, so the node can vote immediately.
+    // A restarted node normally refuses to vote for a while, because a leader's read lease (its
+    // right to serve reads without contacting a majority) may still rely on it. Here, any such
+    // leader exited with the earlier process, so the node can vote immediately.
     ...(isOneProcess && incarnation === 1 ? { mayHavePromised: false } : {}),
     drawElectionTicks: (min, max) => prng.int(min, max),
   });

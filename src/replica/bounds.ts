@@ -8,8 +8,8 @@ import { pieceLimits } from '../state-machine/snapshot/contents-snapshot.js';
 
 export interface NodeBounds extends StoreBounds {
   /**
-   * The number of keys that one flush may change before it pauses, even within an entry
-   * (`state-machine/work.ts`). This takes 1 to 4 ms.
+   * The number of keys that one flush (the applying phase of a loop iteration) may change before it
+   * pauses, even within an entry (`state-machine/work.ts`). This takes 1 to 4 ms.
    */
   readonly applyStepsMax: number;
   /**
@@ -26,7 +26,10 @@ export interface NodeBounds extends StoreBounds {
   readonly orderedClientsMax: number;
   /** The target size of the response to one batch of reads. Building it takes a few ms. */
   readonly readBytesWanted: number;
-  /** After this many bytes of read responses, further reads wait for the next loop iteration. */
+  /**
+   * After this many bytes of read responses, further reads wait for the next loop iteration (a
+   * "turn").
+   */
   readonly turnReadBytesMax: number;
   /**
    * The maximum size of one part of a response or watch report. A larger part would delay other
@@ -34,15 +37,18 @@ export interface NodeBounds extends StoreBounds {
    */
   readonly answerPartBytesMax: number;
   /**
-   * The largest write response that is sent on the control lane. This is well below the maximum
-   * frame size of a control ring buffer, which is half of 64 KiB.
+   * The largest write response that is sent on the control lane, the small ring buffer for urgent
+   * messages. This is well below that lane's maximum frame size, which is half of 64 KiB.
    */
   readonly controlAnswerBytesMax: number;
   /**
    * The number of changes, ranges and watches that one loop iteration examines to serve watches.
    */
   readonly watchLooksMax: number;
-  /** The number of watches of closed feeds that one loop iteration removes. */
+  /**
+   * The number of watches of closed feeds (clients' change streams) that one loop iteration
+   * removes.
+   */
   readonly watchRemovalsMax: number;
   /** A watch report (a message with changes) is sent once it has reached this size. */
   readonly reportBytesWanted: number;
@@ -81,11 +87,12 @@ export interface NodeBounds extends StoreBounds {
   readonly silentLeasesMax: number;
   /**
    * When a node tracks this many lease owners in other processes, it forgets those that are dead or
-   * lost. It can query the gateway for them again.
+   * lost. It can query the gateway, the actor that serves those processes, for them again.
    */
   readonly knownOwnersMax: number;
   /** The size of the pieces in which a snapshot is written. */
   readonly pieceBytes: number;
+  /** The maximum number of keys, including deleted ones, that are scanned for one such piece. */
   readonly pieceLooksMax: number;
   /**
    * The minimum size of an InstallSnapshot part. A smaller one would not be worth the round trip.

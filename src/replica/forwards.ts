@@ -106,6 +106,7 @@ export class Forwards {
   }
 }
 
+/** Whether a part completes its response. Its header holds its offset and the total length. */
 function isLastPart(bytes: Buffer, start: number, end: number): boolean {
   const partEnd = bytes.readUInt32LE(start) + end - start - partHeaderBytes;
   return partEnd >= bytes.readUInt32LE(start + 4);

@@ -81,6 +81,8 @@ const fields = Object.keys(counts) as readonly (keyof typeof counts)[];
 
 const sequenceBytes = 8;
 const f64 = 8;
+// The positions of the remaining gauges in a copy. `onceAt` has two values: the count and the
+// bytes.
 const roleAt = fields.length;
 const leaderAt = fields.length + 1;
 const votedForAt = fields.length + 2;

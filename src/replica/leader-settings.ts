@@ -83,6 +83,7 @@ function* opsOf(reader: BatchReader): Generator<number> {
   while (reader.nextBatch()) while (reader.nextCommand()) yield reader.op;
 }
 
+/** Whether the settings name the loaded version of every state machine. `''` means no version. */
 function hasVersionsOf({ machines: stamps = [] }: StoreSettings, machines: Machines): boolean {
   const logged = new Map(stamps.map(([slot, , version]) => [slot, version]));
   return [...machines].every(([slot, { version }]) => version === (logged.get(slot) ?? ''));

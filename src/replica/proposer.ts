@@ -121,8 +121,9 @@ export class Proposer {
   }
 
   /**
-   * Proposes the pending deferral markers (`DeferralMarkers`), which record how much of a batch was
-   * applied. Returns false if they have to be retried later.
+   * Proposes the pending deferral markers (`DeferralMarkers`). A batch whose results grow too large
+   * is applied only in part, and a marker records how much of it was. Returns false if the markers
+   * have to be retried later.
    */
   proposeDeferralMarkers(): boolean {
     const { machine } = this.#parts;

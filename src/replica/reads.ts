@@ -68,6 +68,10 @@ export class Reads {
     return this.#received.length + this.#unconfirmed.size + this.#confirmed.length === 0;
   }
 
+  /**
+   * Queues a `read` frame. Its header has two 32-bit words: the consistency code, and a flag that
+   * pins the read to this node.
+   */
   receive({ bytes, start, end }: Frame, origin: Origin): void {
     const from = start + readHeaderBytes;
     if (end < from) {

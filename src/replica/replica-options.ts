@@ -29,8 +29,9 @@ export interface ReplicaLimits {
   /** The number of log bytes after which a snapshot is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
   /**
-   * Whether to shorten replay at startup: a small state is saved sooner, and a new leader replays
-   * before its followers do. Default: false.
+   * Whether the node adapts its snapshots to the workload: a small state is saved sooner to shorten
+   * replay at startup, and a high write rate may postpone a snapshot. A new leader then also
+   * replays before its followers do. Default: false.
    */
   readonly boundsReplay?: boolean;
   /**
@@ -62,7 +63,10 @@ export interface ReplicaLimits {
   readonly corruptionCheck?: { readonly intervalMs: number; readonly sinceMs: number };
   /** The maximum number of client batches that this node may be forwarding to the leader. */
   readonly forwardsMax: number;
-  /** The number of ticks after which a forwarded write or a read times out without a response. */
+  /**
+   * The number of ticks after which a forwarded write or a read times out without a response. It
+   * also limits how long reads wait for expired keys and leases to be removed.
+   */
   readonly patienceTicks: number;
 }
 

@@ -65,7 +65,10 @@ export class UsageMonitor {
   /** The store's size, and the highest usage ratio of any resource, as of the last measurement. */
   storeBytes = 0;
   usedRatio = 0;
-  /** The number of idempotency records (`once`), as of the last measurement. */
+  /**
+   * The number of idempotency records (`once`), as of the last measurement. Each stores the outcome
+   * of a write under the caller's idempotency key, so that a retry is not applied twice.
+   */
   onceRecords = 0;
   onceBytes = 0;
   storeFreeBytes = 0;
@@ -73,6 +76,7 @@ export class UsageMonitor {
   readonly #options: ReplicaOptions;
   readonly #checkpoint: Checkpoint;
   readonly #shortages: Int32Array;
+  /** This node's position in the member table, and so in `#shortages`. */
   readonly #slot: number;
   readonly #warned = new Set<Resource>();
   /** The tick from which the disk counts as full if it is still short of space. */

@@ -42,6 +42,9 @@ export interface LoggedFrame {
   readonly lane: Lane;
   readonly correlationId: number;
   readonly body: string;
+  /**
+   * The ticks that had elapsed since the start of the loop iteration when the frame was received.
+   */
   readonly lateTicks: number;
   /** The time since the last whole tick when the frame was received. See `NodeClock.restMs`. */
   readonly restMs: number;
@@ -60,8 +63,8 @@ export type LoggedCall =
     };
 
 /**
- * One character for each attempt to send a frame: `.` sent, `f` link full, `d` receiver dead, `t`
- * frame too large, `u` receiver unknown.
+ * One character for each attempt to send a frame (a binary message): `.` sent, `f` link full, `d`
+ * receiver dead, `t` frame too large, `u` receiver unknown.
  */
 export type SendAttempts = string;
 

@@ -57,8 +57,8 @@ export class LeaseExpiry {
   readonly #options: LeaseExpiryOptions;
   readonly #writer = new BatchWriter();
   /**
-   * The store time at which the last expiry batch was proposed. It covers all expiry times up to
-   * then.
+   * The store time (the replicated clock that the logged timestamps define) at which the last
+   * expiry batch was proposed. It covers all expiry times up to then.
    */
   #proposedThroughMs = Number.NEGATIVE_INFINITY;
   /** Reads wait until the store's time has reached this value. See `isLate`. */
@@ -181,7 +181,8 @@ export class LeaseExpiry {
   /**
    * Returns the batch that the leader should propose now, or `undefined` if none is due. The batch
    * contains `op.leave` for each owner that is gone, and is empty if it only has to advance the
-   * time.
+   * time. The argument 1 marks a peer whose exit nobody observed, so that its leases last for their
+   * `ttlMs`.
    */
   batch(ticks: number): ByteRange | undefined {
     const { nextExpiryMs, time } = this.#options.machine;
@@ -270,6 +271,10 @@ export class LeaseExpiry {
     return this.#options.peers?.stateOf(peer) ?? ownerState.lost;
   }
 
+  /**
+   * Whether an owner is gone. A peer is gone if the gateway reports it as dead or lost. `unknown`
+   * is the value of `#unknown` from the previous check.
+   */
   #hasExited(owner: string, ticks: number, unknown: ReadonlyMap<string, number>): boolean {
     if (isPeerOwner(owner)) return this.#stateOf(owner) > ownerState.alive;
     if (owner !== this.#lastOwner.name) this.#lastOwner = { name: owner, ...ownerOf(owner) };

@@ -1,7 +1,8 @@
 /**
  * Pushes a notification from the leader to a client thread when that thread acquires or loses a
- * lock. Updates are collected per owner while entries are applied, and sent afterwards. Those for
- * clients in other processes go through the gateway actor.
+ * lock. Updates are collected per owner (the name of the client that requested the lock) while
+ * entries are applied, and sent afterwards. Those for clients in other processes go through the
+ * gateway, the actor that serves them.
  *
  * A notification can be lost, so the client also polls (`client/leases/local-leases.ts`).
  */
@@ -50,6 +51,11 @@ export class LockNotifier {
     this.#byOwner.clear();
   }
 
+  /**
+   * Sends updates to one owner. A thread's owner name consists of the run (one lifetime of the
+   * cluster), its actor id and its incarnation (which start of that actor). Threads of earlier runs
+   * no longer exist, and get nothing.
+   */
   #notify(owner: string, body: Uint8Array): void {
     const { ownersRun, actor, incarnation } = ownerOf(owner);
     if (ownersRun === this.#run) {

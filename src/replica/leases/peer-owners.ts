@@ -26,8 +26,9 @@ export class PeerOwners {
   }
 
   /**
-   * Returns the cached state of an owner. The first call queries the gateway and returns
-   * `ownerState.asked`.
+   * Returns the cached state of an owner, the peer that holds a lease. The first call queries the
+   * gateway and returns `ownerState.asked`. The states above `alive` are `dead` and `lost`
+   * (unknown).
    */
   stateOf(owner: string): OwnerState {
     const known = this.#known.get(owner);

@@ -19,7 +19,8 @@ const graceMs = 50;
 interface Search {
   /**
    * The client's newest lease, and its revocation limit, at the time. If either changes, the search
-   * is repeated.
+   * is repeated. Leases whose local id (the client's own numbering) is at most that limit are
+   * revoked.
    */
   readonly leaseId: number;
   readonly revokedLocalLeaseId: number;

@@ -19,12 +19,13 @@ import { isAbsentMachine } from './absent-machine.js';
 import type { ClusterHandlers, NodeNotice } from './node-notices.js';
 import type { NodeRecord } from './node-record.js';
 
-/** The custom state machines of a node, by slot. */
+/** The custom state machines of a node, by slot (the key under which each is registered). */
 export type Machines = ReadonlyMap<string, Machine>;
 
 /**
- * Boots a replica from an open storage, and records its inputs if `recordTo` is set. `onSpaceFreed`
- * is called when a write has freed space in the store, before the write is acknowledged.
+ * Boots a replica from an open storage, and records its inputs for playback if `recordTo` is set.
+ * `onSpaceFreed` is called when a write has freed space in the store, before the write is
+ * acknowledged.
  */
 export function bootNode(
   context: ActorContext<NodeRecord>,
@@ -35,6 +36,7 @@ export function bootNode(
 ): LoggedReplica {
   const { data, incarnation, mailbox, space } = context;
   const clients = Array.from(context.peers(), (peer) => [peer, space.incarnation(peer)] as const);
+  // The supervisor declares itself as waiting for as long as a network fault is active.
   const exchange: Exchange = {
     channel: (to) => context.link(to),
     hold: (source) => mailbox.hold(source),

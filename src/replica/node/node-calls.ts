@@ -22,10 +22,14 @@ import type { TurnReport } from './turn-meter.js';
 
 export interface NodeCalls {
   ping(): void;
+  /** Returns a digest of the state and its number of keys, as of the entry `lastApplied`. */
   inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
   /** Returns chunks of number pairs: a lease id, and the ms until that lease expires. */
   leases(): Promise<Float64Array[]>;
-  /** Whether the thread `owner` has a lease whose local lease id is at most `lastLocalLeaseId`. */
+  /**
+   * Whether the client thread named `owner` has a lease whose local lease id (the client's own
+   * numbering) is at most `lastLocalLeaseId`.
+   */
   hasLeases(owner: string, lastLocalLeaseId: number): boolean;
   report(name: keyof Reports, query: ReportQuery): Promise<Reports[keyof Reports]>;
   /** Summarizes the last `entriesMax` entries of the log. */
@@ -33,7 +37,10 @@ export interface NodeCalls {
   transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
   leaderView(): LeaderView | undefined;
   proposeChange(steps: readonly MemberChange[], condition: ChangeCondition): ChangeResult;
-  /** Reports that the leader of `term` has stopped permanently. See `Raft.leaderEnded`. */
+  /**
+   * Reports that the leader of `term` has stopped permanently. With `campaigns`, this node starts
+   * an election, but not before its log reaches the index `committed`. See `Raft.leaderEnded`.
+   */
   leaderEnded(term: number, campaigns: boolean, committed?: number): void;
   /**
    * Returns timings of the node's loop iterations since the last call. The first call starts

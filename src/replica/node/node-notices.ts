@@ -32,6 +32,7 @@ export interface DigestNotice extends DigestReport {
  */
 export interface UnversionedNotice {
   readonly kind: 'unversioned';
+  /** The key under which the application registered the state machine. */
   readonly slot: string;
 }
 

@@ -43,6 +43,7 @@ export interface Reports {
 export interface ReportQuery {
   readonly prefix?: string;
   readonly from?: string;
+  /** A longer prefix whose keys `prefixes` groups one level further down, and `keys` leaves out. */
   readonly deeper?: string;
 }
 
@@ -63,8 +64,8 @@ const keysMax = 25;
 const headBytes = 1_536;
 
 /**
- * Builds the named report, dropping rows that would not fit into one message. The generator yields
- * during long scans, so that the node can keep running.
+ * Builds the named report, dropping rows that would not fit into one message. The result is a
+ * generator (`Work`) that yields during long scans, so that the node can keep running.
  */
 export function* reportOf(
   { machine, replica, raft, msUntil, latency, bytesMax }: ReportSources,

@@ -38,8 +38,8 @@ export class RevisionTimeline {
   }
 
   /**
-   * The end time and final revision of the cluster's previous run, once the node has applied all of
-   * it.
+   * The end time and final revision of the cluster's previous run (its previous lifetime, from
+   * start to stop), once the node has applied all of it.
    */
   get lastRun(): EndedRun | undefined {
     if (Atomics.load(this.#count, 1) === 0) return undefined;

@@ -35,13 +35,16 @@ export interface TimekeeperOptions {
 }
 
 /**
- * The timing inputs and the result of one loop iteration, as input logs record them. See
- * `Replica.tick`.
+ * The timing inputs and the result of one loop iteration, as input logs record them for playback.
+ * See `Replica.tick`.
  */
 export interface TurnTime {
   readonly ticks: number;
   /** The value of `NodeClock.restMs` at the end of the iteration. */
   readonly restMs: number;
+  /**
+   * Whether the node had to stay active, because a client was waiting or a node was down or paused.
+   */
   readonly isAwaited: boolean;
   /** The clients whose leases an injected fault affects. Absent if there are none. */
   readonly silences?: readonly ClientSilence[] | undefined;

@@ -46,7 +46,10 @@ export class WriteLatency {
     return { p50Ms: at(0.5), p99Ms: at(0.99) };
   }
 
-  /** Records a finished loop iteration, given the node's gauges at its end. */
+  /**
+   * Records a finished loop iteration, given the node's gauges (its role, indexes and counters) at
+   * its end.
+   */
   recordTurn(gauges: Gauges, { beganMs, endedMs }: Record<'beganMs' | 'endedMs', number>): void {
     const before = this.#before;
     this.isMeasuring = endedMs - this.#requestedMs < idleMsMax;

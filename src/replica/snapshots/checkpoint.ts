@@ -189,8 +189,8 @@ export class Checkpoint {
   }
 
   /**
-   * Starts a snapshot at `lastApplied` if one is due, and writes as much as the budget allows.
-   * Returns true if more work is ready immediately.
+   * Starts a snapshot at `lastApplied` if one is due, and writes as much as the budget for
+   * background work (`Pace`) allows. Returns true if more work is ready immediately.
    */
   step(lastApplied: number): boolean {
     const { raft, storage, pace, space, limits } = this.#parts;

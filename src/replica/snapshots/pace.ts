@@ -18,7 +18,11 @@ export interface LogAmount {
   readonly bytes: number;
 }
 
-/** The budget that one byte of each kind of work consumes, relative to one byte of a snapshot. */
+/**
+ * The budget that one byte of each kind of work consumes, relative to one byte of a snapshot.
+ * `digest` is the corruption check, and `coldApply` is a learner applying entries before the JIT
+ * has optimized its code.
+ */
 export const costOf = {
   snapshot: 1,
   digest: 2,
@@ -53,9 +57,11 @@ export class Pace {
   #leftBytes = 0;
   #isBusy = false;
   #ticks = 0;
+  /** The start of the period over which commits are being counted for `isBusy`. */
   #counted = { ticks: 0, commitIndex: 0 };
   #perByte = bytesPerAppliedByte;
   #perEntry = 0;
+  /** The number of generators that `run` is currently throttling. */
   #workCount = 0;
 
   constructor(tickMs: number, bounds: NodeBounds = nodeBounds) {

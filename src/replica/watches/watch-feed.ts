@@ -46,6 +46,7 @@ export class WatchFeed {
   readonly watches: Map<number, FedWatch> = new Map();
   /** The next change to examine. */
   position: ChangeNumber = 0;
+  /** Whether the client has chosen this node to send it the changes. */
   isServing = false;
   readonly #index: WatchIndex<FedWatch>;
   readonly #bounds: NodeBounds;
@@ -74,6 +75,10 @@ export class WatchFeed {
   #matchedIds: number[] = [];
   #report: PieceBuffer | undefined;
   #isReportWanted = false;
+  /**
+   * The last progress update: the newest watch id and the revision that it covered, and the feed's
+   * position in bytes of history.
+   */
   #milestone = { lastId: 0, covered: 0, offset: 0 };
 
   constructor(channel: OrderedChannel, index: WatchIndex<FedWatch>, bounds: NodeBounds) {

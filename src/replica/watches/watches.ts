@@ -159,8 +159,9 @@ export class Watches {
   }
 
   /**
-   * Closes the channels of the client whose topics start at `firstTopic`. By default, closes all
-   * channels of the actor.
+   * Closes the channels of the client whose topics start at `firstTopic`. A topic is the number of
+   * one of an actor's channels, and those of a client in this process start at 0. By default,
+   * closes all channels of the actor.
    */
   closeChannels(actor: ActorId, firstTopic?: number): void {
     if (firstTopic === undefined) {
