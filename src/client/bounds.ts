@@ -21,7 +21,7 @@ export interface ClientBounds extends EngineLimits {
   readonly unconfirmedBytesMax: number;
   /**
    * The total size of the responses to in-flight `move` operations in batches that the nodes cannot
-   * defer. The nodes keep four times as much.
+   * defer (make the client resend later). The nodes keep four times as much.
    */
   readonly movedBytesMax: number;
   /**
@@ -37,8 +37,8 @@ export interface ClientBounds extends EngineLimits {
    */
   readonly registrationsMax: number;
   /**
-   * The number of named sessions that the client caches. A session that is used again after this
-   * many others has to register again.
+   * The number of named sessions (those whose serial numbers the application chooses) that the
+   * client caches. A session that is used again after this many others has to register again.
    */
   readonly namedRoutesMax: number;
   /**
@@ -81,8 +81,8 @@ export interface ClientBounds extends EngineLimits {
    */
   readonly askedTicketsMax: number;
   /**
-   * The number of exact revisions that a history hold frame lists. A lower bound covers all later
-   * ones.
+   * The number of exact revisions that the client lists when it asks the nodes to keep history for
+   * its readers. A lower bound covers all later ones.
    */
   readonly heldRevisionsMax: number;
   /**

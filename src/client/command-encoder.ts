@@ -29,7 +29,10 @@ export class CommandEncoder {
   readonly #valueBytesMax: number;
   readonly #ttlSlackMs: () => number;
 
-  /** `ttlSlackMs` returns the time to add to each TTL; see `ClientCore.ttlSlackMs`. */
+  /**
+   * `ttlSlackMs` returns the time to add to each TTL, so that nodes of earlier releases, whose
+   * clock is coarser, do not expire a key early.
+   */
   constructor(
     options: KeyOptions & Pick<WriteLimits, 'codec' | 'valueBytesMax'>,
     ttlSlackMs: () => number,

@@ -58,7 +58,7 @@ const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [Err
 
 /**
  * Returns the error for a batch whose deadline has passed. `known` is the most recent failure of
- * any batch in the same outbox.
+ * any batch in the same outbox (send queue).
  */
 export function timedOut(batch: Batch, known: AttemptFailure | undefined): RaftError {
   const { timeoutMs } = batch.options;
@@ -76,7 +76,7 @@ export function timedOut(batch: Batch, known: AttemptFailure | undefined): RaftE
 
 /**
  * The message prefix of the failure that is recorded for every node when a process can neither
- * connect to the host of its shared store nor become the host.
+ * connect to the host of its shared store (the process that runs the nodes) nor become the host.
  */
 export const lostHostPrefix = 'this process cannot reach its shared store: ';
 
@@ -207,6 +207,10 @@ export function storeFull(usage: Buffer, note = ''): RaftError {
   );
 }
 
+/**
+ * `usage` holds four doubles: the number of `once` records, the number of all keys, the bytes of
+ * the records, and the bytes of the whole store.
+ */
 function adviceOnRecords(usage: Buffer): string {
   const [count = 0, keys, byteLength = 0, bytes] = [0, 8, 16, 24].map((at) =>
     usage.readDoubleLE(at),

@@ -53,7 +53,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     if (requests.hostFormat() < submitRules) {
       return send(command, { ...call, once: sessionForOldHost(once) });
     }
-    // 0 tells the nodes to use their default.
+    // This is how long the nodes remember the idempotency key (`once`). 0 selects their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
     const use = new IdempotentCall({ ...once, ttlMs }, 'submit');
     const commit = idempotentCommand(core, name, encodable(command), use);

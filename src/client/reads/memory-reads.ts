@@ -202,6 +202,9 @@ export class MemoryReads {
     return this.#budget.isSpent() ? this.#budget.wait([]) : Promise.resolve([]);
   }
 
+  /**
+   * Whether a long list of keys would not fit into the one request that a read may fall back to.
+   */
   #isTooLong(keys: readonly Key[]): boolean {
     if (keys.length <= this.#options.bounds.shortListMax) return false;
     const bytes = keys.reduce((sum, key) => sum + keyHeadBytes + key.length, 0);

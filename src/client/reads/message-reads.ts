@@ -50,6 +50,7 @@ export class MessageReads {
     return node !== undefined || !this.#core.hasMajority();
   }
 
+  /** Reads a value at `call.revision`. Throughout this file, revision 0 means the current one. */
   get(key: Key, call: CheckedRead): Promise<unknown> {
     const { revision } = call;
     const numbers = revision === 0 ? undefined : [revision];
@@ -105,6 +106,8 @@ export class MessageReads {
     for (;;) {
       const limit = isCount ? Number.MAX_SAFE_INTEGER : query.limit;
       const numbers = [limit, revision];
+      // A transaction adds a flag and its age, so that the node can reject a page with a key that
+      // had already expired when the transaction began.
       if (revision !== 0 && call.beganMs !== undefined) {
         numbers.push(1, this.#core.requests.clock.nowMs() - call.beganMs);
       }
@@ -116,6 +119,7 @@ export class MessageReads {
       throwIfRevisionUnavailable(response, revision);
       revision ||= response.revision;
       const hasMore = response.outcome === outcome.done;
+      // The response to a count starts with the count, as an 8-byte double.
       const entries = entriesOf(response.bytes, codec, isCount ? 8 : 0);
       if (isCount) count += response.bytes.readDoubleLE();
       // The last entry only marks where the next page begins.
@@ -158,6 +162,9 @@ export class MessageReads {
     return values;
   }
 
+  /**
+   * Reads all values at the current revision. The leading `op.atomic` requests a single response.
+   */
   async #getInOneResponse(list: readonly Key[], call: ReadCall & CallStart): Promise<unknown[]> {
     const { answers } = await this.#core.reads.addWhole<WholeRead>(
       this.#optionsOf(call),

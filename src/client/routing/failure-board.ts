@@ -32,8 +32,9 @@ export function allocateFailures(slots: number): SharedArrayBuffer {
  *     0            4        8           512
  *     | generation | length | text …    |
  *
- * There is one row per slot of the member table. Generation 0 means that the node is running or
- * will be restarted. The generation also acts as a sequence lock for the text.
+ * There is one row per _slot_, a node's position in the member table. The text is the error code, a
+ * newline and the message. Generation 0 means that the node is running or will be restarted. The
+ * generation also acts as a sequence lock for the text.
  *
  * Each thread has its own `FailureBoard` over the same memory. Only the supervisor's thread writes.
  */

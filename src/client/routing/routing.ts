@@ -29,7 +29,8 @@ export class Routing {
   #leader: NodeId | undefined;
   #leaderTerm = 0;
   /**
-   * The slot of the node to use while no leader is known. It stays the same until that node fails.
+   * The slot (position in the member table) of the node to use while no leader is known. It stays
+   * the same until that node fails.
    */
   #fallbackSlot = 0;
   /**
@@ -40,7 +41,10 @@ export class Routing {
   #known: readonly NodeId[];
   /** New nodes that have not started yet, or whose link has not arrived. */
   #newcomers: readonly NodeId[] = [];
-  /** The slots of the voters as bit masks, cached for one version of the member table. */
+  /**
+   * The slots of the voters as bit masks, cached for one version of the member table. `outgoing` is
+   * the old set of voters during joint consensus.
+   */
   #votes = { version: 0, voters: 0, outgoing: 0 };
 
   constructor(

@@ -66,6 +66,7 @@ const releaseMs = 20;
 /** A frame that may have been lost is sent again after this time. */
 const resendMs = 250;
 
+/** As a lower bound, means that no history is needed. As a delay, means that no timer is set. */
 const none = Number.POSITIVE_INFINITY;
 
 export class Holds {
@@ -77,6 +78,9 @@ export class Holds {
    */
   #body: Buffer = holdBody(none, []);
   #keptFrom = none;
+  /**
+   * Numbers the frames, so that a node can tell which is the newest. 0 until the first broadcast.
+   */
   #serial = 0;
   /**
    * For each node that is certain to have received `#body`, the incarnation (run) that received it.
@@ -136,6 +140,10 @@ export class Holds {
     for (const reader of [...this.#readers]) reader.unlink();
   }
 
+  /**
+   * Narrows a reader's hold to exactly `revision`, until a signal aborts or `hold` is disposed or
+   * garbage-collected. Only the first call for a reader has an effect.
+   */
   readonly #keep: Keep = (hold, reader, revision, signals) => {
     if (reader.listeners !== undefined || !reader.isListed) return;
     reader.revision = revision;

@@ -34,12 +34,17 @@ export interface LinkParts {
 
 /** The information that a link needs from its `WatchTable`. */
 export interface LinkOwner {
+  /**
+   * Distinguishes the client's two channels to a node: 0 for watches that follow the leader, and 1
+   * for those pinned to that node.
+   */
   readonly topic: number;
   /**
    * The revision up to which all watches have received their changes. Infinite if there are no
    * watches.
    */
   readonly floor: number;
+  /** Returns the revision up to which this watch has received its changes. */
   seenBy(watch: ClientWatch): number;
 }
 
@@ -79,6 +84,7 @@ export class WatchLink {
   #isFloorDue = false;
   #wantsReport = false;
   #lastId = 0;
+  /** Whether the last frame went through the fault-injecting network, which may drop frames. */
   #isDetoured = false;
   /** When a request was last sent to the node, or a frame received from it. */
   #activeAtMs: number;

@@ -52,6 +52,7 @@ const none = Number.POSITIVE_INFINITY;
 export class WatchTable implements WatchOwner, LinkOwner {
   readonly topic: number;
   readonly #parts: TableParts;
+  /** The only node that may serve these watches, or `undefined` if they follow the leader. */
   readonly #pin: NodeId | undefined;
   readonly #watches = new Map<number, ClientWatch>();
   readonly #links = new Map<NodeId, WatchLink>();
@@ -113,6 +114,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#flushSoon();
   }
 
+  /** Stops delivering changes to a watch. `forget` follows once its backlog is empty too. */
   remove(watch: ClientWatch): void {
     // A watch may be closed before it was added.
     if (!this.#watches.delete(watch.id)) return;
@@ -292,6 +294,9 @@ export class WatchTable implements WatchOwner, LinkOwner {
     return link;
   }
 
+  /**
+   * Replaces the link to a node that has forgotten the watches, so that they are registered again.
+   */
   #replace(link: WatchLink): void {
     this.#drop(link);
     this.#open(link.nodeId);

@@ -66,6 +66,10 @@ export class CommitSender implements Decider {
     return write.operations.every(isBasic) || codeOfOne(write) === op.cas;
   }
 
+  /**
+   * Sends a write, as a single command if possible. `write.use` is set if it has an idempotency
+   * key.
+   */
   commit(write: CalledWrite): Promise<Outcome> {
     const { sameKeys, writes } = this.#core;
     if (!sameKeys.tracks(write, writes.freeCalls)) return this.#commit(write);
@@ -134,6 +138,7 @@ export class CommitSender implements Decider {
     });
   }
 
+  /** Sends a commit as the single command `code`. It has one operation, after at most one guard. */
   #sendOne(code: number, write: CalledWrite, call: CommitCall): Promise<Outcome> {
     const { writes, engine } = this.#core;
     const [first, second] = write.operations as [StoreOperation, StoreOperation?];
@@ -225,6 +230,7 @@ export class CommitSender implements Decider {
     });
   }
 
+  /** Encodes the `op.once` command, which stores the commit's result under its idempotency key. */
   #addOnce(
     writer: BatchWriter,
     { once }: IdempotentCall,
@@ -247,7 +253,7 @@ type Keyed = Extract<StoreOperation, { readonly key: Uint8Array }>;
 
 /**
  * Returns the call's options without `once`. An idempotency key is sent as a command, whereas
- * `once` in these options would select a named session.
+ * `once` in these options would select a named session, whose serial numbers the caller chooses.
  */
 function withoutOnce({ timeoutMs, signal, node, reserveBytes }: WriteCall & Reserve): CommitCall {
   return { timeoutMs, signal, node, reserveBytes };

@@ -81,6 +81,8 @@ class SentCommand implements CommitCallState {
    */
   resultOf(answers: readonly CommandResponse[]): CommandResponse & WriteResult {
     const [whole, command, once] = answers as [CommandResponse, CommandResponse, CommandResponse];
+    // `recorded` means that the state machine threw now. Otherwise this is a duplicate, and the
+    // response contains the first call's record.
     if (whole.outcome === outcome.recorded) return { ...command, succeeded: false };
     const record = recordIn(this.#codec.decode(once.bytes));
     const [index, code, bytes] = this.#use.resultIn(record) as RecordedCommand;

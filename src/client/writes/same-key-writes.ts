@@ -18,6 +18,7 @@ import { bufferOf } from '../../protocol/bytes.js';
  * writes pay nothing for it.
  */
 const nearCalls = 4_096;
+/** The limit on exempt calls. Beyond it, writes fail with `RAFT_OVERLOADED`. */
 const uncountedMax = 2 ** 18;
 
 export class SameKeyWrites {

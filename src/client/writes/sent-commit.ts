@@ -27,6 +27,7 @@ export class SentCommit implements CommitCallState {
   readonly commands: number;
   readonly hasMove: boolean;
   readonly #method: WriteMethod;
+  /** Set if the write has an idempotency key (`once`). */
   readonly #use: IdempotentCall | undefined;
   readonly #codec: Codec;
   readonly #keyBytesMax: number;
@@ -56,6 +57,10 @@ export class SentCommit implements CommitCallState {
     }
   }
 
+  /**
+   * The fast path, for a commit whose first outcome is `ok` and that has no `move`. Advances
+   * `reader` to the commit's last outcome.
+   */
   successAt(reader: ResponseReader, revision: number): Outcome {
     const method = this.#method;
     const index = this.#use ? revision : reader.index;
@@ -75,6 +80,10 @@ export class SentCommit implements CommitCallState {
     return { succeeded: true, revision, index };
   }
 
+  /**
+   * Handles every other case, or throws the call's error. `responses` has one element per command.
+   * If there are several, the first describes the commit as a whole.
+   */
   resultOf(responses: readonly DecodedResponse[]): Outcome {
     const whole = responses[0] as DecodedResponse;
     const { outcome: code, revision } = whole;
@@ -124,8 +133,8 @@ export class SentCommit implements CommitCallState {
 }
 
 /**
- * Decodes the entries that a `move` returned. The slower, per-entry path is taken only if a value
- * cannot be decoded.
+ * Decodes the entries that a `move` returned. They follow an 8-byte double, which is 1 if more keys
+ * remain. The slower, per-entry path is taken only if a value cannot be decoded.
  */
 function movedIn(bytes: Buffer, codec: Codec): StoreEntry[] {
   return (
