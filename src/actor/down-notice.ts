@@ -2,6 +2,9 @@
  * The notification that the actor runtime sends when an actor dies, like a `DOWN` message in
  * Erlang/OTP. The supervisor delivers it to its own monitors and to the actors connected to the
  * dead one.
+ *
+ * An incarnation is one run of an actor, from a start to its death, counted from 1. A guest is an
+ * actor in a thread that the supervisor did not start.
  */
 import type { ErrorRecord } from '../base/errors.js';
 import type { ActorId } from './space.js';

@@ -45,7 +45,10 @@ export class HostThread implements Host {
   readonly #listeners = new Set<OnEnd>();
   #started: StartedThread | undefined;
 
-  /** `index` numbers the hosts of one supervisor from 0, and selects this host's doorbell. */
+  /**
+   * `index` numbers the hosts of one supervisor from 0, and selects this host's doorbell, the word
+   * in shared memory through which senders wake the thread.
+   */
   constructor(worker: URL, space: Space, index: number) {
     this.#worker = worker;
     this.#space = space;

@@ -20,14 +20,14 @@ import '../base/runtime/disposal.js';
 
 // Where to find things:
 //
-//     supervisor/                    starts threads, connects actors, restarts them
-//     actor.ts, host.ts, guest.ts    run an actor in its own, a shared or an application thread
-//     behavior.ts, live-context.ts   the interface that an actor sees, and its implementation
-//     loop.ts                        the scheduler of one thread
-//     mailbox/                       frames, ring buffers, links and the mailbox
-//     messages/                      `tell` and `ask`, built on frames
-//     space.ts                       shared state: which actors are alive, asleep or paused
-//     control.ts                     infrequent calls from the supervisor, over a `MessagePort`
+//     supervisor/                     starts threads, connects actors, restarts them
+//     actor.ts, host.ts, guest.ts     run an actor in its own, a shared or an application thread
+//     behavior.ts, running-actor.ts   the interface that an actor sees, and its implementation
+//     loop.ts                         the scheduler of one thread
+//     mailbox/                        frames, ring buffers, links and the mailbox
+//     messages/                       `tell` and `ask`, built on frames
+//     space.ts                        shared state: which actors are alive, asleep or paused
+//     control.ts                      infrequent calls from the supervisor, over a `MessagePort`
 export { runActor } from './actor.js';
 export type { ActorContext, Behavior, StartActor } from './behavior.js';
 export type { ControlMethods } from './control.js';

@@ -15,13 +15,19 @@
 import { addFenced, exchangeFenced } from '../base/memory/fences.js';
 import type { Clock } from '../base/time/clock.js';
 
-/** A client's fault state, as the leader needs it. These fields are stored in input logs. */
+/**
+ * A client's fault state, as the leader needs it. `incarnation` counts the starts of the client's
+ * actor. These fields are stored in input logs, the recordings from which a node is played back.
+ */
 export interface ClientSilence {
   readonly actor: number;
   readonly incarnation: number;
   /** How long the client has been silent, or 0 if it is not. */
   readonly silentMs: number;
-  /** The client's leases with local ids up to this one are revoked. */
+  /**
+   * The client's leases with local ids up to this one are revoked. A local id is the number that
+   * the client itself gives to each lease that it requests.
+   */
   readonly revokedLocalLeaseId: number;
 }
 

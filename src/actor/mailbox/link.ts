@@ -1,8 +1,11 @@
 /**
  * A link: the one-way channel from one actor to another, in shared memory. It has two ring buffers,
- * or lanes: a small one for control frames and a large one for bulk data, so that urgent frames
- * never wait behind data. `LinkWriter` is the sender's end, `LinkReader` is the receiver's end, and
- * `LinkMemory` is the state that both ends share with the supervisor.
+ * or lanes: a small one for control frames (binary messages) and a large one for bulk data, so that
+ * urgent frames never wait behind data. `LinkWriter` is the sender's end, `LinkReader` is the
+ * receiver's end, and `LinkMemory` is the state that both ends share with the supervisor.
+ *
+ * A link outlives restarts of its actors, so each frame names the incarnations (the runs of the two
+ * actors) that it is from and for. Incarnation 0 in shared memory means that the actor is dead.
  *
  * A link is in one of two modes, which only the supervisor sets:
  *

@@ -281,6 +281,10 @@ export class Mailbox {
     return true;
   }
 
+  /**
+   * Whether either incarnation in the envelope has died: the sender's (word 2) or the receiver's
+   * (word 3). `envelope.ts` has the layout.
+   */
   #isStale(words: Int32Array, word: number, source: ActorId): boolean {
     return (
       words[word + 3] !== this.#incarnation || words[word + 2] !== this.#space.incarnation(source)

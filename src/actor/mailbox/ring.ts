@@ -106,6 +106,10 @@ export class RingReader {
   readonly #layout: RingLayout;
   #head: number;
   #tail: number;
+  /**
+   * The tail that the producer can see. `#tail` is ahead of it by the frames taken but not
+   * released.
+   */
   #published: number;
 
   constructor(memory: FrameMemory, layout: RingLayout) {

@@ -40,7 +40,10 @@ export interface ChildrenOptions extends RestartLimits {
 export class Children {
   readonly #options: ChildrenOptions;
   readonly #children = new Map<string, ManagedChild>();
-  /** The children that are being killed with `announce: false`. */
+  /**
+   * The children that are being killed with `announce: false`, whose peers are not notified of the
+   * death.
+   */
   readonly #unannounced = new Set<ManagedChild>();
   /**
    * The children whose start a caller is awaiting. If the start fails, that caller gets the error.

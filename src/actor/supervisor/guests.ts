@@ -45,7 +45,10 @@ export class Guests {
     return this.#controls.get(actor);
   }
 
-  /** Adds a guest that has been admitted. It is removed again when its channel closes. */
+  /**
+   * Adds a guest that has been admitted. When its channel closes, it is removed again, and marked
+   * as dead by setting its incarnation (the number of its current run) to 0.
+   */
   add(control: MessagePort, { id: actor, incarnation }: ActorRecord): void {
     const { space, clock, onDown } = this.#setup;
     this.#controls.set(actor, new ControlClient(control, `actor ${actor}`, clock));

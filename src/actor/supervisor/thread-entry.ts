@@ -41,8 +41,8 @@ const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;
 
 /**
  * Returns the entry URL for a worker. A thread inherits the process's options, and with
- * `--input-type` it cannot start from an ES module file. Such a worker is therefore started from a
- * `data:` URL that imports it.
+ * `--input-type` it cannot start from an ES module file. Every file that would be loaded as an ES
+ * module is therefore started from a `data:` URL that imports it.
  */
 export function entryFor(worker: URL, { execArgv }: Inheritance = {}): URL {
   const options = `${execArgv ?? [process.execArgv, process.env['NODE_OPTIONS']]}`;
