@@ -1,6 +1,8 @@
 /**
- * The gateway's end of a socket connection from a client in another process. `ClientConnection`
- * parses incoming frames and passes them to the gateway, and buffers outgoing frames until `flush`.
+ * The gateway's end of a socket connection from a client in another process. The gateway is the
+ * actor that relays such clients' requests to the Raft nodes. `ClientConnection` parses incoming
+ * frames and passes them to the gateway, and buffers outgoing frames until `flush`. A frame is
+ * either binary traffic with a node, or a _notice_, a JSON message to or from the gateway itself.
  *
  * For backpressure, it pauses the socket while the gateway cannot accept the next frame, or while
  * the client has too many unsent responses.

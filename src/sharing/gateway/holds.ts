@@ -13,6 +13,9 @@ import type { ByteRange } from '../../protocol/bytes.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeFrame, NodeLinks } from './node-links.js';
 
+/**
+ * A client needs all history from `lowerBound` on (infinite if none), and the exact `revisions`.
+ */
 interface Hold {
   readonly lowerBound: number;
   readonly revisions: readonly number[];
@@ -37,7 +40,8 @@ export class GatewayHolds {
     this.#revisionsMax = revisionsMax;
     this.#links = links;
     // A node keeps the hold with the highest serial, so serials must also increase across gateway
-    // restarts.
+    // restarts. The high bits are therefore the gateway's incarnation, which grows with each
+    // restart.
     this.#serial = (incarnation % 2 ** 12) * 2 ** 40;
   }
 

@@ -37,6 +37,7 @@ export class MemoryResponder {
     const queries = this.#queries;
     const batch = { bytes, start: start + readHeaderBytes, end };
     const view = bytes === queries.bytes ? queries.view : viewOf(bytes);
+    // The second word of the read header is nonzero if the read is pinned to one node.
     if (!isOneBatch(view, batch.start, end) || bytes.readUInt32LE(start + 4) !== 0)
       return undefined;
     queries.reset(batch);
@@ -62,12 +63,15 @@ export class MemoryResponder {
     while (this.#response.byteLength < this.#limits.memoryBytesWanted && queries.nextCommand()) {
       const isPage = queries.op === op.page;
       if (isPage ? !this.#isOfOneKey() : queries.op !== op.get) return false;
+      // `past` is the revision to read, or 0 for the current one. The arguments of a page query are
+      // its limit, that revision, and a flag that is set for a transaction.
       const past = queries.argument(isPage ? 1 : 0);
       if (first === undefined && !(past >= 0 && this.#reader.begin(past))) return false;
       first ??= past;
       if (past !== first) return false;
       this.#reader.isForPresent = isPage && queries.argument(2) !== 0;
       const length = this.#reader.copy(queries, queries.keyStart, queries.keyEnd);
+      // Lengths below `isAbsent` are codes for a key that cannot be read from memory.
       if (length < isAbsent) return false;
       if (isPage) this.#addPage(length);
       else if (length === isAbsent) this.#response.push(outcome.absent);

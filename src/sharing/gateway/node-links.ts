@@ -1,8 +1,9 @@
 /**
- * Sends the gateway's own notifications to the Raft nodes, such as history holds and the liveness
- * of lease owners. These frames must not be lost, so if a node's ring buffer is full they are
- * queued until `flush`. Each frame has a subject, and only the latest frame per subject stays
- * queued.
+ * Sends the Raft nodes the notifications of the gateway, the actor that represents clients in other
+ * processes. They say, for example, which old revisions those clients still need, and whether the
+ * holder of a lease is alive. These frames must not be lost, so if a node's ring buffer is full
+ * they are queued until `flush`. Each frame has a subject, and only the latest frame per subject
+ * stays queued.
  */
 import type { ActorContext } from '../../actor/behavior.js';
 import type { Lane } from '../../actor/mailbox/link.js';

@@ -69,6 +69,9 @@ interface Caller {
   readonly id: string;
   /** The node that is producing this connection's export, if any. */
   exporter: ActorRef<NodeHandlers> | undefined;
+  /**
+   * Whether the supervisor may have state for this connection, and must be notified when it closes.
+   */
   hasSession: boolean;
   /**
    * The pending request to the supervisor for updates, and a response that the operator has not

@@ -23,7 +23,9 @@ export interface OwnersParts {
   readonly links: Pick<NodeLinks, 'broadcast'>;
   /** Called when an owner is found to be dead or lost. */
   readonly onEnd: (owner: string) => void;
-  /** See `GatewayLimits.ownerEndsMax`. */
+  /**
+   * How many dead or lost owners to remember, for commands that reach the log after they are gone.
+   */
   readonly endsMax: number;
 }
 
@@ -39,6 +41,7 @@ export class Owners {
   readonly #parts: OwnersParts;
   readonly #connected = new Set<string>();
   readonly #probes = new Map<string, Probe>();
+  /** The owners that were found dead or lost, oldest first. */
   readonly #ends = new Map<string, OwnerState>();
   /** Owners that a node has asked about, and whose death or loss must therefore be reported. */
   readonly #queried = new Set<string>();

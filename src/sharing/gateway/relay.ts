@@ -50,7 +50,10 @@ export class Relay {
   readonly #limits: GatewayLimits;
   /** The in-flight requests by relayed id, oldest first. */
   readonly #pending = new Map<number, Pending>();
-  /** The last `leader-hint` of each node. */
+  /**
+   * The last `leader-hint` of each node, a frame that names the leader and its term. `incarnation`
+   * identifies the run of the node that sent it.
+   */
   readonly #hints = new Map<ActorId, { readonly incarnation: number; readonly body: Buffer }>();
   #lastId = 0;
 
@@ -73,7 +76,8 @@ export class Relay {
   forward(connection: ClientConnection, frame: FrameReader): boolean {
     const { actor, incarnation, kind } = frame;
     const link = this.#context.link(actor);
-    // Drop the frame. The client is notified separately that this incarnation of the node is gone.
+    // Drop the frame if the node is gone (incarnation 0 means down). The client is notified of that
+    // separately.
     if (link === undefined || incarnation === 0) return true;
     const isRequest = kind !== clientFrame.watch;
     const topic = isRequest ? 0 : topicOf(frame);
@@ -185,6 +189,7 @@ export class Relay {
   }
 }
 
+/** Returns the socket header with which a node's frame is passed on to a client. */
 export function headOf(
   { kind, source, sourceIncarnation }: Frame,
   correlationId: number,

@@ -1,10 +1,11 @@
 /**
- * Finds the revision at which a watch from another process starts.
+ * Finds the revision at which a watch from another process starts. This is part of the gateway, the
+ * actor that serves such processes over a socket.
  *
  * A watch must include every change that starts after `watch` was called, but the gateway learns of
  * the call only later. The client therefore sends the time of the call on the computer's monotonic
- * clock, and this class looks it up in each node's `RevisionTimeline`. When in doubt, the result is
- * too early rather than too late.
+ * clock, and this class looks it up in each node's `RevisionTimeline`, which maps times to
+ * revisions. When in doubt, the result is too early rather than too late.
  */
 import { type Clock, sleep } from '../../base/time/clock.js';
 import type { NodeMemories } from './node-memories.js';
@@ -33,7 +34,8 @@ export class RevisionFinder {
     this.#caughtUp ??= this.#catchUp();
     await this.#caughtUp;
     const { all, lastRun } = this.#nodes;
-    // The timestamp in a batch can be up to one tick behind.
+    // If `atMs` is after the end of the cluster's previous run, the result is at least that run's
+    // last revision. `endMs` is a timestamp from the log, which can be up to one tick behind.
     const isLater =
       lastRun !== undefined && Math.min(lastRun.endMs + this.#tickMs, this.#startedAtMs) < atMs;
     let revision = isLater ? lastRun.revision : 0;

@@ -37,7 +37,10 @@ export class GatewayCalls {
     this.#clock = clock;
   }
 
-  /** Implements `PeerSetup.findRevision`. There is no timeout, because a watch has none. */
+  /**
+   * Calls back with a revision that precedes every change started after this call, or with 0 if the
+   * query fails. A watch starts from that revision. There is no timeout, because a watch has none.
+   */
   readonly findRevision = (onFound: (revision: number) => void): void => {
     const resolve = (revision: unknown): void => onFound(Number(revision));
     const call = { isRepeated: true, resolve, reject: () => onFound(0) };

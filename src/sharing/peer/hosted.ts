@@ -31,7 +31,9 @@ export interface Hosted {
 export interface LocalClient {
   /** Called once, before the other methods. */
   begin(actor: ClientActor, stores: Memories): void;
+  /** Called in each iteration of the actor's loop, to process the frames that have arrived. */
   turn(): void;
+  /** Called when another actor, such as a node, has died. */
   peerDown(): void;
 }
 

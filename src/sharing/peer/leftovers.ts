@@ -1,10 +1,13 @@
 /**
  * Cleans up what killed processes have left in a shared store's socket directory: dead sockets,
- * lock files, and drafts (sockets that still have their temporary name).
+ * lock files, and drafts (sockets that still have their temporary name). The directory can have
+ * several locations, called _places_.
  *
- * The gateway's socket and the clients' liveness sockets are left for the gateway to remove. The
- * gateway must see that a liveness socket is dead in order to revoke its owner's leases
- * immediately. If the socket were simply missing, the leases would last for their full TTL.
+ * The gateway is the actor that serves the store to other processes, and each client listens on a
+ * _liveness socket_ to show that it is alive. Those sockets and the gateway's own are left for the
+ * gateway to remove. The gateway must see that a liveness socket is dead in order to revoke its
+ * owner's leases immediately. If the socket were simply missing, the leases would last for their
+ * full TTL.
  */
 import { basename, dirname, join } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';

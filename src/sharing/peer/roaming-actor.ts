@@ -53,7 +53,10 @@ export class RoamingActor implements ClientActor {
   /** The member table of the cluster in this process, and the version that was last copied. */
   #original: { readonly table: MemberTable; version: number } | undefined;
   #epoch = 0;
-  /** Each node's incarnation as reported by the gateway, indexed by actor id. */
+  /**
+   * Each node's incarnation as reported by the gateway, the actor that serves the host's socket.
+   * Indexed by actor id. An incarnation grows with each restart, and is 0 while the node is down.
+   */
   #incarnations: number[] = [];
   readonly #links = new Map<ActorId, ClientLink>();
   /**

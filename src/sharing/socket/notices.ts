@@ -37,6 +37,7 @@ export const protocolVersion = 4;
  */
 export const oldestProtocol = 1;
 
+/** The frame kind that marks a notice. */
 export const noticeKind = 256;
 /** The maximum size of a notice from a client, in bytes. */
 export const noticeBytesMax: number = 2 ** 14;
@@ -185,7 +186,8 @@ export function protocolFor({ protocol, newestProtocol = protocol }: Hello): num
 
 /**
  * Returns the data format version of the host's release, which determines the commands that the
- * host supports.
+ * host supports. Protocol version 1 covers formats 3 (release 0.2.0, which sends no `pid`) and 4
+ * (release 0.3.0).
  */
 export function formatOfHost({ protocol, pid }: Welcome): number {
   if (protocol === oldestProtocol) return pid === undefined ? 3 : 4;

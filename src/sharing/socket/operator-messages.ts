@@ -89,7 +89,11 @@ export interface ChangeOutcome {
   readonly configuration: Configuration;
 }
 
-/** A request to inject or remove a fault. Each kind corresponds to a method of `Cluster`. */
+/**
+ * A request to inject or remove a fault. Most kinds correspond to a method of `Cluster`. `release`
+ * removes the `NumberedFault` with the number `fault`. `pace` sets slow motion, in which each
+ * message between nodes takes `hopMs`; 0 turns it off.
+ */
 export type FaultOrder =
   | { readonly kind: 'pause' | 'resume' | 'crash' | 'restart' | 'isolate'; readonly node: NodeId }
   | { readonly kind: 'lead'; readonly node: NodeId; readonly timeoutMs: number }
