@@ -35,8 +35,8 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
   const logEnds = hasMachines ? await callAllNodes(cluster, ['seal']) : [];
   const sealed = logEnds.filter((end) => end !== undefined);
   // The next version of a custom state machine can restore a snapshot, but may be unable to replay
-  // this log. A sealed node must therefore save everything, and gets a longer timeout. Other nodes
-  // get a time limit for saving (`limitMs`).
+  // this log. A sealed node must therefore save everything, and gets a longer timeout. If no node
+  // is sealed, saving has a time limit (`limitMs`).
   const [order, timeoutMs] =
     sealed.length > 0
       ? [{ index: Math.max(...sealed) }, options.startTimeoutMs]
