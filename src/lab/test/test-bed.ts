@@ -47,11 +47,12 @@ export interface SimulationSetup extends SimulateSettings {
 export type RecordingLevel = 'calls' | 'recording';
 
 const mebibyte = 2 ** 20;
+/** The virtual time that the cluster gets to recover after a fault has healed (see `isSettled`). */
 const settlingMs = 10_000;
 const dayMs = 86_400_000;
 /**
  * The maximum number of named clients in one seed. A client that crashes and runs again counts
- * twice.
+ * twice, and each additional client from `addClient` counts too.
  */
 const namesMax = 1_000;
 /** The names of the test's own thread and the operator's. */
@@ -115,16 +116,23 @@ export class TestBed implements ThreadHost {
   readonly test: SimThread;
   /** The current thread of each named client. */
   readonly named: Map<string, SimThread> = new Map();
+  /** Receives each opportunity for a random fault. `seed.ts` sets it. */
   faults: FaultHooks = noFaults;
+  /** Returns the store that the application gets when it opens one. `sim-cluster.ts` sets it. */
   open: ThreadHost['open'] = () => undefined;
+  /** The application's TTLs and timeouts, which determine the durations of long faults. */
   readonly limits: FaultDurations;
   readonly polls: Polls;
+  /** Observes the libraries on top of the store, such as the queue and the cache. */
   readonly features: Features;
   readonly machines: SeedMachines;
   /** Whether completed calls are recorded in `calls`. */
   readonly isTraced: boolean;
   readonly calls: EndedCall[] = [];
-  /** Maps each error to the first call that rejected with it. */
+  /**
+   * Maps each error to the first call that rejected with it. A call of a feature's API replaces
+   * that feature's internal store call.
+   */
   readonly failedCalls: WeakMap<object, BegunCall> = new WeakMap();
   /** The conditions passed to `sim.sometimes`, by name, and whether each was met. */
   readonly sometimes: Map<string, boolean> = new Map();

@@ -123,6 +123,10 @@ function findOwnDirectories(): string[] {
   return files.flatMap((file) => /^(?:file:\/\/)?(.*[/\\]src[/\\])/.exec(file)?.[1] ?? []);
 }
 
+/**
+ * Captures up to `depth` frames of the stack, starting at the caller of `entry`. `prepare`
+ * determines the form of the result: text or raw V8 call sites.
+ */
 function capture(
   entry: Entry,
   prepare: typeof Error.prepareStackTrace,

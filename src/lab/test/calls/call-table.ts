@@ -20,8 +20,9 @@ type Name =
 const request = { effect: 'request', on: 'store', returns: 'promise' } as const;
 
 /**
- * A row for each method. A step of a transaction or an atomic write uses the row of the store
- * method with the same name.
+ * A row for each method: its effect, what it acts on, what it returns, and the role of each
+ * argument. A step of a transaction or an atomic write uses the row of the store method with the
+ * same name.
  */
 const callTable: Readonly<Record<Name, MethodRow> & Record<string, MethodRow>> = {
   ...methodTable,

@@ -49,6 +49,7 @@ interface Options {
   readonly signal?: unknown;
   readonly ifAbsent?: unknown;
   readonly ifRevision?: unknown;
+  /** The write's deduplication option: an idempotency key, or the name of a session. */
   readonly once?: { readonly session?: unknown };
 }
 
@@ -57,6 +58,7 @@ interface Options {
  * 65,536 calls that are each retried.
  */
 const retriesMax = 70_000;
+/** The limit on calls of `peek`, the synchronous read, within one simulation step. */
 const peeksMax = 1_000_000;
 
 /**
@@ -69,7 +71,9 @@ const neverHeld = [
 ];
 
 export class CallTracker {
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
+  /** The simulated application process that makes the calls. */
   readonly #thread: SimThread;
   readonly #settings: StoreSettings;
 
@@ -124,7 +128,10 @@ export class CallTracker {
     if (spin.peeks > peeksMax) throw this.#stuck('calls peek in a loop that lets no time pass');
   }
 
-  /** Registers a pending call, and returns the function that records its completion. */
+  /**
+   * Registers a pending call, and returns the function that records its completion. An outcome of
+   * `info` means that it is unknown whether the call took effect.
+   */
   #begin(call: BegunCall): (outcome: CallEvent['outcome'], outcomeText: () => string) => void {
     const [bed, thread] = [this.#bed, this.#thread];
     // Format the call now, because the application may mutate its arguments later. A transaction
@@ -141,6 +148,10 @@ export class CallTracker {
     };
   }
 
+  /**
+   * Asks which random faults the call gets, and sends it now or after a delay. A call whose
+   * arguments cannot be copied is never delayed: all held calls are sent first, and then this one.
+   */
   #send(call: BegunCall, send: Send): Promise<unknown> {
     const { heldCalls } = this.#thread;
     const { signal, once } = optionsOf(call);
@@ -251,6 +262,11 @@ export class CallTracker {
     this.#bed.faults.moment(thread, 'holds');
   }
 
+  /**
+   * Records a successful write of a key with a TTL or a deadline, and reports it as a point at
+   * which a fault may begin. Anything but an unconditional `set` counts as winning a contest for
+   * the key.
+   */
   #recordClaim(call: Call): void {
     const { ifAbsent, ifRevision } = optionsOf(call);
     this.#thread.hasClaimed = true;

@@ -1,6 +1,7 @@
 /**
  * The records that `simulate` keeps of the application's store calls, and the functions that format
- * them for error messages and the replay page, as in `lock 'cron', { ttlMs: 500 }`.
+ * them for error messages and the replay page, as in `lock 'cron', { ttlMs: 500 }`. The last few
+ * functions tell the fault injection whether a call writes, and which keys it uses.
  *
  * A feature is a library on top of the store, such as the queue or the cache. Its internal store
  * calls are marked with its name, and are shown without their keys or hidden entirely.
@@ -84,6 +85,7 @@ export function featureOf({ method, feature, steps = [] }: Call): string | undef
 }
 
 interface Ending extends Pick<EndedCall, 'at' | 'outcome'> {
+  /** The formatted call, without its result. */
   readonly asked: string;
   /** The formatted result or error, which follows the text of the call. */
   readonly outcomeText: string;
@@ -169,7 +171,10 @@ export function isWrite({ method }: Step): boolean {
   return rowOf(method).effect === 'write';
 }
 
-/** Returns the call's key without any id: `order/` for `order/17`, and `stock` for `stock`. */
+/**
+ * Returns the call's first key without any id: `order/` for `order/17`, and `stock` for `stock`.
+ * Returns `''` if the key has neither form.
+ */
 export function keyPrefixOf({ args, steps }: Call): string {
   const [key] = steps?.[0]?.args ?? args;
   return typeof key === 'string' ? (/^[a-z]+(?:[/:.]|$)/i.exec(key)?.[0] ?? '') : '';

@@ -1,12 +1,17 @@
 /**
- * Connects `simulate` to features, the libraries on top of the store such as the queue and the
- * cache. Each feature reports to a `FeatureObserver` from this file.
+ * Connects `simulate`, the deterministic simulation tester, to features: the libraries on top of
+ * the store, such as the queue and the cache. Each feature reports to a `FeatureObserver` from this
+ * file.
  *
- * The report of a failed run then shows the feature's own calls and events, such as `exports.add`,
- * instead of the store calls behind them. Faults still affect those store calls.
+ * The report of a failed run then shows the feature's own calls, events and warnings, such as a
+ * call of `exports.add`, instead of the store calls behind them. Faults still affect those store
+ * calls.
  *
- * A feature can also ask to spare a piece of work that one more fault would fail permanently, such
- * as a job on its last attempt. Most seeds then suspend new random faults for a while.
+ * A feature can also ask to _spare_ a piece of work, that is, to protect it from further faults, if
+ * one more fault would fail it permanently. An example is a job on its last attempt. In most seeds,
+ * random faults are then suspended for the whole run until the feature releases that work, or until
+ * `sparedPointsMax` injection points have passed. An _injection point_ is an event at which a
+ * random fault may begin, such as a client sending or receiving a message.
  */
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -29,10 +34,12 @@ import { keysOf } from './call-table.js';
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 
-/** The part of the current run's state that `Features` uses. */
+/** The part of the current run's shared state (the `TestBed`, or `bed`) that `Features` uses. */
 export interface FeatureHost {
+  /** Whether completed calls and events are recorded in `calls`. */
   readonly isTraced: boolean;
   readonly calls: EndedCall[];
+  /** For each error, the call that the failure report names as its source. */
   readonly failedCalls: WeakMap<object, BegunCall>;
 }
 
@@ -48,13 +55,15 @@ const warningsMax = 3;
 export class Features {
   readonly #bed: FeatureHost;
   readonly #spares: boolean;
+  /** The features in use, by the prefix of their keys. */
   readonly #known = new Map<string, Feature>();
   readonly #warnings = new Set<{ readonly text: string }>();
   /** The number of injection points for which each piece of work is still spared, by id. */
   readonly #spared = new Map<string, number>();
   /**
-   * The feature whose code is currently running, and the steps of any transaction that it has
-   * started in that time.
+   * The feature whose code is on the call stack, and the steps of any transaction that it has
+   * started in that time. This covers only synchronous execution, so it ends at the feature's first
+   * `await`. Later store calls are recognized by their keys.
    */
   #running: { readonly feature: Feature; steps?: Call['steps'] } | undefined;
 
@@ -85,8 +94,11 @@ export class Features {
   }
 
   /**
-   * Returns the call, marked with a feature's name if that feature is running or owns all the keys
-   * in the call.
+   * Returns a store call, marked with a feature's name if that feature is `#running` or owns all
+   * the keys in the call.
+   *
+   * As a side effect, a transaction's list of steps is saved in `#running`, so that `#track` can
+   * show the steps as part of the feature's call.
    */
   mark<Made extends Call>(call: Made): Made {
     if (this.#known.size === 0) return call;
@@ -100,7 +112,10 @@ export class Features {
     return [...new Set(Array.from(this.#warnings, ({ text }) => text))].slice(0, warningsMax);
   }
 
-  /** Whether some work is being spared, so that no random fault may begin. */
+  /**
+   * Whether some work is being spared. If so, no client, node or network fault may begin at random,
+   * and no connection is lost.
+   */
   get isSparing(): boolean {
     return this.#spared.size > 0;
   }
@@ -113,7 +128,9 @@ export class Features {
     }
   }
 
+  /** Returns the feature whose prefix covers all the keys and ranges of a call, if there is one. */
   #ownerOf(step: Step): Feature | undefined {
+    // `check`, a precondition step, has its key inside an object, where `keysOf` does not look.
     const keys = step.method === 'check' ? [Object(step.args[0]).key] : keysOf(step);
     const starts = keys.map((key) => (typeof key === 'string' ? key : Object(key).prefix));
     const owns = ({ prefix }: Feature): boolean =>
@@ -148,6 +165,7 @@ export class Features {
     }
   }
 
+  /** Runs one call of a feature's API, and records it from start to completion. */
   #track<T>(
     thread: SimThread,
     feature: Feature,
@@ -159,10 +177,12 @@ export class Features {
     const result = this.#within(running, run);
     const { steps } = running;
     const [client, begunAt] = [thread.id, thread.nowMs()];
+    // An `untilMs` of 0 means that no timeout is recorded for the call.
     const call = { method, args: args.map(withoutTx), steps, client, site, begunAt, untilMs: 0 };
     // Format the call now, because the application may mutate its arguments later. A transaction
     // must wait until the end, when its steps are known.
     const early = bed.isTraced && steps === undefined ? callText(call) : undefined;
+    // As in Jepsen, `info` means that it is unknown whether the call took effect.
     const end = (outcome: 'ok' | 'fail' | 'info', outcomeText: () => string): void => {
       thread.featureCalls.delete(call);
       if (!bed.isTraced) return;
@@ -179,6 +199,8 @@ export class Features {
       },
       (error: unknown) => {
         if (isRaftError(error)) {
+          // Attribute the error to this call instead of one of the feature's internal store calls.
+          // If it came from a store call of the application, keep that call.
           const inner = bed.failedCalls.get(error);
           if (inner === undefined || featureOf(inner)) bed.failedCalls.set(error, call);
         }

@@ -11,11 +11,13 @@ import type { Value } from '../../../protocol/value.js';
 import type { Step } from './call.js';
 import { itemsOf, rowOf } from './call-table.js';
 
+/** The keys that a call writes: none for a read, and `all` if they are not known in advance. */
 type Keys = readonly string[] | 'all';
 
 interface Held {
   readonly keys: Keys;
   readonly send: () => void;
+  /** Whether the call's own delay has passed. It may still wait for an earlier write. */
   isDue: boolean;
 }
 

@@ -61,7 +61,9 @@ export function trackedStore(
 
 class TrackedStore {
   readonly store: EmbeddedClient;
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
+  /** The simulated application process that owns this store. */
   readonly #thread: SimThread;
   readonly #tracker: CallTracker;
   /**
@@ -137,8 +139,8 @@ class TrackedStore {
   }
 
   /**
-   * Post-processes a result: undoes the `late-expiry` stretching of a TTL, and wraps the release
-   * method of a lock or lease.
+   * Post-processes a result: undoes the stretching of a TTL by the `late-expiry` fault, and wraps
+   * the release method of a lock or lease.
    */
   #finish({ method, args, feature }: Call, result: Promise<unknown>): Promise<unknown> {
     const name = resultCalls[method];
@@ -151,6 +153,10 @@ class TrackedStore {
     });
   }
 
+  /**
+   * Passes each object that a method returns to `wrap`. The call of the method itself is not
+   * tracked.
+   */
   #wrapResult(object: Methods, name: string, wrap: (made: Methods, args: unknown[]) => void): void {
     replace(object, name, (original) => (...args) => {
       const made = original(...args) as Methods;
@@ -193,6 +199,7 @@ class TrackedStore {
     }
   }
 
+  /** Whether some calls are being held back while the commit of these steps is pending. */
   #isCommitting([first]: readonly Step[]): boolean {
     if (first === undefined || this.#thread.heldCalls.isEmpty) return false;
     return [...this.#thread.calls].some(({ steps }) => steps?.[0] === first);
