@@ -8,8 +8,8 @@ import { pieceLimits } from '../state-machine/snapshot/contents-snapshot.js';
 
 export interface NodeBounds extends StoreBounds {
   /**
-   * The number of keys that one flush (the applying phase of a loop iteration) may change before it
-   * pauses, even within an entry (`state-machine/work.ts`). This takes 1 to 4 ms.
+   * The number of keys that one loop iteration may change before applying pauses, even within an
+   * entry (`state-machine/work.ts`). This takes 1 to 4 ms.
    */
   readonly applyStepsMax: number;
   /**
