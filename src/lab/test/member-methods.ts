@@ -28,6 +28,7 @@ interface MemberMethods {
 /** Effectively no timeout: no simulation runs this long. */
 const limit = { timeoutMs: Number.MAX_SAFE_INTEGER };
 
+/** Builds the methods for one run, whose shared state is `bed`. */
 export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMethods {
   const { world, manuallyStoppedNodes } = bed;
   const list = new MemberList({

@@ -12,11 +12,13 @@ import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
 /**
- * Opens a store for the simulated client `thread`. `target` is the first argument of `openStore`.
+ * Opens a store for the simulated client `thread`. `bed` is the shared state of the current run,
+ * and `target` is the first argument of `openStore`.
  *
  * Only the options that affect how calls complete are used: `retry`, `exactlyOnce` and
  * `requestTimeoutMs`. The others concern where data is stored or how nodes run, and are ignored,
- * except that `codec` must match the simulation's.
+ * except that `codec` must match the simulation's. The test function itself (`bed.test`) always
+ * keeps its own settings.
  */
 export function openSimulated(
   bed: TestBed,

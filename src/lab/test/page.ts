@@ -20,8 +20,9 @@ const chartMsMax = 3_600_000;
 const callsMax = 10_000;
 
 /**
- * Completes the recording of a failed run, including calls that are still pending. Returns
- * `undefined` if the run was not being recorded.
+ * Completes the recording of a failed run, whose state is `bed`. Calls that are still pending are
+ * included with the outcome `info`, which means unknown. Returns `undefined` if the run was not
+ * being recorded, and so has no `probe` that collects its events.
  */
 export function recordingOf(bed: TestBed, failure: string): Recording | undefined {
   const { world, threads } = bed;

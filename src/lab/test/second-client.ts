@@ -23,6 +23,7 @@ export class SecondClient extends SimClient {
     if (thread.isSilent) this.setSilent(true);
   }
 
+  /** Runs an action through the thread, which defers it while it is paused. */
   override do(action: () => void): void {
     this.#thread.do(action);
   }
@@ -31,6 +32,9 @@ export class SecondClient extends SimClient {
     if (this.#thread.acceptFrame(frame)) super.receive(frame);
   }
 
+  /**
+   * Sends the calls made in this tick. Returns false if there are none, or if the thread is paused.
+   */
   override endTick(): boolean {
     return this.hasUnsentCalls && this.#thread.trySend(() => super.endTick());
   }

@@ -58,6 +58,7 @@ export interface SeedResult {
   readonly calls: readonly EndedCall[];
   /** The number of application timers that were still pending at the end. */
   readonly timersLeft: number;
+  /** The conditions passed to `sim.sometimes`, by name, and whether this run met each. */
   readonly sometimes: ReadonlyMap<string, boolean>;
   /** The recording for the replay page, if the run was recorded and failed. */
   readonly recording: Recording | undefined;
@@ -89,12 +90,14 @@ export async function runSeed(
 }
 
 class SeedRun {
+  /** The shared state of the run: the simulated cluster (`world`), the clients and their calls. */
   readonly bed: TestBed;
   readonly #randomFaults: SeededFaults;
   readonly #manualFaults: FaultLog;
   #steps = 0;
   /** The steps that count towards `stepsMax`: those during which no random fault was active. */
   #ownSteps = 0;
+  /** How the test function ended. `undefined` while it runs, or if the run was stopped. */
   #end: { readonly error: unknown } | 'passed' | undefined;
 
   constructor(setup: SimulationSetup, { seed, faults, keeps }: SeedPlan) {
@@ -109,7 +112,8 @@ class SeedRun {
     // The nodes run the user's state machines within the driver, so it needs virtual time as well.
     await inside(bed.test, () => this.#drive(test));
     const outside = realWorkOf(bed);
-    // Real work fails even a test that passed, because the simulation did not wait for that work.
+    // Real work, such as file I/O, fails even a test that passed, because the simulation did not
+    // wait for that work.
     const isStuck = this.#end === undefined || (this.#end === 'passed' && outside.length > 0);
     const stuck = isStuck ? { error: this.#whyStuck() } : undefined;
     // Node.js reports unhandled rejections only when the event loop runs. This also lets other

@@ -66,7 +66,10 @@ export interface SimCluster extends Client {
   heal(options?: ReleaseOptions): void;
 }
 
-/** Builds `sim.cluster` for one seed. `log` records the faults that the test injects. */
+/**
+ * Builds `sim.cluster` for one run, whose shared state is `bed`. `log` records the faults that the
+ * test injects. Also sets `bed.open`, which creates the stores that the application opens.
+ */
 export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
   const { world, named } = bed;
   const resolver = new FaultResolver({

@@ -91,7 +91,10 @@ export const clientFaultOptions: OptionTable<{ forMs: number | undefined }> = {
 
 const skew = decimal({ min: -1e12, max: 1e12 });
 
-/** Builds the `Sim` for one seed. `log` records the faults that the test injects. */
+/**
+ * Builds the `Sim` for one run, whose shared state is `bed`. `log` records the faults that the test
+ * injects.
+ */
 export function simOf(bed: TestBed, log: FaultLog): Sim {
   const faults = new ClientFaults(bed, log);
   const threadOf = (name: string): SimThread => {

@@ -97,6 +97,10 @@ export async function simulateWith(
   }
 }
 
+/**
+ * Loads each custom state machine and creates its determinism check. The unnamed one has the name
+ * `''`.
+ */
 async function machineChecksOf(settings: SimulateSettings): Promise<Map<string, MachineCheck>> {
   const { machines, stateMachine } = settings;
   const urls = stateMachine === undefined ? machines : { ...machines, '': stateMachine };

@@ -1,6 +1,10 @@
 /**
  * Deadlock detection for `simulate`: determines that the application under test can never finish,
- * and builds the `RAFT_SIMULATION_STUCK` error that says what each client is waiting for.
+ * and builds the `RAFT_SIMULATION_STUCK` error that says what each client is waiting for. The same
+ * error reports a run that exceeds its step limit or starts real I/O.
+ *
+ * `bed` is the shared state of the run, and each of its threads is one simulated application
+ * process. A _silent_ thread is one that the nodes cannot reach, so its leases expire.
  */
 import { RaftError } from '../../base/errors.js';
 import { ownerOf } from '../../protocol/frames.js';
@@ -92,6 +96,10 @@ function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): 
   return holder === undefined ? '' : `, which ${holder.id} has not released`;
 }
 
+/**
+ * Returns a line that says what a thread is waiting for, or no line. The internal store calls of a
+ * feature, a library such as the queue, are not named.
+ */
 function waitOf(thread: SimThread, bed: TestBed): string[] {
   const { id, calls, featureCalls, timers, runs, realWork, hasCrashed } = thread;
   const call = [...calls].find((one) => !featureOf(one)) ?? [...featureCalls][0];

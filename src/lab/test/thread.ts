@@ -76,6 +76,7 @@ export class SimThread extends SimClient implements SimulationContext {
   readonly settings: StoreSettings;
   /** The calls that a `slow-call` fault is delaying. */
   readonly heldCalls: HeldCalls = new HeldCalls(this.clock);
+  /** The most recent store call, which identifies the points at which faults may begin. */
   lastCall: BegunCall | undefined;
   /**
    * Whether `lastCall` is a write whose outcome can remain unknown, because its store neither
@@ -121,9 +122,11 @@ export class SimThread extends SimClient implements SimulationContext {
   /** The actions that became due during a pause and have not run yet. */
   readonly #overdue: (() => void)[] = [];
   readonly #random: Prng;
+  /** The active silences from `silenceName`, in a set that is passed on after a crash. */
   #cuts = new Set<{ endSilence: () => void }>();
   #pauses = 0;
   #silences = 0;
+  /** Whether the send that a pause is holding back has been reported to `faults.moment` already. */
   #hasReportedSend = false;
 
   constructor(
@@ -210,6 +213,7 @@ export class SimThread extends SimClient implements SimulationContext {
     };
   }
 
+  /** Makes the simulation run pending ticks and promise callbacks before time advances. */
   stir(): void {
     this.#host.world.requestFlush();
   }
@@ -302,6 +306,7 @@ export class SimThread extends SimClient implements SimulationContext {
 
   // ── called by the simulated cluster ──
 
+  /** Runs an action as this thread's code, or queues it if the thread is paused or catching up. */
   override do(action: () => void): void {
     if (this.isPaused || this.#overdue.length > 0) this.#overdue.push(action);
     else this.#run(action);

@@ -106,12 +106,14 @@ class Installation implements Simulations {
     Object.defineProperty(globalThis, simulationsKey, { value: this, configurable: true });
   }
 
+  /** Installs the proxies and the guard on live stores, before simulated code runs. */
   cover(): void {
     this.#proxies.install();
     this.#liveStores.guard();
     this.#areProxiesInstalled = true;
   }
 
+  /** Removes the temporary proxies, before other code runs. The hooks stay until `remove`. */
   uncover(): void {
     this.#proxies.remove();
     this.#areProxiesInstalled = false;

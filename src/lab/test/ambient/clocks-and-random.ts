@@ -62,6 +62,10 @@ function nanoseconds(simulationContext: SimulationContext): bigint {
   return BigInt(Math.round(simulationContext.nowMs() * 1e6));
 }
 
+/**
+ * Implements `process.hrtime`: returns `[seconds, nanoseconds]`, relative to `since` if it is
+ * given.
+ */
 function timePair(simulationContext: SimulationContext, [since]: unknown[]): [number, number] {
   const [seconds, rest] = (since ?? [0, 0]) as [number, number];
   const passed = nanoseconds(simulationContext) - BigInt(seconds) * 1_000_000_000n - BigInt(rest);

@@ -148,6 +148,10 @@ function checked(callback: unknown): Callback {
   throw Object.assign(error, { code: 'ERR_INVALID_ARG_TYPE' });
 }
 
+/**
+ * Clears a Node.js timer, given as an object or an id. Passes any other object to the fake
+ * function.
+ */
 function clear(_: SimulationContext, [timer]: unknown[], fake: Callback): void {
   const { Timeout, Immediate } = classes();
   if (timer instanceof Timeout || timer instanceof Immediate) timer[Symbol.dispose]();

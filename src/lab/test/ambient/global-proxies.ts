@@ -19,6 +19,7 @@ export interface ProxyTarget {
    */
   readonly owner: () => object | undefined;
   readonly name: string;
+  /** The replacement for simulated code. `unwrapped` is the function behind the proxy. */
   readonly call: (
     simulationContext: SimulationContext,
     args: unknown[],
@@ -37,6 +38,7 @@ type Owner = Record<string | symbol, Callback | undefined>;
 interface InstalledProxy {
   readonly owner: Owner;
   readonly name: string;
+  /** Whether the function was an own property of `owner`, and not inherited. */
   readonly isOwn: boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Fails a `simulate` run if simulated code calls a live store, such as one that a module opened at
- * import. No fault would affect such a call and virtual time would not wait for its response, so
- * the run would test nothing.
+ * Fails a `simulate` run if simulated code calls a live store, that is, a real one outside the
+ * simulation, such as one that a module opened at import. No fault would affect such a call and
+ * virtual time would not wait for its response, so the run would test nothing.
  *
  * The guard patches the prototypes of the store classes only while a simulation is running, so it
  * costs nothing at other times.
@@ -24,6 +24,7 @@ const methods = [
   ...['readPage', 'commit', 'machine', 'readIndex'],
 ];
 
+/** The internals of a store that the guard reads. A simulated store's clock has `simulatedKey`. */
 interface StoreInside {
   readonly common?: { readonly clock: object };
 }

@@ -22,11 +22,13 @@ interface Kind {
   /** Matches the async resource types of this kind of work. */
   readonly types: RegExp;
   readonly what: string;
+  /** Whether the work is unfinished. `wasCalled` says whether the resource's callback has run. */
   readonly isBusy: (native: Native, wasCalled: boolean) => boolean;
 }
 
 interface Work {
   readonly isBusy: () => boolean;
+  /** The report to the simulation context. It is disposed of when the work finishes. */
   readonly wait: Disposable;
   wasCalled: boolean;
 }
@@ -74,7 +76,8 @@ export class RealWork {
     const kind = kinds.find(({ types }) => types.test(type));
     if (kind === undefined) return;
     const trace = deepTrace();
-    // Synchronous calls create resources too. The two can be told apart only a tick later.
+    // Synchronous calls create resources too. The two can be told apart only a tick later, and
+    // `stir` keeps virtual time from advancing until then.
     simulationContext.stir();
     nextTick(() => {
       simulationContext.stir();

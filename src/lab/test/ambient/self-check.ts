@@ -57,6 +57,7 @@ class Trial implements SimulationContext {
       clearImmediate(immediate);
     }
     const isFollowed = (Promise.resolve() as TaggedResource)[simulationContextKey] === this;
+    // Each timer contributes its delay and its argument. The final 1 is the rescheduled interval.
     const isInOrder = seen.join() === '20,timeout,30,interval,0,immediate,1';
     return isFollowed && isInOrder && this.#timers.size === 0 && this.error === undefined;
   }

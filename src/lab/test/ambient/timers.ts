@@ -39,6 +39,9 @@ export interface NodeTick {
  */
 const parkedMs = 2 ** 31 - 1;
 
+/**
+ * The most recent timeout, which is still in Node.js's real timer list with the delay `parkedMs`.
+ */
 let parked: NodeTimeout | undefined;
 
 /**

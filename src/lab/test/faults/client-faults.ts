@@ -21,6 +21,7 @@ const replies = [clientFrame.writeReply, clientFrame.partOfReply].map(frameName)
  * `Infinity`, it lasts until the returned function is called.
  */
 export class ClientFaults {
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
   readonly #log: FaultLog;
 
@@ -29,6 +30,10 @@ export class ClientFaults {
     this.#log = log;
   }
 
+  /**
+   * Drops all messages between the client and the nodes. The client is also made _silent_: the
+   * nodes treat it as unreachable, so its leases expire.
+   */
   cutOff(thread: SimThread, forMs: number): Heal {
     const { wiring, members } = this.#bed.world;
     const cut = wiring.network.partition(isolate(members.ids, [thread.id]), { mode: 'drop' });
@@ -74,6 +79,7 @@ export class ClientFaults {
     thread.skewMs = byMs;
   }
 
+  /** Discards the store's change history up to the current revision. */
   async compact(): Promise<void> {
     const { operator, leader } = this.#bed;
     this.#log.recordInstant('the history is compacted');

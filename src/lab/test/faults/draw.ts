@@ -3,11 +3,10 @@
  * `seeded-faults.ts` then injects them.
  *
  * A test may run for a millisecond or a day of virtual time, so faults cannot be scheduled at fixed
- * times. Instead, a fault begins at an injection point (a `InjectionPoint`), or shortly after one.
- * An injection point occurs when a client makes a call, sends or receives a message, or acquires
- * something. Its probability of a fault falls with the number of similar points before it
- * (`injection-points.ts`), so a line that runs once, after a thousand writes, is hit as often as
- * the first write.
+ * times. Instead, a fault begins at an `InjectionPoint`, or shortly after one. An injection point
+ * occurs when a client makes a call, sends or receives a message, or acquires something. Its
+ * probability of a fault falls with the number of similar points before it (`injection-points.ts`),
+ * so a line that runs once, after a thousand writes, is hit as often as the first write.
  *
  * `drawnFaults` combines an untargeted source of faults with sources that aim at vulnerable
  * clients:
@@ -95,6 +94,7 @@ export type FaultSource = (point: InjectionPoint) => DrawnFault[];
 const rates = [0.5, 0.4, 0.3, 0.3, 0.2, 0.12, 0.08, 0.05, 0.03, 0.01];
 /** The maximum number of faults in quick succession. Each seed picks one of these limits. */
 const burstsMax = [1, 2, 2, 3, 4];
+/** The possible durations of an untargeted fault that is not `long`. */
 const briefMs = [20, 100, 400, 1_500];
 /**
  * Upper limits for a fault's delay. Delays reach an application that holds a lock and works without
@@ -104,6 +104,7 @@ const delaysMaxMs = [0, 0, 0, 0, 2, 50, 1_000, 15_000];
 /** The probability of a targeted fault at a point where a client has something to lose. */
 const targetedRates = [0, 0.6, 0.4, 0.3, 0.2, 0.1, 0.05, 0.01];
 const holderDelaysMaxMs = [0, 0, 50, 1_000];
+/** The possible durations for which a reader is cut off or paused. */
 const awayMs = [100, 400, 1_500, 4_000];
 /**
  * The faults that make a holder lose its lock or lease. A pause is listed twice, because only a
@@ -118,11 +119,12 @@ const stallEvery = 3;
  * so 48 seeds try every case.
  */
 const firstStalls = [1, 2, 3, 4, 2, 3, 5, 7];
+/** The possible delays of a slow call, or of a write that takes effect after a connection loss. */
 const heldMs = [2, 10, 10, 50, 400, 1_500];
 
 /**
- * The rates of the etcd-only faults. They cost few simulation steps, so they are injected in
- * addition to the others.
+ * The rates of the etcd-only faults, which imitate what an application can experience only on etcd.
+ * They cost few simulation steps, so they are injected in addition to the others.
  */
 const etcdRateChoices: Readonly<Record<EtcdFaultName, RateChoices>> = {
   'slow-call': { rates: [0, 0, 0.6, 0.4, 0.2, 0.1], burstsMax: [2, 4, 8] },

@@ -11,6 +11,9 @@ export interface LimitSources {
   readonly requestTimeoutMs: number;
   readonly wallClockMs: () => number;
   readonly leases: () => readonly { readonly ttlMs: number }[];
+  /**
+   * Called before the first TTL is converted, so that the `late-expiry` fault can set `ttlFactor`.
+   */
   readonly onFirstTtl: () => void;
 }
 
@@ -23,8 +26,8 @@ const beyond = { factor: 1.1, ms: 300 };
 const busyMsMax = 120_000;
 const yearMs = 366 * 86_400_000;
 /**
- * The limit on long pauses once a write has used `once`. It stays below one day, which is how long
- * the store remembers such a write.
+ * The limit on long pauses after a write has used `once`, the option that makes it idempotent. It
+ * stays below one day, which is how long the store remembers such a write.
  */
 export const pauseWithOnceMsMax: number = 20 * 3_600_000;
 /** etcd's TTLs are whole seconds, with a minimum of two. */
@@ -63,7 +66,8 @@ export class FaultDurations {
 
   /**
    * Records a `ttlMs` that the application passed, and returns the one to pass to the store. The
-   * two differ only under the `late-expiry` fault.
+   * two differ only under the `late-expiry` fault. `isOfKey` is false for the TTL of a lock or a
+   * lease, which that fault rounds up but does not multiply.
    */
   ttlOf(given: unknown, { isOfKey }: { readonly isOfKey: boolean }): unknown {
     const stated = given as number;

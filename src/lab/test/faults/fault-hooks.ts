@@ -21,6 +21,10 @@ export interface CallFaults {
   readonly loss?: ConnectionLoss | undefined;
 }
 
+/**
+ * The hooks. Besides `call`, `moment` reports that a client sends or receives a message or acquires
+ * something, and `firstUse` reports the first use of the wall clock or of a TTL.
+ */
 export type FaultHooks = ThreadHost['faults'] & {
   /** Reports that a thread is making a store call, and returns the faults to apply to it. */
   call(thread: SimThread, call: BegunCall, risks: CallRisks): CallFaults;

@@ -12,6 +12,7 @@ import type { TestBed } from '../test-bed.js';
 /** Heals a fault. Calling it again has no effect. */
 export type Heal = () => void;
 
+/** The nodes, links or client that a fault affects, for the replay page. */
 interface Details extends Partial<Pick<FaultEvent, 'nodes' | 'links' | 'isCut' | 'client'>> {
   /** Whether the sentence states the fault's duration. Default true. */
   readonly isTimed?: boolean;
@@ -20,6 +21,7 @@ interface Details extends Partial<Pick<FaultEvent, 'nodes' | 'links' | 'isCut' |
 export class FaultLog {
   /** A description of each fault, in the order in which they began. */
   readonly sentences: string[] = [];
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
   readonly #name: string;
   readonly #activeFaults = new Map<Heal, string>();
@@ -40,7 +42,8 @@ export class FaultLog {
 
   /**
    * Records a fault that the caller has just injected. `undo` is called at most once: after
-   * `forMs`, or earlier if the returned function is called.
+   * `forMs`, or earlier if the returned function is called. With a `forMs` of `Infinity`, only that
+   * function heals the fault.
    */
   begin(text: string, forMs: number, undo: () => void, details: Details = {}): Heal {
     const { time, setup } = this.#bed.world;

@@ -15,6 +15,7 @@ import type { InjectionPoint } from './draw.js';
  */
 const keyKindsMax = 4;
 
+/** The number of similar points so far: in total, and by the key prefix of the call. */
 interface Kind {
   count: number;
   readonly ofKeys: Map<string, number>;
@@ -24,7 +25,8 @@ export class InjectionPoints {
   readonly #kinds = new Map<string, Kind>();
 
   /**
-   * Counts an injection point, and returns its id and rank. Points are similar if the same event
+   * Counts an injection point, and returns its id and rank. `what` names the event, such as
+   * `sends`, and `call` is the client's latest store call. Points are similar if the same event
    * happens to the same client after a call from the same source line.
    */
   next(

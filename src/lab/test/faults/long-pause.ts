@@ -26,10 +26,12 @@ const stepsMax = 100_000;
 const aheadMs = 12_000;
 
 export class LongPause {
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
   readonly #clients: ClientFaults;
   readonly #lengthMs: number;
   readonly #untilMs: number;
+  /** The functions that resume the paused client, and any others that were paused with it. */
   readonly #heals: Heal[];
   #steps = 0;
 

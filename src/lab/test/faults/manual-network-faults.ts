@@ -28,8 +28,10 @@ import type { SimThread } from '../thread.js';
 import type { FaultLog, Heal } from './fault-log.js';
 
 export class ManualNetworkFaults {
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
   readonly #log: FaultLog;
+  /** Resolves selectors, such as a role or a client object, to names. */
   readonly #resolver: FaultResolver;
   readonly #faults = new Set<Fault>();
   /** The clients that these faults have cut off, each with the function that ends its silence. */
@@ -78,6 +80,10 @@ export class ManualNetworkFaults {
     return this.#bed.world.wiring.network;
   }
 
+  /**
+   * Logs a fault that the network has just installed, and returns the test's handle to it. `cut`
+   * lists the links that a partition has cut.
+   */
   #install(
     installed: Installed,
     effect: FaultEffect,

@@ -22,6 +22,7 @@ const restartMs = 10;
 const pollMs = 10;
 
 export class ManualNodeFaults {
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
   readonly #log: FaultLog;
   /** The function that ends each node's crash or pause, by node id. */
@@ -34,6 +35,10 @@ export class ManualNodeFaults {
     this.#log = log;
   }
 
+  /**
+   * Resolves to the leader's id. Gives up only after the request timeout, and only once the cluster
+   * has had time to recover from all temporary faults.
+   */
   async waitForLeader(): Promise<string> {
     const { world, test, setup } = this.#bed;
     const untilMs = world.time.nowMs() + setup.requestTimeoutMs;

@@ -3,14 +3,16 @@
  *
  * The simulated clients report injection points (`fault-hooks.ts`): events at which a fault may
  * begin, such as making a call or receiving a message. For each point, `SeededFaults` gets an id
- * and a rank (`injection-points.ts`), asks its `FaultSource` which faults to start (`draw.ts`), and
- * applies them:
+ * and a rank, which counts the similar points so far (`injection-points.ts`). It then asks its
+ * `FaultSource` which faults to start (`draw.ts`), and applies them:
  *
  * - client faults through `ClientFaults`;
- * - node and network faults through a `Nemesis` with a single planned fault;
+ * - node and network faults through a `Nemesis`, the fault scheduler, with a single planned fault;
  * - etcd-only faults by returning them to the store call, or by adjusting clocks and TTLs.
  *
- * `begun` collects the faults, so that a failing run can be replayed with a subset of them.
+ * `begun` collects the faults, so that a failing run can be replayed with a subset of them. Most
+ * faults are skipped while `features.isSparing`, that is, while a library such as the queue
+ * protects work that one more fault would fail permanently.
  */
 import { assertNever } from '../../../base/errors.js';
 import type { FaultSpec } from '../../faults/fault.js';
@@ -34,6 +36,10 @@ const fates: Readonly<Record<Fate, string>> = {
   lost: 'is not done',
   late: 'is done later',
 };
+/**
+ * The variants of a connection loss: what happens to the write, and the error code that the call
+ * gets.
+ */
 const losses = (['done', 'done', 'lost', 'late'] as const).flatMap((fate) =>
   lossCodes.map((code) => ({ fate, code })),
 );
@@ -44,6 +50,7 @@ export class SeededFaults implements FaultHooks {
   readonly log: FaultLog;
   /** The faults that have been injected so far. */
   readonly begun: DrawnFault[] = [];
+  /** The shared state of the current run. */
   readonly #bed: TestBed;
   readonly #source: FaultSource;
   readonly #clients: ClientFaults;
@@ -76,6 +83,10 @@ export class SeededFaults implements FaultHooks {
     return true;
   }
 
+  /**
+   * Handles an injection point at which a client sends a message, receives one (`hears`), or has
+   * acquired a lock, a lease or a key with a TTL (`holds`).
+   */
   moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void {
     // Stop adding faults once they have used half as many steps as the application may.
     if (!this.#isActive(thread) || this.#steps > this.#bed.setup.stepsMax / 2) return;
@@ -100,6 +111,7 @@ export class SeededFaults implements FaultHooks {
     }
   }
 
+  /** Decides whether a store call is delayed, and whether it loses its connection. */
   call(thread: SimThread, call: BegunCall, { delayMsMax, mayBreak }: CallRisks): CallFaults {
     thread.lastCall = call;
     thread.isLastCallUnsafe = mayBreak;
@@ -119,6 +131,10 @@ export class SeededFaults implements FaultHooks {
     return { delayMs, loss };
   }
 
+  /**
+   * Decides on clock skew when a client first reads the wall clock, and on late expiry when the
+   * application first uses a TTL.
+   */
   firstUse(thread: SimThread, name: 'clock-skew' | 'late-expiry'): void {
     const isOfClock = name === 'clock-skew';
     if (this.#bed.isOver || (isOfClock && this.#bed.named.get(thread.id) !== thread)) return;

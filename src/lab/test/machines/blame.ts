@@ -29,7 +29,7 @@ interface Use extends UserStack {
   readonly caller: MachineFunction;
 }
 
-/** Each suspect costs up to two runs of the trial. */
+/** The maximum number of uses to pin. Each costs up to two runs of the trial. */
 const suspectsMax = 32;
 
 /** Explains a failure. If no use of an input is the cause, the trial's own diagnosis applies. */

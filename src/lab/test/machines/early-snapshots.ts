@@ -74,6 +74,10 @@ export class EarlySnapshots {
     }
   }
 
+  /**
+   * Takes a snapshot synchronously and compacts the log, unless the node cannot do so now. A
+   * snapshot that does not succeed, for example because of its size, turns early snapshots off.
+   */
   #save(node: SimNode): void {
     const { booted, storage } = node;
     if (!this.#isOn || booted === undefined || storage === undefined) return;

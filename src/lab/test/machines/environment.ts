@@ -48,6 +48,7 @@ export class Environment implements SimulationContext {
   #caller: MachineFunction = 'createStateMachine';
   #logTimeMs = firstWallClockMs;
   #latestLogTimeMs = firstWallClockMs;
+  /** The fixed sequence for queries and pinned uses. It restarts with each call of `run`. */
   #pinnedRandom: Prng | undefined;
 
   constructor(inputs: Inputs, clockOffsetMs: number = defaultOffsetMs) {

@@ -23,6 +23,9 @@ const commandBytesMax = 2 ** 18;
 
 /** A serialized result, or `undefined` if the call threw. */
 type Sent = Uint8Array | undefined;
+/**
+ * What one instance returned: `results` for the commands, and `answers` for the queries after them.
+ */
 type Run = Record<'results' | 'answers', Sent[]>;
 
 interface Seen {

@@ -130,6 +130,10 @@ export class MachineHistory {
     return false;
   }
 
+  /**
+   * Records a command the first time that a node applies it, and compares the results of later
+   * nodes.
+   */
   #add(id: string, command: Command): void {
     const known = this.#known.get(id);
     if (known === undefined) {

@@ -46,6 +46,10 @@ export class Instance {
     this.#machine = this.#call('createStateMachine', () => maker.make());
   }
 
+  /**
+   * Applies a recorded command. `context.random` returns the recorded numbers, and then a sequence
+   * that depends only on the log index.
+   */
   apply({ bytes, index, nowMs, version, draws }: Command): Reply {
     const recorded = draws.values();
     let further: Prng | undefined;

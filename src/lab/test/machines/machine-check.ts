@@ -62,10 +62,12 @@ export class MachineCheck {
   /** The checksums of the histories that have passed a complete check. */
   readonly #passed = new Set<number>();
   #costMax: number = budget.first;
+  /** The kinds of command and query that a worker thread has tried (see `tryFreshModule`). */
   readonly #freshKinds = new Set<string>();
   #freshLeft = freshModules;
   /** The evidence of shared state that a worker thread found. It applies to every later run too. */
   #sharing: string | undefined;
+  /** The estimated peak size of the state in the latest check, or 0 before the first one. */
   #stateBytes = 0;
   #hasFailed = false;
   /**
@@ -74,6 +76,7 @@ export class MachineCheck {
    */
   readonly #warnedRemedies = new Set<string>();
 
+  /** `name` is `''` for the unnamed state machine, and `url` identifies its module. */
   constructor(name: string, url: string, make: () => Machine) {
     this.#title = name === '' ? 'the state machine' : `the state machine ${describe(name)}`;
     this.#url = url;

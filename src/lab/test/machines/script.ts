@@ -19,7 +19,13 @@ const repeatsMax = 16;
 /** The approximate total size of the states that one trial compares. */
 const comparedBytes = 2 ** 20;
 
-/** Builds the script for a history. `stateBytes` is the estimated size of a snapshot. */
+/**
+ * Builds the script for a history. `stateBytes` is the estimated size of a snapshot.
+ *
+ * The commands are grouped into rounds, and states are compared after each round. The first round
+ * is empty, so that the initial states are compared too. `repeats` are recent commands to apply
+ * again at the end, and `jitter` varies the clock offsets of the checks.
+ */
 export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng): Script {
   const { commands } = history;
   const affordable = Math.max(2, Math.floor(comparedBytes / stateBytes));

@@ -49,7 +49,7 @@ export class SeedMachines {
     for (const [check, history] of this.#histories) check.begin(history);
   }
 
-  /** See `EarlySnapshots.keepsLogs`. */
+  /** Stops early snapshots from compacting the logs (see `EarlySnapshots.keepsLogs`). */
   keepLogs(): void {
     if (this.#snapshots) this.#snapshots.keepsLogs = true;
   }
@@ -75,7 +75,10 @@ export class SeedMachines {
     return undefined;
   }
 
-  /** See `MachineCheck.tryFreshModule`. This takes real time, so it runs outside the simulation. */
+  /**
+   * Looks for state that instances share, by loading each module in a worker thread (see
+   * `MachineCheck.tryFreshModule`). This takes real time, so it runs outside the simulation.
+   */
   async tryFreshModules(world: World): Promise<void> {
     for (const [check, history] of this.#histories) {
       await check.tryFreshModule(history, world.prng.fork('fresh module'));
@@ -96,8 +99,10 @@ export class SeedMachines {
   }
 
   /**
-   * See `MachineHistory.compare`. A node that is busy or is saving a snapshot is skipped, because a
-   * state machine need not support two concurrent snapshots.
+   * Compares the snapshots of a node's custom state machines with those of other nodes, and returns
+   * whether its state digest must equal theirs too (see `MachineHistory.compare`). A node that is
+   * busy or is saving a snapshot is skipped, because a state machine need not support two
+   * concurrent snapshots.
    */
   #compare({ id, booted }: SimNode): boolean {
     if (booted === undefined || booted.machine.isBusy || booted.replica.saves.isSaving)

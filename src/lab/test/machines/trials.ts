@@ -6,6 +6,10 @@
  * them. The subject also undergoes something that can happen to a single node, such as a different
  * clock, a query or a restore. Both must behave the same, and each trial carries the diagnosis and
  * advice to show if they do not.
+ *
+ * The commands come in `rounds`, after each of which the states are compared. `repeats` are recent
+ * commands that are applied again at the end. `replay.event` is the sentence that an error message
+ * uses to say what was done to the subject.
  */
 import { untilSettled } from '../../sim/virtual-time.js';
 import { framesText, userFramesOf } from '../calls/call-site.js';
@@ -281,6 +285,7 @@ function restart(replay: Replay): void {
 
 /**
  * Lets the subject miss every second round and catch up from a snapshot, like a lagging follower.
+ * `parity` selects the even (0) or the odd (1) rounds.
  */
 function lag(replay: Replay, parity: number): void {
   for (const [at, round] of replay.script.rounds.entries()) {
