@@ -10,6 +10,7 @@
 export class ContentTrees {
   /** The contents in which every slot is empty. Items are integers > 0. */
   readonly empty = 0;
+  /** The children of each tree, by its number. At the lowest level, the children are items. */
   readonly #left: number[] = [0];
   readonly #right: number[] = [0];
   readonly #trees = new Map<number, number>();

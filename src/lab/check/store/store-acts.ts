@@ -7,6 +7,8 @@
  * Most operations become one act. An operation that neither reveals nor changes anything, such as a
  * failed read, becomes none. A write with a TTL gets a synthetic lease and an extra optional act,
  * which revokes that lease at any time after the TTL has elapsed. Locks are modelled as extra keys.
+ *
+ * As in Jepsen, an operation's outcome is `ok`, `fail` (it had no effect) or `info` (unknown).
  */
 import { type Nanoseconds, precondition } from '../event.js';
 import { isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
@@ -155,6 +157,7 @@ export class Translation {
     return [...conditions.map((condition): Step => ({ kind: 'check', condition })), ...steps];
   }
 
+  /** Translates an `entries` or `count` operation that is not part of a transaction. */
   #rangeReadStep({ op, result, invocation, completion }: Operation): Step {
     const span = this.keys.spanOf(invocation.range ?? {});
     if (op === 'count') return { kind: 'count', span, seen: result as number };

@@ -5,10 +5,11 @@
  *
  * `checkStore` works in four stages:
  *
- * 1. Look for direct contradictions among retried, idempotent and fenced writes.
+ * 1. Look for direct contradictions among retried, idempotent and fenced writes. A fenced write is
+ *    valid only while its client holds a lock.
  * 2. Merge retries, and translate the operations into *acts*: atomic actions on a model of the
  *    store. Acts that report a revision get a *mark*, a fixed place in revision order
- *    (`store-problem.ts`).
+ *    (`store-problem.ts`). A revision that only a watch has seen gets a mark without an act.
  * 3. Search for an order of the acts that the model accepts (`store-space.ts`).
  * 4. If none is found, pick the operation to blame.
  */
@@ -26,8 +27,11 @@ import { StoreSpace } from './store-space.js';
 /** The result for a whole store (see `PartResult`). Operations are indexes into the history. */
 export interface StoreResult {
   readonly verdict: Verdict;
+  /** The limit that the search reached, if the verdict is `unknown`. */
   readonly exhausted: Exhausted | undefined;
+  /** A linearization, or the longest partial one that was found. */
   readonly order: readonly number[];
+  /** The operation to blame, which `reason` explains. Empty if the history is linearizable. */
   readonly stuck: readonly number[];
   readonly reason: string | undefined;
 }

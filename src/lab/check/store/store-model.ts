@@ -170,6 +170,7 @@ export class StoreModel {
   readonly #keys: readonly string[];
   readonly #values: ValueTable;
   readonly #contents: ContentTrees;
+  /** The distinct entries, by the number that the contents hold for them. 0 means absent. */
   readonly #entries: (StoredEntry | undefined)[] = [undefined];
   readonly #numbers = new Map<string, number>();
 
@@ -229,6 +230,7 @@ export class StoreModel {
     );
   }
 
+  /** Implements `merge`: each key that differs from `before` counts as changed exactly once. */
   #merged(before: number, done: Performed, moment: RevisionRange): Performed {
     const changed = done.changed.filter((key) => {
       return this.#at(before, key) !== this.#at(done.contents, key);
@@ -265,6 +267,9 @@ export class StoreModel {
     return value === undefined || value === (entry?.value ?? absent);
   }
 
+  /**
+   * Whether a condition can be false. If a key's revision is uncertain, `#mayHold` can be true too.
+   */
   #mayFail(contents: number, condition: Condition): boolean {
     const { from, to } = this.#at(contents, condition.key)?.changed ?? never;
     return (condition.revision !== undefined && from < to) || !this.#mayHold(contents, condition);

@@ -42,6 +42,10 @@ export interface WatchObservation {
   readonly operation: Operation;
 }
 
+/**
+ * The input of the search. The inherited `calls` and `returns` give the position of each act's
+ * invocation and return in time order.
+ */
 export interface StoreProblem extends Positions {
   /**
    * The first `required` acts must take effect, and the rest may. Each group is in invocation

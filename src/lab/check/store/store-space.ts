@@ -48,6 +48,7 @@ interface State {
   readonly expired?: number;
 }
 
+/** The result of an act that does not fit a state. The same value is the `act` of an empty mark. */
 const impossible = -1;
 
 /** The revision of the first write. An empty store has revision 1. */
@@ -59,6 +60,10 @@ export class StoreSpace implements SearchSpace {
   readonly initial: number;
   readonly #problem: StoreProblem;
   readonly #model: StoreModel;
+  /**
+   * The required acts that are not placed yet. Its `open` acts are those that may come next in
+   * time.
+   */
   readonly #list: EntryList;
   readonly #states: State[] = [];
   readonly #numbers = new Map<string, number>();
@@ -128,6 +133,7 @@ export class StoreSpace implements SearchSpace {
     return this.#results[act] as number;
   }
 
+  /** Called when the search has placed an act. `unlift` undoes this when it backtracks. */
   lift(act: number): void {
     this.#isPlaced[act] = 1;
     if (act < this.required) this.#list.lift(act);

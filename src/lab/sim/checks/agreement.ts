@@ -18,7 +18,10 @@ export function leaderOf(nodes: readonly SimNode[]): SimNode | undefined {
   return found;
 }
 
-/** Returns the first reason why the cluster has not converged, or `undefined` if it has. */
+/**
+ * Returns the first reason why the cluster has not converged, or `undefined` if it has. A node's
+ * `booted` holds its running components, and is `undefined` while the node is down.
+ */
 export function convergenceProblem(
   nodes: readonly SimNode[],
   clients: readonly SimClient[],

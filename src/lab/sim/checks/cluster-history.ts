@@ -2,10 +2,11 @@
  * The simulator's global record of every log entry, commit, vote and leader in a cluster, used to
  * check Raft's safety properties (Figure 3 of the paper).
  *
- * `Invariants` and the playback of input logs report what each node does. Because the record spans
- * all nodes and survives their crashes, it can detect contradictions that no single node can see:
- * two leaders in one term, two votes in one term, mismatched logs, a leader that lacks a committed
- * entry, a committed entry that changes, and different states after the same entry.
+ * `Invariants` reports what each node does, and so does the playback of input logs, the recorded
+ * inputs of real nodes. Because the record spans all nodes and survives their crashes, it can
+ * detect contradictions that no single node can see: two leaders in one term, two votes in one
+ * term, mismatched logs, a leader that lacks a committed entry, a committed entry that changes, and
+ * different states after the same entry.
  */
 import type { Entry } from '../../../raft/index.js';
 import type { StoredLog } from '../../../storage/storage.js';
@@ -35,13 +36,15 @@ export class ClusterHistory {
    */
   isCompared: (index: number, nodeId: string) => boolean = (index) => index % 4 === 0;
   readonly #report: Report;
+  /** Every entry that any node has appended, by `keyOf(index, term)`. */
   readonly #written = new Map<number, Written>();
   /** The committed entries, by log index. */
   readonly #committed: (Committed | undefined)[] = [];
-  /** The highest index that was committed during each term, in term order. */
+  /** By term: the highest index that was committed during that term. */
   readonly #committedThrough = new Map<number, number>();
   readonly #leaders = new Map<number, string>();
   readonly #votes = new Map<string, string>();
+  /** By log index: the first digest that a node reported for its state after that entry. */
   readonly #states = new Map<number, string>();
   #commitIndex = 0;
 

@@ -1,11 +1,13 @@
 /**
  * The simulator's checks on Raft membership changes (dissertation, chapter 4). `Configurations`
  * tracks every configuration entry that any leader has appended, and whether it was committed or
- * discarded. `Invariants` feeds it the appends, commits and elections of all nodes.
+ * discarded (`taken back`). `Invariants` feeds it the appends, commits and elections of all nodes.
  *
  * It checks that changes happen one at a time and through joint consensus, that each node uses the
  * newest configuration in its log, and that every commit and election had a quorum. It computes
  * quorums with its own code, so it can also find a bug in `raft/quorum.ts`.
+ *
+ * In a joint configuration, `voters` are the new voters and `outgoing` are the old ones.
  */
 import type { Configuration, Entry, RaftMembership } from '../../../raft/index.js';
 import type { SimNode } from '../node.js';
@@ -25,6 +27,7 @@ export interface ConfigurationsOptions {
   readonly nodes: readonly SimNode[];
   readonly clusterHistory: ClusterHistory;
   readonly report: Report;
+  /** Counts a situation that the run has reached, for the coverage statistics. */
   readonly countCoverage: (what: string) => void;
 }
 
@@ -211,6 +214,10 @@ export class Configurations {
     return decided.filter(({ fate }) => fate === 'committed');
   }
 
+  /**
+   * Checks that the entry at `index` is durable on a quorum of at least one configuration in
+   * `counted`.
+   */
   #checkStored(node: SimNode, index: number, counted: readonly TrackedConfiguration[]): void {
     const { nodes, clusterHistory, report } = this.#options;
     const term = clusterHistory.committedTerm(index);
@@ -231,6 +238,7 @@ export class Configurations {
     return found ?? this.#initial;
   }
 
+  /** Whether a node has this configuration entry in its log or its snapshot. */
   #has({ booted, storage }: SimNode, { index, term }: TrackedConfiguration): boolean {
     const held = booted?.raft.termAt(index);
     if (held !== undefined) return held === term;

@@ -20,10 +20,14 @@ import { Configurations, type ConfigurationsOptions } from './configurations.js'
 
 /** The state of a node at the end of its previous loop iteration. */
 interface LastTurn {
+  /** The node's start count. A restart increases it, and this record then starts afresh. */
   incarnation: number;
   currentTerm: number;
   commitIndex: number;
   lastApplied: number;
+  /**
+   * The number of frames (messages) that the node had read when it was last checked as a leader.
+   */
   frames: number;
   /** The node's key-value records. Restoring a snapshot replaces this object. */
   records: Records | undefined;
@@ -149,6 +153,9 @@ export class Invariants {
     if (message !== undefined) this.#checkDurableBeforeSend(node, message);
   }
 
+  /**
+   * Notices a restored snapshot, and otherwise checks that the iteration stayed within `stepsMax`.
+   */
   #followRecords(node: SimNode, records: Records, last: LastTurn): void {
     const { oldest, end } = records.history;
     if (records !== last.records) last.restoredFrom = oldest;
@@ -195,6 +202,7 @@ export class Invariants {
     }
   }
 
+  /** Records and checks the entries that a node has committed above the index `before`. */
   #committed(node: SimNode, before: number): void {
     const { booted } = node;
     if (booted === undefined) return;

@@ -1,8 +1,13 @@
 /**
- * A check for simulator runs in which the database's internal limits are made tiny. A tiny limit
- * may slow calls down, but it must not make the store lose their outcomes. Specifically, a client
- * that is still waiting must not get `RAFT_SESSION_EXPIRED`, and without faults no call may end
- * with an unknown outcome.
+ * A check for simulator runs in which the database's internal limits (`bounds`) are made tiny. A
+ * tiny limit may slow calls down, but it must not make the store lose their outcomes. Specifically,
+ * a client that is still waiting must not get `RAFT_SESSION_EXPIRED`, and without faults no call
+ * may end with an unknown outcome.
+ *
+ * The nodes cache the responses to a client's writes in its session, so that a retry gets the same
+ * response. `allBytes` limits that cache for all anonymous sessions together, and `namedBytes` for
+ * those that the application has named. A client that has sent nothing for `silenceMs` is presumed
+ * gone.
  *
  * The check is skipped where the scenario itself explains such errors, for example with a small
  * session table or a short request timeout.

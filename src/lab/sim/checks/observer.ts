@@ -17,6 +17,7 @@ export class KeyObserver {
   readonly #writer: HistoryWriter;
   readonly #client: SimClient;
   readonly #caller: Caller;
+  /** The observer's process number in the history. */
   readonly #process: number;
   /** The revision after which the next watch starts. An empty store has revision 1. */
   #since: number | undefined = 1;
@@ -44,6 +45,10 @@ export class KeyObserver {
     });
   }
 
+  /**
+   * Records the result of a watch and starts the next one. Stops if the store has stopped, or after
+   * an unexpected error, which has the type `info` (unknown outcome).
+   */
   #end(event: OperationResponse & Parameters<HistoryWriter['add']>[0]): void {
     this.#writer.add(event);
     if (event.type === 'info' || event.error === 'RAFT_STOPPED') return;

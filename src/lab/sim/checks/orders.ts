@@ -24,6 +24,7 @@ export interface OrderRecord {
 }
 
 export class OrderChecks {
+  /** The simulated cluster, to which violations are reported. */
   readonly #world: World;
   readonly #records: OrderRecord[] = [];
   /** The committed configuration at the time when the member list was last settled. */
@@ -40,6 +41,7 @@ export class OrderChecks {
     return this.#world.invariants.configurations.committed.configuration;
   }
 
+  /** Whether the latest call is known to have changed the membership. */
   get hasLastHappened(): boolean {
     return this.#records.at(-1)?.hasHappened === true;
   }

@@ -62,7 +62,10 @@ export class UnsettledCalls {
     });
   }
 
-  /** Calls `settle()` once. The call stays open if a later attempt could find out more. */
+  /**
+   * Calls `settle()` once. The call stays open if a later attempt could find out more. If
+   * `settle()` rejects, the call is recorded as `info`, the history's term for an unknown outcome.
+   */
   trySettle(call: OpenCall): void {
     const ended = (answer: OperationResponse | undefined): void => {
       this.#settlingCount -= 1;
