@@ -50,7 +50,7 @@ export class SharedClock implements Clock {
 
   /**
    * A variant of this clock for timeouts, which stands still while the process is frozen, for
-   * example by a debugger. It corresponds to `limitClock` for the system clock.
+   * example by a debugger. It corresponds to `timeoutClock` for the system clock.
    */
   readonly forLimits: Clock = {
     nowMs: () => {

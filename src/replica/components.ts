@@ -118,8 +118,8 @@ export function createComponents(
 
   // Lock notifications and Raft messages.
   const lockNotifier = new LockNotifier(replies, options.clock.run, gateway, bounds);
-  machine.onLockUpdate = (localLeaseId, state) => {
-    if (leader.isSelf) lockNotifier.add(localLeaseId, state);
+  machine.onLockUpdate = (request, state) => {
+    if (leader.isSelf) lockNotifier.add(request, state);
   };
   const sender = new PeerSender(options, wakes, pace);
 

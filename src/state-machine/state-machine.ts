@@ -453,7 +453,7 @@ export class StateMachine {
     // of an earlier incarnation, or of a deposed leader.
     publishTerm(this.#memory, undefined);
     const contents = new Contents(this.#memory, this.#initial.keysMax, this.bounds);
-    contents.leases.onUpdate = (localLeaseId, state) => this.onLockUpdate?.(localLeaseId, state);
+    contents.leases.onUpdate = (request, state) => this.onLockUpdate?.(request, state);
     return contents;
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Detects and measures periods in which this thread was frozen: by SIGSTOP, by a debugger, or
- * because the whole machine was suspended. `limitClock` subtracts them, so that a freeze does not
+ * because the whole machine was suspended. `timeoutClock` subtracts them, so that a freeze does not
  * cause timeouts.
  *
  * While any caller is waiting for a timer, a background timer checks the clock periodically. If a

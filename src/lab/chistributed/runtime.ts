@@ -1,7 +1,7 @@
 /**
  * The interfaces between the `.chi` script runner and the cluster that a script drives. A `Runtime`
  * supplies the clock and creates the cluster. There are two implementations: `Threads` runs real
- * nodes on worker threads, and `Simulated` runs them under virtual time.
+ * nodes on worker threads, and `SimulatedRuntime` runs them under virtual time.
  */
 
 import type { Clock } from '../../base/time/clock.js';

@@ -30,7 +30,7 @@ interface OwnerLeases {
    */
   readonly leaseIds: Map<number, number>;
   /** The number of the thread's lock requests. `held` counts those that hold their lock. */
-  localLeaseIds: number;
+  localIdCount: number;
   held: number;
   /** The id of the lease that the thread acquired most recently. */
   newest: number;
@@ -48,7 +48,7 @@ export class LeaseTable {
    * Called with the lock request's row when a waiter acquires its lock, or when a holder's lock is
    * forcibly released.
    */
-  onUpdate: ((localLeaseId: LockRequestRow, state: LocalLeaseState) => void) | undefined;
+  onUpdate: ((request: LockRequestRow, state: LocalLeaseState) => void) | undefined;
   /** All leases by id, in the order in which they were opened. */
   readonly #leases = new Map<number, LeaseRow>();
   readonly #owners = new Map<string, OwnerLeases>();
@@ -109,8 +109,8 @@ export class LeaseTable {
   }
 
   /** Returns how many lock requests a thread has, and how many of them hold their lock. */
-  countsOf(owner: string): Readonly<Pick<OwnerLeases, 'localLeaseIds' | 'held'>> {
-    return this.#owners.get(owner) ?? { localLeaseIds: 0, held: 0 };
+  countsOf(owner: string): Readonly<Pick<OwnerLeases, 'localIdCount' | 'held'>> {
+    return this.#owners.get(owner) ?? { localIdCount: 0, held: 0 };
   }
 
   /** Returns the id of the lease that a thread acquired most recently, or 0 if it has no leases. */
@@ -225,7 +225,7 @@ export class LeaseTable {
     if (owner === '') return;
     const holdings = this.#owners.get(owner) ?? {
       leaseIds: new Map(),
-      localLeaseIds: 0,
+      localIdCount: 0,
       held: 0,
       newest: 0,
     };
@@ -248,7 +248,7 @@ export class LeaseTable {
 
   #count(holdings: OwnerLeases, lease: LeaseRow, change: 1 | -1): void {
     if (!isLockRequest(lease)) return;
-    holdings.localLeaseIds += change;
+    holdings.localIdCount += change;
     if (this.locks.isHolder(lease)) holdings.held += change;
   }
 }

@@ -34,8 +34,8 @@ export function readLocalLeases(
   response: ResponseWriter,
 ): void {
   const owner = query.key();
-  const { localLeaseIds, held } = leases.countsOf(owner);
-  if (localLeaseIds === query.argument(0) && held === query.argument(1)) {
+  const { localIdCount, held } = leases.countsOf(owner);
+  if (localIdCount === query.argument(0) && held === query.argument(1)) {
     response.push(outcome.done);
     return;
   }

@@ -59,7 +59,7 @@ sized('lock wait queues match a plain list, and each new holder is notified once
       t.deepEqual([...machine.leases.locks.page(0, Infinity).rows].sort(), rows);
       t.true(holders.every(({ token }) => told.has(token)));
       t.like(machine.leases.countsOf(owner), {
-        localLeaseIds: places.filter((place) => place.owner === owner).length,
+        localIdCount: places.filter((place) => place.owner === owner).length,
         held: holders.filter((place) => place.owner === owner).length,
       });
       t.is(machine.leases.size, places.length);
