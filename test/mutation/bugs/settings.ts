@@ -11,7 +11,7 @@ export const settings: readonly Mutant[] = [
       {
         file: 'replica/boot.js',
         find: 'machine.promisedTerm =',
-        replace: 'machine.budget.resources = record.store; machine.promisedTerm =',
+        replace: 'machine.budget.own = record.store; machine.promisedTerm =',
       },
       {
         file: 'state-machine/commands/clock-commands.js',
