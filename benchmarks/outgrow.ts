@@ -4,8 +4,8 @@
  *
  * An application that outgrows the embedded cluster can use the same `Store` API on a real etcd.
  * This benchmark starts three local etcd members and measures writes with 1 and with 64 calls in
- * flight. It then measures the throughput of a watch, and checks that the watch delivers every
- * change in order.
+ * flight. It then measures the throughput of a watch, and checks that the revisions it delivers are
+ * consecutive and have the expected number of changes.
  */
 import type { Store } from '../src/api/store.js';
 import { count, micros } from '../src/base/format/figures.js';
@@ -216,8 +216,9 @@ async function measureWindow(
 const changesPerRevision = 100;
 
 /**
- * Measures how many changes per second a watch delivers. Throws if a change is missing, duplicated
- * or out of order.
+ * Measures how many changes per second a watch delivers. Throws if a delivered revision is not the
+ * next one written, or has the wrong number of changes. Keys are not compared, and a watch that
+ * ends before the last revision is not detected.
  */
 async function watch(store: Store, events: number, signal: AbortSignal): Promise<Figure> {
   const revisions = Math.ceil(events / changesPerRevision);

@@ -4,7 +4,8 @@
  * One node takes a snapshot, and this process streams it over the cluster's gateway socket and
  * writes the file. The file therefore belongs to the user who ran the command, and its path is
  * resolved as that user sees it, even if another process runs the cluster. A ReadIndex beforehand
- * ensures that the snapshot contains every acknowledged write.
+ * ensures that the snapshot contains every acknowledged write. If no majority responds,
+ * `allowStale` permits an export without that guarantee.
  */
 
 import { isRaftError, RaftError } from '../base/errors.js';
@@ -40,8 +41,8 @@ const retryMs = 100;
 
 /**
  * Writes a backup of the operator's cluster to `target.file`. `timeoutMs` applies to each step, so
- * a large state does not need a longer timeout. Rejects with `RAFT_NO_QUORUM` if too few nodes
- * respond.
+ * a large state does not need a longer timeout. Rejects with `RAFT_NO_QUORUM` if no majority
+ * responds, unless `target.allowStale` is set and at least one node is running.
  */
 export async function exportRunning(
   operator: Operator,

@@ -2,11 +2,12 @@
  * Makes the nodes of an on-disk cluster save their snapshots just before the cluster closes.
  *
  * The supervisor stops nodes one at a time and gives each very little time to save. This step runs
- * first, so that all nodes can save concurrently:
+ * first, so that all nodes can save concurrently. Paused nodes are skipped, and count as not having
+ * responded.
  *
  * 1. Nodes with a versioned custom state machine are sealed: they stop accepting writes and report
  *    where their log ends.
- * 2. Every node saves a snapshot, if that is worthwhile.
+ * 2. Each node saves a snapshot, if that is worthwhile.
  * 3. If all nodes responded, each is told the index that all of them have committed, so that it can
  *    drop the files that no node needs any more.
  */

@@ -14,7 +14,7 @@ interface Importer {
   importByName(): Promise<GrpcPackage>;
 }
 
-/** Loads the package. Rejects with `RAFT_GRPC_MISSING` if it is not installed. */
+/** Loads the package. Rejects with `RAFT_GRPC_MISSING` if it is not installed or fails to load. */
 export async function loadGrpc(
   load: () => Promise<GrpcPackage> = importGrpc,
 ): Promise<GrpcPackage> {

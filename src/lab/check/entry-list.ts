@@ -149,7 +149,8 @@ export class EntryList {
 /**
  * Finds where a search got stuck. Returns the required operations (those numbered below `required`)
  * that real-time order allows after the partial linearization `order`. The one that returns
- * earliest comes first, because it blocks everything invoked later.
+ * earliest comes first, because it blocks everything invoked later. The result is empty if no
+ * unplaced required operation has a return.
  */
 export function stuckAfter(
   positions: Positions,

@@ -96,7 +96,10 @@ function stringLiteral(text: string): string {
   return literal + quote;
 }
 
-/** The characters that Python escapes: control characters, and separators other than the space. */
+/**
+ * The characters that Python escapes: control, format, surrogate, private-use and unassigned
+ * characters, and separators. `printable` exempts the space.
+ */
 const unprintable = /[\p{C}\p{Z}]/u;
 
 function printable(character: string): string {

@@ -233,7 +233,9 @@ export class SimNode {
     };
   }
 
-  /** Releases the node's memory for reuse by later runs. The node never runs again. */
+  /**
+   * Stops the node permanently. Its memory is kept for reuse by later runs, unless it has grown.
+   */
   discard(): void {
     if (this.#isDiscarded) return;
     this.#isDiscarded = true;
@@ -360,9 +362,9 @@ export class SimNode {
   }
 
   /**
-   * Runs replica code. A storage error that the injected disk faults explain stops the node, and
-   * any other error is reported as a violation. Afterwards the node is blocked for as long as its
-   * disk operations took.
+   * Runs replica code, and then blocks the node for as long as its disk operations took. A storage
+   * error that the injected disk faults explain stops the node instead. Any other error is reported
+   * as a violation, without blocking the node.
    */
   #guard(action: () => void): void {
     try {

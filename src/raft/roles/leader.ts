@@ -77,7 +77,8 @@ export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
 
 /**
  * Starts a leadership transfer. The target is sent TimeoutNow once it has the leader's whole log.
- * `tickLeader` abandons the transfer after `electionTicksMin`.
+ * `tickLeader` abandons the transfer after `electionTicksMin`. If a membership change has removed
+ * this leader from the voters (`isLeaving`), that time counts from when it began to leave.
  */
 export function transferLeadership(state: RaftState, to: NodeId): TransferResult {
   const { leadership, leaderId, configuration, timers } = state;

@@ -36,7 +36,8 @@ export function bootNode(
 ): LoggedReplica {
   const { data, incarnation, mailbox, space } = context;
   const clients = Array.from(context.peers(), (peer) => [peer, space.incarnation(peer)] as const);
-  // The supervisor declares itself as waiting for as long as a network fault is active.
+  // `hasFaults` reads the supervisor's "waiting" flag in shared memory, which the supervisor keeps
+  // set for as long as an injected network fault is active.
   const exchange: Exchange = {
     channel: (to) => context.link(to),
     hold: (source) => mailbox.hold(source),

@@ -10,8 +10,8 @@
  * shared memory. `Node.control` implements the administrative calls (`NodeCalls`), and events such
  * as leader changes are sent to the supervisor as notices (`node-notices.ts`).
  *
- * If the storage or a custom state machine fails, a restart would not help. The node then does not
- * crash, but becomes a `FailedNode`, which only reports the error.
+ * If the storage or a custom state machine fails, or an option is invalid, a restart would not
+ * help. The node then does not crash, but becomes a `FailedNode`, which only reports the error.
  */
 
 import { runActor } from '../../actor/actor.js';
@@ -71,8 +71,8 @@ export async function startNode(context: ActorContext<NodeRecord>): Promise<Beha
 }
 
 /**
- * Opens the storage and boots the node. If the storage or a state machine cannot be opened, returns
- * a `FailedNode`, which stays alive only to report the error.
+ * Opens the storage and boots the node. If the storage or a state machine cannot be opened, or an
+ * option is invalid, returns a `FailedNode`, which stays alive only to report the error.
  */
 function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavior {
   // A node on a shared thread can be killed while it is starting. In that case its next incarnation
@@ -111,7 +111,7 @@ class Node implements Behavior {
   readonly #latency = new WriteLatency();
   #isAbandoned = false;
   #meter: TurnMeter | undefined;
-  /** Replaces the normal behavior after the storage or a custom state machine has failed. */
+  /** Replaces the normal behavior after a permanent failure (`isPermanentFailure`). */
   #failed: FailedNode | undefined;
 
   constructor(context: ActorContext<NodeRecord>, machines: Machines) {
@@ -376,8 +376,8 @@ class Node implements Behavior {
   }
 
   /**
-   * Takes the node out of service after a storage or state machine failure. Pending writes are
-   * reported as having an unknown outcome, and no further requests are served.
+   * Takes the node out of service after a permanent failure (`isPermanentFailure`). Pending writes
+   * are reported as having an unknown outcome, and no further requests are served.
    */
   #fail(error: unknown): void {
     this.#context.mailbox.release();

@@ -1,5 +1,6 @@
 /**
- * Estimates the worst-case size of the response to a batch of writes, before the batch is applied.
+ * Estimates the bytes of values in the response to a batch of writes, before the batch is applied.
+ * The estimate is not an upper bound, because it ignores values that the batch itself writes.
  *
  * Client sessions cache responses for retries, and a batch is deferred (postponed) if its response
  * might not fit (`deferral.ts`). This estimate makes that decision for clients and logs of data

@@ -78,7 +78,10 @@ export class PieceWriter implements Disposable {
     return this.#byteLength;
   }
 
-  /** Whether nothing more can be written. Also true after `finish`. */
+  /**
+   * Whether `abandon` was called or `finish` has renamed the file. Nothing more can be written
+   * then. Disposing of the writer closes the file without setting this flag.
+   */
   get isAbandoned(): boolean {
     return this.#isAbandoned;
   }
@@ -153,7 +156,10 @@ export class PieceWriter implements Disposable {
   }
 }
 
-/** A header as read from a file. If `isSound` is false, only its version can be trusted. */
+/**
+ * A header as read from a file. If `isSound` is false, any field except `magic` may be damaged,
+ * including `version`.
+ */
 export interface FoundHead extends PieceFileHead {
   /** The size of the snapshot, excluding header and checksums. */
   readonly byteLength: number;

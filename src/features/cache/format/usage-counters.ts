@@ -74,7 +74,8 @@ export class UsageCounters {
    */
   readonly createdAt: number;
   /**
-   * Which keys exist: all four (`whole`), `state` without the full set (`version 1`), or `none`.
+   * `whole` if all four keys exist and `taken` is at least `initialTaken`. Otherwise `version 1` if
+   * the `state` key exists, and `none` if it does not.
    */
   readonly kind: 'none' | 'version 1' | 'whole';
   readonly #space: CacheSpace;
@@ -114,7 +115,8 @@ export class UsageCounters {
 
   /**
    * Builds a write that changes `state`, provided that nobody has changed it since this snapshot.
-   * The write also creates any missing keys.
+   * Unless `kind` is `whole`, the write also sets the other three keys, even those that exist: it
+   * resets `taken`, sets `freed` so that the difference is `state.bytes`, and begins a new epoch.
    */
   withState(change: Partial<CacheState>): Atomic {
     const [space, state] = [this.#space, { ...this.state, ...change }];

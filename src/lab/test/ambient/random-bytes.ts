@@ -14,7 +14,8 @@ type Draw = (simulationContext: SimulationContext, args: unknown[], real: Callba
 /** The real function, saved now because a test may mock it later. */
 const randomFillSync = unfaked(crypto, 'randomFillSync');
 
-// Each replacement first calls the real function, which validates the arguments.
+// Each replacement first calls a real function, which validates the arguments. `randomFill` is
+// validated by `randomFillSync`, so a missing callback does not throw.
 
 const bytes: Draw = (simulationContext, args, real) => fill(simulationContext, real(...args));
 
