@@ -143,7 +143,7 @@ export const storage: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/applier.js',
-        find: 'coming.reader.finish();',
+        find: 'incoming.reader.finish();',
         replace: ';',
       },
       {
