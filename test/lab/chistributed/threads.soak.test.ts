@@ -6,6 +6,7 @@ import { Printer } from '../../../src/lab/chistributed/printer.js';
 import type { QueuedMessage } from '../../../src/lab/chistributed/runtime.js';
 import { ThreadRuntime } from '../../../src/lab/chistributed/threads.js';
 import type { ReleasableFault } from '../../../src/lab/faults/nemesis.js';
+import { until } from '../../support/until.js';
 
 const nodes = ['a', 'b', 'c'];
 
@@ -32,15 +33,6 @@ function cut(cluster: Cluster, name: string, side1: string[], side2: string[]): 
   return cluster.partition({ kind: 'symmetric', groups: [side1, side2] }, { mode: 'hold', name });
 }
 
-/** Looks until there is something; the test's own time limit ends it. */
-async function until<T>(look: () => T | undefined): Promise<T> {
-  for (;;) {
-    const found = look();
-    if (found !== undefined) return found;
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-}
-
 function heldBetween(cluster: Cluster, ...ends: readonly string[]): QueuedMessage[] {
   return cluster.held().filter(({ source, destination }) => {
     return ends.includes(source) && ends.includes(destination);
@@ -49,6 +41,8 @@ function heldBetween(cluster: Cluster, ...ends: readonly string[]): QueuedMessag
 
 test('a message that two partitions separate goes with the one that is removed (§6.2)', async (t) => {
   await using cluster = await running();
+  // Followers do not talk to each other, so a and b exchange messages only if one of them leads.
+  await cluster.transferLeadership('b');
   const first = cut(cluster, 'p', ['a'], ['b', 'c']);
   const other = cut(cluster, 'q', ['a'], ['b']);
   const isHeld = (...ends: string[]): true | undefined =>
