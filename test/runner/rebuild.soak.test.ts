@@ -113,7 +113,8 @@ test.serial('ava --watch runs a test after each save, and outlives a syntax erro
   save(quorum, broken(sound));
   t.regex(await nextRun(), /\d+ tests failed/);
   save(quorum, `${sound}}`);
-  t.regex(await nextRun(), /quorum\.ts\(\d+,1\): error/);
+  // The compiler writes the place and the error separately, and ava ends each chunk with a newline.
+  t.regex(await nextRun(), /quorum\.ts\(\d+,1\):\s+error/);
   save(quorum, sound);
   t.regex(await nextRun(), /\d+ tests passed/);
 });
