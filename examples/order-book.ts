@@ -3,7 +3,7 @@ import type { Machine } from 'balsa';
 
 export interface Order {
   readonly side: 'buy' | 'sell';
-  /** A whole number from 0 to 99. */
+  /** An integer from 0 to 99. */
   readonly price: number;
   readonly quantity: number;
 }

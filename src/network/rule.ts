@@ -163,7 +163,7 @@ export function ruleOptions(participants: Participants): OptionTable<CheckedRule
 }
 
 const limitOption: Option<number> = {
-  expected: 'a whole number from 0, or Infinity',
+  expected: 'an integer from 0, or Infinity',
   default: Number.POSITIVE_INFINITY,
   accept: (limit) => {
     const isCount = Number.isSafeInteger(limit) && (limit as number) >= 0;

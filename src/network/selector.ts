@@ -35,8 +35,6 @@ export const roles = [
   'minority without the leader',
 ] as const;
 
-const quotedRoles = roles.map((role) => `'${role}'`);
-
 /** The roles by which nodes can be selected. A role is resolved when the fault happens. */
 export type SelectorRole = (typeof roles)[number];
 
@@ -89,8 +87,7 @@ export function resolveEndpoints(selector: Selector, context: SelectorContext): 
   const names = [checkOption(selectorOption, 'selector', selector)].flat();
   const others = names.filter((name) => !clients.includes(name));
   const unknownName = others.find((name) => !nodes.includes(name) && !isRole(name));
-  if (unknownName !== undefined)
-    throw unknownNode(unknownName, [...nodes, ...clients, ...quotedRoles]);
+  if (unknownName !== undefined) throw unknownNode(unknownName, [...nodes, ...clients, ...roles]);
   return [...resolve(others, context), ...clients.filter((id) => names.includes(id))];
 }
 
@@ -106,7 +103,7 @@ export function needsLeader(selector: Selector, nodes: readonly string[]): boole
 function resolveOne(one: string, context: SelectorContext): readonly string[] {
   const { nodes, prng } = context;
   if (nodes.includes(one)) return [one];
-  if (!isRole(one)) throw unknownNode(one, [...nodes, ...quotedRoles]);
+  if (!isRole(one)) throw unknownNode(one, [...nodes, ...roles]);
   switch (one) {
     case 'all':
       return nodes;

@@ -241,5 +241,5 @@ function checkInteger(
 ): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return;
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
-  throw new RangeError(`${name} must be a whole number ${range}, not ${String(value)}`);
+  throw new RangeError(`${name} must be an integer ${range}, not ${String(value)}`);
 }

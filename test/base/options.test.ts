@@ -63,10 +63,10 @@ test('an option that is not given has its default, which may follow from those a
 });
 
 const refused: readonly (readonly [given: unknown, message: string])[] = [
-  [{ crew: 0 }, 'crew is 0; expected a whole number from 1 to 1,000'],
-  [{ crew: 1.5 }, 'crew is 1.5; expected a whole number from 1 to 1,000'],
-  [{ crew: '2' }, "crew is '2'; expected a whole number from 1 to 1,000"],
-  [{ crew: 3, seats: 2 }, 'seats is 2; expected a whole number from 3: one for each'],
+  [{ crew: 0 }, 'crew is 0; expected an integer from 1 to 1,000'],
+  [{ crew: 1.5 }, 'crew is 1.5; expected an integer from 1 to 1,000'],
+  [{ crew: '2' }, "crew is '2'; expected an integer from 1 to 1,000"],
+  [{ crew: 3, seats: 2 }, 'seats is 2; expected an integer from 3: one for each'],
   [{ name: '' }, "name is ''; expected a name"],
   [{ sail: { isSet: 1 } }, 'sail.isSet is 1; expected true or false'],
   [{ sail: { colour: 'blue' } }, "sail.colour is 'blue'; expected one of red, white"],

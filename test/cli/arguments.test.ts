@@ -13,7 +13,7 @@ interface Refusal {
   readonly says: string | RegExp;
 }
 
-const seeds = 'expected a whole number from 0 to 4,294,967,295';
+const seeds = 'expected an integer from 0 to 4,294,967,295';
 
 const refused: readonly Refusal[] = [
   { args: 'strat', says: "unknown command 'strat' (did you mean start?); see balsa --help" },
@@ -27,7 +27,7 @@ const refused: readonly Refusal[] = [
   {
     args: 'start --nodes 2',
     says:
-      "RAFT_INVALID_OPTION: --nodes is '2'; expected a whole number from 3 to 9: " +
+      "RAFT_INVALID_OPTION: --nodes is '2'; expected an integer from 3 to 9: " +
       'fewer do not survive their leader',
   },
   { args: 'start --nodes 10', says: /^RAFT_INVALID_OPTION: --nodes is '10'; .* from 3 to 9/ },

@@ -375,6 +375,6 @@ for (const options of badOptions) {
     const error = t.throws(() => new FakeCluster({ client: options }), {
       code: 'RAFT_INVALID_OPTION',
     });
-    t.regex(error?.message ?? '', /expected a whole number/);
+    t.regex(error?.message ?? '', /expected an integer/);
   });
 }

@@ -55,7 +55,7 @@ const { values: options } = parseArgs({
 const seedsMax = Number(options.seeds ?? (options.check || options.renew ? searchSeedsMax : 60));
 const threads = Number(options.threads);
 if (![seedsMax, threads].every((count) => Number.isInteger(count) && count > 0)) {
-  throw new RangeError('--seeds and --threads must be whole numbers above 0');
+  throw new RangeError('--seeds and --threads must be integers above 0');
 }
 const wanted = options.only?.split(',');
 const stranger = wanted?.find((id) => !mutants.some((mutant) => mutant.id === id));

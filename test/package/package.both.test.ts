@@ -60,7 +60,7 @@ for (const [kind, load] of [
       );
 
       const lines = error?.stderr.split('\n') ?? [];
-      t.true(lines.includes('RaftError: size is 99; expected a whole number from 1 to 9'));
+      t.true(lines.includes('RaftError: size is 99; expected an integer from 1 to 9'));
       t.true(Math.max(...lines.map(({ length }) => length)) < 200);
     }
   });

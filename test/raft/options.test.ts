@@ -33,7 +33,7 @@ for (const [what, change, message] of [
   ],
   ['no id', { id: '' }, /id must be the name/],
   ['no draw', { drawElectionTicks: 5 as never }, /drawElectionTicks must be a function/],
-  ['no heartbeat', { heartbeatTicks: 0 }, /heartbeatTicks must be a whole number of at least 1/],
+  ['no heartbeat', { heartbeatTicks: 0 }, /heartbeatTicks must be an integer of at least 1/],
   ['a heartbeat as long as an election', { heartbeatTicks: 10 }, /electionTicksMin .* at least 11/],
   [
     'an election range upside down',

@@ -23,5 +23,5 @@ export function rotation(): number {
     return checksum;
   }
   if (/^\d+$/.test(given) && Number(given) < 2 ** 32) return Number(given);
-  throw new RangeError(`BALSA_ROTATION is '${given}'; expected a whole number below 2^32`);
+  throw new RangeError(`BALSA_ROTATION is '${given}'; expected an integer below 2^32`);
 }

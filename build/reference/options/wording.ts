@@ -1,13 +1,14 @@
 /** Ranges and defaults in a few words, with the unit that the name of the option ends in. */
 
-const numeric = /^a (whole )?number (?:above 0|from (.+?))(?: to (.+?))?(?:: .*|, or (.*))?$/;
+const numeric =
+  /^(?:an (integer)|a number) (?:above 0|from (.+?))(?: to (.+?))?(?:: .*|, or (.*))?$/;
 const binaryUnits = [
   ['GiB', 2 ** 30],
   ['MiB', 2 ** 20],
   ['KiB', 2 ** 10],
 ] as const;
 
-/** 'a whole number from 1 to 9' as '1 to 9'. `undefined` if it is no range of numbers. */
+/** 'an integer from 1 to 9' as '1 to 9'. `undefined` if it is no range of numbers. */
 export function rangeInWords(name: string, expected: string): string | undefined {
   const match = numeric.exec(expected);
   if (match === null) return undefined;

@@ -5,6 +5,7 @@
  */
 import { isRecord } from './fields.js';
 import { checkOption, group, type OptionTable } from './options.js';
+import { isWithinEdits } from './similar-names.js';
 
 /**
  * The parameter type in a hidden overload that lets a method be used as a callback. It cannot be
@@ -36,17 +37,5 @@ function mentionsOption(given: unknown, names: readonly string[]): boolean {
   return names.some(
     (name) =>
       name in given || keys.some((key) => isWithinEdits(key, name.toLowerCase(), typoEdits)),
-  );
-}
-
-/** Whether the Levenshtein distance between two strings is at most `edits`. */
-function isWithinEdits(a: string, b: string, edits: number): boolean {
-  if (Math.abs(a.length - b.length) > edits) return false;
-  if (a === '' || b === '') return true;
-  if (a[0] === b[0]) return isWithinEdits(a.slice(1), b.slice(1), edits);
-  return (
-    isWithinEdits(a.slice(1), b, edits - 1) ||
-    isWithinEdits(a, b.slice(1), edits - 1) ||
-    isWithinEdits(a.slice(1), b.slice(1), edits - 1)
   );
 }

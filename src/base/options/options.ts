@@ -5,9 +5,9 @@
  * error messages. This file provides constructors for common types, combinators (`group`, `listOf`,
  * `optional`), and `checkOption` and `checkOptions`, which apply them.
  *
- *     const size = whole({ min: 1, max: 9, default: 3 });
+ *     const size = integer({ min: 1, max: 9, default: 3 });
  *     checkOption(size, 'size', undefined); // 3
- *     checkOption(size, 'size', 10); // throws: size is 10; expected a whole number from 1 to 9
+ *     checkOption(size, 'size', 10); // throws: size is 10; expected an integer from 1 to 9
  *
  * A failed check always throws a `RaftError`, whatever the caller passes. Even a getter or proxy
  * that throws cannot break the check.
@@ -16,6 +16,7 @@ import { isStringObject } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { inspectText } from '../print/inspect-text.js';
 import { copyFields, isRecord } from './fields.js';
+import { suggestion } from './similar-names.js';
 
 export interface Option<T> {
   /** Describes the valid values. It follows the word 'expected' in error messages. */
@@ -59,8 +60,8 @@ export interface Range {
   readonly default?: number;
   readonly defaultInWords?: string;
   /**
-   * The reason for the range if it is not obvious, appended to the error message: 'fewer do not
-   * survive their leader'.
+   * The reason for the range if it is not obvious, appended to the error message: 'a smaller cluster
+   * cannot survive the loss of its leader'.
    */
   readonly why?: string;
 }
@@ -77,7 +78,8 @@ export function checkOption<T>(option: Option<T>, name: string, value: unknown):
   } catch (error) {
     if (error instanceof RaftError) throw error;
     // One of the caller's getters or proxies threw.
-    throw invalidOption(name, `cannot be read (${describe(error)})`, option.expected, error);
+    const subject = name === '' ? 'the options' : `'${name}'`;
+    throw optionError(name, `Cannot read ${subject}: a getter threw ${describe(error)}.`, error);
   }
   if (accepted === undefined) throw invalidValue(name, value, option.expected);
   return accepted;
@@ -99,7 +101,7 @@ export function checkOptions<T>(table: OptionTable<T>, given: unknown, name = ''
 export function copyOptions<T extends object>(given: T, names: readonly string[]): T {
   const accept = (): T | undefined =>
     isRecord(given, names) ? (copyFields(given, names) as T) : undefined;
-  return checkOption({ expected: 'an object with options', accept }, '', given);
+  return checkOption({ expected: 'an options object', accept }, '', given);
 }
 
 /**
@@ -119,14 +121,17 @@ export function rejectExtraOptions(extra: unknown, expected: string): void {
 export function group<T>(table: OptionTable<T>, defaultValue?: object): Option<T> {
   const names = Object.keys(table);
   return {
-    expected: 'an object with options',
+    expected: 'an options object',
     table,
     accept: (given = defaultValue, name) => {
       if (!isRecord(given, names)) return undefined;
       const prefix = name === '' ? '' : `${name}.`;
       const unknownKey = Object.keys(given).find((key) => !Object.hasOwn(table, key));
       if (unknownKey !== undefined) {
-        throw invalidOption(prefix + unknownKey, 'does not exist', `one of ${names.join(', ')}`);
+        const where = name === '' ? '' : ` in '${name}'`;
+        const advice = nameAdvice(unknownKey, names);
+        const message = `Unknown option ${describe(unknownKey)}${where}. ${advice}`;
+        throw optionError(prefix + unknownKey, message);
       }
       const checked = {} as T;
       for (const key in table) {
@@ -205,7 +210,7 @@ export function isList(list: unknown): list is Iterable<unknown> {
 
 /** Creates an option for an integer within a range. */
 export function integer(range: Range): Option<number> {
-  return numeric(range, 'a whole number', Number.isSafeInteger);
+  return numeric(range, 'an integer', Number.isSafeInteger);
 }
 
 /**
@@ -258,9 +263,32 @@ export function optional<T>({ expected, accept, table }: Option<T>): Option<T | 
   return { expected, accept, table, default: undefined };
 }
 
-/** Creates a `RAFT_INVALID_OPTION` error that quotes the invalid value. */
+/**
+ * Creates a `RAFT_INVALID_OPTION` error for a value that is out of range or has the wrong type:
+ * "size is 10; expected an integer from 1 to 9". For any other mistake, use `optionError`.
+ */
 export function invalidValue(name: string, value: unknown, expected: string): RaftError {
-  return invalidOption(name, `is ${describe(value)}`, expected);
+  return optionError(name, `${name || 'options'} is ${describe(value)}; expected ${expected}`);
+}
+
+/**
+ * Creates a `RAFT_INVALID_OPTION` error. `message` says in full sentences what is wrong and what to
+ * do. `name` becomes `details.option`.
+ */
+export function optionError(name: string, message: string, cause?: unknown): RaftError {
+  return new RaftError('RAFT_INVALID_OPTION', message, {
+    ...(cause === undefined ? {} : { cause }),
+    details: { outcome: 'rejected', option: name || 'options' },
+  });
+}
+
+/**
+ * Returns the sentence that follows "Unknown …" in a message. It suggests the closest of the valid
+ * names, and lists them all only if none is close.
+ */
+export function nameAdvice(given: string, names: readonly string[]): string {
+  if (names.length === 0) return 'There are none.';
+  return suggestion(given, names) ?? `Expected one of ${names.join(', ')}.`;
 }
 
 /**
@@ -282,8 +310,9 @@ export function invalidOption(
 
 /** Creates the error for a node id that does not exist. */
 export function unknownNode(id: string, known: Iterable<string>): RaftError {
-  const list = [...known].join(', ') || 'none';
-  return new RaftError('RAFT_UNKNOWN_NODE', `there is no ${describe(id)}; there are: ${list}`, {
+  // `id` comes from the caller, who may pass anything.
+  const advice = nameAdvice(typeof id === 'string' ? id : '', [...known]);
+  return new RaftError('RAFT_UNKNOWN_NODE', `Unknown node ${describe(id)}. ${advice}`, {
     details: { outcome: 'rejected', nodeId: id },
   });
 }
@@ -307,7 +336,7 @@ export function describe(value: unknown): string {
       maxStringLength: textLengthMax,
     });
   } catch {
-    return `a strange ${typeof value}`;
+    return `an unreadable ${typeof value}`;
   }
   const [line = ''] = found.split('\n', 1);
   return line.length > 2 * textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;

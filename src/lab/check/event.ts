@@ -209,7 +209,7 @@ function checkValues(fields: { readonly [name: string]: Json }, line: number): v
     }
   } else if (type === 'ok') {
     if ((op === 'count' || op === 'lock') && !Number.isSafeInteger(value)) {
-      throw invalidField(line, `value of a ${op}`, value, 'a whole number');
+      throw invalidField(line, `value of a ${op}`, value, 'an integer');
     }
     if (op === 'ttl' && value !== null && typeof value !== 'number') {
       throw invalidField(

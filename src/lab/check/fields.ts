@@ -129,7 +129,7 @@ interface Field {
 }
 
 const whole: Field = {
-  expected: 'a whole number >= 0',
+  expected: 'an integer >= 0',
   accepts: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
 };
 const text: Field = { expected: 'a string', accepts: (value) => typeof value === 'string' };

@@ -159,7 +159,7 @@ function encoded(message: Message): BareFrame {
 function numberOf(fields: RecordFields, name: string, fallback?: number): number {
   const value = Object.hasOwn(fields, name) ? fields[name] : fallback;
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-  throw invalid(name, value, 'a whole number');
+  throw invalid(name, value, 'an integer');
 }
 
 function flagOf(fields: RecordFields, name: string): boolean {

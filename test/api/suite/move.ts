@@ -155,27 +155,24 @@ function testRefusals(fact: Fact): void {
     t.deepEqual(await all(store.keys({ prefix: '' })), ['a/1']);
   });
 
-  fact(
-    'reserveBytes is a whole number up to 1 MiB, and no option of a set',
-    async (t, { store }) => {
-      const calls = [
-        (reserveBytes) => store.atomic().set('a', 1).commit({ reserveBytes }),
-        (reserveBytes) => store.transaction((tx) => tx.set('a', 1), { reserveBytes }),
-        (reserveBytes) => store.lease({ reserveBytes }),
-      ];
+  fact('reserveBytes is an integer up to 1 MiB, and no option of a set', async (t, { store }) => {
+    const calls = [
+      (reserveBytes) => store.atomic().set('a', 1).commit({ reserveBytes }),
+      (reserveBytes) => store.transaction((tx) => tx.set('a', 1), { reserveBytes }),
+      (reserveBytes) => store.lease({ reserveBytes }),
+    ];
 
-      for (const call of calls) {
-        for (const right of [0, 2 ** 20]) t.is(await codeOf(() => call(right)), 'done');
-        for (const wrong of [-1, 0.5, 2 ** 20 + 1, '1']) {
-          t.is(await codeOf(() => call(wrong)), 'RAFT_INVALID_OPTION');
-        }
+    for (const call of calls) {
+      for (const right of [0, 2 ** 20]) t.is(await codeOf(() => call(right)), 'done');
+      for (const wrong of [-1, 0.5, 2 ** 20 + 1, '1']) {
+        t.is(await codeOf(() => call(wrong)), 'RAFT_INVALID_OPTION');
       }
-      t.is(
-        await codeOf(() => store.set('a', 1, { reserveBytes: 0 } as never)),
-        'RAFT_INVALID_OPTION',
-      );
-    },
-  );
+    }
+    t.is(
+      await codeOf(() => store.set('a', 1, { reserveBytes: 0 } as never)),
+      'RAFT_INVALID_OPTION',
+    );
+  });
 
   fact('a new key that is too long refuses the whole write', async (t, stage) => {
     const store = stage.store as BalsaStore;

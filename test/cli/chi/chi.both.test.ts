@@ -278,7 +278,7 @@ soak(
 
     const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
 
-    t.is(stderr, 'WARNING: b cannot read this requestVote: term is "x"; expected a whole number\n');
+    t.is(stderr, 'WARNING: b cannot read this requestVote: term is "x"; expected an integer\n');
     const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
     t.true(Number(term) > 40, stdout);
   },

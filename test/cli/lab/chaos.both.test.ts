@@ -129,7 +129,7 @@ test('invalid options are rejected before anything is started', async (t) => {
     [['--nemesis', 'fire'], /--nemesis has 'fire'; expected all, none, or a list of partition/],
     [['--nemesis', 'member', '--record', 'inputs'], /--record works only with members that never/],
     [['--workload', 'queue'], /--workload is 'queue'; expected one of register, cas/],
-    [['--nodes', '0'], /--nodes is '0'; expected a whole number from 1 to 9/],
+    [['--nodes', '0'], /--nodes is '0'; expected an integer from 1 to 9/],
     [['--history', '/nowhere/at/all'], /--history cannot be written: ENOENT/],
     [['--html', '/nowhere/page.html'], /--html cannot be written: ENOENT/],
     [['--nemesis', 'none', '--record', '/dev/null/inputs'], /--record cannot be written: /],

@@ -34,7 +34,7 @@ soak('balsa dashboard exits with code 2 if its port cannot be used', async (t) =
   t.is(exitCode, 2);
   t.is(
     stderr,
-    "balsa: RAFT_INVALID_OPTION: --port is '70000'; expected a whole number from 0 to 65,535\n",
+    "balsa: RAFT_INVALID_OPTION: --port is '70000'; expected an integer from 0 to 65,535\n",
   );
 });
 

@@ -89,7 +89,7 @@ const illegal: readonly (readonly [string, Case['write']])[] = [
   ['1 is not "1"', (r) => r.set([0, 1], 1).get([2, 3], '1')],
   ['null is not false', (r) => r.get([0, 1], false)],
   [
-    'whole numbers that a double cannot tell apart',
+    'integers that a double cannot tell apart',
     (r) => r.set([0, 1], 9007199254740993n).get([2, 3], 9007199254740992n),
   ],
   [

@@ -143,7 +143,7 @@ test('the seed can be set until the cluster is there', async (t) => {
   ]);
 
   t.is(stdout, 'Seed: 7\nSeed: 7\n');
-  const needsWhole = 'ERROR: seed needs -s N, a whole number from 0 to 4294967295\n';
+  const needsWhole = 'ERROR: seed needs -s N, an integer from 0 to 4294967295\n';
   const late = 'ERROR: seed comes too late: the cluster has its seed by now\n';
   t.is(stderr, needsWhole.repeat(2) + late);
 });

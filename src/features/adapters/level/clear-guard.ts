@@ -41,5 +41,5 @@ function checked(options: unknown): object {
   }
   const { limit } = fields;
   if (limit == null || Number.isInteger(limit) || limit === Number.POSITIVE_INFINITY) return fields;
-  throw invalidValue('limit', limit, 'a whole number');
+  throw invalidValue('limit', limit, 'an integer');
 }

@@ -311,7 +311,7 @@ for (const seed of ['1', '2', '3', '4', '5', '6', '7', '8'].slice(0, times(1, 8)
   );
 }
 
-/** Small whole numbers that look random and repeat. */
+/** Small integers that look random and repeat. */
 function lehmer(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
