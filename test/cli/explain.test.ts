@@ -9,7 +9,8 @@ test('each step of figure 8 shows its logs, with the terms of the paper', async 
   const logs = stdout
     .split(/^\([a-e]\) /m)
     .slice(1)
-    .map((step) => Array.from(step.matchAll(/^ {2}n\d {2}([\d |]+)/gm), ([, log]) => log.trim()));
+    .map((step) => Array.from(step.matchAll(/^ {2}n\d {2,}(.*?) +\S+ +\S+ +\S+$/gm)))
+    .map((rows) => rows.map(([, log]) => log.match(/\d|\|/g).join(' ')));
   t.is(exitCode, 0);
   t.deepEqual(
     logs.map((ofStep) => ofStep.slice(0, 5)),
@@ -25,8 +26,10 @@ test('each step of figure 8 shows its logs, with the terms of the paper', async 
 });
 
 test('every listed transcript can be shown with its messages', async (t) => {
-  const names = (await balsaHere(['explain'])).stdout.trim().split('\n');
+  const lines = (await balsaHere(['explain'])).stdout.trim().split('\n');
+  const names = lines.map((line) => line.split(' ')[0]);
 
+  for (const line of lines) t.regex(line, /^[\w-]+ {2,}[A-Z]\w*(?: \S+){4,}$/);
   t.true(names.includes('split-vote'));
   for (const name of names) {
     t.regex((await balsaHere(['explain', name, '--messages'])).stdout, /n\d [-x]> n\d/, name);
@@ -38,6 +41,34 @@ test('an unknown name is rejected with the list of valid names', async (t) => {
 
   t.deepEqual([stdout, exitCode], ['', 2]);
   t.regex(stderr, /RAFT_INVALID_OPTION.*split-vote/);
+});
+
+test('a misspelt name gets a suggestion', async (t) => {
+  const { stderr } = await balsaHere(['explain', 'figure8']);
+
+  t.regex(stderr, /Unknown transcript 'figure8'\. Did you mean 'figure-8'\?\n$/);
+});
+
+test('a step shows the log indexes, and marks only what changed', async (t) => {
+  const { stdout } = await balsaHere(['explain', 'figure-8']);
+
+  const [, step] = /^\(b\) (.*)^\(c\) /ms.exec(stdout);
+  t.deepEqual(step.trim().split('\n').slice(-6), [
+    '  index   1    2     commit  term  role',
+    '  n1      1  | 2     1       2     down*',
+    '  n2      1  | 2     1       3*    follower',
+    '  n3      1  |       1       3*    follower',
+    '  n4      1  |       1       3*    follower',
+    '  n5      1  | 3*    1       3*    leader*',
+  ]);
+});
+
+test('the same event on several nodes takes one line', async (t) => {
+  const { stdout } = await balsaHere(['explain', 'figure-8']);
+
+  t.regex(stdout, /^ {2}n2, n3 and n4 accepted n5 as the leader of term 5$/m);
+  t.regex(stdout, /^ {2}n1 accepted n5 as the leader of term 5$/m);
+  t.notRegex(stdout, /nobody/);
 });
 
 test('a denied vote is shown with its reason, even when messages are hidden', async (t) => {

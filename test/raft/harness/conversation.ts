@@ -4,6 +4,7 @@
  * A transcript is meant to be read. Arrows are messages when they arrive (`x>` when they are lost),
  * other lines tell what a node has become or decided. `docs/transcripts/README.md` has the notation.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { voteRejectionEvents } from '../../../src/lab/recording/vote-rejections.js';
 import type {
   Configuration,
@@ -13,6 +14,7 @@ import type {
   NodeId,
   Ready,
 } from '../../../src/raft/index.js';
+import { logTable, type Row, rowOf } from './log-table.js';
 import { type NetworkOptions, TestNetwork } from './network.js';
 import type { TestNode } from './node.js';
 
@@ -25,6 +27,11 @@ export class Conversation {
   readonly #refusals: WeakMap<TestNode['raft'], number> = new WeakMap();
   /** The leader of each term so far. */
   readonly #leaders: Map<number, NodeId> = new Map();
+  /** The nodes that were leader when they last reported their role. */
+  readonly #leading: WeakSet<TestNode['raft']> = new WeakSet();
+  /** The rows of the last table. */
+  #rows: readonly Row[] | undefined;
+  #hasActed = false;
 
   constructor(options: NetworkOptions = {}) {
     // The lower the number of a node, the sooner its election timer fires.
@@ -42,14 +49,21 @@ export class Conversation {
     for (const { id, raft } of this.net.nodes.values()) this.#commits.set(id, raft.commitIndex);
   }
 
-  /** A paragraph of the reader's guide, line by line. */
+  /** The first line of a transcript, which `balsa explain` shows in its list. */
+  title(text: string): void {
+    this.lines.push(text);
+  }
+
+  /** Ends the previous step with its table, and begins a new step with this explanation. */
   tell(...lines: string[]): void {
+    if (this.#hasActed) this.logs();
     this.lines.push('', ...lines.map((line) => `# ${line}`));
   }
 
   /** Something is done from outside; all that follows from it is delivered. */
   act(text: string, act: () => unknown): void {
     this.lines.push('', `> ${text}`);
+    this.#hasActed = true;
     act();
     this.net.settle();
   }
@@ -57,7 +71,7 @@ export class Conversation {
   /** As `act`, but messages are not written down. */
   actQuietly(text: string, act: () => unknown): void {
     this.#isQuiet = true;
-    this.act(`${text} (messages left out)`, act);
+    this.act(`${text} (messages omitted)`, act);
     this.#isQuiet = false;
   }
 
@@ -65,13 +79,13 @@ export class Conversation {
   prepare(text: string, act: () => unknown): void {
     const { length } = this.lines;
     this.act(text, act);
-    this.lines.splice(length, Infinity, '', `> ${text} (left out)`);
+    this.lines.splice(length, Infinity, '', `> ${text} (details omitted)`);
   }
 
   /** Asks a node for a change of members. A refusal is written down. */
   change(id: NodeId, ...changes: MemberChange[]): void {
     const result = this.net.at(id, (node) => node.change(changes));
-    if (!result.accepted) this.#line(`${id} refuses: ${result.reason}`);
+    if (!result.accepted) this.#line(`${id} rejected the change: ${result.reason}`);
   }
 
   /** Each node saves a snapshot of all that it has committed, and discards that part of its log. */
@@ -79,7 +93,7 @@ export class Conversation {
     for (const id of ids) {
       const node = this.net.node(id);
       this.net.at(id, () => node.compact(node.raft.commitIndex));
-      this.#line(`${id} saves snapshot ${positionOf(node.disk.base)}, and compacts its log`);
+      this.#line(`${id} compacted the log into snapshot ${positionOf(node.disk.base)}`);
     }
   }
 
@@ -87,7 +101,7 @@ export class Conversation {
   members(): void {
     this.lines.push('');
     for (const { id, raft } of this.net.nodes.values()) {
-      this.#line(`${id}  ${membersOf(raft.status().membership.configuration)}`);
+      this.#line(`${id}: ${membersOf(raft.status().membership.configuration)}`);
     }
   }
 
@@ -96,25 +110,21 @@ export class Conversation {
     this.lines.push('');
     for (const { id, applied } of this.net.nodes.values()) {
       const commands = applied.filter(({ text, configuration }) => text !== '' && !configuration);
-      this.#line(`${id}  has applied ${commands.map(({ text }) => text).join(' ') || 'nothing'}`);
+      this.#line(`${id} applied ${commands.map(({ text }) => text).join(' ') || 'nothing'}`);
     }
   }
 
-  /** The logs: the snapshot, the terms of the entries, and `|` after the last committed one. */
+  /** Shows each node's log and state, unless nothing has changed since the last table. */
   logs(): void {
-    this.lines.push('');
-    for (const node of this.net.nodes.values()) {
-      const { commitIndex, currentTerm, role } = node.raft.status();
-      const { base } = node.disk;
-      const terms = node.log.map(({ term, configuration }) => `${term}${configuration ? 'c' : ''}`);
-      terms.splice(commitIndex - base.index, 0, '|');
-      if (base.index > 0) terms.unshift(`[snapshot ${positionOf(base)}]`);
-      const state = node.isRunning ? `${role} of term ${currentTerm}` : 'down';
-      this.#line(`${node.id}  ${terms.join(' ').padEnd(28)} ${state}`);
-    }
+    const rows = Array.from(this.net.nodes.values(), rowOf);
+    if (isDeepStrictEqual(rows, this.#rows)) return;
+    this.lines.push('', ...logTable(rows, this.#rows));
+    this.#rows = rows;
   }
 
-  get transcript(): string {
+  /** Ends the last step, and returns the whole text. */
+  finish(): string {
+    this.logs();
     return `${this.lines.join('\n').trim()}\n`;
   }
 
@@ -122,24 +132,34 @@ export class Conversation {
     const { id } = node;
     // Causes come first: a leader takes the next step of a change because it has committed.
     if (this.#leaders.get(node.raft.currentTerm) === id) this.#noteCommit(id, ready);
-    if (ready.leadership !== undefined) {
-      const { role, currentTerm, leaderId } = ready.leadership;
-      if (role === 'leader') this.#leaders.set(currentTerm, id);
-      const under = role === 'follower' ? ` of ${leaderId ?? 'nobody'}` : '';
-      this.#line(`${id} is ${role}${under} in term ${currentTerm}`);
-    }
+    if (ready.leadership !== undefined) this.#noteRole(node, ready.leadership);
     this.#noteRefusals(node);
     for (const { isLast, snapshotIndex: index, snapshotTerm: term } of ready.snapshotParts) {
-      if (isLast) this.#line(`${id} installs snapshot ${positionOf({ index, term })}`);
+      if (isLast) this.#line(`${id} installed snapshot ${positionOf({ index, term })}`);
     }
     if (ready.membership !== undefined) {
-      this.#line(`${id} now uses ${membersOf(ready.membership.configuration)}`);
+      this.#line(`${id} switched to ${membersOf(ready.membership.configuration)}`);
     }
     this.#noteCommit(id, ready);
-    for (const { readId, index } of ready.reads) {
-      this.#line(`${id} may serve read ${readId} at ${index}`);
+    for (const { index } of ready.reads) {
+      this.#line(`${id} can serve the read at index ${index}`);
     }
-    for (const readId of ready.readsAborted) this.#line(`${id} aborts read ${readId}`);
+    if (ready.readsAborted.length > 0) this.#line(`${id} aborted the read`);
+  }
+
+  /** A follower that only moves to a higher term gets no line, because the table shows that. */
+  #noteRole(
+    { id, raft }: TestNode,
+    { role, currentTerm: term, leaderId }: NonNullable<Ready['leadership']>,
+  ): void {
+    if (role === 'pre-candidate') this.#line(`${id} started a PreVote for term ${term + 1}`);
+    else if (role === 'candidate') this.#line(`${id} started an election for term ${term}`);
+    else if (role === 'leader') this.#line(`${id} became the leader of term ${term}`);
+    else if (leaderId) this.#line(`${id} accepted ${leaderId} as the leader of term ${term}`);
+    else if (this.#leading.has(raft)) this.#line(`${id} stepped down`);
+    if (role === 'leader') this.#leaders.set(term, id);
+    if (role === 'leader') this.#leading.add(raft);
+    else this.#leading.delete(raft);
   }
 
   #noteRefusals({ id, raft }: TestNode): void {
@@ -152,7 +172,7 @@ export class Conversation {
   #noteCommit(id: NodeId, { commitIndex }: Ready): void {
     if (commitIndex <= (this.#commits.get(id) ?? 0)) return;
     this.#commits.set(id, commitIndex);
-    this.#line(`${id} commits up to ${commitIndex}`);
+    this.#line(`${id} committed up to index ${commitIndex}`);
   }
 
   #line(text: string): void {
@@ -174,12 +194,12 @@ function detailsOf(message: Message): string {
     case 'append-entries': {
       const entries = message.entries.map(entryOf);
       const prev = `after ${message.prevLogIndex}/${message.prevLogTerm}`;
-      return `${prev}: ${entries.join(' ') || 'nothing'}; commit ${message.leaderCommit}`;
+      return `${prev}: ${entries.join(' ') || 'no entries'}; commit ${message.leaderCommit}`;
     }
     case 'append-entries-response':
       if (message.success) return `match ${message.matchIndex}`;
-      if (message.conflictIndex === undefined) return 'refused';
-      return `refused, try after ${message.conflictIndex}/${message.conflictTerm}`;
+      if (message.conflictIndex === undefined) return 'rejected';
+      return `rejected, retry after ${message.conflictIndex}/${message.conflictTerm}`;
     case 'heartbeat':
       return `commit ${message.leaderCommit}${roundOf(message)}`;
     case 'heartbeat-response':
@@ -187,25 +207,25 @@ function detailsOf(message: Message): string {
     case 'request-vote':
     case 'pre-vote': {
       const isTransfer = message.kind === 'request-vote' && message.isTransfer;
-      const log = `log ends with ${message.lastLogIndex}/${message.lastLogTerm}`;
-      return `${log}${isTransfer ? '; the leader said so' : ''}`;
+      const log = `last entry ${message.lastLogIndex}/${message.lastLogTerm}`;
+      return `${log}${isTransfer ? '; leadership transfer' : ''}`;
     }
     case 'request-vote-response':
     case 'pre-vote-response':
-      return message.granted ? 'granted' : 'refused';
+      return message.granted ? 'granted' : 'denied';
     case 'read-index':
       return `read ${message.readId}`;
     case 'read-index-response':
-      if (message.refused) return `read ${message.readId} refused`;
+      if (message.refused) return `read ${message.readId} rejected`;
       return `read ${message.readId} at ${message.readIndex}; commit ${message.leaderCommit}`;
     case 'install-snapshot': {
       const { snapshotIndex, snapshotTerm, offset, bytes, isLast, membership } = message;
-      const part = `${bytes.length} bytes from ${offset}${isLast ? ', the last' : ''}`;
+      const part = `${bytes.length} bytes at offset ${offset}${isLast ? ', last part' : ''}`;
       const members = membership?.index ? `; ${membersOf(membership.configuration)}` : '';
       return `of ${snapshotIndex}/${snapshotTerm}: ${part}${members}`;
     }
     case 'install-snapshot-response':
-      return `of ${message.snapshotIndex}/${message.snapshotTerm}, next ${message.nextOffset}`;
+      return `of ${message.snapshotIndex}/${message.snapshotTerm}, next offset ${message.nextOffset}`;
     case 'timeout-now':
       return '';
   }

@@ -23,8 +23,9 @@ export function scenario(
   test(`transcript: ${name.replaceAll('-', ' ')}`, (t) => {
     const conversation = new Conversation(options);
     play(conversation);
+    const transcript = conversation.finish();
     const file = new URL(`${name}.txt`, folder);
-    if (UPDATE_SCENARIOS === '1') writeFileSync(file, conversation.transcript);
-    t.is(conversation.transcript, readFileSync(file, 'utf8'));
+    if (UPDATE_SCENARIOS === '1') writeFileSync(file, transcript);
+    t.is(transcript, readFileSync(file, 'utf8'));
   });
 }
