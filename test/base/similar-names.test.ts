@@ -1,0 +1,85 @@
+import test from 'ava';
+import fc from 'fast-check';
+import { checkOptions, flag, group, unknownNode } from '../../src/base/options/options.js';
+import { similarNames } from '../../src/base/options/similar-names.js';
+
+const options = [
+  ...['id', 'tx', 'ttlMs', 'attemptsMax', 'dataDir', 'nodes', 'requestTimeoutMs', 'delayMs'],
+  ...['storeBytesMax', 'valueBytesMax', 'keysMax', 'electionTimeout', 'consistency', 'size'],
+];
+
+const cases = {
+  maxAttempts: ['attemptsMax'],
+  max_attempts: ['attemptsMax'],
+  maxattempts: ['attemptsMax'],
+  maxAtempts: ['attemptsMax'],
+  attempts: ['attemptsMax'],
+  datadir: ['dataDir'],
+  DATA_DIR: ['dataDir'],
+  ttl: ['ttlMs'],
+  TTL: ['ttlMs'],
+  ttlSeconds: ['ttlMs'],
+  delayInMs: ['delayMs'],
+  electionTimeoutMs: ['electionTimeout'],
+  maxBytes: ['storeBytesMax', 'valueBytesMax'],
+  timeout: ['requestTimeoutMs', 'electionTimeout'],
+  timeoutMs: ['requestTimeoutMs'],
+  node: ['nodes'],
+  ndoes: ['nodes'],
+  consistensi: ['consistency'],
+  // Nothing is close to these.
+  ...{ '': [], ms: [], to: [], ids2: [], colour: [], noSuchOption: [], '--': [], 名前: [] },
+};
+
+for (const [given, expected] of Object.entries(cases)) {
+  test(`the names closest to '${given}' are [${expected}]`, (t) => {
+    t.deepEqual(similarNames(given, options), expected);
+  });
+}
+
+test('a name is found in any case and word order, with any separator and unit', (t) => {
+  const misspelt = fc.constantFrom(...options).chain((name) => {
+    const words = name.split(/(?=[A-Z])/).filter((word) => word !== 'Ms');
+    return fc.record({
+      name: fc.constant(name),
+      words: fc.shuffledSubarray(words, { minLength: words.length }),
+      unit: fc.constantFrom([], ['ms'], ['seconds']),
+      separator: fc.constantFrom('-', '_', ' '),
+      change: fc.constantFrom('toLowerCase', 'toUpperCase'),
+    });
+  });
+
+  fc.assert(
+    fc.property(misspelt, ({ name, words, unit, separator, change }) => {
+      const given = `-${[...words, ...unit].join(separator)[change]()}`;
+      t.deepEqual(similarNames(given, options), [name], given);
+    }),
+    { seed: 1 },
+  );
+});
+
+test('an unknown option gets a suggestion, or else the list of options', (t) => {
+  const table = { attemptsMax: flag(false), restart: group({ delayMs: flag(false) }, {}) };
+  const errorOf = (given) => t.throws(() => checkOptions(table, given));
+
+  t.like(errorOf({ maxAttempts: 3 }), {
+    code: 'RAFT_INVALID_OPTION',
+    message: "Unknown option 'maxAttempts'. Did you mean 'attemptsMax'?",
+  });
+  t.like(errorOf({ restart: { delay: 3 } }), {
+    message: "Unknown option 'delay' in 'restart'. Did you mean 'delayMs'?",
+    details: { option: 'restart.delay' },
+  });
+  t.is(
+    errorOf({ colour: 3 }).message,
+    "Unknown option 'colour'. Expected one of attemptsMax, restart.",
+  );
+});
+
+test('a node with another number is not taken for a typo', (t) => {
+  const messageOf = (id) => unknownNode(id, ['n1', 'node2', 'leader']).message;
+
+  t.is(messageOf('N1'), "Unknown node 'N1'. Did you mean 'n1'?");
+  t.is(messageOf('laeder'), "Unknown node 'laeder'. Did you mean 'leader'?");
+  t.is(messageOf('node3'), "Unknown node 'node3'. Expected one of n1, node2, leader.");
+});
