@@ -12,13 +12,7 @@
 import { Command } from 'commander';
 import { chiCommand } from './chi/chi.js';
 import { runCommand } from './chi/run.js';
-import {
-  type CommandContext,
-  type CommandMaker,
-  exitCode,
-  oneLine,
-  runProgram,
-} from './command.js';
+import { type CommandContext, type CommandMaker, exitCode, runProgram } from './command.js';
 import { benchCommand } from './commands/bench/bench.js';
 import { cacheCommand } from './commands/cache/cache.js';
 import { chaosCommand } from './commands/chaos/chaos.js';
@@ -44,6 +38,7 @@ import { unlockCommand } from './commands/unlock.js';
 import { reportCommand } from './report/report.js';
 import { simCommand } from './sim/sim.js';
 import type { Terminal } from './terminal/terminal.js';
+import { reportUsageErrors } from './usage-error.js';
 import { version } from './version.js';
 
 /** The command that runs when the arguments name none. */
@@ -96,34 +91,31 @@ function without(args: readonly string[], flag: string, value: string): readonly
   return args.filter((word, at) => word !== `${flag}=${value}` && !begins(at) && !begins(at - 1));
 }
 
-const makers: readonly CommandMaker[] = [
-  startCommand,
-  dashboardCommand,
-  topCommand,
-  explainCommand,
-  runCommand,
-  chiCommand,
-  simCommand,
-  benchCommand,
-  chaosCommand,
-  checkCommand,
-  reportCommand,
-  getCommand,
-  setCommand,
-  deleteCommand,
-  keysCommand,
-  watchCommand,
-  lockCommand,
-  queueCommand,
-  cacheCommand,
-  statusCommand,
-  memberCommand,
-  logCommand,
-  snapshotCommand,
-  migrateCommand,
-  unlockCommand,
-  compileCommand,
-];
+/** The commands, under their headings in `balsa --help`. */
+const groups: Readonly<Record<string, readonly CommandMaker[]>> = {
+  'Explore Raft:': [startCommand, dashboardCommand, topCommand, explainCommand],
+  'Test and measure:': [simCommand, chaosCommand, checkCommand, benchCommand, reportCommand],
+  'Run chistributed scripts:': [runCommand, chiCommand],
+  'Read and write a store:': [
+    getCommand,
+    setCommand,
+    deleteCommand,
+    keysCommand,
+    watchCommand,
+    lockCommand,
+    queueCommand,
+    cacheCommand,
+  ],
+  'Operate a store:': [
+    statusCommand,
+    memberCommand,
+    logCommand,
+    snapshotCommand,
+    migrateCommand,
+    unlockCommand,
+    compileCommand,
+  ],
+};
 
 /**
  * Builds the Commander program with all commands. `end` receives the exit code of the command that
@@ -131,51 +123,45 @@ const makers: readonly CommandMaker[] = [
  */
 export function createProgram(terminal: Terminal, end: (exitCode: number) => void): Command {
   const program = new Command('balsa')
-    .description('A Raft cluster on worker threads: watch it, inject faults, measure it.')
+    .description(
+      'Runs a Raft cluster on worker threads, to explore, test and benchmark Raft or to store data.',
+    )
     .version(version(), '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
-    .helpCommand('help [command]', 'print the help of a command')
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({
       writeOut: (text) => terminal.stdout.write(text),
       writeErr: (text) => terminal.stderr.write(text),
-      outputError: (message, write) => {
-        const line = `balsa: ${oneLine(message)}; see balsa --help`;
-        write(`${terminal.stderr.colours.red(line)}\n`);
-      },
     })
+    // Without the arguments of each command, its summary fits on one line.
+    .configureHelp({ subcommandTerm: (command) => command.name() })
     .addHelpText('after', examples);
-  for (const add of makers) add(program, terminal, end);
+  for (const [heading, makers] of Object.entries(groups)) {
+    program.commandsGroup(heading);
+    for (const add of makers) add(program, terminal, end);
+  }
+  program.commandsGroup('Help:').helpCommand('help [command]', 'print the help of a command');
+  reportUsageErrors(program, terminal.stderr);
   return program;
 }
 
 const examples = `
 Examples:
-  balsa                                     # the same as balsa start
-  balsa start --nodes 5
+  balsa                                # the same as balsa start
   balsa dashboard --open
-  balsa top --nodes 5
   balsa explain figure-8
-  balsa run examples/chistributed/tour.chi
   balsa sim --seeds 1..1000
-  balsa bench --outstanding 64 --seconds 5
   balsa chaos --nemesis all --history history.jsonl
   balsa check history.jsonl
-  balsa report --length quick
+  balsa run examples/chistributed/tour.chi
   balsa get user/7 --data-dir data
-  balsa lock backup --data-dir data -- ./backup.sh
-  balsa queue list --data-dir data
-  balsa status --data-dir data
-  balsa member list --data-dir data
-  balsa log verify data
-  balsa snapshot export backup.balsa --data-dir data
-  balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379
+  balsa help queue                     # the options and examples of a command
 
 Exit codes:
-  0    done, and every check passed
+  0    the command finished, and every check passed
   1    something failed, or a check did not pass
-  2    the command line is wrong, or names something that cannot be used
-  3    a check did not finish: not enough time or memory; or an outcome is not known
-  4    no such key or job, a condition did not hold, or a lock was not free in time
-  130  interrupted by Ctrl-C; for another signal 128 plus its number (SIGTERM: 143)`;
+  2    the command line is invalid, or names something that cannot be used
+  3    the result is unknown, as when a check runs out of time or memory
+  4    the key or job was not found, a condition failed, or a lock timed out
+  130  interrupted by Ctrl-C (other signals: 128 plus the signal number)`;

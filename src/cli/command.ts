@@ -118,14 +118,5 @@ export function failureOf(error: unknown): Failure {
   }
   // Any other error is a bug, so print its stack trace.
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return { exitCode: exitCode.failed, text: `balsa: unexpected: ${printableLines(text)}` };
-}
-
-/**
- * Joins a Commander error message into one line. Commander puts its suggestion on a second line.
- */
-export function oneLine(message: string): string {
-  const text = message.trim().replace(/^error: /, '');
-  const line = text.replace(/\n\(Did you mean (.*)\?\)$/, ' (did you mean $1?)');
-  return printableLines(line.replace(/\s+/g, ' '));
+  return { exitCode: exitCode.failed, text: `balsa: Unexpected error: ${printableLines(text)}` };
 }
