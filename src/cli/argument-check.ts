@@ -10,7 +10,7 @@
  * Anything after `--` or `--flag=` is always taken literally. A "word" is one element of `argv`.
  */
 import type { Command, Option as Flag } from 'commander';
-import { describe, invalidOption, invalidValue } from '../base/options/options.js';
+import { describe, optionError } from '../base/options/options.js';
 
 const dashes = /[\u2010-\u2015\u2212\ufe58\ufe63\uff0d]/g;
 /**
@@ -35,7 +35,10 @@ export function checkArguments(command: Command, words: readonly string[]): void
     const subcommand = command.commands.find((one) => one.name() === word);
     if (subcommand !== undefined && operands === 0) {
       const [early] = given.keys();
-      if (early) throw invalidOption(`${early.long}`, `stands before ${word}`, `it after ${word}`);
+      if (early) {
+        const message = `${early.long} was given before the subcommand '${word}'. Put it after '${word}'.`;
+        throw optionError(`${early.long}`, message);
+      }
       checkArguments(subcommand, words.slice(at + 1));
       return;
     }
@@ -64,11 +67,15 @@ function flagIn({ options }: Command, word: string): Flag | undefined {
 function valueAfter(command: Command, flag: Flag, word: string | undefined): string | undefined {
   if (word === undefined || !(flag.required || (flag.optional && !word.startsWith('-')))) return;
   const name = `${flag.long}`;
-  const literal = `${describe(`${name}=${word}`)} if that is the value`;
+  const literal = `If that really is the value, write ${describe(`${name}=${word}`)}.`;
   if (word === '--' || word === '--help' || flagIn(command, word) || isPastedFlag(command, word)) {
-    throw invalidOption(name, `has no value before ${describe(word)}`, `a value, or ${literal}`);
+    const problem = `${name} requires a value, but is followed by ${describe(word)}.`;
+    throw optionError(name, `${problem} ${literal}`);
   }
-  if (curlyQuoted.test(word)) throw invalidValue(name, word, `straight quotes, or ${literal}`);
+  if (curlyQuoted.test(word)) {
+    const problem = `The value ${describe(word)} for ${name} starts with a curly quote.`;
+    throw optionError(name, `${problem} Use straight quotes. ${literal}`);
+  }
   return word;
 }
 
@@ -77,22 +84,26 @@ function recordValue(given: Map<Flag, string | undefined>, flag: Flag, value?: s
   const earlier = given.get(flag);
   if (given.has(flag) && earlier !== value && !flag.description.endsWith('repeatable')) {
     const both = `${describe(earlier ?? '')} and ${describe(value ?? '')}`;
-    throw invalidOption(`${flag.long}`, `is given twice, as ${both}`, 'it once');
+    throw optionError(`${flag.long}`, `${flag.long} was given twice, as ${both}. Pass it once.`);
   }
   given.set(flag, value);
 }
 
 function checkOperand(command: Command, word: string, at: number): void {
-  const literal = 'or -- before the word if it is meant as it is';
+  const literal = 'To pass the argument literally, put -- before it.';
   if (isPastedFlag(command, word)) {
-    throw invalidOption(describe(word), 'has a typographic dash', `plain hyphens, ${literal}`);
+    const problem = `${describe(word)} looks like a flag, but contains a typographic dash.`;
+    throw optionError(describe(word), `${problem} Use plain hyphens. ${literal}`);
   }
   const name = (command.registeredArguments[at] ?? command.registeredArguments.at(-1))?.name();
   if (name === undefined) return;
   // An empty path would resolve to the working directory.
-  if (word === '' && !mayBeEmpty.includes(name)) throw invalidOption(name, 'is empty', 'a word');
+  if (word === '' && !mayBeEmpty.includes(name)) {
+    throw optionError(name, `The <${name}> argument must not be empty.`);
+  }
   if (curlyQuoted.test(word) && !freeTextArguments.includes(name)) {
-    throw invalidValue(name, word, `straight quotes, ${literal}`);
+    const problem = `The <${name}> argument ${describe(word)} starts with a curly quote.`;
+    throw optionError(name, `${problem} Use straight quotes. ${literal}`);
   }
 }
 

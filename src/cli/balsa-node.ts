@@ -51,7 +51,7 @@ async function runNode(words: readonly string[]): Promise<void> {
   };
   const directory = openNodeDirectory(node);
   await lockDirectory(directory);
-  log(`keeps its state in ${directory}`);
+  log(`stores its state in ${directory}`);
   // The state must survive a killed process but not a machine crash, so writes are not synced.
   const storage = openFileStorage({
     directory,

@@ -7,7 +7,7 @@
  * the action.
  */
 import { type Command, Option as Flag } from 'commander';
-import { invalidValue, type Option } from '../base/options/options.js';
+import { describe, invalidValue, type Option, optionError } from '../base/options/options.js';
 import { hasThousandsDot, type Setting, type ValuesOf } from '../base/options/setting.js';
 import { type CommandMaker, exitCode } from './command.js';
 import type { Terminal } from './terminal/terminal.js';
@@ -16,7 +16,7 @@ type Settings = Readonly<Record<string, Setting<unknown>>>;
 
 interface Definition<S, Words extends readonly unknown[], Others> {
   readonly name: string;
-  /** A one-line summary for the list of commands. */
+  /** A lower-case phrase of at most 55 characters for the list of commands. */
   readonly summary: string;
   readonly description: string;
   /** The positional arguments, such as `<file>` or `[names...]`, each with its help text. */
@@ -86,13 +86,19 @@ export class ValueFlag extends Flag {
   readonly setting: Setting<unknown>;
 
   constructor(name: string, setting: Setting<unknown>) {
-    const { help, expected, isBare = false, default: defaultValue } = setting;
-    const value = isBare ? '[value]' : '<value>';
-    const defaultHint = defaultValue === undefined ? '' : ` (default: ${defaultValue})`;
-    super(`${flagOf(name)} ${value}`, `${help}: ${expected}${defaultHint}`);
+    super(`${flagOf(name)} ${setting.isBare ? '[value]' : '<value>'}`, helpOf(setting));
     this.setting = setting;
     this.makeOptionMandatory(!('default' in setting));
   }
+}
+
+/** Formats a flag's help: "number of nodes (an integer from 1 to 9; default: 3)". */
+function helpOf({ help, expected, default: defaultValue }: Setting<unknown>): string {
+  // A default that has no single value is described at the end of the help text.
+  const match = / \(default: (.*)\)$|[;,] (?:by default|default:?) (.*)$/.exec(help);
+  const shown = match?.[1] ?? match?.[2] ?? defaultValue;
+  const defaultHint = shown === undefined ? '' : `; default: ${shown}`;
+  return `${help.slice(0, match?.index)} (${expected}${defaultHint})`;
 }
 
 /**
@@ -127,7 +133,12 @@ export function parseArgument<T>({ accept, expected }: Option<T>, name: string, 
     const isIntegerOnly = [0.5, -0.5].every(
       (half) => accept(Number(word) + half, name) === undefined,
     );
-    if (isIntegerOnly) throw invalidValue(name, word, `${expected}, without a dot`);
+    if (isIntegerOnly) {
+      const message =
+        `The value ${describe(word)} for ${name} is ambiguous, because the dot could be a ` +
+        `thousands separator. Pass ${expected}, written without a dot.`;
+      throw optionError(name, message);
+    }
   }
   const value = number ?? accept(word, name);
   if (value !== undefined) return value;

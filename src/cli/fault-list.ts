@@ -37,11 +37,13 @@ export async function readFaultsAndLeaders(
   stderr?: Output,
 ): Promise<FaultsAndLeaders> {
   const file = faultsFile(history);
-  const warn = (what: string): void => {
-    stderr?.write(`balsa: ${printable(`not shown from ${file}: ${what}`)}\n`);
+  const warn = (message: string): void => {
+    stderr?.write(`balsa: ${printable(message)}\n`);
   };
   const text = await readInput(file).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') warn(`all lines: ${error.message}`);
+    if (error.code !== 'ENOENT') {
+      warn(`Cannot read ${file}, so the timeline shows no faults or leaders: ${error.message}`);
+    }
     return '';
   });
   const bands: Band[] = [];
@@ -56,29 +58,33 @@ export async function readFaultsAndLeaders(
     } catch (error) {
       if (!isRaftError(error)) throw error;
       skipped += 1;
-      if (skipped <= warningsMax) warn(error.message);
+      if (skipped <= warningsMax) warn(`Skipped an invalid line in ${file}: ${error.message}`);
     }
   }
-  if (skipped > warningsMax) warn(counted(skipped - warningsMax, 'more line'));
+  if (skipped > warningsMax) {
+    warn(`Skipped ${counted(skipped - warningsMax, 'more invalid line')} in ${file}.`);
+  }
   return { bands, leaders };
 }
 
 function itemOf(text: string, line: number): Band | PageLeader {
   const { name, leader, term, at, until, ...others } = Object(parseLine(text, line));
-  const invalidLine = (expected: string): Error =>
-    invalidHistory(line, `is ${formatValue(text)}; expected ${expected}`);
+  const invalidLine = (problem: string): Error =>
+    invalidHistory(line, `${problem}: ${formatValue(text)}`);
   if (!isInteger(at) || !isInteger(until ?? at) || (until ?? at) < at) {
-    throw invalidLine('"at" and a later "until" in whole nanoseconds');
+    throw invalidLine(
+      'needs an "at" time in integer nanoseconds, and any "until" must be an integer that is not earlier',
+    );
   }
   // Reject unknown keys when `until` is absent: with a misspelt `until`, the interval would appear
   // to last until the end of the history.
   const [unknownKey] = until === undefined ? Object.keys(others) : [];
   if (unknownKey !== undefined)
-    throw invalidLine(`"until" beside or instead of ${formatValue(unknownKey)}`);
+    throw invalidLine(`has the unknown field ${formatValue(unknownKey)} and no "until" field`);
   const time = { at, until: until ?? undefined };
   if (typeof name === 'string') return { name, ...time };
   if (typeof leader === 'string' && Number.isInteger(term)) return { leader, term, ...time };
-  throw invalidLine('a "name", or a "leader" and a "term"');
+  throw invalidLine('needs either a "name" (for a fault) or a "leader" and a "term"');
 }
 
 function isInteger(time: unknown): boolean {

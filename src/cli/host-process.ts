@@ -69,8 +69,10 @@ export async function openWithChildHost(
 function untilOpen(child: ChildProcess): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (cause?: unknown): void => {
-      const why = cause instanceof Error ? `: ${cause.message}` : '';
-      const message = `the process that opens the directory has ended${why}`;
+      const message =
+        cause instanceof Error
+          ? `The child process that opens the data directory failed: ${cause.message}`
+          : 'The child process that opens the data directory exited unexpectedly.';
       reject(new RaftError('RAFT_WORKER_FAILED', message));
     };
     child.once('error', fail).once('disconnect', fail);

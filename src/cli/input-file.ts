@@ -34,5 +34,5 @@ export async function rejectSpecialFile(path: string): Promise<void> {
   if (ownDescriptor.test(path)) return;
   const found = await stat(path);
   if (found.isFile() || found.isDirectory()) return;
-  throw Object.assign(new Error(`EINVAL: no regular file, open '${path}'`), { code: 'EINVAL' });
+  throw Object.assign(new Error(`EINVAL: not a regular file, open '${path}'`), { code: 'EINVAL' });
 }

@@ -4,7 +4,7 @@
  * application has open. The names are checked against those recorded in the directory.
  */
 import { pathToFileURL } from 'node:url';
-import { invalidOption, optional, text } from '../base/options/options.js';
+import { optional, optionError, text } from '../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../base/options/setting.js';
 import type { ClusterOptions } from '../cluster/public-options.js';
 
@@ -28,10 +28,13 @@ export const machineFlags: {
   readonly stateMachine: Setting<string | undefined>;
 } = {
   machines: setting(
-    'the modules of the state machines of a closed cluster',
-    optional({ expected: 'NAME=FILE for each, with commas between them', accept: acceptModules }),
+    "modules of a closed cluster's custom state machines, as in its 'machines' option",
+    optional({ expected: 'a comma-separated list of NAME=FILE pairs', accept: acceptModules }),
   ),
-  stateMachine: setting('the module of its stateMachine', optional(text('a file'))),
+  stateMachine: setting(
+    "module of a closed cluster's custom state machine, as in its 'stateMachine' option",
+    optional(text('a file')),
+  ),
 };
 
 /**
@@ -47,7 +50,11 @@ export function modulesFor(
   const [found, expected] = [flagsFor(given), flagsFor(stored)];
   if (found === expected) return given;
   if (found === '') return undefined;
-  throw invalidOption('the command', `has ${found}`, expected || 'no machine for this cluster');
+  const message =
+    expected === ''
+      ? `This cluster has no custom state machines. Run the command without ${found}.`
+      : `The flags do not match this cluster's custom state machines. Pass ${expected} instead of ${found}.`;
+  throw optionError('the command', message);
 }
 
 /** Formats the flags that a user must pass for these state machines, with `FILE` for each path. */

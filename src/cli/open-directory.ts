@@ -19,7 +19,7 @@ import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:f
 import { join } from 'node:path';
 import { type ErrorCode, isRaftError, tryOrUndefined } from '../base/errors.js';
 import { isAddress } from '../base/options/address.js';
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { sleep, systemClock } from '../base/time/clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import { homeOf } from '../cluster/directories/layout.js';
@@ -146,8 +146,10 @@ export function openRaw(options: ClusterOptions): Promise<Cluster> {
  */
 export function rejectAddress(dataDir: string): void {
   if (!isAddress(dataDir) || existsSync(dataDir)) return;
-  const expected = `a directory; for one of that name, write ./${dataDir}`;
-  throw invalidOption('--data-dir', `names ${dataDir}, which looks like an address`, expected);
+  const message =
+    `--data-dir must be a directory, but ${dataDir} looks like a network address. To use a ` +
+    `directory with that name, write ./${dataDir} instead.`;
+  throw optionError('--data-dir', message);
 }
 
 /**
@@ -254,8 +256,8 @@ function optionsOf({ options }: StoredCluster, given: ClusterOptions): ClusterOp
 function closedClusterIn(dataDir: string): StoredCluster {
   const stored = storedClusterIn(dataDir);
   if (!stored.isPartial) return stored;
-  const found = `names ${dataDir}, which is the directory of one node`;
-  throw invalidOption('dataDir', found, 'the dataDir of a cluster');
+  const message = `${dataDir} is the directory of a single node. Pass the data directory of the whole cluster instead.`;
+  throw optionError('dataDir', message);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Reads `openStore` options from a JSON file, for CLI flags such as `--store-options`. */
 
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { parseDocument } from '../lab/text/json-document.js';
 import { readInput } from './input-file.js';
 
@@ -10,14 +10,20 @@ import { readInput } from './input-file.js';
  */
 export async function readOptionsFile(option: string, file: string | undefined): Promise<object> {
   if (file === undefined) return {};
-  const expected = 'a JSON file with one object of options';
   let options: unknown;
   try {
     options = parseDocument(await readInput(file));
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw invalidOption(option, `cannot be read (${file}: ${why})`, expected, cause);
+    throw optionError(
+      option,
+      `Cannot read the JSON file ${file} given for ${option}: ${why}`,
+      cause,
+    );
   }
   if (typeof options === 'object' && options !== null && !Array.isArray(options)) return options;
-  throw invalidOption(option, `names ${file}, which has no object`, expected);
+  throw optionError(
+    option,
+    `The file ${file} given for ${option} must contain a JSON object of options.`,
+  );
 }

@@ -48,7 +48,8 @@ export async function writeFor(option: string, write: () => Promise<unknown>): P
     await write();
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new RaftError('RAFT_INVALID_OPTION', `${option} cannot be written: ${why}`, {
+    const output = option.startsWith('--') ? `the ${option} output` : option;
+    throw new RaftError('RAFT_INVALID_OPTION', `Cannot write ${output}: ${why}`, {
       cause,
       details: { option },
     });
@@ -126,7 +127,9 @@ export async function rejectUnrelatedFile(option: Output, file: string): Promise
     const { buffer } = await handle.read(Buffer.alloc(wanted.length), 0, wanted.length, 0);
     await handle.close();
     if (buffer.toString() === wanted) return;
-    throw new Error(`${file} is another kind of file; name a new one, or remove it`);
+    throw new Error(
+      `${file} already exists and contains a different kind of data. Choose another path, or delete the file.`,
+    );
   });
 }
 

@@ -4,7 +4,8 @@
  * that query such a cluster: `CallLimit` and `hasMajority`.
  */
 
-import { flag, invalidOption } from '../base/options/options.js';
+import { counted } from '../base/format/figures.js';
+import { flag, optionError } from '../base/options/options.js';
 import { type Setting, setting } from '../base/options/setting.js';
 import { type Operator, openAsOperator } from '../cluster/shared/operator.js';
 import { AttachedCluster } from '../lab/live/attached-cluster.js';
@@ -19,7 +20,7 @@ export interface CallLimit {
 }
 
 export const controlFlag: Setting<boolean> = setting(
-  'allow writes, load and faults on the cluster in --data-dir',
+  'allow writes, load generation and fault injection on the cluster in --data-dir',
   flag(false),
 );
 
@@ -92,7 +93,10 @@ export async function attach(
   if (fitsSeed && (size ?? length) === length)
     return { cluster, source, left: left.signal, attached };
   await cluster[Symbol.asyncDispose]();
-  throw fitsSeed
-    ? invalidOption('--nodes', `is ${size}`, `${length}, as in ${dataDir}`)
-    : invalidOption('--seed', `is given for the cluster in ${dataDir}`, 'it only for a new one');
+  if (!fitsSeed) {
+    const message = `--seed cannot be used, because another process is already running the cluster in ${dataDir}.`;
+    throw optionError('--seed', message);
+  }
+  const message = `--nodes is ${size}, but the cluster in ${dataDir} has ${counted(length, 'node')}. Omit --nodes.`;
+  throw optionError('--nodes', message);
 }

@@ -51,7 +51,10 @@ export async function exportRunning(
 ): Promise<RunningExport> {
   const minIndex = await confirmedIndex(operator, limit);
   if (minIndex === undefined && !target.allowStale) {
-    throw new RaftError('RAFT_NO_QUORUM', 'no majority of its nodes answers');
+    const message =
+      'Cannot export the cluster, because a majority of its nodes is not responding. Restart ' +
+      'those nodes, or use --allow-stale to accept an older state.';
+    throw new RaftError('RAFT_NO_QUORUM', message);
   }
   const endMs = systemClock.nowMs() + limit.timeoutMs;
   for (let sourceFailures = 0; ; ) {
@@ -99,7 +102,10 @@ function sourceAmong(nodes: readonly NodeStatus[], minIndex: number): NodeStatus
     .sort((a, b) => b.lastApplied - a.lastApplied);
   const follower = running.find((node) => node.role !== 'leader' && node.lastApplied >= minIndex);
   const source = follower ?? running[0];
-  if (source === undefined) throw new RaftError('RAFT_NO_QUORUM', 'none of its nodes runs');
+  if (source === undefined) {
+    const message = 'Cannot export the cluster, because none of its nodes is running.';
+    throw new RaftError('RAFT_NO_QUORUM', message);
+  }
   return source;
 }
 

@@ -11,6 +11,7 @@ import { BackupReader } from '../storage/snapshot/backup-file.js';
 export interface Shortfall {
   /** The reason, phrased to follow the directory's name in a sentence. */
   readonly why: string;
+  /** An instruction that starts with a capital letter and has no full stop. */
   readonly advice: string;
 }
 
@@ -20,8 +21,8 @@ export function incompleteExportError(
   file: string,
   { why, advice }: Shortfall,
 ): RaftError {
-  const found = `${dataDir} ${why}, so an export may lack acknowledged writes`;
-  return staleError(file, `${found}. ${advice}, or accept an older state with --allow-stale`);
+  const found = `${dataDir} ${why}, so an export might be missing acknowledged writes`;
+  return staleError(file, `${found}. ${advice}, or use --allow-stale to accept an older state.`);
 }
 
 /**
@@ -33,8 +34,11 @@ export function rejectIfNewerBackup(file: string, index: number): void {
     return backup.name.index;
   });
   if (present === undefined || present <= index) return;
-  const found = `${file} has the state after entry ${present}, and only ${index} can be exported`;
-  throw staleError(file, `${found}. Keep it, or name another file`);
+  const message =
+    `${file} was not overwritten, because it contains a newer backup (up to log index ` +
+    `${present}) than can be exported now (up to index ${index}). Keep that backup, or export ` +
+    'to another file.';
+  throw staleError(file, message);
 }
 
 function staleError(file: string, message: string): RaftError {

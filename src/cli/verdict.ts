@@ -74,28 +74,30 @@ export function verdictLine({ file, operations, result, seconds }: CheckedHistor
   const where = isUnpartitioned ? '' : ` on ${counted(keys.length, 'key')}`;
   const amount = `${counted(operations.length, 'operation')}${where}`;
   const size = `${amount}, ${seconds.toFixed(2)} s`;
-  if (result.reason !== undefined) return `${verdict} ${file}: ${result.reason}; ${size}`;
+  if (result.reason !== undefined) return `${verdict} ${file}: ${result.reason} (${size})`;
   const blamed = keys.filter((key) => key.verdict === verdict);
   const [first] = blamed;
   if (verdict === 'linearizable' || first === undefined) return `${verdict} ${file}: ${size}`;
   const others = blamed.length > 1 ? ` (and ${counted(blamed.length - 1, 'other key')})` : '';
   const detail = verdict === 'illegal' ? violation(first) : exhaustion(first);
   const blame = isUnpartitioned ? '' : `key ${formatValue(first.key)}${others}: `;
-  return `${verdict} ${file}: ${blame}${detail}; ${size}`;
+  return `${verdict} ${file}: ${blame}${detail} (${size})`;
 }
 
 function violation({ key, linearization, stuck, reason }: KeyResult): string {
   const [culprit] = stuck;
-  if (culprit === undefined) return 'no order explains it';
+  if (culprit === undefined) return 'no order of the operations explains their results';
   const count = linearization.length;
-  const before = count === 0 ? '' : ` after the ${counted(count, 'operation')} that can be placed`;
-  const where = `of process ${culprit.process} (line ${culprit.line})`;
+  const before =
+    count === 0 ? '' : ` after the ${counted(count, 'operation')} that could be ordered`;
+  const where = `by process ${culprit.process} (line ${culprit.line})`;
   const label = key === undefined ? fullLabelOf(culprit) : labelOf(culprit);
   const why = reason === undefined ? '' : `: ${reason}`;
-  return `there is no place for '${label}' ${where}${before}${why}`;
+  return `'${label}' ${where} cannot be linearized${before}${why}`;
 }
 
 function exhaustion({ exhausted, linearization, operations }: KeyResult): string {
   const what = exhausted === 'memory' ? 'memory' : 'time';
-  return `out of ${what} with ${linearization.length} of ${operations.length} operations placed`;
+  const progress = `${linearization.length} of ${counted(operations.length, 'operation')}`;
+  return `the checker ran out of ${what} after ordering ${progress}`;
 }

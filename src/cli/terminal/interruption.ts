@@ -94,12 +94,12 @@ export class Interruption implements Disposable {
     // Follow the shell convention of 128 plus the signal's number.
     const code = 128 + constants.signals[name];
     if (this.#exitCode !== undefined) process.exit(code);
-    this.#interrupt(code, `ended by ${name}`);
+    this.#interrupt(code, `The command was interrupted by ${name}.`);
   };
 
   #onOutputError(error: NodeJS.ErrnoException): void {
     if (this.#exitCode !== undefined) return;
-    const why = `cannot write to standard output: ${error.message}`;
+    const why = `Cannot write to standard output: ${error.message}`;
     const isBrokenPipe = error.code === 'EPIPE';
     this.#interrupt(isBrokenPipe ? exitCode.brokenPipe : exitCode.failed, why);
     if (isBrokenPipe) return;
