@@ -28,10 +28,14 @@ const listFlags = { ...targetFlags, json: setting('print one JSON object', flag(
 
 const listCommand: CommandMaker = define({
   name: 'list',
-  summary: 'list the caches, with their sizes, bounds and hit ratios',
+  summary: 'list caches with their sizes, limits and hit ratios',
   description:
-    'Lists the caches by name. The bound is the bytesMax of the newest process that uses ' +
-    'the cache. Hits, misses and evictions count since the cache was made or cleared.',
+    "Lists the caches by name. The limit is the 'bytesMax' option of the newest process that " +
+    'uses the cache. Hits, misses and evictions are counted since the cache was created or ' +
+    'last cleared.',
+  examples: `
+Examples:
+  balsa cache list --data-dir data`,
   options: listFlags,
   run: list,
 });
@@ -39,27 +43,33 @@ const listCommand: CommandMaker = define({
 const clearCommand: CommandMaker = define({
   name: 'clear',
   summary: 'delete all entries of a cache',
-  description: 'Does what clear() of the cache does. The program loads each value anew.',
+  description:
+    'Deletes all entries of a cache, like cache.clear(). The application then has to load each value again.',
+  examples: `
+Examples:
+  balsa cache clear pages --data-dir data`,
   words: { '<cache>': 'the name of the cache' },
   options: {
     ...targetFlags,
-    quoted: { ...quotedFlag, help: 'read a name that begins with " as a JSON string' },
+    quoted: { ...quotedFlag, help: 'parse a name that starts with " as a JSON string' },
   },
   run: async (flags, { stderr, signal }, word: string) => {
     const name = checkOption(nameOption, 'the cache', parseKey('the cache', word, flags));
     await using target = await openDecoded(flags, { use: 'write', prefix: rootPrefix }, signal);
     if (await clearCache(target.store, name)) return exitCode.ok;
-    stderr.write(`balsa: there is no cache ${formatKey(name)}\n`);
+    stderr.write(
+      `balsa: Cache ${formatKey(name)} does not exist. Run "balsa cache list" to see the caches.\n`,
+    );
     return exitCode.unmet;
   },
 });
 
 export const cacheCommand: CommandMaker = define({
   name: 'cache',
-  summary: 'list the caches, and clear one',
+  summary: 'list or clear caches',
   description:
-    'Works on the caches of balsa/cache, and of the adapters with bytesMax, whether their ' +
-    'program runs or not. Without a command, it is balsa cache list.',
+    "Lists or clears the caches created by balsa/cache, or by an adapter with the 'bytesMax' " +
+    'option, whether or not the application is running. The default subcommand is "list".',
   options: listFlags,
   run: list,
   commands: [listCommand, clearCommand],
@@ -68,8 +78,8 @@ Examples:
   balsa cache list --data-dir data
   balsa cache clear pages --data-dir data
 
-Exit codes, besides the usual ones:
-  4  the cache does not exist, or has no keys`,
+Additional exit codes:
+  4  the cache does not exist or has no keys`,
 });
 
 async function list(
@@ -81,7 +91,7 @@ async function list(
   for await (const name of cacheNamesFrom(target.store)) {
     caches.push(await untilAborted(cacheOverviewOf(target.store, name), signal));
   }
-  const head = ['cache', 'entries', 'bytes', 'bound', 'hits', 'misses', 'hit ratio', 'evictions'];
+  const head = ['cache', 'entries', 'bytes', 'limit', 'hits', 'misses', 'hit ratio', 'evictions'];
   const rows = caches.map(({ name, entries, bytes, bytesMax, hits, misses, ...cache }) => [
     formatKey(name),
     ...[entries, bytes, bytesMax, hits, misses].map(count),

@@ -7,7 +7,7 @@
  * are still processed and the exit code is 4.
  */
 import { counted } from '../../../base/format/figures.js';
-import { flag, invalidOption } from '../../../base/options/options.js';
+import { flag, optionError } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
 import {
@@ -26,21 +26,25 @@ import { type NamingFlags, namingFlags, parseJobId, queueWord, withQueue } from 
 const participles = { retry: 'retried', remove: 'removed', cancel: 'cancelled' } as const;
 type Verb = keyof typeof participles;
 
-const idsHelp = 'the jobs; put -- before an id that begins with a dash';
+const idsHelp = 'the job ids; put -- before an id that starts with a dash';
 
 const jobWords = { ...queueWord, '[ids...]': idsHelp };
 
 export const retryCommand: CommandMaker = define({
   name: 'retry',
-  summary: 'make failed or delayed jobs due now',
+  summary: 'retry failed jobs, or run delayed jobs now',
   description: descriptionOf(
     'retry',
-    'Makes jobs due now. A failed job gets all its attempts again.',
+    "Makes failed or delayed jobs ready to run immediately. A failed job's attempt count is reset.",
   ),
+  examples: `
+Examples:
+  balsa queue retry mails welcome-7 --data-dir data
+  balsa queue retry mails --all-failed --data-dir data`,
   words: jobWords,
   options: {
     ...namingFlags,
-    allFailed: setting('retry all jobs that are failed now', flag(false)),
+    allFailed: setting('retry all jobs that are currently in the failed state', flag(false)),
   },
   run: (flags, terminal, word: string, idWords: string[]) =>
     changeChosen({ word, verb: 'retry', flags }, idWords, terminal),
@@ -48,16 +52,20 @@ export const retryCommand: CommandMaker = define({
 
 export const removeCommand: CommandMaker = define({
   name: 'remove',
-  summary: 'remove jobs',
+  summary: 'remove jobs that are not running',
   description: descriptionOf(
     'remove',
-    'Removes jobs in any state, unless a living worker runs them.',
+    'Removes jobs in any state, except those that a live worker is running.',
   ),
+  examples: `
+Examples:
+  balsa queue remove mails welcome-7 --data-dir data
+  balsa queue remove mails --all-completed --data-dir data`,
   words: jobWords,
   options: {
     ...namingFlags,
-    allFailed: setting('remove all jobs that are failed now', flag(false)),
-    allCompleted: setting('remove all completed jobs that are kept now', flag(false)),
+    allFailed: setting('remove all jobs that are currently in the failed state', flag(false)),
+    allCompleted: setting('remove all completed jobs that are currently kept', flag(false)),
   },
   run: (flags, terminal, word: string, idWords: string[]) =>
     changeChosen({ word, verb: 'remove', flags }, idWords, terminal),
@@ -68,8 +76,11 @@ export const cancelCommand: CommandMaker = define({
   summary: 'cancel waiting, delayed or running jobs',
   description: descriptionOf(
     'cancel',
-    'Removes jobs that have not ended. The signal of a running job aborts, and its finish is refused.',
+    "Removes jobs that have not finished. For a running job, the handler's signal is aborted and its result is discarded.",
   ),
+  examples: `
+Examples:
+  balsa queue cancel mails welcome-7 --data-dir data`,
   words: { ...queueWord, '<ids...>': idsHelp },
   options: namingFlags,
   run: (flags, terminal, word: string, idWords: string[]) =>
@@ -78,8 +89,8 @@ export const cancelCommand: CommandMaker = define({
 
 function descriptionOf(verb: Verb, beginning: string): string {
   return (
-    `${beginning} Prints how many were ${participles[verb]}. Exits with 4 if a job that is named ` +
-    'was not; the others are done all the same.'
+    `${beginning} Prints the number of jobs ${participles[verb]}. If a job given by id cannot be ` +
+    `${participles[verb]}, the others are still processed and the exit code is 4.`
   );
 }
 
@@ -93,15 +104,18 @@ async function changeChosen(work: Choice, idWords: string[], terminal: Terminal)
   const { word, verb, flags } = work;
   const { allFailed, allCompleted = false } = flags;
   const ids = idsOf(idWords, flags);
-  const expected = `either ids or --all-failed${verb === 'remove' ? ' or --all-completed' : ''}`;
   if (allFailed && allCompleted) {
-    throw invalidOption('--all-completed', 'is given beside --all-failed', expected);
+    throw optionError('--all-completed', 'Pass either --all-failed or --all-completed, not both.');
   }
   // Require exactly one form of selection. An unset shell variable in place of the ids must not
   // select all jobs.
   if ((allFailed || allCompleted) === ids.length > 0) {
-    const beside = `are given beside --all-${allFailed ? 'failed' : 'completed'}`;
-    throw invalidOption('the ids', ids.length > 0 ? beside : 'are missing', expected);
+    const bulkFlags = verb === 'remove' ? '--all-failed or --all-completed' : '--all-failed';
+    const message =
+      ids.length > 0
+        ? `Pass either job ids or --all-${allFailed ? 'failed' : 'completed'}, not both.`
+        : `No jobs were selected. Pass one or more job ids, or use ${bulkFlags}.`;
+    throw optionError('the ids', message);
   }
   if (ids.length > 0) return await changeNamed(work, ids, terminal);
   return await withQueue({ word, use: 'write', flags }, terminal, async ({ name }, store) => {
@@ -149,8 +163,10 @@ export function reportResult(
   { stdout, stderr }: Terminal,
 ): number {
   if (failure) {
-    const more = failure.isUnknown ? ', and perhaps some more' : '';
-    stderr.write(`balsa: ${participles[verb]} ${counted(changed, 'job')}${more}\n`);
+    const more = failure.isUnknown ? 'at least ' : '';
+    stderr.write(
+      `balsa: The command ${participles[verb]} ${more}${counted(changed, 'job')} before it stopped.\n`,
+    );
     throw failure.error;
   }
   const json = printable(JSON.stringify({ [participles[verb]]: changed, skipped }));
@@ -160,6 +176,6 @@ export function reportResult(
 
 async function skipReason(queue: Queue<unknown>, verb: Verb, id: string): Promise<string> {
   const job = await queue.job(id);
-  if (job === undefined) return `there is no job ${formatKey(id)}`;
-  return `the job ${formatKey(id)} is ${job.state}, so it was not ${participles[verb]}`;
+  if (job === undefined) return `Job ${formatKey(id)} does not exist.`;
+  return `Job ${formatKey(id)} was not ${participles[verb]}, because it is in the ${job.state} state.`;
 }

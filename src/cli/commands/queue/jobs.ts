@@ -3,7 +3,14 @@
  * page of the jobs in a given state, with a cursor for the next page. `balsa queue job` shows one
  * job in full.
  */
-import { flag, invalidValue, type Option, optional, text } from '../../../base/options/options.js';
+import {
+  describe,
+  flag,
+  type Option,
+  optional,
+  optionError,
+  text,
+} from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
 import { untilAborted } from '../../../base/time/call-deadline.js';
@@ -16,26 +23,37 @@ import { namingFlags, parseJobId, queueWord, withQueue } from './queue-target.js
 
 export const jobsCommand: CommandMaker = define({
   name: 'jobs',
-  summary: 'list a page of the jobs in one state',
+  summary: 'list the jobs in a given state',
   description:
-    'Lists waiting jobs in the order of their start, and delayed, failed and completed ones by ' +
-    'time. A completed job is there only if it has keepMs. The table cuts long errors and values; ' +
-    '--json has all of them. Attempts are those that have failed.',
+    'Lists one page of jobs. Waiting jobs are listed in the order in which they will start, and ' +
+    'delayed, failed and completed jobs by time. Completed jobs appear only if they have the ' +
+    "'keepMs' option. The attempts column counts failed attempts. The table truncates long " +
+    'errors and values, so use --json to see them in full.',
+  examples: `
+Examples:
+  balsa queue jobs mails --data-dir data
+  balsa queue jobs mails --state failed --reverse --data-dir data`,
   words: queueWord,
   options: {
     ...namingFlags,
-    state: setting('the state of the jobs', { ...anyStateOption, default: 'waiting' as const }),
-    limit: setting('the page size', pageOptions.limit as Option<number>),
-    reverse: setting('begin at the end, as with the newest failure', flag(false)),
+    state: setting('list the jobs in this state', {
+      ...anyStateOption,
+      default: 'waiting' as const,
+    }),
+    limit: setting('maximum number of jobs per page', pageOptions.limit as Option<number>),
+    reverse: setting('list in reverse order, such as the newest failure first', flag(false)),
     after: setting(
-      'the cursor of the next page',
-      optional(text('what the page before has printed')),
+      'continue from an earlier page',
+      optional(text('the cursor printed with the previous page')),
     ),
   },
   run: async (flags, terminal, word: string) => {
     const { state, limit, after, reverse } = flags;
     if (after !== undefined && !after.startsWith(`${state}/`)) {
-      throw invalidValue('--after', after, `what a page of --state ${state} has printed`);
+      const message =
+        `--after ${describe(after)} is not a cursor for ${state} jobs. Pass the cursor that was ` +
+        'printed with the previous page, and use the same --state.';
+      throw optionError('--after', message);
     }
     return await withQueue({ word, use: 'read', flags }, terminal, async (queue) => {
       const { stdout, stderr, signal } = terminal;
@@ -54,9 +72,11 @@ export const jobsCommand: CommandMaker = define({
         stdout.write(`],"next":${cursor}}\n`);
         return exitCode.ok;
       }
-      if (jobs.length === 0) stderr.write(`balsa: no ${after ? 'more ' : ''}${state} jobs\n`);
+      if (jobs.length === 0)
+        stderr.write(`balsa: There are no ${after ? 'more ' : ''}${state} jobs.\n`);
       else stdout.write(`${tableOfJobs(jobs).join('\n')}\n`);
-      if (next !== undefined) stderr.write(`balsa: for more, add --after ${printable(next)}\n`);
+      if (next !== undefined)
+        stderr.write(`balsa: To see the next page, add --after ${printable(next)}\n`);
       return exitCode.ok;
     });
   },
@@ -64,17 +84,20 @@ export const jobsCommand: CommandMaker = define({
 
 export const jobCommand: CommandMaker = define({
   name: 'job',
-  summary: 'show one job',
+  summary: 'show the details of one job',
   description:
-    'Prints a job with all its data, progress and result, and with the stack trace if it is failed.',
-  words: { ...queueWord, '<id>': 'the id of the job; put -- before one that begins with a dash' },
+    'Prints a job with its full data, progress and result, and the stack trace if it failed.',
+  words: { ...queueWord, '<id>': 'the job id; put -- before an id that starts with a dash' },
+  examples: `
+Examples:
+  balsa queue job mails welcome-7 --data-dir data`,
   options: namingFlags,
   run: async (flags, terminal, word: string, idWord: string) => {
     const id = parseJobId(idWord, flags);
     return await withQueue({ word, use: 'read', flags }, terminal, async (queue) => {
       const job = await untilAborted(queue.job(id), terminal.signal);
       if (job === undefined) {
-        terminal.stderr.write(`balsa: there is no job ${formatKey(id)}\n`);
+        terminal.stderr.write(`balsa: Job ${formatKey(id)} does not exist.\n`);
         return exitCode.unmet;
       }
       terminal.stdout.write(`${flags.json ? jsonOfJob(job) : linesOfJob(job).join('\n')}\n`);

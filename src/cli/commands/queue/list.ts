@@ -35,18 +35,22 @@ const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 export const listFlags: typeof queueFlags & { readonly measureMs: Setting<number | undefined> } = {
   ...queueFlags,
   measureMs: setting(
-    'look twice, so far apart, and show the completed jobs a minute',
+    'measure for this many milliseconds, and show the jobs completed per minute',
     optional(integer({ min: 1, max: 3_600_000 })),
   ),
 };
 
 export const listCommand: CommandMaker = define({
   name: 'list',
-  summary: 'list the queues, with their counts, workers and limits',
+  summary: 'list queues with their job counts, workers and limits',
   description:
-    'Lists the queues by name: how many jobs are in each state, for how long the oldest due job ' +
-    'has waited, how many completed jobs are kept, how many were completed in all, how many ' +
-    'workers are alive, and the pause and the limits.',
+    'Lists the queues by name. For each queue, it shows the number of jobs in each state, how ' +
+    'long the oldest due job has been waiting, how many completed jobs are kept, the total ' +
+    'number completed, the number of live workers, any limits, and whether it is paused.',
+  examples: `
+Examples:
+  balsa queue list --data-dir data
+  balsa queue list --measure-ms 5000 --data-dir data`,
   options: listFlags,
   run: runList,
 });
@@ -71,7 +75,7 @@ export async function runList(
     count(queue.workers),
     [...(queue.isPaused ? ['paused'] : []), ...limitTexts(queue.limits)].join(', '),
   ]);
-  const rate = flags.measureMs === undefined ? [] : ['a minute'];
+  const rate = flags.measureMs === undefined ? [] : ['per minute'];
   const head = [
     'queue',
     ...states,
@@ -114,7 +118,9 @@ async function measure(
 function limitTexts({ activeMax, startsMax, windowMs = 0 }: WorkLimits): string[] {
   return [
     ...(activeMax === undefined ? [] : [`at most ${count(activeMax)} at a time`]),
-    ...(startsMax === undefined ? [] : [`at most ${count(startsMax)} in ${count(windowMs)} ms`]),
+    ...(startsMax === undefined
+      ? []
+      : [`at most ${count(startsMax)} started per ${count(windowMs)} ms`]),
   ];
 }
 
@@ -122,7 +128,10 @@ export const workersCommand: CommandMaker = define({
   name: 'workers',
   summary: 'list the workers of a queue',
   description:
-    'Lists the living workers, the oldest first: the process of each, and how many jobs it runs.',
+    "Lists a queue's live workers, oldest first, with their process ids and numbers of active jobs.",
+  examples: `
+Examples:
+  balsa queue workers mails --data-dir data`,
   words: queueWord,
   options: namingFlags,
   run: (flags, terminal, word: string) =>
@@ -141,8 +150,11 @@ export const workersCommand: CommandMaker = define({
 
 export const metricsCommand: CommandMaker = define({
   name: 'metrics',
-  summary: 'print the metrics of all queues for Prometheus',
-  description: 'Prints the counts of balsa queue list in the text format of Prometheus.',
+  summary: 'print Prometheus metrics for all queues',
+  description: 'Prints the counts from "balsa queue list" in the Prometheus text format.',
+  examples: `
+Examples:
+  balsa queue metrics --data-dir data`,
   options: targetFlags,
   run: async (flags, { stdout, signal }) => {
     const text = await readQueues(flags, signal, queuePrometheus);
@@ -155,10 +167,14 @@ export const metricsCommand: CommandMaker = define({
 
 export const schedulesCommand: CommandMaker = define({
   name: 'schedules',
-  summary: 'list the schedules of a queue',
+  summary: 'list the cron schedules of a queue',
   description:
-    'Lists the schedules by name, with the last time that has added a job, and the next. A next ' +
-    'time in the past means that no worker has run since, or that the store is full.',
+    "Lists a queue's schedules by name, with the last time that each added a job and the next " +
+    'time that it will. A next time in the past means that no worker has run since then, or ' +
+    'that the store is full.',
+  examples: `
+Examples:
+  balsa queue schedules mails --data-dir data`,
   words: queueWord,
   options: namingFlags,
   run: (flags, terminal, word: string) =>

@@ -9,15 +9,15 @@ import { targetFlags } from '../store/target.js';
 import { namingFlags, queueWord, withQueue } from './queue-target.js';
 
 export const pauseCommand: CommandMaker = commandOf('pause', {
-  summary: 'let no worker start a job of a queue',
+  summary: 'stop workers from starting new jobs',
   description:
-    'Pauses a queue until balsa queue resume, also across restarts. Running jobs go on, and jobs ' +
-    'can still be added.',
+    'Pauses a queue until you run "balsa queue resume", even across restarts. Running jobs ' +
+    'continue, and jobs can still be added.',
 });
 
 export const resumeCommand: CommandMaker = commandOf('resume', {
-  summary: 'end the pause of a queue',
-  description: 'Lets the workers start jobs again. It does nothing to a queue that is not paused.',
+  summary: 'resume a paused queue',
+  description: 'Lets workers start jobs again. Has no effect if the queue is not paused.',
 });
 
 function commandOf(
@@ -27,6 +27,9 @@ function commandOf(
   return define({
     name,
     ...texts,
+    examples: `
+Examples:
+  balsa queue ${name} mails --data-dir data`,
     words: queueWord,
     options: { ...targetFlags, quoted: namingFlags.quoted },
     run: (flags, terminal, word: string) =>

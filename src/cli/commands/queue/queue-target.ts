@@ -23,7 +23,7 @@ export const queueFlags: typeof targetFlags & { readonly json: Setting<boolean> 
 /** The flags of a command whose arguments are queue names or job ids, which adds `--quoted`. */
 export const namingFlags: typeof queueFlags & { readonly quoted: Setting<boolean> } = {
   ...queueFlags,
-  quoted: { ...quotedFlag, help: 'read a name or an id that begins with " as a JSON string' },
+  quoted: { ...quotedFlag, help: 'parse a name or id that starts with " as a JSON string' },
 };
 
 export type NamingFlags = ValuesOf<typeof namingFlags>;
@@ -64,6 +64,8 @@ export async function withQueue(
   // setting.
   const exists = !done || (await store.has(rulesKeyOf(name), { signal }));
   if (exists) return await code(openQueue<unknown>(store, name), store);
-  stderr.write(`balsa: there is no queue ${formatKey(name)}\n`);
+  stderr.write(
+    `balsa: Queue ${formatKey(name)} does not exist. Run "balsa queue list" to see the queues.\n`,
+  );
   return exitCode.unmet;
 }

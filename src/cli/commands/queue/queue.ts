@@ -23,10 +23,10 @@ import { pauseCommand, resumeCommand } from './pause.js';
 
 export const queueCommand: CommandMaker = define({
   name: 'queue',
-  summary: 'show and pause job queues, and retry, cancel or remove jobs',
+  summary: 'inspect and manage job queues',
   description:
-    'Works on the queues of balsa/queue, whether their program runs or not. Without a command, ' +
-    'it is balsa queue list.',
+    'Inspects and manages the job queues created by balsa/queue, whether or not the application ' +
+    'is running. The default subcommand is "list".',
   options: listFlags,
   run: runList,
   commands: [
@@ -50,6 +50,6 @@ Examples:
   balsa queue pause mails --data-dir data
   balsa queue metrics --store etcd://10.0.0.1:2379
 
-Exit codes, besides the usual ones:
-  4  the queue or a job does not exist, or the state of a job forbids the change`,
+Additional exit codes:
+  4  the queue or a job does not exist, or a job's state does not allow the change`,
 });

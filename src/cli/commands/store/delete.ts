@@ -4,7 +4,7 @@
  * with the `once` option have left.
  */
 import { onceRange } from '../../../api/once-records.js';
-import { flag, integer, invalidOption, optional, text } from '../../../base/options/options.js';
+import { flag, integer, optional, optionError, text } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -14,22 +14,28 @@ import { warnIfOutcomeUnknown } from './write-outcome.js';
 
 export const deleteCommand: CommandMaker = define({
   name: 'delete',
-  summary: 'delete a key, or a range of keys',
+  summary: 'delete a key or a range of keys',
   description:
-    'Deletes a key, or a range of keys, and prints how many there were. Deleting nothing ' +
-    'is not an error. Exits with 4 if the key has another revision than --if-revision.',
-  words: { '[key]': 'the key; put -- before one that begins with a dash' },
+    'Deletes a key or a range of keys, and prints the number of keys deleted. It is not an ' +
+    "error if nothing matches. Exits with 4 if the key's revision does not match --if-revision.",
+  words: { '[key]': 'the key; put -- before a key that starts with a dash' },
   options: {
     ...targetFlags,
     quoted: quotedFlag,
     upgrade: upgradeFlag,
-    prefix: setting('delete all keys that begin with this', optional(text('a string, not empty'))),
+    prefix: setting(
+      'delete all keys that start with this prefix',
+      optional(text('a non-empty string')),
+    ),
     ...boundFlags,
     onceRecords: setting(
       'delete all idempotency records; a retry of an earlier write is then applied again',
       flag(false),
     ),
-    ifRevision: setting('only if the key has this revision', optional(integer({ min: 0 }))),
+    ifRevision: setting(
+      'delete the key only if it has this revision',
+      optional(integer({ min: 0 })),
+    ),
   },
   examples: `
 Examples:
@@ -38,16 +44,18 @@ Examples:
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     const named = parseKeyOrRange(word, flags);
     if (flags.onceRecords && named !== undefined) {
-      throw invalidOption('--once-records', 'is given beside a key or a range', 'one of them');
+      throw optionError(
+        '--once-records',
+        '--once-records cannot be combined with a key or a key range.',
+      );
     }
     const keys = flags.onceRecords ? onceRange : named;
     // Reject an empty key, prefix or bound, so that an unset shell variable cannot delete the whole
     // store.
     if (keys === undefined || (typeof keys === 'object' && Object.values(keys).includes(''))) {
-      throw invalidOption(
+      throw optionError(
         'the key',
-        'is missing',
-        'a key, or a --prefix or bound that is not empty',
+        'Specify what to delete: a key, or a non-empty --prefix, --gt, --gte, --lt or --lte.',
       );
     }
     await using target = await openTarget(flags, 'write', signal);
@@ -60,7 +68,7 @@ Examples:
       return exitCode.ok;
     }
     const found = entry === undefined ? 'does not exist' : `has revision ${entry.revision}`;
-    stderr.write(`balsa: the key ${found}, so it was not deleted\n`);
+    stderr.write(`balsa: The key was not deleted, because it ${found}.\n`);
     return exitCode.unmet;
   },
 });

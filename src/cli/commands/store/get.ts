@@ -6,7 +6,7 @@
 import { codecs } from '../../../api/codec.js';
 import type { StoreEntry } from '../../../api/store.js';
 import { unreadableAt } from '../../../api/stored-value.js';
-import { flag, integer, invalidOption, optional } from '../../../base/options/options.js';
+import { flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable, printableLines } from '../../../base/runtime/printable.js';
 import { isWellFormed } from '../../../protocol/text.js';
@@ -21,15 +21,18 @@ export const getCommand: CommandMaker = define({
   name: 'get',
   summary: 'print the value of a key as JSON',
   description:
-    'Prints the value of a key as one line of JSON. Other types are tagged, as in ' +
-    '{"$balsa":"BigInt","value":"10"}. Exits with 4 if the key does not exist.',
-  words: { '<key>': 'the key; put -- before one that begins with a dash' },
+    'Prints the value of a key as one line of JSON. Types that JSON cannot represent are tagged, ' +
+    'as in {"$balsa":"BigInt","value":"10"}. Exits with 4 if the key does not exist.',
+  words: { '<key>': 'the key; put -- before a key that starts with a dash' },
   options: {
     ...targetFlags,
     codec: codecFlag,
     quoted: quotedFlag,
-    entry: setting('print the key, its revisions and its lease, too', flag(false)),
-    raw: setting('print a string or bytes as they are; a terminal gets escapes', flag(false)),
+    entry: setting('also print the key, its revisions and its lease', flag(false)),
+    raw: setting(
+      'print a string or binary value as it is (on a terminal, control characters are escaped)',
+      flag(false),
+    ),
     revision: setting('read the value as of this revision', optional(integer({ min: 0 }))),
   },
   examples: `
@@ -39,12 +42,13 @@ Examples:
   balsa get user/7 --store etcd://10.0.0.1:2379`,
   run: async (flags, { stdout, stderr, signal }, word: string) => {
     const key = parseKey('the key', word, flags);
-    if (flags.raw && flags.entry) throw invalidOption('--raw', 'is given beside --entry', 'one');
+    if (flags.raw && flags.entry)
+      throw optionError('--raw', 'Pass either --raw or --entry, not both.');
     await using target = await openTarget(flags, 'read', signal);
     const past = flags.revision === undefined ? {} : { revision: flags.revision };
     const entry = await target.store.entry<Uint8Array>(key, { signal, ...past });
     if (entry === undefined) {
-      stderr.write(`balsa: there is no key ${formatKey(key)}\n`);
+      stderr.write(`balsa: Key ${formatKey(key)} does not exist.\n`);
       return exitCode.unmet;
     }
     const codec = target.codec ?? codecOfBytes(entry.value);
@@ -78,7 +82,10 @@ function readAt<T>(key: string, read: () => T): T {
 function writeRaw(stdout: Output, value: unknown): void {
   const isText = typeof value === 'string' && isWellFormed(value);
   if (!isText && !(value instanceof Uint8Array)) {
-    throw invalidOption('--raw', 'is given for another value', 'a well-formed text or bytes');
+    throw optionError(
+      '--raw',
+      '--raw can print only a well-formed string or binary data. Omit --raw to print this value as JSON.',
+    );
   }
   const bytes = Buffer.from(value as string);
   stdout.write(stdout.isTerminal ? `${printableLines(bytes.toString())}\n` : bytes);

@@ -8,18 +8,18 @@
  */
 import type { KeyRange } from '../../../api/store.js';
 import {
+  describe,
   flag,
-  invalidOption,
-  invalidValue,
   type Option,
   optional,
+  optionError,
   text,
 } from '../../../base/options/options.js';
 import { type Setting, setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
 
 export const quotedFlag: Setting<boolean> = setting(
-  'read a key that begins with " as a JSON string, as balsa keys prints it',
+  'parse a key that starts with " as a JSON string, as printed by "balsa keys"',
   flag(false),
 );
 
@@ -35,10 +35,10 @@ const bound = optional(text('a key'));
 
 /** The flags for the bounds of a key range. They can narrow `--prefix` or be used without it. */
 export const boundFlags: Record<(typeof bounds)[number], Setting<string | undefined>> = {
-  gt: setting('only the keys after this one', bound),
-  gte: setting('only the keys from this one on', bound),
-  lt: setting('only the keys before this one', bound),
-  lte: setting('only the keys up to this one', bound),
+  gt: setting('only keys greater than this one', bound),
+  gte: setting('only keys greater than or equal to this one', bound),
+  lt: setting('only keys less than this one', bound),
+  lte: setting('only keys less than or equal to this one', bound),
 };
 
 type RangeFlags = { readonly quoted: boolean } & Readonly<
@@ -63,12 +63,18 @@ export function parseKey(name: string, word: string, flags: { readonly quoted: b
     try {
       return JSON.parse(word) as string;
     } catch {
-      throw invalidValue(name, word, 'a JSON string, because of --quoted');
+      const message =
+        `The argument ${describe(word)} (${name}) is not a valid JSON string. With --quoted, ` +
+        'an argument that starts with " is parsed as JSON.';
+      throw optionError(name, message);
     }
   }
   // Node.js replaces invalid UTF-8 in an argument with U+FFFD, so the original bytes are lost.
   if (!word.includes('\ufffd')) return word;
-  throw invalidValue(name, word, 'UTF-8, or --quoted and a JSON string as balsa keys prints it');
+  const message =
+    `The argument ${describe(word)} (${name}) is not valid UTF-8. Use --quoted and pass it as ` +
+    'a JSON string, as printed by "balsa keys".';
+  throw optionError(name, message);
 }
 
 /** Returns the range given by `--prefix` and the bound flags, or `undefined` if none is set. */
@@ -91,5 +97,6 @@ export function parseKeyOrRange(
   const range = rangeOfFlags(flags);
   if (range === undefined) return word && parseKey('the key', word, flags);
   if (word === undefined) return range;
-  throw invalidOption(`--${Object.keys(range)[0]}`, 'is given beside a key', 'one of them');
+  const rangeFlag = `--${Object.keys(range)[0]}`;
+  throw optionError(rangeFlag, `Pass either a key or ${rangeFlag}, not both.`);
 }

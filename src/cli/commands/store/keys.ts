@@ -2,7 +2,7 @@
  * Implements `balsa keys`, which prints the keys of a store in sorted order, one per line, or
  * counts them. A prefix and bounds can restrict the range.
  */
-import { flag, integer, invalidOption, optional } from '../../../base/options/options.js';
+import { flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -24,19 +24,20 @@ const chunkCharsMin = 2 ** 16;
 
 export const keysCommand: CommandMaker = define({
   name: 'keys',
-  summary: 'list the keys',
+  summary: 'list or count the keys in a store',
   description:
-    'Prints the keys of one revision in their order, one on each line. A key is printed as a ' +
-    'JSON string if it is empty, begins with ", or has a control character or is not UTF-8.',
+    'Prints the keys in sorted order, one per line, as of a single revision. A key is printed ' +
+    'as a JSON string if it is empty, starts with ", contains a control character or is not ' +
+    'valid UTF-8.',
   words: { '[prefix]': 'the same as --prefix' },
   options: {
     ...targetFlags,
     quoted: quotedFlag,
-    prefix: setting('only the keys that begin with this', anyPrefix),
+    prefix: setting('only keys that start with this prefix', anyPrefix),
     ...boundFlags,
-    limit: setting('the maximum number of keys', optional(integer({ min: 1 }))),
-    reverse: setting('begin with the last key', flag(false)),
-    count: setting('print only how many there are', flag(false)),
+    limit: setting('maximum number of keys', optional(integer({ min: 1 }))),
+    reverse: setting('list the keys in reverse order', flag(false)),
+    count: setting('print only the number of keys', flag(false)),
   },
   examples: `
 Examples:
@@ -45,7 +46,10 @@ Examples:
   balsa keys --prefix user/ --gt user/ann --limit 20 --data-dir data`,
   run: async (flags, { stdout, signal }, word: string | undefined) => {
     if (word !== undefined && flags.prefix !== undefined) {
-      throw invalidOption('--prefix', 'is given beside another prefix', 'one');
+      throw optionError(
+        '--prefix',
+        'Pass the prefix either as an argument or with --prefix, not both.',
+      );
     }
     const range = { prefix: parseKey('the prefix', word ?? '', flags), ...rangeOfFlags(flags) };
     const { limit, reverse } = flags;

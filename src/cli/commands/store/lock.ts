@@ -26,17 +26,20 @@ const options = {
   ...targetFlags,
   quoted: quotedFlag,
   upgrade: upgradeFlag,
-  waitMs: setting('give up after this time', optional(integer({ min: 1, max: dayMs }))),
+  waitMs: setting(
+    'give up if the lock is not free within this many milliseconds',
+    optional(integer({ min: 1, max: dayMs })),
+  ),
   ttlMs: setting(
-    'TTL: how long the lock may outlive this process if its death goes unnoticed',
+    'milliseconds until the lock expires if this process dies undetected',
     integer({ min: 1, max: dayMs, default: 10_000 }),
   ),
   killAfterMs: setting(
-    'time from SIGTERM to SIGKILL when the lock is lost',
+    'milliseconds between SIGTERM and SIGKILL if the lock is lost',
     integer({ min: 0, max: dayMs, default: 2_000 }),
   ),
   waitChildren: setting(
-    'release the lock when the command exits, even if its children run',
+    'release the lock when the command exits, even if its child processes are still running',
     flag(true),
   ),
 };
@@ -47,12 +50,13 @@ export const lockCommand: CommandMaker = define({
   name: 'lock',
   summary: 'run a command while holding a lock',
   description:
-    'Waits for the lock, runs the command without a shell, and exits as the command does. ' +
-    'BALSA_LOCK_TOKEN has the fencing token. Signals are passed on. If the lock is lost, the ' +
-    'command and its children are killed. It is held until all of them have exited.',
+    "Waits for the lock, runs the command without a shell, and exits with the command's exit " +
+    'code. The lock is held until the command and all its child processes have exited. If the ' +
+    'lock is lost, they are killed. The fencing token is passed in the BALSA_LOCK_TOKEN ' +
+    'environment variable, and signals are forwarded to the command.',
   words: {
     '<name>': 'the name of the lock',
-    '<command...>': 'after --: a program and its arguments',
+    '<command...>': 'the command to run and its arguments, after --',
   },
   options,
   examples: `
@@ -60,10 +64,11 @@ Examples:
   balsa lock backup --data-dir data -- ./backup.sh --full
   balsa lock report --wait-ms 1000 --data-dir data -- sh -c 'echo $BALSA_LOCK_TOKEN'
 
-Exit codes, besides those of the command:
+Exit codes, in addition to the command's own:
   4    the lock was not free within --wait-ms
-  5    the lock was lost while the command ran
-  126  the command cannot be run; 127: it was not found`,
+  5    the lock was lost while the command was running
+  126  the command could not be executed
+  127  the command was not found`,
   run,
 });
 
@@ -74,15 +79,15 @@ async function run(
   [program = '', ...args]: string[],
 ): Promise<number> {
   const name = parseKey('the name', word, flags);
-  if (program === '') throw invalidValue('the command', program, 'the name of a program');
+  if (program === '') throw invalidValue('the command', program, 'the name of an executable');
   const say = (text: string): void => stderr.write(`balsa: ${text}\n`);
   await using target = await openTarget(flags, 'hold', signal);
   const lock = await acquire(target, name, { ...flags, signal });
   if (lock === undefined) {
-    say(`did not get the lock ${formatKey(name)} within ${flags.waitMs} ms`);
+    say(`Could not acquire the lock ${formatKey(name)} within ${flags.waitMs} ms.`);
     return exitCode.unmet;
   }
-  const onLost = (): void => say(`the lock ${formatKey(name)} is lost; ending the command`);
+  const onLost = (): void => say(`The lock ${formatKey(name)} was lost. Terminating the command.`);
   lock.signal.addEventListener('abort', onLost);
   try {
     signal.throwIfAborted();
@@ -93,11 +98,14 @@ async function run(
       env,
       signal: lock.signal,
       onWaiting: () => {
-        if (stderr.isTerminal) say('waiting for children of the command; see --no-wait-children');
+        if (stderr.isTerminal)
+          say(
+            "Waiting for the command's child processes to exit. Use --no-wait-children to skip this wait.",
+          );
       },
       mayResume: () => confirmHeld(target, lock),
     });
-    if (ended.error) say(printable(`cannot run ${program}: ${ended.error.code}`));
+    if (ended.error) say(printable(`Cannot run ${program} (${ended.error.code}).`));
     return lock.signal.aborted ? exitCode.lockLost : ended.exitCode;
   } finally {
     lock.signal.removeEventListener('abort', onLost);

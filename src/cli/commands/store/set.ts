@@ -8,13 +8,7 @@ import { addAbortSignal } from 'node:stream';
 import type { CodecName } from '../../../api/codec.js';
 import type { SetOptions } from '../../../api/store.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
-import {
-  flag,
-  integer,
-  invalidOption,
-  invalidValue,
-  optional,
-} from '../../../base/options/options.js';
+import { describe, flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -36,13 +30,13 @@ const options = {
   codec: codecFlag,
   quoted: quotedFlag,
   upgrade: upgradeFlag,
-  json: setting('the value is JSON', flag(false)),
-  text: setting('the value is a string, exactly as it is given', flag(false)),
-  bytes: setting('the value is bytes, exactly as they are given', flag(false)),
-  ttlMs: setting('TTL: delete the key after this time', optional(integer({ min: 1 }))),
-  ifAbsent: setting('only if the key does not exist', flag(false)),
+  json: setting('parse the value as JSON', flag(false)),
+  text: setting('store the value as a string, exactly as given', flag(false)),
+  bytes: setting('store the value as binary data, exactly as given', flag(false)),
+  ttlMs: setting('delete the key after this many milliseconds', optional(integer({ min: 1 }))),
+  ifAbsent: setting('set the key only if it does not exist', flag(false)),
   ifRevision: setting(
-    'compare-and-swap: only if the key has this revision',
+    'compare-and-swap: set the key only if it has this revision',
     optional(integer({ min: 0 })),
   ),
 };
@@ -53,11 +47,13 @@ export const setCommand: CommandMaker = define({
   name: 'set',
   summary: 'set a key to a value',
   description:
-    'Stores the value as JSON if it is JSON, and otherwise as a string. Broken JSON and numbers ' +
-    'such as 1.10 are refused. Prints the revision. Exits with 4 if a condition does not hold.',
+    'Sets a key and prints the new revision. By default, the value is parsed as JSON if it is ' +
+    'valid JSON, and otherwise stored as a string. Malformed JSON and ambiguous numbers such ' +
+    'as 1.10 are rejected. Exits with 4 if --if-absent or --if-revision is not satisfied.',
   words: {
-    '<key>': 'the key; put -- before a key or value that begins with a dash',
-    '[value]': 'the value; without it, or with -, standard input without its last newline',
+    '<key>': 'the key; put -- before a key or value that starts with a dash',
+    '[value]':
+      'the value; if omitted or -, it is read from standard input, minus the final newline',
   },
   options,
   examples: `
@@ -97,8 +93,8 @@ async function run(
     stdout.write(`${revision}\n`);
     return exitCode.ok;
   }
-  const found = entry === undefined ? 'does not exist' : `has revision ${entry.revision}`;
-  stderr.write(`balsa: ${formatKey(key)} ${found}, so it was not set\n`);
+  const found = entry === undefined ? 'does not exist' : `exists with revision ${entry.revision}`;
+  stderr.write(`balsa: Key ${formatKey(key)} was not set, because it ${found}.\n`);
   return exitCode.unmet;
 }
 
@@ -108,19 +104,29 @@ async function inputOf(
   signal: AbortSignal,
 ): Promise<ValueInput> {
   const [form, other] = (['json', 'text', 'bytes'] as const).filter((name) => flags[name]);
-  if (other !== undefined) throw invalidOption(`--${other}`, `is given beside --${form}`, 'one');
+  if (other !== undefined)
+    throw optionError(`--${other}`, `Pass either --${form} or --${other}, not both.`);
   if (word !== undefined && word !== '-') {
     // Node.js replaces invalid UTF-8 in an argument with U+FFFD, so the original bytes are lost.
-    if (word.includes('\ufffd')) throw invalidValue('the value', word, 'UTF-8, or standard input');
+    if (word.includes('\ufffd')) {
+      const message = `The value ${describe(word)} is not valid UTF-8. Pass it on standard input instead, with --bytes if it is binary data.`;
+      throw optionError('the value', message);
+    }
     return { bytes: Buffer.from(word), isPiped: false, form };
   }
   if (word === undefined && process.stdin.isTTY) {
-    throw invalidOption('the value', 'is missing', 'a word after the key, or - to type it');
+    throw optionError(
+      'the value',
+      'The value is missing. Pass it after the key, or pass - to type it on standard input.',
+    );
   }
   const bytes = await readStandardInput(signal);
   // Empty input probably means that the previous command in the pipeline failed.
   if (bytes.length === 0 && form !== 'text' && form !== 'bytes') {
-    throw invalidOption('standard input', 'is empty', 'a value, or --text or --bytes for none');
+    throw optionError(
+      'standard input',
+      'Standard input is empty. To store an empty value, add --text or --bytes.',
+    );
   }
   return { bytes, isPiped: true, form };
 }
@@ -132,7 +138,10 @@ async function readStandardInput(signal: AbortSignal): Promise<Buffer> {
     chunks.push(chunk);
     byteLength += chunk.length;
     if (byteLength > inputBytesMax) {
-      throw invalidOption('standard input', 'has more than 64 MiB', 'one value');
+      throw optionError(
+        'standard input',
+        'The value on standard input exceeds the input limit of 64 MiB.',
+      );
     }
   }
   return Buffer.concat(chunks);
@@ -153,8 +162,10 @@ async function codecOf(
     for await (const sample of store.entries<Uint8Array>(range, { limit: 1, signal })) {
       const found = codecOfBytes(sample.value);
       if (found === 'balsa') return found;
-      const why = `the value of ${formatKey(sample.key)} looks like the codec ${found}`;
-      throw invalidOption('--codec', `is missing, and ${why}`, 'the codec of the programs');
+      const message =
+        `This store does not record its codec, and the value of ${formatKey(sample.key)} appears ` +
+        `to use the '${found}' codec. Set --codec to the codec that your applications use.`;
+      throw optionError('--codec', message);
     }
   }
   return 'balsa';

@@ -7,7 +7,7 @@
  * the form in which `balsa get` would print it.
  */
 import { tryOrUndefined } from '../../../base/errors.js';
-import { invalidOption } from '../../../base/options/options.js';
+import { optionError } from '../../../base/options/options.js';
 import { jsonOfValue, tagProperty } from './value-json.js';
 
 type Pairs = [string, unknown][];
@@ -55,7 +55,8 @@ const constructors: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
  */
 export function parseTagged(json: unknown, level = 0): unknown {
   if (typeof json !== 'object' || json === null) return json;
-  if (level > levelsMax) throw invalidOption('the value', 'is too deep', 'at most 1,000 levels');
+  if (level > levelsMax)
+    throw optionError('the value', 'The value is nested too deeply. The limit is 1,000 levels.');
   if (Array.isArray(json)) return json.map((part) => parseTagged(part, level + 1));
   const parts = Object.entries(json).map(([name, part]) => [name, parseTagged(part, level + 1)]);
   const object = Object.fromEntries(parts) as Record<string, unknown>;
@@ -65,9 +66,12 @@ export function parseTagged(json: unknown, level = 0): unknown {
   const made =
     make && parts.length === 2 ? tryOrUndefined(() => [make(value as never)]) : undefined;
   if (made && isPrintedAs(made[0], kind, value)) return made[0];
-  const found = `has ${tagProperty} ${jsonOfValue(kind, 40).slice(0, 40)}, which cannot be stored like this`;
-  const kinds = 'undefined, BigInt, Number, Date, RegExp, Map, Set, Object, Boxed, or bytes';
-  throw invalidOption('the value', found, `${kinds}, exactly as balsa get prints them`);
+  const message =
+    `The value contains an object tagged "${tagProperty}": ${jsonOfValue(kind, 40).slice(0, 40)} ` +
+    'that cannot be stored. A tagged object must be written exactly as "balsa get" prints it, ' +
+    'and its type must be undefined, BigInt, Number, Date, RegExp, Map, Set, Object, Boxed or ' +
+    'a binary type such as Uint8Array.';
+  throw optionError('the value', message);
 }
 
 /**

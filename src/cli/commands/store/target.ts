@@ -16,8 +16,8 @@ import {
   checkOption,
   flag,
   integer,
-  invalidOption,
   optional,
+  optionError,
   text,
 } from '../../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
@@ -34,10 +34,19 @@ export const targetFlags: {
   readonly storeOptions: Setting<string | undefined>;
   readonly timeoutMs: Setting<number>;
 } = {
-  dataDir: setting('the dataDir of a cluster, running or closed', optional(text('a directory'))),
-  store: setting('a real etcd', optional(text('etcd://HOST:PORT'))),
-  storeOptions: setting('options of openStore for the etcd', optional(text('a JSON file'))),
-  timeoutMs: setting('timeout of a call', integer({ min: 1, max: 86_400_000, default: 5_000 })),
+  dataDir: setting(
+    'the data directory of a running or closed cluster',
+    optional(text('a directory')),
+  ),
+  store: setting(
+    'the etcd cluster to use instead of --data-dir',
+    optional(text('etcd://HOST:PORT')),
+  ),
+  storeOptions: setting('openStore() options for --store', optional(text('a JSON file'))),
+  timeoutMs: setting(
+    'timeout for each request, in milliseconds',
+    integer({ min: 1, max: 86_400_000, default: 5_000 }),
+  ),
 };
 
 export const codecFlag: Setting<CodecName | undefined> = setting(
@@ -46,7 +55,7 @@ export const codecFlag: Setting<CodecName | undefined> = setting(
 );
 
 export const upgradeFlag: Setting<boolean> = setting(
-  'upgrade a closed directory of an earlier release, which cannot open it afterwards',
+  'upgrade a closed data directory from an earlier release, which can then no longer open it',
   flag(false),
 );
 
@@ -114,11 +123,17 @@ export async function openDecoded(
 export function placeOf({ dataDir, store: url, storeOptions }: TargetFlags): string {
   if (url !== undefined && dataDir === undefined) return url;
   if (dataDir === undefined || url !== undefined) {
-    const found = url === undefined ? 'is missing' : 'is given beside --store';
-    throw invalidOption('--data-dir', found, 'either --data-dir DIR or --store etcd://HOST:PORT');
+    const message =
+      url === undefined
+        ? 'No store was specified. Pass either --data-dir DIR or --store etcd://HOST:PORT.'
+        : 'Pass either --data-dir or --store, not both.';
+    throw optionError('--data-dir', message);
   }
   if (storeOptions === undefined) return dataDir;
-  throw invalidOption('--store-options', 'is given beside --data-dir', '--store beside it');
+  throw optionError(
+    '--store-options',
+    '--store-options can be used only with --store, not with --data-dir.',
+  );
 }
 
 async function openEtcd(

@@ -10,7 +10,7 @@
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
 import { tryOrUndefined } from '../../../base/errors.js';
-import { invalidOption, invalidValue } from '../../../base/options/options.js';
+import { describe, optionError } from '../../../base/options/options.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { leastBytesOfInput } from './input-size.js';
@@ -38,9 +38,16 @@ export function encodeInput(
   checkValueSize({ byteLength: leastBytesOfInput(bytes, form), valueBytesMax });
   if (form === 'bytes') {
     if (codec === 'balsa') return encode(bytes);
-    throw invalidOption('--bytes', 'is given for the codec json', 'JSON or a string');
+    throw optionError(
+      '--bytes',
+      "--bytes cannot be used with the 'json' codec, which cannot store binary data. Pass JSON or a string instead.",
+    );
   }
-  if (!isUtf8(bytes)) throw invalidOption('the value', 'is not UTF-8', 'a string, or --bytes');
+  if (!isUtf8(bytes))
+    throw optionError(
+      'the value',
+      'The value is not valid UTF-8. To store binary data, add --bytes.',
+    );
   const text = bytes.toString();
   if (form === 'text') return encode(text);
   // Strip the byte order mark that some editors add, and the final line break.
@@ -52,14 +59,20 @@ export function encodeInput(
 function isMeantAsJson(word: string): boolean {
   if (/^\s*["[{]/.test(word)) return true;
   if (/^[“„‘‚][[{].*[\]}][”“’‘]$/s.test(word)) {
-    throw invalidValue('the value', word, 'straight quotes around JSON, or --text for a string');
+    const message =
+      `The value ${describe(word)} looks like JSON in curly quotes. Use straight quotes, or add ` +
+      '--text to store it as a string.';
+    throw optionError('the value', message);
   }
   const value = tryOrUndefined(() => JSON.parse(word) as unknown);
   if (value === undefined) return false;
   if (JSON.stringify(value) === word || word === '-0') return true;
   // Valid JSON that does not round-trip is ambiguous: it may be a version such as 1.10, or a hash
   // such as 12e45.
-  throw invalidValue('the value', word, `--text for a string, or --json for ${value}`);
+  const message =
+    `The value ${describe(word)} is ambiguous. Add --text to store it as a string, or --json ` +
+    `to store it as ${value}.`;
+  throw optionError('the value', message);
 }
 
 function parse(json: string, codec: CodecName): unknown {
@@ -68,7 +81,8 @@ function parse(json: string, codec: CodecName): unknown {
     value = JSON.parse(json);
   } catch (cause) {
     const why = (cause as Error).message;
-    throw invalidOption('the value', `is not JSON (${why})`, 'JSON, or --text', cause);
+    const message = `The value is not valid JSON. Fix it, or use --text to store it as a string. Parse error: ${why}`;
+    throw optionError('the value', message, cause);
   }
   assertNotRounded(json);
   // The `json` codec has no type tags, so there an object with a `$balsa` property is a plain
@@ -88,8 +102,10 @@ function assertNotRounded(json: string): void {
       const isWhole = /^\d+$/.test(digits);
       const isKept = (): boolean => `${number}` === digits || BigInt(number) === BigInt(digits);
       if (Number.isFinite(number) && (!isWhole || isKept())) continue;
-      const expected = 'one that JavaScript can hold; put it in quotes';
-      throw invalidOption('the value', `has a number that would become ${number}`, expected);
+      const message =
+        'The value contains a number that JavaScript cannot represent exactly, and that would ' +
+        `become ${number}. Put the number in double quotes to store it as a string.`;
+      throw optionError('the value', message);
     }
   }
 }

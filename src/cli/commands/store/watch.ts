@@ -22,20 +22,20 @@ import { jsonOfStored, jsonOfUnreadable } from './value-json.js';
 
 export const watchCommand: CommandMaker = define({
   name: 'watch',
-  summary: 'print the changes of keys as they happen',
+  summary: 'print changes to keys as they happen',
   description:
-    'Prints a line of JSON for each change of a key, of a range of keys, or of all keys, ' +
-    'until it is interrupted. It says on standard error after which revision it begins.',
-  words: { '[key]': 'the key; put -- before one that begins with a dash' },
+    'Prints one line of JSON for each change to a key, a range of keys or the whole store, ' +
+    'until interrupted. The revision after which the watch starts is printed to standard error.',
+  words: { '[key]': 'the key; put -- before a key that starts with a dash' },
   options: {
     ...targetFlags,
     codec: codecFlag,
     quoted: quotedFlag,
-    prefix: setting('watch the keys that begin with this', anyPrefix),
+    prefix: setting('watch the keys that start with this prefix', anyPrefix),
     ...boundFlags,
-    since: setting('begin after this revision', optional(integer({ min: 0 }))),
+    since: setting('start after this revision', optional(integer({ min: 0 }))),
     limit: setting(
-      'exit after the revision that reaches this many changes',
+      'exit after this many changes, once the rest of the last revision is printed',
       optional(integer({ min: 1 })),
     ),
   },
@@ -59,7 +59,8 @@ Examples:
 });
 
 const waiting =
-  'waiting for a program: the directory is read-only, or of another user or an earlier release';
+  'Waiting for an application to open the store. This command cannot run the cluster itself, ' +
+  'because the directory is read-only, belongs to another user or is from an earlier release.';
 
 /**
  * Yields the changes of each revision, and reopens the store whenever the opened one becomes
@@ -82,7 +83,7 @@ async function* changesOf(
     const last = isCopy ? await present() : Number.POSITIVE_INFINITY;
     const ending = outdated ? AbortSignal.any([signal, outdated()]) : signal;
     const revisions = store.watch<Uint8Array>(keys, { since, signal: ending });
-    if (isFirst) stderr.write(`watching the changes after revision ${since}\n`);
+    if (isFirst) stderr.write(`Watching for changes after revision ${since}.\n`);
     if (isFirst && isCopy) stderr.write(`${waiting}\n`);
     try {
       for await (const { revision, changes } of revisions) {

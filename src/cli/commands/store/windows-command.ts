@@ -10,7 +10,7 @@
 import { statSync } from 'node:fs';
 import { basename, delimiter, extname, join, resolve } from 'node:path';
 import { tryOrUndefined } from '../../../base/errors.js';
-import { invalidValue } from '../../../base/options/options.js';
+import { describe, optionError } from '../../../base/options/options.js';
 
 /** The arguments of `spawn`. */
 export interface WindowsCommand {
@@ -70,8 +70,10 @@ function quoted(word: string): string {
   // Quoting does not protect these characters. Escaping `%` is no solution either, because each
   // `call` in a script would expand `%NAME%` once more.
   if (/[%\r\n]/.test(word)) {
-    const expected = 'no % and no line break; pass such a text in an environment variable';
-    throw invalidValue('a word for a .cmd or .bat script', word, expected);
+    const message =
+      `Cannot safely pass ${describe(word)} to a .cmd or .bat script, because it contains % or ` +
+      'a line break. Pass it in an environment variable instead.';
+    throw optionError('a word for a .cmd or .bat script', message);
   }
   // Leave simple arguments unquoted, because scripts compare them, as in `if "%1"=="--all"`.
   if (/^[\w@+./:\\-]+$/.test(word)) return word;

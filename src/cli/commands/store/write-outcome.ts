@@ -16,7 +16,10 @@ export async function warnIfOutcomeUnknown<T>(
     return await writing;
   } catch (error) {
     const isUnknown = isRaftError(error) ? error.details.outcome === 'unknown' : signal.aborted;
-    if (isUnknown) stderr.write('balsa: the write may have been done; read the key to find out\n');
+    if (isUnknown)
+      stderr.write(
+        'balsa: The write may or may not have been applied. Read the key to find out.\n',
+      );
     throw error;
   }
 }
