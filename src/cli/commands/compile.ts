@@ -11,17 +11,21 @@ import { define } from '../define-command.js';
 
 export const compileCommand: CommandMaker = define({
   name: 'compile',
-  summary: 'let nodes start faster on this version of Node.js',
+  summary: 'precompile bytecode so that nodes start faster',
   description:
-    'Compiles the code of a node, and saves the bytecode in the folder of this package. Then ' +
-    'no thread has to compile it. Run it again after an update of balsa or Node.js.',
+    "Compiles the code that each Raft node runs and saves the bytecode in balsa's package " +
+    'directory, so that node threads start faster. Run it again after you update balsa or Node.js.',
+  examples: `
+Examples:
+  balsa compile`,
   run: async (_options, { stdout }) => {
-    assertNodeJs('balsa compile', 'the code cache of Node.js');
+    assertNodeJs('"balsa compile"', 'the Node.js code cache');
     try {
-      stdout.write(`wrote ${writeBytecode()}\n`);
+      stdout.write(`Saved the bytecode to ${writeBytecode()}\n`);
     } catch (cause) {
-      const advice = 'run this where the package can be changed; balsa also works without it';
-      const message = `the bytecode was not saved: ${(cause as Error).message}; ${advice}`;
+      const message =
+        "Cannot save the bytecode. Run this command where balsa's package directory is " +
+        `writable, or skip it, since balsa also works without it. Cause: ${(cause as Error).message}`;
       throw new RaftError('RAFT_STORAGE_FAILED', message, { cause });
     }
   },

@@ -12,6 +12,7 @@
  */
 
 import { type ErrorCode, isRaftError, RaftError, tryOrUndefined } from '../../base/errors.js';
+import { counted } from '../../base/format/figures.js';
 import { flag, integer, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { printable } from '../../base/runtime/printable.js';
@@ -48,20 +49,25 @@ import { incompleteExportError, rejectIfNewerBackup, type Shortfall } from '../s
 
 const exportCommand = define({
   name: 'export',
-  summary: 'write the state to a file',
+  summary: 'back up a cluster to a file',
   description:
-    'Writes the state to a file, with every acknowledged write. The cluster may be running or ' +
-    'closed. If it cannot get all of them, it fails and leaves the file as it is. A closed ' +
-    'cluster with custom state machines needs their modules.',
-  words: { '<file>': 'the file to write or to replace' },
+    "Writes a backup of the cluster's state that includes every acknowledged write. The cluster " +
+    'can be running or closed. If a complete backup is not possible, the command fails and ' +
+    'leaves the file unchanged. To export a closed cluster that has custom state machines, ' +
+    'pass their modules with --machines or --state-machine.',
+  words: { '<file>': 'the backup file to create or replace' },
+  examples: `
+Examples:
+  balsa snapshot export backup.balsa --data-dir data
+  balsa snapshot export backup.balsa --data-dir data --machines counter=./counter.js`,
   options: {
-    dataDir: setting('where the cluster has its data', text('a directory')),
+    dataDir: setting("the cluster's data directory", text('a directory')),
     timeoutMs: setting(
-      'timeout for each answer of a running cluster',
+      'timeout for each request to a running cluster, in milliseconds',
       integer({ min: 1, max: 86_400_000, default: 30_000 }),
     ),
     allowStale: setting(
-      'accept the newest available state, unless the file has a later one',
+      'if a complete backup is not possible, export the newest available state, unless the file already holds a newer one',
       flag(false),
     ),
     ...machineFlags,
@@ -73,17 +79,21 @@ const exportCommand = define({
 
 const importCommand = define({
   name: 'import',
-  summary: 'make a new cluster from a file',
+  summary: 'restore a cluster from a backup file',
   description:
-    'Makes the directories of a new cluster that begins with the state in a file. Starts no ' +
-    'node. A program can do the same: createCluster({ dataDir, restoreFrom: file }). With ' +
-    '--replace, a closed cluster in the directory gets that state, and loses its own.',
-  words: { '<file>': 'a file that was exported' },
+    'Creates the data directory of a new cluster from a backup, without starting any nodes. An ' +
+    'application can do the same with createCluster({ dataDir, restoreFrom: file }). With ' +
+    '--replace, the backup overwrites the state of an existing closed cluster.',
+  words: { '<file>': 'a backup written by "balsa snapshot export"' },
+  examples: `
+Examples:
+  balsa snapshot import backup.balsa --data-dir restored
+  balsa snapshot import backup.balsa --data-dir data --replace`,
   options: {
-    dataDir: setting('where the new cluster gets its data; it may be missing', text('a directory')),
-    nodes: setting('nodes of the new cluster', clusterSize),
+    dataDir: setting('where to restore the cluster, created if necessary', text('a directory')),
+    nodes: setting('number of nodes in the new cluster', clusterSize),
     replace: setting(
-      'replace the state of a cluster that is there; it keeps its nodes',
+      'overwrite the state of an existing cluster, which keeps its nodes',
       flag(false),
     ),
   },
@@ -98,10 +108,13 @@ const importCommand = define({
 
 export const snapshotCommand: CommandMaker = define({
   name: 'snapshot',
-  summary: 'back up a cluster on disk, and restore it',
-  description:
-    'Writes the state of a cluster on disk to a file, and makes a new cluster from such a file.',
+  summary: 'back up a cluster to a file, or restore it',
+  description: 'Backs up the cluster in a data directory to a file, or restores it from that file.',
   commands: [exportCommand, importCommand],
+  examples: `
+Examples:
+  balsa snapshot export backup.balsa --data-dir data
+  balsa snapshot import backup.balsa --data-dir restored`,
 });
 
 interface ExportPlan extends ValuesOf<typeof machineFlags> {
@@ -127,20 +140,25 @@ async function exportFrom(plan: ExportPlan, limit: CallLimit): Promise<string> {
   checkBackupPath('the backup', file);
   const stored = clusterIn(dataDir);
   if (stored === undefined) {
-    throw invalid(`${dataDir} contains no cluster; expected the directories of its nodes`);
+    throw invalid(
+      `${dataDir} does not contain a cluster. Set --data-dir to the directory that holds the nodes' directories.`,
+    );
   }
   const shortfall = await exportComplete(plan, limit);
-  if (shortfall === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
+  if (shortfall === undefined)
+    return `Exported ${dataDir} to ${file}. The backup includes every acknowledged write.`;
   if (!allowStale) throw incompleteExportError(dataDir, file, shortfall);
   const reason = `${dataDir} ${shortfall.why}`;
   try {
     const check = (index: number): void => rejectIfNewerBackup(file, index);
     const index =
       shortfall.index ?? exportStoredSnapshot(stored.nodes, pathsOfBackup(file), check).index;
-    return `${file} has the state after entry ${index}, and nothing later: ${reason}`;
+    return `Exported the state up to log index ${index} to ${file}. Later writes are not included, because ${reason}.`;
   } catch (error) {
     throw isRaftError(error, 'RAFT_INVALID_OPTION')
-      ? invalid(`${reason}; ${error.message}. ${shortfall.advice}`)
+      ? invalid(
+          `${reason}, so a complete export is not possible. ${shortfall.advice}. Exporting an older state also failed: ${error.message}`,
+        )
       : error;
   }
 }
@@ -185,26 +203,29 @@ async function exportComplete(
   }
 }
 
-function usedBy(whom: string, advice = 'End that process'): Shortfall {
+function usedBy(whom: string, advice = 'Stop that process'): Shortfall {
   return { why: `is in use by ${whom}`, advice };
 }
 
-const noMajority = { why: 'runs without a majority of its nodes', advice: 'Bring its nodes back' };
+const noMajority = { why: 'has no quorum', advice: 'Restart the nodes that are down' };
 
 /**
  * Errors from opening the directory, with their explanations. After one of these, the best
  * available state is the newest snapshot that a node has saved.
  */
 const openShortfalls: Partial<Record<ErrorCode, Shortfall>> = {
-  RAFT_STORAGE_LOCKED: usedBy('another process, which offers no socket'),
-  RAFT_TIMEOUT: usedBy('another process, which does not answer', 'Resume or end that process'),
-  RAFT_WRONG_SERVER: usedBy('another release of balsa', 'Export with that release'),
-  RAFT_ACCESS_DENIED: usedBy('another user', 'Export as that user'),
+  RAFT_STORAGE_LOCKED: usedBy('another process that does not accept connections'),
+  RAFT_TIMEOUT: usedBy('another process that is not responding', 'Resume or stop that process'),
+  RAFT_WRONG_SERVER: usedBy('another release of balsa', 'Run the export with that release'),
+  RAFT_ACCESS_DENIED: usedBy('another user', 'Run the export as that user'),
 };
 /** Errors from an export after the directory was opened, with their explanations. */
 const exportShortfalls: typeof openShortfalls = {
   RAFT_NO_QUORUM: noMajority,
-  RAFT_WRONG_MACHINE: usedBy('a command that lacks its custom state machine', 'Start its program'),
+  RAFT_WRONG_MACHINE: usedBy(
+    'a balsa command that has not loaded its custom state machine',
+    'Start your application',
+  ),
 };
 const transientCodes: readonly ErrorCode[] = [
   'RAFT_NODE_DOWN',
@@ -219,8 +240,8 @@ const transientCodes: readonly ErrorCode[] = [
 function withoutModules({ options }: StoredCluster, plan: ExportPlan): Shortfall {
   // Throws if the flags name different state machines than the cluster has.
   modulesFor(options, plan);
-  const advice = `Start its program, or give the code with ${flagsFor(options)}`;
-  return { why: 'is closed and has a custom state machine', advice };
+  const advice = `Start your application or pass ${flagsFor(options)}`;
+  return { why: 'is closed and uses a custom state machine whose module was not given', advice };
 }
 
 /** Replaces the state of a closed cluster with that of a backup. The cluster keeps its nodes. */
@@ -255,7 +276,7 @@ async function replaceIn(dataDir: string, file: string, stored: StoredCluster): 
     replaceWithBackup(fs, { ...backup, description }, { clusterId, directories, layout }),
   );
   const { length } = Object.keys(directories);
-  return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${length} nodes`;
+  return `Restored ${file} to ${dataDir} (${backup.byteLength} bytes, ${counted(length, 'node')}).`;
 }
 
 /**
@@ -270,7 +291,7 @@ async function importInto(dataDir: string, file: string, size: number): Promise<
     restoreFrom: file,
   });
   await bootstrapFromBackup(backup, { clusterId: newClusterId, directories });
-  return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${size} nodes`;
+  return `Restored ${file} to ${dataDir} (${backup.byteLength} bytes, ${counted(size, 'node')}).`;
 }
 
 function invalid(message: string): RaftError {

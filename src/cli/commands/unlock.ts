@@ -11,7 +11,7 @@
 import { accessSync, constants, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
-import { invalidValue } from '../../base/options/options.js';
+import { describe, optionError } from '../../base/options/options.js';
 import { printable } from '../../base/runtime/printable.js';
 import { nodeSystem as system } from '../../base/system/node-system.js';
 import type { ProcessIdentity } from '../../base/system/system.js';
@@ -27,13 +27,15 @@ import { define } from '../define-command.js';
 
 export const unlockCommand: CommandMaker = define({
   name: 'unlock',
-  summary: 'free a directory whose process has died on another machine',
+  summary: 'remove a stale lock from a data directory',
   description:
-    'Frees a directory if balsa cannot tell whether its process still runs, as after a crash of ' +
-    'another machine that shares the disk. It also frees the folders in it, and those beside it ' +
-    'that the same process had. It refuses if the process surely runs. If one runs unseen, its ' +
-    'nodes stop, and no acknowledged write is lost. To revoke a lock of the store, use breakLock.',
-  words: { '<paths...>': 'a dataDir, or the directory of a node' },
+    'Removes the lock on a data directory when balsa cannot tell whether the process that holds ' +
+    'it is still running, for example after the crash of another machine that shares the disk. ' +
+    'Also unlocks its subdirectories, and any sibling directories that the same process locked. ' +
+    'Fails if the process is known to be running. If it is running undetected, its nodes stop ' +
+    'and no acknowledged write is lost. To revoke a lock taken with store.lock(), use ' +
+    'store.breakLock() instead.',
+  words: { '<paths...>': "data directories, or individual nodes' directories" },
   examples: `
 Examples:
   balsa unlock data
@@ -47,11 +49,13 @@ Examples:
     let count = 0;
     for (const directory of directories) {
       for (const { pid, host } of await free(directory)) {
-        stdout.write(`${printable(`freed ${directory} of process ${pid} on ${host}`)}\n`);
+        stdout.write(
+          `${printable(`Unlocked ${directory}, which was held by process ${pid} on ${host}.`)}\n`,
+        );
         count += 1;
       }
     }
-    if (count === 0) stdout.write('nothing is locked\n');
+    if (count === 0) stdout.write('Nothing is locked.\n');
   },
 });
 
@@ -62,7 +66,7 @@ async function free(directory: string): Promise<ProcessIdentity[]> {
   try {
     return await revokeClaims(system, directory, nodeFileSystem);
   } catch (error) {
-    throw storageFailure(error, 'freeing it', directory);
+    throw storageFailure(error, 'removing the lock', directory);
   }
 }
 
@@ -86,7 +90,7 @@ function isWritableByUser(directory: string): boolean {
 function directoriesToUnlock(given: string): string[] {
   const path = resolve(given);
   if (tryOrUndefined(() => statSync(path).isDirectory()) !== true) {
-    throw invalidValue('paths', given, 'a directory');
+    throw optionError('paths', `Cannot unlock ${describe(given)}, because it is not a directory.`);
   }
   const own = ownersIn(path);
   const inside = pathsIn(path).filter((folder) => ownersIn(folder).length > 0);

@@ -11,6 +11,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.js';
+import { counted } from '../../../base/format/figures.js';
 import { flag } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
@@ -33,10 +34,14 @@ import { type StoredNodes, storedNodesIn } from './stored-nodes.js';
 
 const inspectCommand = define({
   name: 'inspect',
-  summary: 'print every record',
-  description: 'Prints every record of a log. The node may be running.',
-  words: { '<directory>': 'the directory of a node, or of a cluster with all its nodes' },
-  options: { json: setting('print one JSON object on each line', flag(false)) },
+  summary: "print every record in a node's log",
+  description: "Prints every record in a node's Raft log. The node can be running.",
+  words: { '<directory>': "a node's directory, or a cluster's data directory for all nodes" },
+  examples: `
+Examples:
+  balsa log inspect data/n1
+  balsa log inspect data --json`,
+  options: { json: setting('print one JSON object per line', flag(false)) },
   run: async ({ json }, terminal, directory: string) => {
     const nodes = nodesIn(directory).nodes.map((node) => node.directory);
     for (const node of nodes.length > 1 ? nodes.filter(isNode) : nodes)
@@ -46,21 +51,28 @@ const inspectCommand = define({
 
 const verifyCommand = define({
   name: 'verify',
-  summary: 'read everything and check it',
+  summary: "check a node's files for corruption",
   description:
-    'Reads everything that a node has on disk, and checks it. For the directory of a cluster ' +
-    'it also checks that every node is there. It exits with 1 if a node is lost or damaged, ' +
-    'and names the file and the offset. The nodes may be running.',
-  words: { '<directory>': 'the directory of a node, or of a cluster with all its nodes' },
+    "Reads and verifies all of a node's files. For a cluster's data directory, it also checks " +
+    'that no node is missing. Exits with 1 if a node is missing or corrupt, and reports the ' +
+    'file and offset of any corruption. The nodes can be running.',
+  words: { '<directory>': "a node's directory, or a cluster's data directory for all nodes" },
+  examples: `
+Examples:
+  balsa log verify data
+  balsa log verify data/n1`,
   run: async (_options, terminal, directory: string) => verify(directory, terminal),
 });
 
 const rebuildCommand = define({
   name: 'rebuild',
-  summary: 'rebuild the directory of a lost node',
+  summary: "rebuild a lost node's files from the other nodes",
   description:
-    'Rebuilds the directory of a node from the directories of all other nodes. The cluster ' +
-    'must be closed. Old files are moved to the folder set-aside-1.',
+    "Rebuilds a node's directory from the directories of all the other nodes. The cluster must " +
+    'be closed. Any old files are moved to a subdirectory such as set-aside-1.',
+  examples: `
+Examples:
+  balsa log rebuild data/n2 data/n1 data/n3`,
   words: {
     '<directory>': 'the directory of the lost or damaged node',
     '<others...>': 'the directories of all other nodes',
@@ -71,18 +83,23 @@ const rebuildCommand = define({
     const rebuilt = await rebuildDirectory(directory, others);
     const { nodeId, source, currentTerm, lastIndex, setAside } = rebuilt;
     stdout.write(
-      `${directory} is ${nodeId} again: entries up to ${lastIndex} from ${source}, ` +
-        `term ${currentTerm}\n`,
+      `Rebuilt ${nodeId} in ${directory} from ${source}, with entries up to index ${lastIndex} ` +
+        `and term ${currentTerm}.\n`,
     );
-    if (setAside !== undefined) stdout.write(`the old files are in ${setAside}\n`);
+    if (setAside !== undefined) stdout.write(`The old files were moved to ${setAside}.\n`);
   },
 });
 
 export const logCommand: CommandMaker = define({
   name: 'log',
-  summary: 'inspect, verify or rebuild the log of a node on disk',
-  description: 'Works on the directories of nodes.',
+  summary: "inspect, verify or rebuild a node's Raft log",
+  description: 'Inspects, verifies or rebuilds the Raft logs that nodes store on disk.',
   commands: [inspectCommand, verifyCommand, rebuildCommand],
+  examples: `
+Examples:
+  balsa log inspect data/n1
+  balsa log verify data
+  balsa log rebuild data/n2 data/n1 data/n3`,
 });
 
 /**
@@ -126,7 +143,7 @@ function verify(directory: string, { stdout, stderr }: Terminal): number {
 }
 
 function withoutIdentity(directory: string): RaftError {
-  const text = `${directory} has a log, but no identity.json. ${repairAdviceFor(directory)}`;
+  const text = `${directory} contains a log, but its identity.json file is missing. ${repairAdviceFor(directory)}`;
   return new RaftError('RAFT_STORAGE_LOST', text, { details: { directory } });
 }
 
@@ -149,12 +166,12 @@ function sentence({ directory, nodeId, hardState, bounds, segments, ...rest }: L
   const { currentTerm, votedFor = 'nobody' } = hardState;
   const entries = `entries ${bounds.firstIndex} to ${bounds.lastIndex}`;
   const torn =
-    rest.tornBytes === 0 ? '' : `, ${rest.tornBytes} bytes of an unfinished write at the end`;
+    rest.tornBytes === 0 ? '' : `, ${rest.tornBytes} bytes of an incomplete write at the end`;
   const { format = dataFormat } = rest;
-  const old = format < dataFormat ? `, data format ${format} (opening it upgrades it)` : '';
+  const old = format < dataFormat ? `, data format ${format} (upgraded when next opened)` : '';
   return (
-    `${directory}: ${nodeId ?? 'a node'}, term ${currentTerm}, vote for ${votedFor}, ${entries}, ` +
-    `snapshot of ${bounds.snapshotIndex}, ${segments} segments${torn}${old}`
+    `${directory}: ${nodeId ?? 'unknown node'}, term ${currentTerm}, voted for ${votedFor}, ${entries}, ` +
+    `snapshot index ${bounds.snapshotIndex}, ${counted(segments, 'segment')}${torn}${old}`
   );
 }
 
@@ -164,6 +181,6 @@ function requireSummary(summary: LogSummary | undefined, directory: string): Log
 }
 
 function noLogError(directory: string): RaftError {
-  const message = `${directory} contains no log; expected the directory of a node or a cluster`;
+  const message = `${directory} does not contain a Raft log. Pass a node's directory or a cluster's data directory.`;
   return new RaftError('RAFT_INVALID_OPTION', message, { details: { option: 'directory' } });
 }

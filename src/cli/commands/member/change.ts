@@ -26,27 +26,36 @@ import { directoryOf, memberFlags } from './member-target.js';
 const changeFlags = {
   ...memberFlags,
   timeoutMs: setting(
-    'timeout of the membership change',
+    'timeout for the membership change, in milliseconds',
     integer({ min: 1, max: 86_400_000, default: 60_000 }),
   ),
   upgrade: upgradeFlag,
 };
 
 const nodeDir = setting(
-  'the directory of the new node, if it is not to be in --data-dir',
+  "where to store the new node's data, if not inside --data-dir",
   optional(text('a directory')),
 );
 
-const nodeWord = 'the name of a node, or a role such as leader';
+const nodeWord = 'a node name, or a role such as "leader"';
 
 export const addCommand: CommandMaker = define({
   name: 'add',
   summary: 'add a node',
-  description: 'Adds a node as a learner, waits until it has caught up, and makes it a voter.',
-  words: { '[name]': 'a name that the cluster has never had; default: n and the next number' },
+  description: 'Adds a node as a learner, waits for it to catch up, and promotes it to a voter.',
+  words: {
+    '[name]': 'a name that the cluster has never used (default: the next number, such as n4)',
+  },
+  examples: `
+Examples:
+  balsa member add --data-dir data
+  balsa member add n4 --learner --data-dir data`,
   options: {
     ...changeFlags,
-    learner: setting('leave it a learner without a vote, and do not wait for it', flag(false)),
+    learner: setting(
+      'keep the node as a non-voting learner, and do not wait for it to catch up',
+      flag(false),
+    ),
     nodeDir,
   },
   run: (flags, terminal, name: string | undefined) => {
@@ -57,17 +66,23 @@ export const addCommand: CommandMaker = define({
 
 export const promoteCommand: CommandMaker = define({
   name: 'promote',
-  summary: 'make a learner a voter',
-  description: 'Waits until a learner has caught up, and makes it a voter.',
+  summary: 'promote a learner to a voter',
+  description: 'Waits for a learner to catch up, and promotes it to a voter.',
   words: { '<name>': 'the name of the learner' },
+  examples: `
+Examples:
+  balsa member promote n4 --data-dir data`,
   options: changeFlags,
   run: (flags, terminal, node: string) => change({ kind: 'promote', node }, flags, terminal),
 });
 
 export const removeCommand: CommandMaker = define({
   name: 'remove',
-  summary: 'remove nodes, and delete their data',
-  description: 'Removes nodes in one change, stops them, and deletes their data.',
+  summary: 'remove nodes and delete their data',
+  description: 'Removes nodes in a single membership change, stops them, and deletes their data.',
+  examples: `
+Examples:
+  balsa member remove n4 --data-dir data`,
   words: { '<nodes...>': nodeWord },
   options: changeFlags,
   run: (flags, terminal, node: readonly string[]) =>
@@ -76,14 +91,22 @@ export const removeCommand: CommandMaker = define({
 
 export const replaceCommand: CommandMaker = define({
   name: 'replace',
-  summary: 'put a new node in the place of another one',
+  summary: 'replace a node with a new one',
   description:
-    'Adds a node with a new name, and waits until it has caught up. Then one change makes it a ' +
-    'voter and removes the old node, whose data is deleted. The old node may be down or lost.',
+    'Adds a node with a new name and waits for it to catch up. A single membership change then ' +
+    'promotes it to a voter and removes the old node, whose data is deleted. This also works if ' +
+    'the old node is down or has lost its data.',
+  examples: `
+Examples:
+  balsa member replace n2 --data-dir data
+  balsa member replace n2 --node-dir /mnt/new/n4 --data-dir data`,
   words: { '<node>': nodeWord },
   options: {
     ...changeFlags,
-    name: setting('the name of the new node', optional(text('a name that no node has had'))),
+    name: setting(
+      'the name of the new node',
+      optional(text('a name that the cluster has never used')),
+    ),
     nodeDir,
   },
   run: (flags, terminal, node: string) => {
@@ -122,13 +145,13 @@ async function change(
 function lineOf(order: ChangeOrder, { added, removed, configuration }: ChangeOutcome): string {
   const { voters, learners } = configuration;
   const descriptions = {
-    add: `added ${added.join(', ')}`,
-    promote: `promoted ${'node' in order ? order.node : ''}`,
-    remove: `removed ${removed.join(', ') || 'no node'}`,
-    replace: `replaced ${removed.join(', ')} by ${added.join(', ')}`,
+    add: `Added ${added.join(', ')}`,
+    promote: `Promoted ${'node' in order ? order.node : ''}`,
+    remove: `Removed ${removed.join(', ') || 'no nodes'}`,
+    replace: `Replaced ${removed.join(', ')} with ${added.join(', ')}`,
   };
-  const others = learners.length === 0 ? '' : `; learners: ${learners.join(', ')}`;
-  return `${descriptions[order.kind]}; voters: ${voters.join(', ')}${others}`;
+  const others = learners.length === 0 ? '' : ` Learners: ${learners.join(', ')}.`;
+  return `${descriptions[order.kind]}. Voters: ${voters.join(', ')}.${others}`;
 }
 
 interface Failed {
@@ -138,8 +161,9 @@ interface Failed {
 }
 
 const verdicts = {
-  rejected: 'the change was rejected',
-  unknown: 'the change may have been made, or may still be; balsa member list shows the members',
+  rejected: 'The membership change was not applied.',
+  unknown:
+    'The membership change may have been applied, or may still be applied later. Run "balsa member list" to check.',
 };
 
 function report({ error, outcome, json }: Failed, { stdout, stderr, signal }: Terminal): number {

@@ -43,10 +43,13 @@ export interface MemberList {
 
 export const listCommand: CommandMaker = define({
   name: 'list',
-  summary: 'list the nodes, and say which of them vote',
+  summary: 'list the voters and learners',
   description:
-    'Lists the voters and learners of a cluster. Of a closed cluster it shows what the ' +
-    'directory has recorded. It writes nothing, and starts no node.',
+    'Lists the voters and learners of a cluster. For a closed cluster, it shows the membership ' +
+    'recorded in the data directory. It does not write anything or start any nodes.',
+  examples: `
+Examples:
+  balsa member list --data-dir data`,
   options: { ...memberFlags, timeoutMs: targetFlags.timeoutMs },
   run: async (flags, { stdout, signal }) => {
     const dataDir = directoryOf(flags);
@@ -88,6 +91,7 @@ function linesOf({ nodes, isCutOff }: MemberList): string[] {
     return [printable(id), membership, state, role ?? '', applied];
   });
   const head = ['node', 'membership', 'state', 'role', 'applied'];
-  const note = 'A change was cut off. The next start completes it or takes it back.';
+  const note =
+    'A membership change was interrupted. It will be completed or rolled back when the cluster next starts.';
   return [...alignedLines(withoutEmpty({ head, rows })), ...(isCutOff ? ['', note] : [])];
 }

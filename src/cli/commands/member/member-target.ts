@@ -3,7 +3,7 @@
  * them. `--store` is declared only so that it can be rejected with a helpful message, because etcd
  * manages its own members.
  */
-import { flag, invalidOption } from '../../../base/options/options.js';
+import { flag, optionError } from '../../../base/options/options.js';
 import { type Setting, setting } from '../../../base/options/setting.js';
 import { targetFlags } from '../store/target.js';
 
@@ -11,7 +11,7 @@ export const memberFlags: Pick<typeof targetFlags, 'dataDir' | 'store'> & {
   readonly json: Setting<boolean>;
 } = {
   dataDir: targetFlags.dataDir,
-  store: { ...targetFlags.store, help: 'refused, because etcd manages its own members' },
+  store: { ...targetFlags.store, help: 'not supported, because etcd manages its own members' },
   json: setting('print one JSON object', flag(false)),
 };
 
@@ -21,9 +21,14 @@ export function directoryOf(flags: {
   readonly store: string | undefined;
 }): string {
   if (flags.store !== undefined) {
-    const expected = '--data-dir DIR; for an etcd, use etcdctl member or balsa status';
-    throw invalidOption('--store', 'names an etcd, which manages its own members', expected);
+    const message =
+      '"balsa member" does not support --store, because etcd manages its own members. For etcd, ' +
+      'use "etcdctl member" or "balsa status". For an embedded cluster, pass --data-dir.';
+    throw optionError('--store', message);
   }
   if (flags.dataDir !== undefined) return flags.dataDir;
-  throw invalidOption('--data-dir', 'is missing', 'the dataDir of a cluster');
+  throw optionError(
+    '--data-dir',
+    "--data-dir is required. Set it to the cluster's data directory.",
+  );
 }

@@ -13,7 +13,8 @@ import { recoverCommand } from './recover.js';
 export const memberCommand: CommandMaker = define({
   name: 'member',
   summary: 'list, add, remove or replace the nodes of a cluster',
-  description: 'Works on the members of a cluster, whether its program runs or not.',
+  description:
+    'Lists or changes the members of a cluster, whether or not its application is running.',
   commands: [
     listCommand,
     addCommand,
@@ -29,8 +30,8 @@ Examples:
   balsa member replace n2 --node-dir /mnt/new/n4 --data-dir data
 
 Exit codes of add, promote, remove and replace:
-  0  the change is done
-  1  it was rejected, for example because the majority would be lost
-  2  it was rejected, because the command line or a name is wrong
-  3  its outcome is not known; see balsa member list`,
+  0  the change was applied
+  1  the change was rejected, for example because the cluster would lose its quorum
+  2  the change was rejected because the command line or a node name is invalid
+  3  the outcome is unknown; check with "balsa member list"`,
 });

@@ -8,7 +8,7 @@
  * the cluster still has a majority.
  */
 
-import { flag, invalidOption, invalidValue } from '../../../base/options/options.js';
+import { describe, flag, optionError } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
 import { wallClockMs } from '../../../base/time/clock.js';
@@ -31,19 +31,23 @@ import { directoryOf, memberFlags } from './member-target.js';
 
 export const recoverCommand: CommandMaker = define({
   name: 'recover',
-  summary: 'make a new cluster of the nodes that are left',
+  summary: 'recover a cluster that has lost its majority',
   description:
-    'Makes a new cluster of the surviving nodes, if a majority has lost its disks permanently. ' +
-    'All survivors get the most advanced log among them. Acknowledged writes that only the lost ' +
-    'nodes had are gone. Without --accept-data-loss it says what it would do, changes nothing, ' +
-    'and exits with 1. The cluster must be closed.',
+    'Forms a new cluster from the surviving nodes after a majority has permanently lost its ' +
+    'data. Every survivor gets the most up-to-date surviving log. Acknowledged writes that ' +
+    'were stored only on the lost nodes are lost. Without --accept-data-loss, the command ' +
+    'only prints its plan and exits with 1. The cluster must be closed.',
   words: {
-    '[paths...]': 'in place of --data-dir, NAME=PATH for each node, as the program has them',
+    '[paths...]':
+      "NAME=PATH for each node, as in the application's 'dataDir' option (instead of --data-dir)",
   },
   options: {
-    dataDir: { ...memberFlags.dataDir, help: 'the dataDir of a closed cluster' },
+    dataDir: { ...memberFlags.dataDir, help: 'the data directory of a closed cluster' },
     store: memberFlags.store,
-    acceptDataLoss: setting('do it, although acknowledged writes may be lost', flag(false)),
+    acceptDataLoss: setting(
+      'perform the recovery, even though acknowledged writes may be lost',
+      flag(false),
+    ),
   },
   examples: `
 Examples:
@@ -62,19 +66,22 @@ Examples:
 });
 
 function directoriesOf(words: readonly string[], dataDir: string | undefined): Directories {
-  if (dataDir !== undefined) throw invalidOption('--data-dir', 'is given beside paths', 'either');
+  if (dataDir !== undefined) {
+    throw optionError('--data-dir', 'Pass either --data-dir or NAME=PATH arguments, not both.');
+  }
   const paths = new Map<string, string>();
   for (const word of words) {
     const [, name, path] = /^([^=]+)=(.+)$/s.exec(word) ?? [];
     if (name === undefined || path === undefined || paths.has(name)) {
-      throw invalidValue('paths', word, 'NAME=PATH, once for each node, or --data-dir DIR');
+      const message = `Invalid argument ${describe(word)}. Pass NAME=PATH exactly once for each node, or use --data-dir.`;
+      throw optionError('paths', message);
     }
     paths.set(name, path);
   }
   return Object.fromEntries(paths);
 }
 
-const unchanged = 'Nothing was changed. To do this, add --accept-data-loss.';
+const unchanged = 'Nothing was changed. To perform the recovery, add --accept-data-loss.';
 
 /**
  * Describes what a recovery would do, without changing anything. Resolves to the lines to print.
@@ -83,7 +90,10 @@ async function describeRecovery(dataDir: string | Directories): Promise<string[]
   const remains = remainsIn(files, dataDir);
   await assertClosed(remains);
   if (remains.isUnfinished)
-    return ['A recovery or an import was cut off, and would be finished.', unchanged];
+    return [
+      'An earlier recovery or import was interrupted. This command would complete it.',
+      unchanged,
+    ];
   const plan = planRecovery(remains);
   if (plan.hasMajority) throw notNeeded(plan);
   return [...linesOf(plan, 'would have'), '', unchanged];
@@ -104,14 +114,14 @@ async function performRecovery(dataDir: string | Directories): Promise<string[]>
   const plan = planRecovery(remainsIn(files, dataDir));
   if (plan.hasMajority && found.isUnfinished) {
     return [
-      `Finished what was cut off. The cluster has ${configurationText(plan.membershipRecord.configuration)}.`,
+      `Completed the interrupted recovery or import. The cluster has ${configurationText(plan.membershipRecord.configuration)}.`,
     ];
   }
   if (plan.hasMajority) throw notNeeded(plan);
   const { newClusterId: clusterId } = resolveOptions();
   await inSteps((fs) => recover(fs, plan, { clusterId, wallClockMs: wallClockMs() }));
   const next =
-    'Start the program as before. Then add nodes: cluster.resize(), or balsa member add.';
+    'Start your application as usual, then add nodes with cluster.resize() or "balsa member add".';
   return [...linesOf(plan, 'has'), '', next];
 }
 
@@ -125,24 +135,24 @@ function linesOf(
   return [
     ...survivors.map(({ identity, directory, contents: { last } }) => {
       const end = `entry ${last.index} of term ${last.term}`;
-      return `${identity.nodeId} survives: ${directory} ends with ${end}`;
+      return `${identity.nodeId} survived: its log in ${directory} ends with ${end}.`;
     }),
     ...Array.from(lost, ([id, why]) => `${id} is lost: ${why}`),
     '',
-    `The new cluster ${has} ${members}, with the log of ${owner}.`,
-    `Acknowledged writes after entry ${index} may be lost: only the lost nodes had them.`,
-    'Their revisions and fencing tokens may be given out again, and their locks may be free.',
-    'Writes whose outcome was unknown may take effect. The lost nodes can never come back.',
+    `The new cluster ${has} ${members}, starting from the log of ${owner}.`,
+    `Acknowledged writes after entry ${index} may be lost, because only the lost nodes had them.`,
+    'Their revisions and fencing tokens may be reused, and the locks they took may be released.',
+    'Writes whose outcome was unknown may take effect. The lost nodes can never rejoin.',
   ];
 }
 
 function notNeeded({ survivors, lost }: RecoveryPlan): Error {
   const survivorIds = survivors.map(({ identity }) => identity.nodeId).join(', ');
-  const advice = Array.from(lost.keys(), (id) => `. Open it, and run: balsa member replace ${id}`);
-  const expected = `one that has lost it${advice[0] ?? ''}`;
-  return invalidOption(
+  const [lostId] = lost.keys();
+  const advice =
+    lostId === undefined ? '' : ` Open the cluster and run "balsa member replace ${lostId}".`;
+  return optionError(
     'dataDir',
-    `has a cluster that still has its majority (${survivorIds})`,
-    expected,
+    `No recovery is needed, because the cluster still has a majority (${survivorIds}).${advice}`,
   );
 }

@@ -13,7 +13,7 @@ import type { CodecName } from '../../../api/codec.js';
 import type { LeaseId, Store } from '../../../api/store.js';
 import { count, counted } from '../../../base/format/figures.js';
 import { isAddress } from '../../../base/options/address.js';
-import { flag, invalidOption, optional, text } from '../../../base/options/options.js';
+import { flag, optional, optionError, text } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { clusterIn } from '../../../cluster/directories/stored-cluster.js';
 import type { ClusterOptions } from '../../../cluster/public-options.js';
@@ -38,25 +38,32 @@ import {
 const optionsFile = optional(text('a JSON file'));
 
 const options = {
-  from: setting('the source', text('a directory, an exported snapshot, or etcd://HOST:PORT')),
-  to: setting('the target', text('a directory, or etcd://HOST:PORT')),
-  dryRun: setting('only say what would be done', flag(false)),
-  replace: setting('make a target that has keys equal to the source', flag(false)),
-  fromOptions: setting('options of openStore for the source', optionsFile),
-  toOptions: setting('options of openStore for the target', optionsFile),
+  from: setting(
+    'the store to copy from',
+    text('a data directory, a backup file, or etcd://HOST:PORT'),
+  ),
+  to: setting('the store to copy to', text('a data directory or etcd://HOST:PORT')),
+  dryRun: setting('report what would be copied, without writing anything', flag(false)),
+  replace: setting(
+    'allow a non-empty target, and overwrite or delete its keys to match the source',
+    flag(false),
+  ),
+  fromOptions: setting('openStore() options for the source', optionsFile),
+  toOptions: setting('openStore() options for the target', optionsFile),
 };
 
 type Flags = ValuesOf<typeof options>;
 
 export const migrateCommand: CommandMaker = define({
   name: 'migrate',
-  summary: 'copy a store to a real etcd, or back',
+  summary: 'copy a store to etcd, or from etcd to a data directory',
   description:
-    'Copies all keys of one revision, and compares count and digest afterwards. Keys with a ' +
-    'lease keep their remaining TTL. Programs have to use the same codec as before.',
+    'Copies all keys from one store to another as of a single revision, then verifies the copy ' +
+    'by comparing key counts and digests. Keys with a lease keep their remaining TTL. Values ' +
+    'are not re-encoded, so applications must keep using the same codec.',
   options,
   examples: `
-Resume an interrupted copy with --replace. Nobody else may write to the target meanwhile.
+Use --replace to resume an interrupted copy. No other client may write to the target during a copy.
 
 Examples:
   balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379 --dry-run
@@ -68,7 +75,7 @@ Examples:
 
 /** Printed after every copy, because the source's revisions have no meaning in the target. */
 const warning =
-  'revisions begin anew in the target: old fencing tokens and values of since are void there';
+  "Revisions are not copied, so old fencing tokens and 'since' revisions are not valid in the target.";
 
 async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const { from, to, dryRun: isDryRun, replace } = flags;
@@ -76,7 +83,8 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const fromOptions = await readOptionsFile('--from-options', flags.fromOptions);
   const toOptions = await readOptionsFile('--to-options', flags.toOptions);
   await using source = await openSource(flags, fromOptions, terminal.signal);
-  if (source.hasMachines) stderr.write(`${from} has a custom state machine, which is not copied\n`);
+  if (source.hasMachines)
+    stderr.write(`${from} has a custom state machine, which is not copied.\n`);
   if (isAddress(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
   // Values are not re-encoded, so the target must use the source's codec.
   const { codec } = source;
@@ -89,12 +97,14 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   if (found === undefined) return exitCode.ok;
   const { digest } = copied.source;
   if (found.digest === digest) {
-    if (copied.source.keys === 0) stderr.write(`${from} has no keys, so nothing was copied\n`);
-    stdout.write(`verified: both have the same keys and values, digest ${digest}\n`);
+    if (copied.source.keys === 0) stderr.write(`${from} has no keys, so nothing was copied.\n`);
+    stdout.write(`Verified: both stores have the same keys and values (digest ${digest}).\n`);
     return exitCode.ok;
   }
-  const why = 'somebody else writes to it, or the copy has failed';
-  stderr.write(`${to} has digest ${found.digest}, and ${from} has ${digest}: ${why}\n`);
+  stderr.write(
+    `Verification failed: ${to} has digest ${found.digest}, but ${from} has digest ${digest}. ` +
+      'Either another client is writing to the target, or the copy failed.\n',
+  );
   return exitCode.failed;
 }
 
@@ -105,12 +115,12 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
 async function checkKeysFitEtcd(store: Store): Promise<void> {
   const foreign = [
     ['the empty key', { lte: '' }],
-    ['a key that begins with the bytes ff ff ff', { prefix: Uint8Array.of(0xff, 0xff, 0xff) }],
+    ['a key that starts with the bytes ff ff ff', { prefix: Uint8Array.of(0xff, 0xff, 0xff) }],
   ] as const;
   for (const [what, range] of foreign) {
     if ((await store.count(range)) === 0) continue;
-    const expected = 'only keys that a store on etcd accepts; move its value to another key';
-    throw invalidOption('--from', `has ${what}`, expected);
+    const message = `The source (--from) contains ${what}, which balsa cannot store in etcd. Move its value to another key first.`;
+    throw optionError('--from', message);
   }
 }
 
@@ -132,12 +142,12 @@ function summary({ from, to, dryRun }: Flags, copied: CopyResult): string {
   const { source, revision, set, deleted, same } = copied;
   const { keys, bytes, leased, keyBytesMax, valueBytesMax } = source;
   return [
-    `${from}: ${counted(keys, 'key')} at revision ${revision}, ${counted(leased, 'key')} with a ` +
-      `lease, ${count(bytes)} bytes; at most ${keyBytesMax} in a key, ${count(valueBytesMax)} in ` +
-      'a value',
-    `${to}: ${count(set)} ${dryRun ? 'to set' : 'set'}, ${count(deleted)} ` +
-      `${dryRun ? 'to delete' : 'deleted'}, ${count(same)} the same`,
-    dryRun ? `nothing was written; ${warning}` : warning,
+    `${from}: ${counted(keys, 'key')} at revision ${revision} (${count(leased)} with a lease), ` +
+      `${counted(bytes, 'byte')} in total, largest key ${counted(keyBytesMax, 'byte')}, ` +
+      `largest value ${counted(valueBytesMax, 'byte')}`,
+    `${to}: ${counted(set, 'key')} ${dryRun ? 'to set' : 'set'}, ${count(deleted)} ` +
+      `${dryRun ? 'to delete' : 'deleted'}, ${count(same)} unchanged`,
+    dryRun ? `This was a dry run, so nothing was written.\n${warning}` : warning,
   ].join('\n');
 }
 
@@ -169,11 +179,15 @@ async function openSource(
     return { ...closing(store), timeLeftOf: (leaseId) => store.timeLeftOf(leaseId) };
   }
   const found = statSync(from, { throwIfNoEntry: false });
-  if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
+  if (found === undefined)
+    throw optionError('--from', `The source ${from} (--from) does not exist.`);
   if (!found.isDirectory()) return await openExport(from, given);
   const stored = clusterIn(from);
   if (stored === undefined) {
-    throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
+    throw optionError(
+      '--from',
+      `The source directory ${from} (--from) does not contain a cluster.`,
+    );
   }
   const onCopy = dryRun || Object.keys(given).length > 0 ? given : undefined;
   const operator = await openDirectory(from, 'read', {
@@ -236,6 +250,8 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
 async function assertEmpty(target: Store | undefined): Promise<void> {
   const keys = (await target?.count()) ?? 0;
   if (keys === 0) return;
-  const expected = 'an empty one, or --replace, which makes it equal to the source';
-  throw invalidOption('--to', `has ${counted(keys, 'key')}`, expected);
+  const message =
+    `The target (--to) already contains ${counted(keys, 'key')}. Use an empty target, or add ` +
+    '--replace to overwrite its contents with those of the source.';
+  throw optionError('--to', message);
 }

@@ -13,7 +13,7 @@
 import { anyKey, keyBytes } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
-import { invalidOption } from '../../../base/options/options.js';
+import { optionError } from '../../../base/options/options.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { isCommandKey, onceStart } from '../../../protocol/once-keys.js';
 import { Digest } from '../../../state-machine/digest/digest.js';
@@ -212,9 +212,10 @@ function bytesOf(key: string): Uint8Array {
 }
 
 function notEmpty(): Error {
-  const expected =
-    'a target that nobody else writes to; then --replace makes it equal to the source';
-  return invalidOption('--to', 'has got a key during the copy', expected);
+  const message =
+    'Another client wrote to the target (--to) during the copy. Stop all other writers, then ' +
+    'run the command again with --replace to make the target match the source.';
+  return optionError('--to', message);
 }
 
 /**

@@ -11,7 +11,7 @@
  */
 
 import { isRaftError } from '../../../base/errors.js';
-import { count, percent } from '../../../base/format/figures.js';
+import { counted, percent } from '../../../base/format/figures.js';
 import type { Operator } from '../../../cluster/shared/operator.js';
 import { isOnceShare } from '../../../protocol/once-keys.js';
 import { callGateway } from '../../../sharing/socket/operator-messages.js';
@@ -73,7 +73,10 @@ async function runningNodes(
       // Without a majority no read can succeed, so report that immediately instead of waiting for a
       // timeout.
       if (hasMajority(before)) return await probe(operator, node.id, limit);
-      return { code: 'RAFT_NO_QUORUM', message: `${node.id} runs, but most voters do not` };
+      return {
+        code: 'RAFT_NO_QUORUM',
+        message: `${node.id} is running, but too many voters are down to form a quorum.`,
+      };
     }),
   );
   // Fetch the status again, because the probes may have waited for an election.
@@ -107,19 +110,22 @@ async function probe(
     return undefined;
   } catch (error) {
     const { code, message } = problemOf(error);
-    return { code, message: `${node} serves no read: ${message}` };
+    return { code, message: `${node} cannot serve a linearizable read: ${message}` };
   }
 }
 
 function absenceOf({ id, state }: NodeStatus): Problem | undefined {
-  return state === 'running' ? undefined : { code: 'RAFT_NODE_DOWN', message: `${id} is ${state}` };
+  return state === 'running'
+    ? undefined
+    : { code: 'RAFT_NODE_DOWN', message: `${id} is ${state}.` };
 }
 
 function divergenceOf({ id, isDiverged }: NodeStatus): Problem | undefined {
   if (!isDiverged) return undefined;
   const message =
-    `${id} has diverged from other nodes, and no state has a majority. Check that the state ` +
-    'machines are deterministic. Then export the store, and restore it from that file';
+    `The state of ${id} has diverged from other nodes, and no majority agrees on one state. ` +
+    'Check that your state machines are deterministic. Then back up the store with "balsa ' +
+    'snapshot export" and restore it from that file.';
   return { code: 'RAFT_STORAGE_CORRUPT', message };
 }
 
@@ -130,10 +136,11 @@ function divergenceOf({ id, isDiverged }: NodeStatus): Problem | undefined {
 function fullnessOf(node: NodeStatus): Problem | undefined {
   const { id, usedRatio, storeBytes, onceRecords = 0, onceBytes = 0 } = node;
   if (usedRatio < fullRatio) return undefined;
-  const message = `${id} is ${percent(usedRatio)} full; new data is refused if it does not fit`;
+  const message = `${id} is ${percent(usedRatio)} full. Writes that do not fit are rejected.`;
   const records =
-    `. ${count(onceRecords)} records of once are ${percent(onceBytes / storeBytes)} of its bytes. ` +
-    '"balsa delete --once-records" frees them; a repeat of an earlier write is then done again';
+    ` Idempotency records use ${percent(onceBytes / storeBytes)} of the stored bytes ` +
+    `(${counted(onceRecords, 'record')}). "balsa delete --once-records" frees that space, but a ` +
+    'retry of an earlier write would then be applied again.';
   const isOfRecords = isOnceShare(onceBytes, storeBytes);
   return { code: 'RAFT_OVERLOADED', message: isOfRecords ? message + records : message };
 }

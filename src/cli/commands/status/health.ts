@@ -4,7 +4,7 @@
  * unchanged, so its field names are part of the command's interface.
  */
 import { isRaftError } from '../../../base/errors.js';
-import { count, percent } from '../../../base/format/figures.js';
+import { count, counted, percent } from '../../../base/format/figures.js';
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
 import { type TakeoverRow, takeoverLines } from './takeovers.js';
 
@@ -89,8 +89,8 @@ export function healthLines(place: string, health: Health): string[] {
   const number = (value: number | null): string => (value === null ? '' : count(value));
   const table = withoutEmpty({
     head: [
-      ...['node', 'state', 'role', 'term', 'log', 'commit', 'applied', 'bytes'],
-      ...['once records', 'once bytes', 'full', 'problem'],
+      ...['node', 'state', 'role', 'term', 'last index', 'commit', 'applied', 'bytes'],
+      ...['idempotency records', 'idempotency bytes', 'used', 'problem'],
     ],
     rows: nodes.map((node) => [
       ...[node.id, node.state, node.role ?? ''],
@@ -113,9 +113,10 @@ export function healthLines(place: string, health: Health): string[] {
 }
 
 function summaryOf({ state, isHealthy, leaderId, nodes }: Health): string {
-  if (state === 'unreachable') return 'does not answer.';
+  if (state === 'unreachable') return 'is not responding.';
   const healthy = nodes.filter(({ problem }) => problem === null).length;
-  const verdict = `${isHealthy ? 'healthy' : 'not healthy'}: ${healthy} of ${nodes.length} nodes`;
-  if (state === 'closed') return `is closed, and ${verdict} can start.`;
-  return `runs, and is ${verdict} serve.${leaderId === null ? '' : ` ${leaderId} leads.`}`;
+  const verdict = `and ${isHealthy ? 'healthy' : 'unhealthy'}: ${healthy} of ${counted(nodes.length, 'node')}`;
+  if (state === 'closed') return `is closed ${verdict} can start.`;
+  const leader = leaderId === null ? '' : ` The leader is ${leaderId}.`;
+  return `is running ${verdict} can serve requests.${leader}`;
 }

@@ -19,12 +19,13 @@ import { healthLines } from './health.js';
 
 export const statusCommand: CommandMaker = define({
   name: 'status',
-  summary: 'say whether every node is healthy',
+  summary: 'check the health of every node in a cluster',
   description:
-    'Shows each node of a cluster, and exits with 1 if one is lost, failed, cut off or full. A ' +
-    'node that runs must serve a linearizable read. Of a closed cluster it reads and checks all ' +
-    'files. It writes nothing, and starts no node. It also lists the last takeovers of a ' +
-    'running store, with their cause and their downtime.',
+    'Shows the health of each node, and exits with 1 if any node has lost its data, has failed, ' +
+    'is unreachable or is full. A running node must serve a linearizable read to count as ' +
+    'healthy. For a closed cluster, the command reads and verifies all files. For a running ' +
+    'store, it also lists recent host failovers (when another process took over running the ' +
+    'nodes) with their cause and downtime. It does not write anything or start any nodes.',
   options: { ...targetFlags, json: setting('print one JSON object', flag(false)) },
   examples: `
 Examples:

@@ -36,5 +36,8 @@ export function takeoverLines(takeovers: readonly TakeoverRow[]): string[] {
     `${pid}`,
     `${pidBefore ?? ''}`,
   ]);
-  return alignedLines({ head: ['takeover', 'cause', 'downtime', 'new host', 'host before'], rows });
+  return alignedLines({
+    head: ['host failover', 'cause', 'downtime', 'new host pid', 'old host pid'],
+    rows,
+  });
 }
