@@ -81,7 +81,7 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const started = { nodes: cluster.nodes, seed: cluster.options.seed, tookMs: elapsed().ms };
   narrator.event('cluster-started', started);
   const how = dim(`(started in ${ms(started.tookMs)}, seed ${started.seed})`);
-  narrator.line(`${bold(`${size} nodes`)} in one process, each in a thread of its own ${how}`);
+  narrator.line(`${bold(`${size} nodes`)} in one process, each in its own thread ${how}`);
 
   await using _page = open ? await showLivePage(cluster, { port: 0, open }, forPeople) : undefined;
   const story = new Story(cluster, narrator, signal);
@@ -98,7 +98,11 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const lost = checked.lost + measured.lost;
   const { undead } = checked;
   const hasPassed = lost === 0 && undead === 0;
-  const checkResult = hasPassed ? green('Nothing was lost') : red(`LOST ${lost}, UNDEAD ${undead}`);
+  const checkResult = hasPassed
+    ? green('No writes were lost')
+    : red(
+        `FAILED (${counted(lost, 'acknowledged write')} lost, ${counted(undead, 'rejected write')} applied)`,
+      );
   const acknowledged = checked.acknowledged + measured.acknowledged;
   const { elections } = await cluster.metrics();
   const tookMs = elapsed().ms;
@@ -131,7 +135,7 @@ class Story {
   }
 
   async elect(startedMs: number): Promise<void> {
-    this.#beginChapter('An election');
+    this.#beginChapter('The nodes elect a leader');
     const leaderId = await this.#cluster.waitForLeader({ signal: this.#signal });
     this.#reportLeader(leaderId, startedMs);
   }
@@ -147,20 +151,24 @@ class Story {
   }
 
   async loseLeader(load: SteadyLoad): Promise<void> {
-    this.#beginChapter('The leader dies under load');
+    this.#beginChapter('The leader crashes under load');
     this.#narrator.event('load-started', { writesPerSecond });
-    this.#narrator.row('load', `${count(writesPerSecond)} writes a second from here on`);
+    this.#narrator.row('load', `${count(writesPerSecond)} writes per second from now on`);
     await pause(loadMs, undefined, { signal: this.#signal });
     const ended = await killLeader(this.#cluster, load, {
       signal: this.#signal,
       onDown: (nodeId) => {
         this.#narrator.event('leader-killed', { nodeId, acknowledged: load.acknowledged });
-        this.#narrator.row('killed', `the thread of ${nodeId}`, soFar(load));
-        this.#narrator.row('told', 'the others, at once', 'no election timeout');
+        this.#narrator.row('killed', `the thread of ${nodeId}, the leader`, soFar(load));
+        this.#narrator.row(
+          'notified',
+          'the other nodes immediately',
+          'no need to wait for an election timeout',
+        );
       },
       onRestarted: (nodeId, afterMs) => {
         this.#narrator.event('node-restarted', { nodeId, afterMs });
-        this.#narrator.row('back', `${nodeId} runs again`, `after ${ms(afterMs)}`);
+        this.#narrator.row('restarted', `${nodeId} is running again`, `after ${ms(afterMs)}`);
       },
     });
     this.#reportElected(ended.successor);
@@ -169,14 +177,14 @@ class Story {
   }
 
   async isolateLeader(load: SteadyLoad): Promise<void> {
-    this.#beginChapter('The leader is cut off');
+    this.#beginChapter('A network partition isolates the leader');
     const signal = this.#signal;
     const { nodeId, term: afterTerm } = await leaderOf(this.#cluster, signal);
     const cutMs = systemClock.nowMs();
     {
       using _cut = this.#cluster.isolate([nodeId]);
       this.#narrator.event('leader-isolated', { nodeId, acknowledged: load.acknowledged });
-      this.#narrator.row('cut off', `${nodeId} from all others`, soFar(load));
+      this.#narrator.row('isolated', `${nodeId} from all other nodes`, soFar(load));
       const succeeded = Promise.all([
         load.nextAcknowledged(),
         this.#cluster.waitForLeader({ signal, afterTerm }).then((leaderId) => {
@@ -186,19 +194,19 @@ class Story {
       await Promise.all([this.#setWithoutQuorum(nodeId), succeeded]);
     }
     this.#narrator.event('healed');
-    this.#narrator.row('healed', 'all nodes hear each other');
+    this.#narrator.row('healed', 'all nodes can reach each other again');
     await pause(loadMs, undefined, { signal });
   }
 
   async converge(): Promise<void> {
-    this.#beginChapter('All nodes agree again');
+    this.#beginChapter('All nodes converge on the same state');
     const elapsed = stopwatch();
     const { lastApplied, digest } = await this.#cluster.waitForConverged({ signal: this.#signal });
     const { nodes } = this.#cluster;
     this.#narrator.event('converged', { nodes, lastApplied, digest, tookMs: elapsed().ms });
     // The first few digits are enough for a human reader.
-    const same = `hold the same, digest ${digest.slice(0, 8)}`;
-    this.#narrator.row('agreed', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
+    const same = `have the same state (digest ${digest.slice(0, 8)})`;
+    this.#narrator.row('converged', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
   }
 
   /** Reads back every write, and counts the acknowledged, lost and undead ones. */
@@ -217,17 +225,17 @@ class Story {
     const unknownDone = load.unknownDone + Number(isGhostThere && !isRejected);
     this.#narrator.event('checked', { acknowledged, lost, rejected, undead, unknown, unknownDone });
     const { red, yellow } = this.#narrator.colours;
-    const verdict = lost === 0 ? 'all are there' : red(`${count(lost)} LOST`);
+    const verdict = lost === 0 ? 'all present' : red(`${count(lost)} LOST`);
     this.#narrator.row('read', `${count(acknowledged)} acknowledged writes`, verdict);
-    const refused = `${counted(rejected, 'rejected write')}, ${count(undead)} of them done`;
-    if (rejected > 0) this.#narrator.row('', undead === 0 ? refused : red(refused));
-    const open = `${counted(unknown, 'unanswered write')}, ${count(unknownDone)} of them done`;
+    const rejections = `${counted(rejected, 'rejected write')}, of which ${count(undead)} took effect`;
+    if (rejected > 0) this.#narrator.row('', undead === 0 ? rejections : red(rejections));
+    const open = `${counted(unknown, 'write')} with an unknown outcome, of which ${count(unknownDone)} took effect`;
     if (unknown > 0) this.#narrator.row('', yellow(open));
     return { acknowledged, lost, undead };
   }
 
   async measure(seconds: number): Promise<{ acknowledged: number; lost: number }> {
-    this.#beginChapter('A benchmark');
+    this.#beginChapter('A short benchmark');
     const outstanding = 1_024;
     const valueBytes = 100;
     const environment = { seed: this.#cluster.options.seed, signal: this.#signal };
@@ -239,13 +247,16 @@ class Story {
     const { opsPerSecond, latencyMicros } = windows.summary();
     const late = { p50Micros: latencyMicros.p50, p99Micros: latencyMicros.p99 };
     this.#narrator.event('benchmark', { opsPerSecond, seconds, outstanding, valueBytes, ...late });
-    const sets = `${this.#narrator.colours.bold(count(opsPerSecond))} committed sets a second`;
+    const sets = `${this.#narrator.colours.bold(count(opsPerSecond))} committed writes per second`;
     this.#narrator.row(
       'measured',
       sets,
-      `${count(outstanding)} outstanding, ${valueBytes}-byte values`,
+      `${count(outstanding)} in flight, ${valueBytes}-byte values`,
     );
-    this.#narrator.row('', `p50 ${micros(latencyMicros.p50)}, p99 ${micros(latencyMicros.p99)}`);
+    this.#narrator.row(
+      '',
+      `latency p50 ${micros(latencyMicros.p50)}, p99 ${micros(latencyMicros.p99)}`,
+    );
     return verified;
   }
 
@@ -263,12 +274,16 @@ class Story {
 
   #reportElected({ nodeId, term, afterMs }: FailoverTimes['successor']): void {
     this.#narrator.event('leader-elected', { nodeId, term, afterMs });
-    this.#narrator.row('elected', `${nodeId} leads term ${term}`, `after ${ms(afterMs)}`);
+    this.#narrator.row(
+      'elected',
+      `${nodeId} is the leader for term ${term}`,
+      `after ${ms(afterMs)}`,
+    );
   }
 
   #reportResumed(afterMs: number): void {
     this.#narrator.event('writes-resumed', { afterMs });
-    this.#narrator.row('writes', 'flow again', `after ${ms(afterMs)}`);
+    this.#narrator.row('resumed', 'writes succeed again', `after ${ms(afterMs)}`);
   }
 
   async #set(nodeId: NodeId, key: string, value: string): Promise<void> {
@@ -276,15 +291,15 @@ class Story {
     await this.#cluster.set(key, value, { node: nodeId, signal: this.#signal });
     this.#written.set(key, value);
     this.#narrator.event('written', { nodeId, key, value, tookMs: elapsed().ms });
-    this.#narrator.row('set', `at ${nodeId}  ${key} = ${JSON.stringify(value)}`, ms(elapsed().ms));
+    this.#narrator.row('set', `on ${nodeId}  ${key} = ${JSON.stringify(value)}`, ms(elapsed().ms));
   }
 
   async #get(nodeId: NodeId, key: string): Promise<void> {
     const elapsed = stopwatch();
     const value = await this.#cluster.get(key, { node: nodeId, signal: this.#signal });
     this.#narrator.event('read', { nodeId, key, value, tookMs: elapsed().ms });
-    const found = JSON.stringify(value) ?? 'nothing';
-    this.#narrator.row('get', `at ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
+    const found = JSON.stringify(value) ?? '(not found)';
+    this.#narrator.row('get', `on ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
   }
 
   /** Writes to a node that cannot reach a quorum, and throws unless that write fails. */
@@ -297,7 +312,10 @@ class Story {
     );
     this.#signal.throwIfAborted();
     if (error === undefined) {
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `${nodeId} wrote without a quorum`);
+      throw new RaftError(
+        'RAFT_BROKEN_INVARIANT',
+        `${nodeId} acknowledged a write while it was isolated and had no quorum.`,
+      );
     }
     if (!isRaftError(error)) throw error;
     const { code, details } = error;
@@ -306,7 +324,7 @@ class Story {
     this.#narrator.event('write-refused', { nodeId, code, outcome, tookMs: elapsed().ms });
     this.#narrator.row(
       'set',
-      `at ${nodeId}  not acknowledged: ${code}, ${outcome}`,
+      `on ${nodeId}  failed with ${code} (outcome: ${outcome})`,
       ms(elapsed().ms),
     );
   }

@@ -9,7 +9,7 @@ import { type Elapsed, stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { Output } from '../../terminal/terminal.js';
 
 /** The width of a row's first column, which holds a verb, so that the other columns line up. */
-const verbWidth = 9;
+const verbWidth = 11;
 /** The position of a row's timing column, counted from the end of the verb column. */
 const whenColumn = 51;
 

@@ -13,26 +13,32 @@ import { demonstrate } from './demonstration.js';
 
 const options = {
   nodes: setting(
-    'nodes of the cluster',
-    integer({ min: 3, max: 9, default: 3, why: 'fewer do not survive their leader' }),
+    'number of nodes',
+    integer({
+      min: 3,
+      max: 9,
+      default: 3,
+      why: 'a smaller cluster cannot survive the loss of its leader',
+    }),
   ),
   seconds: setting(
-    'length of the benchmark at the end',
+    'duration of the final benchmark, in seconds',
     decimal({ min: 0.1, max: 60, default: 3 }),
   ),
-  seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
-  open: setting('show it live in a browser, without the benchmark at the end', flag(false)),
-  json: setting('print events as JSON lines; the last one is the summary', flag(false)),
+  seed: setting('random seed that makes election timeouts repeatable', optional(clusterSeed)),
+  open: setting('show the cluster live in a browser, and skip the final benchmark', flag(false)),
+  json: setting('print events as JSON lines, ending with a summary', flag(false)),
 };
 
 export const startCommand: CommandMaker = define({
   name: 'start',
-  summary: 'watch a cluster elect, serve, lose its leader, heal, and be measured',
+  summary: 'run a short narrated demo of elections and failover',
   description:
-    'Shows a cluster at work. It elects a leader, and any node accepts writes and reads. Its ' +
-    'leader dies under load, and the next one is cut off. After the cluster has healed, ' +
-    'every acknowledged write is read back, and the speed is measured. Takes about 8 s. ' +
-    'Exits with 1 if a write was lost.',
+    'Runs a narrated demo on an in-memory cluster. The cluster elects a leader and serves ' +
+    'writes and reads through any node. Under load, the leader is killed and its successor is ' +
+    'partitioned from the other nodes. After the partition heals, the demo reads back every ' +
+    'acknowledged write and runs a short benchmark. It takes about 8 seconds, and exits with 1 ' +
+    'if a write was lost.',
   options,
   examples: `
 Examples:
