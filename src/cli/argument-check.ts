@@ -36,7 +36,8 @@ export function checkArguments(command: Command, words: readonly string[]): void
     if (subcommand !== undefined && operands === 0) {
       const [early] = given.keys();
       if (early) {
-        const message = `${early.long} was given before the subcommand '${word}'. Put it after '${word}'.`;
+        const message =
+          `${early.long} was given before the subcommand '${word}'. ` + `Put it after '${word}'.`;
         throw optionError(`${early.long}`, message);
       }
       checkArguments(subcommand, words.slice(at + 1));

@@ -73,7 +73,8 @@ function itemOf(text: string, line: number): Band | PageLeader {
     invalidHistory(line, `${problem}: ${formatValue(text)}`);
   if (!isInteger(at) || !isInteger(until ?? at) || (until ?? at) < at) {
     throw invalidLine(
-      'needs an "at" time in integer nanoseconds, and any "until" must be an integer that is not earlier',
+      'needs an "at" time in integer nanoseconds, ' +
+        'and any "until" must be an integer that is not earlier',
     );
   }
   // Reject unknown keys when `until` is absent: with a misspelt `until`, the interval would appear

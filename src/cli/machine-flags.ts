@@ -53,7 +53,8 @@ export function modulesFor(
   const message =
     expected === ''
       ? `This cluster has no custom state machines. Run the command without ${found}.`
-      : `The flags do not match this cluster's custom state machines. Pass ${expected} instead of ${found}.`;
+      : "The flags do not match this cluster's custom state machines. " +
+        `Pass ${expected} instead of ${found}.`;
   throw optionError('the command', message);
 }
 

@@ -256,7 +256,9 @@ function optionsOf({ options }: StoredCluster, given: ClusterOptions): ClusterOp
 function closedClusterIn(dataDir: string): StoredCluster {
   const stored = storedClusterIn(dataDir);
   if (!stored.isPartial) return stored;
-  const message = `${dataDir} is the directory of a single node. Pass the data directory of the whole cluster instead.`;
+  const message =
+    `${dataDir} is the directory of a single node. ` +
+    'Pass the data directory of the whole cluster instead.';
   throw optionError('dataDir', message);
 }
 

@@ -128,7 +128,8 @@ export async function rejectUnrelatedFile(option: Output, file: string): Promise
     await handle.close();
     if (buffer.toString() === wanted) return;
     throw new Error(
-      `${file} already exists and contains a different kind of data. Choose another path, or delete the file.`,
+      `${file} already exists and contains a different kind of data. Choose another path, ` +
+        'or delete the file.',
     );
   });
 }

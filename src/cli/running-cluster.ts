@@ -94,9 +94,13 @@ export async function attach(
     return { cluster, source, left: left.signal, attached };
   await cluster[Symbol.asyncDispose]();
   if (!fitsSeed) {
-    const message = `--seed cannot be used, because another process is already running the cluster in ${dataDir}.`;
+    const message =
+      '--seed cannot be used, because another process is already running the cluster in ' +
+      `${dataDir}.`;
     throw optionError('--seed', message);
   }
-  const message = `--nodes is ${size}, but the cluster in ${dataDir} has ${counted(length, 'node')}. Omit --nodes.`;
+  const message =
+    `--nodes is ${size}, but the cluster in ${dataDir} has ${counted(length, 'node')}. ` +
+    'Omit --nodes.';
   throw optionError('--nodes', message);
 }

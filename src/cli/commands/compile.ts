@@ -25,7 +25,8 @@ Examples:
     } catch (cause) {
       const message =
         "Cannot save the bytecode. Run this command where balsa's package directory is " +
-        `writable, or skip it, since balsa also works without it. Cause: ${(cause as Error).message}`;
+        'writable, or skip it, since balsa also works without it. Cause: ' +
+        `${(cause as Error).message}`;
       throw new RaftError('RAFT_STORAGE_FAILED', message, { cause });
     }
   },

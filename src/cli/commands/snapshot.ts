@@ -67,7 +67,8 @@ Examples:
       integer({ min: 1, max: 86_400_000, default: 30_000 }),
     ),
     allowStale: setting(
-      'if a complete backup is not possible, export the newest available state, unless the file already holds a newer one',
+      'if a complete backup is not possible, export the newest available state, ' +
+        'unless the file already holds a newer one',
       flag(false),
     ),
     ...machineFlags,
@@ -141,7 +142,8 @@ async function exportFrom(plan: ExportPlan, limit: CallLimit): Promise<string> {
   const stored = clusterIn(dataDir);
   if (stored === undefined) {
     throw invalid(
-      `${dataDir} does not contain a cluster. Set --data-dir to the directory that holds the nodes' directories.`,
+      `${dataDir} does not contain a cluster. ` +
+        "Set --data-dir to the directory that holds the nodes' directories.",
     );
   }
   const shortfall = await exportComplete(plan, limit);
@@ -153,11 +155,15 @@ async function exportFrom(plan: ExportPlan, limit: CallLimit): Promise<string> {
     const check = (index: number): void => rejectIfNewerBackup(file, index);
     const index =
       shortfall.index ?? exportStoredSnapshot(stored.nodes, pathsOfBackup(file), check).index;
-    return `Exported the state up to log index ${index} to ${file}. Later writes are not included, because ${reason}.`;
+    return (
+      `Exported the state up to log index ${index} to ${file}. ` +
+      `Later writes are not included, because ${reason}.`
+    );
   } catch (error) {
     throw isRaftError(error, 'RAFT_INVALID_OPTION')
       ? invalid(
-          `${reason}, so a complete export is not possible. ${shortfall.advice}. Exporting an older state also failed: ${error.message}`,
+          `${reason}, so a complete export is not possible. ${shortfall.advice}. ` +
+            `Exporting an older state also failed: ${error.message}`,
         )
       : error;
   }

@@ -44,7 +44,8 @@ const clearCommand: CommandMaker = define({
   name: 'clear',
   summary: 'delete all entries of a cache',
   description:
-    'Deletes all entries of a cache, like cache.clear(). The application then has to load each value again.',
+    'Deletes all entries of a cache, like cache.clear(). ' +
+    'The application then has to load each value again.',
   examples: `
 Examples:
   balsa cache clear pages --data-dir data`,

@@ -143,7 +143,9 @@ function verify(directory: string, { stdout, stderr }: Terminal): number {
 }
 
 function withoutIdentity(directory: string): RaftError {
-  const text = `${directory} contains a log, but its identity.json file is missing. ${repairAdviceFor(directory)}`;
+  const text =
+    `${directory} contains a log, but its identity.json file is missing. ` +
+    `${repairAdviceFor(directory)}`;
   return new RaftError('RAFT_STORAGE_LOST', text, { details: { directory } });
 }
 
@@ -170,7 +172,8 @@ function sentence({ directory, nodeId, hardState, bounds, segments, ...rest }: L
   const { format = dataFormat } = rest;
   const old = format < dataFormat ? `, data format ${format} (upgraded when next opened)` : '';
   return (
-    `${directory}: ${nodeId ?? 'unknown node'}, term ${currentTerm}, voted for ${votedFor}, ${entries}, ` +
+    `${directory}: ${nodeId ?? 'unknown node'}, term ${currentTerm}, ` +
+    `voted for ${votedFor}, ${entries}, ` +
     `snapshot index ${bounds.snapshotIndex}, ${counted(segments, 'segment')}${torn}${old}`
   );
 }
@@ -181,6 +184,8 @@ function requireSummary(summary: LogSummary | undefined, directory: string): Log
 }
 
 function noLogError(directory: string): RaftError {
-  const message = `${directory} does not contain a Raft log. Pass a node's directory or a cluster's data directory.`;
+  const message =
+    `${directory} does not contain a Raft log. ` +
+    "Pass a node's directory or a cluster's data directory.";
   return new RaftError('RAFT_INVALID_OPTION', message, { details: { option: 'directory' } });
 }

@@ -163,7 +163,8 @@ interface Failed {
 const verdicts = {
   rejected: 'The membership change was not applied.',
   unknown:
-    'The membership change may have been applied, or may still be applied later. Run "balsa member list" to check.',
+    'The membership change may have been applied, or may still be applied later. ' +
+    'Run "balsa member list" to check.',
 };
 
 function report({ error, outcome, json }: Failed, { stdout, stderr, signal }: Terminal): number {

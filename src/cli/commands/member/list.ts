@@ -92,6 +92,7 @@ function linesOf({ nodes, isCutOff }: MemberList): string[] {
   });
   const head = ['node', 'membership', 'state', 'role', 'applied'];
   const note =
-    'A membership change was interrupted. It will be completed or rolled back when the cluster next starts.';
+    'A membership change was interrupted. ' +
+    'It will be completed or rolled back when the cluster next starts.';
   return [...alignedLines(withoutEmpty({ head, rows })), ...(isCutOff ? ['', note] : [])];
 }

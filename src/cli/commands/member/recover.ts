@@ -73,7 +73,9 @@ function directoriesOf(words: readonly string[], dataDir: string | undefined): D
   for (const word of words) {
     const [, name, path] = /^([^=]+)=(.+)$/s.exec(word) ?? [];
     if (name === undefined || path === undefined || paths.has(name)) {
-      const message = `Invalid argument ${describe(word)}. Pass NAME=PATH exactly once for each node, or use --data-dir.`;
+      const message =
+        `Invalid argument ${describe(word)}. Pass NAME=PATH exactly once for each node, ` +
+        'or use --data-dir.';
       throw optionError('paths', message);
     }
     paths.set(name, path);
@@ -114,7 +116,8 @@ async function performRecovery(dataDir: string | Directories): Promise<string[]>
   const plan = planRecovery(remainsIn(files, dataDir));
   if (plan.hasMajority && found.isUnfinished) {
     return [
-      `Completed the interrupted recovery or import. The cluster has ${configurationText(plan.membershipRecord.configuration)}.`,
+      'Completed the interrupted recovery or import. ' +
+        `The cluster has ${configurationText(plan.membershipRecord.configuration)}.`,
     ];
   }
   if (plan.hasMajority) throw notNeeded(plan);

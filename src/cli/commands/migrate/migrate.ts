@@ -75,7 +75,8 @@ Examples:
 
 /** Printed after every copy, because the source's revisions have no meaning in the target. */
 const warning =
-  "Revisions are not copied, so old fencing tokens and 'since' revisions are not valid in the target.";
+  'Revisions are not copied, ' +
+  "so old fencing tokens and 'since' revisions are not valid in the target.";
 
 async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const { from, to, dryRun: isDryRun, replace } = flags;
@@ -119,7 +120,9 @@ async function checkKeysFitEtcd(store: Store): Promise<void> {
   ] as const;
   for (const [what, range] of foreign) {
     if ((await store.count(range)) === 0) continue;
-    const message = `The source (--from) contains ${what}, which balsa cannot store in etcd. Move its value to another key first.`;
+    const message =
+      `The source (--from) contains ${what}, which balsa cannot store in etcd. ` +
+      'Move its value to another key first.';
     throw optionError('--from', message);
   }
 }

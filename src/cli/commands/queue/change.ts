@@ -76,7 +76,8 @@ export const cancelCommand: CommandMaker = define({
   summary: 'cancel waiting, delayed or running jobs',
   description: descriptionOf(
     'cancel',
-    "Removes jobs that have not finished. For a running job, the handler's signal is aborted and its result is discarded.",
+    'Removes jobs that have not finished. For a running job, ' +
+      "the handler's signal is aborted and its result is discarded.",
   ),
   examples: `
 Examples:
@@ -165,7 +166,8 @@ export function reportResult(
   if (failure) {
     const more = failure.isUnknown ? 'at least ' : '';
     stderr.write(
-      `balsa: The command ${participles[verb]} ${more}${counted(changed, 'job')} before it stopped.\n`,
+      `balsa: The command ${participles[verb]} ${more}${counted(changed, 'job')} before it ` +
+        'stopped.\n',
     );
     throw failure.error;
   }
@@ -177,5 +179,8 @@ export function reportResult(
 async function skipReason(queue: Queue<unknown>, verb: Verb, id: string): Promise<string> {
   const job = await queue.job(id);
   if (job === undefined) return `Job ${formatKey(id)} does not exist.`;
-  return `Job ${formatKey(id)} was not ${participles[verb]}, because it is in the ${job.state} state.`;
+  return (
+    `Job ${formatKey(id)} was not ${participles[verb]}, ` +
+    `because it is in the ${job.state} state.`
+  );
 }

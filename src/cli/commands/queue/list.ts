@@ -128,7 +128,8 @@ export const workersCommand: CommandMaker = define({
   name: 'workers',
   summary: 'list the workers of a queue',
   description:
-    "Lists a queue's live workers, oldest first, with their process ids and numbers of active jobs.",
+    "Lists a queue's live workers, oldest first, " +
+    'with their process ids and numbers of active jobs.',
   examples: `
 Examples:
   balsa queue workers mails --data-dir data`,

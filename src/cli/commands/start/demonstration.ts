@@ -101,7 +101,8 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const checkResult = hasPassed
     ? green('No writes were lost')
     : red(
-        `FAILED (${counted(lost, 'acknowledged write')} lost, ${counted(undead, 'rejected write')} applied)`,
+        `FAILED (${counted(lost, 'acknowledged write')} lost, ` +
+          `${counted(undead, 'rejected write')} applied)`,
       );
   const acknowledged = checked.acknowledged + measured.acknowledged;
   const { elections } = await cluster.metrics();
@@ -227,9 +228,12 @@ class Story {
     const { red, yellow } = this.#narrator.colours;
     const verdict = lost === 0 ? 'all present' : red(`${count(lost)} LOST`);
     this.#narrator.row('read', `${count(acknowledged)} acknowledged writes`, verdict);
-    const rejections = `${counted(rejected, 'rejected write')}, of which ${count(undead)} took effect`;
+    const rejections =
+      `${counted(rejected, 'rejected write')}, ` + `of which ${count(undead)} took effect`;
     if (rejected > 0) this.#narrator.row('', undead === 0 ? rejections : red(rejections));
-    const open = `${counted(unknown, 'write')} with an unknown outcome, of which ${count(unknownDone)} took effect`;
+    const open =
+      `${counted(unknown, 'write')} with an unknown outcome, ` +
+      `of which ${count(unknownDone)} took effect`;
     if (unknown > 0) this.#narrator.row('', yellow(open));
     return { acknowledged, lost, undead };
   }

@@ -115,7 +115,8 @@ export function healthLines(place: string, health: Health): string[] {
 function summaryOf({ state, isHealthy, leaderId, nodes }: Health): string {
   if (state === 'unreachable') return 'is not responding.';
   const healthy = nodes.filter(({ problem }) => problem === null).length;
-  const verdict = `and ${isHealthy ? 'healthy' : 'unhealthy'}: ${healthy} of ${counted(nodes.length, 'node')}`;
+  const share = `${healthy} of ${counted(nodes.length, 'node')}`;
+  const verdict = `and ${isHealthy ? 'healthy' : 'unhealthy'}: ${share}`;
   if (state === 'closed') return `is closed ${verdict} can start.`;
   const leader = leaderId === null ? '' : ` The leader is ${leaderId}.`;
   return `is running ${verdict} can serve requests.${leader}`;

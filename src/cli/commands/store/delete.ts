@@ -67,8 +67,11 @@ Examples:
       stdout.write(`${deleted}\n`);
       return exitCode.ok;
     }
-    const found = entry === undefined ? 'does not exist' : `has revision ${entry.revision}`;
-    stderr.write(`balsa: The key was not deleted, because it ${found}.\n`);
+    const why =
+      entry === undefined
+        ? 'it does not exist'
+        : `its revision (${entry.revision}) does not match --if-revision`;
+    stderr.write(`balsa: The key was not deleted, because ${why}.\n`);
     return exitCode.unmet;
   },
 });

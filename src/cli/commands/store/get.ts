@@ -84,7 +84,8 @@ function writeRaw(stdout: Output, value: unknown): void {
   if (!isText && !(value instanceof Uint8Array)) {
     throw optionError(
       '--raw',
-      '--raw can print only a well-formed string or binary data. Omit --raw to print this value as JSON.',
+      '--raw can print only a well-formed string or binary data. ' +
+        'Omit --raw to print this value as JSON.',
     );
   }
   const bytes = Buffer.from(value as string);

@@ -100,7 +100,8 @@ async function run(
       onWaiting: () => {
         if (stderr.isTerminal)
           say(
-            "Waiting for the command's child processes to exit. Use --no-wait-children to skip this wait.",
+            "Waiting for the command's child processes to exit. " +
+              'Use --no-wait-children to skip this wait.',
           );
       },
       mayResume: () => confirmHeld(target, lock),

@@ -94,7 +94,8 @@ async function run(
     return exitCode.ok;
   }
   const found = entry === undefined ? 'does not exist' : `exists with revision ${entry.revision}`;
-  stderr.write(`balsa: Key ${formatKey(key)} was not set, because it ${found}.\n`);
+  const condition = ifAbsent ? '--if-absent' : '--if-revision';
+  stderr.write(`balsa: Key ${formatKey(key)} ${found}, so ${condition} prevented the write.\n`);
   return exitCode.unmet;
 }
 
@@ -109,7 +110,9 @@ async function inputOf(
   if (word !== undefined && word !== '-') {
     // Node.js replaces invalid UTF-8 in an argument with U+FFFD, so the original bytes are lost.
     if (word.includes('\ufffd')) {
-      const message = `The value ${describe(word)} is not valid UTF-8. Pass it on standard input instead, with --bytes if it is binary data.`;
+      const message =
+        `The value ${describe(word)} is not valid UTF-8. Pass it on standard input instead, ` +
+        'with --bytes if it is binary data.';
       throw optionError('the value', message);
     }
     return { bytes: Buffer.from(word), isPiped: false, form };

@@ -40,7 +40,8 @@ export function encodeInput(
     if (codec === 'balsa') return encode(bytes);
     throw optionError(
       '--bytes',
-      "--bytes cannot be used with the 'json' codec, which cannot store binary data. Pass JSON or a string instead.",
+      "--bytes cannot be used with the 'json' codec, which cannot store binary data. " +
+        'Pass JSON or a string instead.',
     );
   }
   if (!isUtf8(bytes))
@@ -81,7 +82,9 @@ function parse(json: string, codec: CodecName): unknown {
     value = JSON.parse(json);
   } catch (cause) {
     const why = (cause as Error).message;
-    const message = `The value is not valid JSON. Fix it, or use --text to store it as a string. Parse error: ${why}`;
+    const message =
+      'The value is not valid JSON. Fix it, or use --text to store it as a string. ' +
+      `Parse error: ${why}`;
     throw optionError('the value', message, cause);
   }
   assertNotRounded(json);
