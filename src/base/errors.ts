@@ -79,13 +79,13 @@ export interface ErrorDetails {
    * disk fails.
    */
   readonly outcome?: FailedOutcome;
-  /** The node, or another actor, that the error is about. */
+  /** The id of the node, client or internal thread that the error is about. */
   readonly nodeId?: string;
   /** The current leader, if the node that rejected the request knows it. */
   readonly leaderId?: string;
   /** The full name of the invalid option. */
   readonly option?: string;
-  /** The timeout in milliseconds. */
+  /** The timeout that expired, in milliseconds. */
   readonly timeoutMs?: number;
   readonly [name: string]: unknown;
 }
@@ -105,8 +105,8 @@ export interface RaftErrorOptions {
   /** Structured information for the code that handles the error. Default: no details. */
   readonly details?: ErrorDetails;
   /**
-   * Determines what happened to a request whose outcome is unknown. Default: the outcome stays
-   * unknown.
+   * The function that `error.settle()` calls to find out whether the request took effect. Default:
+   * the outcome stays unknown.
    */
   readonly settle?: (() => Promise<Settled>) | undefined;
 }
@@ -152,17 +152,20 @@ const transientCodes: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /**
- * An error with a stable code.
+ * The error that balsa throws or rejects with. Check its stable `code`, not its message.
  *
  * @example
- * throw new RaftError('RAFT_NOT_LEADER', 'n2 is a follower; n1 leads term 7', {
- *   details: { outcome: 'rejected', leaderId: 'n1' },
- * });
+ * try {
+ *   await store.set('key', 'value');
+ * } catch (error) {
+ *   if (!(error instanceof RaftError) || error.code !== 'RAFT_TIMEOUT') throw error;
+ *   const { done } = await error.settle(); // Was the write applied?
+ * }
  */
 export class RaftError extends Error {
   /** The error code. Compare this, not the message. See docs/errors.md for all codes. */
   readonly code: ErrorCode;
-  /** Structured details of the error. */
+  /** Structured details of the error, such as the failed request's `outcome`. */
   readonly details: ErrorDetails;
   /** A private field, so that the callback is neither printed nor cloned with the error. */
   readonly #settle: (() => Promise<Settled>) | undefined;
@@ -264,7 +267,10 @@ export function unpackError(record: ErrorRecord): Error {
  * switch handles it.
  */
 export function assertNever(value: never): never {
-  throw new RaftError('RAFT_BROKEN_INVARIANT', `unhandled case ${JSON.stringify(value)}`);
+  throw new RaftError(
+    'RAFT_BROKEN_INVARIANT',
+    `Internal error: no code handles the case ${JSON.stringify(value)}.`,
+  );
 }
 
 // The next two functions are outside the class because bundlers rename a class that refers to
@@ -272,8 +278,10 @@ export function assertNever(value: never): never {
 
 function unsettled(error: RaftError): RaftError {
   const isRequest = error.details.outcome !== undefined;
-  const why = isRequest ? 'this error cannot find out what happened' : 'it was no request';
-  return new RaftError(error.code, `the outcome stays unknown: ${why}`, {
+  const why = isRequest
+    ? 'this error has no way to look up the request'
+    : 'this error did not come from a request';
+  return new RaftError(error.code, `settle() cannot determine the outcome, because ${why}.`, {
     cause: error,
     details: { outcome: 'unknown' },
   });
@@ -282,9 +290,13 @@ function unsettled(error: RaftError): RaftError {
 function raftErrorOf(record: ErrorRecord): RaftError {
   const error = unpackError(record);
   if (error instanceof RaftError) return error;
-  throw new RaftError('RAFT_BROKEN_INVARIANT', `'${record.code}' is not a code of balsa`, {
-    cause: error,
-  });
+  throw new RaftError(
+    'RAFT_BROKEN_INVARIANT',
+    `Cannot restore a RaftError: '${record.code}' is not a balsa error code.`,
+    {
+      cause: error,
+    },
+  );
 }
 
 function pack(error: unknown, depth: number): ErrorRecord {

@@ -78,7 +78,10 @@ export class Prng {
     const span = max - min + 1;
     const isValid = Number.isSafeInteger(min) && Number.isSafeInteger(max) && span >= 1;
     if (!isValid || !Number.isSafeInteger(span)) {
-      throw new RangeError(`int(${min}, ${max}); expected safe integers, the smaller one first`);
+      throw new RangeError(
+        `int(${min}, ${max}) has an invalid range. Pass two safe integers, the smaller one ` +
+          'first.',
+      );
     }
     if (span > 2 ** 32) return min + Math.floor(this.next() * span);
     // Rejection sampling avoids modulo bias: values beyond the last full multiple of `span` are
@@ -95,14 +98,14 @@ export class Prng {
    */
   chance(probability: number): boolean {
     if (!(probability >= 0 && probability <= 1)) {
-      throw new RangeError(`chance(${probability}); expected a probability from 0 to 1`);
+      throw new RangeError(`chance() needs a probability from 0 to 1, but got ${probability}.`);
     }
     return this.next() < probability;
   }
 
   /** Returns a uniformly chosen element of `list`. Throws a `RangeError` if the list is empty. */
   pick<T>(list: readonly T[]): T {
-    if (list.length === 0) throw new RangeError('pick from an empty list');
+    if (list.length === 0) throw new RangeError('Cannot pick an element from an empty list.');
     return list[this.int(0, list.length - 1)] as T;
   }
 
@@ -165,7 +168,9 @@ function hash(label: number | string, high: number, low: number): Key {
     return key;
   }
   if (!Number.isSafeInteger(label)) {
-    throw new RangeError(`a seed or label of ${label}; expected a safe integer or a string`);
+    throw new RangeError(
+      `A random seed or label must be a safe integer or a string, but got ${label}.`,
+    );
   }
   // Numbers start from a different state than strings, so that 1 and '1' hash differently.
   const key = absorb(mix(high ^ step), mix(low), Math.floor(label / 2 ** 32) | 0);

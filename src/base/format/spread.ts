@@ -13,7 +13,7 @@ export interface Spread {
  * always a measured value. The median of an even count is the mean of the two middle values.
  */
 export function spreadOf(values: readonly number[]): Spread {
-  if (values.length === 0) throw new RangeError('the spread of no values');
+  if (values.length === 0) throw new RangeError('Cannot summarize an empty list of measurements.');
   const sorted = values.toSorted((a, b) => a - b);
   const at = (share: number): number => {
     const rank = Math.max(1, Math.ceil(share * sorted.length));

@@ -35,8 +35,9 @@ export function reserveMemory(byteLengthMax: number, byteLength: number): Shared
 export function noAddressSpace(byteLength: number, cause?: unknown): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
-    `balsa cannot reserve ${Math.ceil(byteLength / 2 ** 20)} MiB of address space; raise the ` +
-      'limit of the process (ulimit -v), or lower storeBytesMax, logBytesMax, size or threads',
+    `Cannot reserve ${Math.ceil(byteLength / 2 ** 20)} MiB of virtual address space. Raise ` +
+      `the process limit ("ulimit -v"), or lower 'storeBytesMax', 'logBytesMax', 'size' or ` +
+      "'threads'.",
     { cause, details: { outcome: 'rejected', byteLength } },
   );
 }

@@ -94,8 +94,10 @@ export function publishMembership(memory: SharedArrayBuffer, membership: Members
   const text = Buffer.from(JSON.stringify(membership));
   const target = textOf(memory, version);
   if (text.length > target.length) {
-    const sizes = `${text.length} bytes, and its table has ${target.length}`;
-    throw new RaftError('RAFT_OVERLOADED', `the list of members needs ${sizes}; use shorter names`);
+    const message =
+      `The list of cluster members needs ${text.length} bytes, but the limit is ` +
+      `${target.length}. Use shorter node names.`;
+    throw new RaftError('RAFT_OVERLOADED', message);
   }
   text.copy(target);
   words[lengthsWord + (version & 1)] = text.length;

@@ -42,7 +42,8 @@ class JsonPrinter {
     else if (typeof json === 'string') this.#write(JSON.stringify(json.slice(0, lengthMax + 1)));
     else if (typeof json !== 'object' || json === null) this.#write(JSON.stringify(json) ?? 'null');
     else {
-      if (this.#ancestors.has(json)) throw new TypeError('JSON has no text for a cycle');
+      if (this.#ancestors.has(json))
+        throw new TypeError('Cannot convert a circular structure to JSON.');
       this.#ancestors.add(json);
       if (Array.isArray(json)) this.#elements(json);
       else this.#properties(json as Record<string, unknown>);

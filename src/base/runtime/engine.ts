@@ -38,7 +38,7 @@ export const tracesComputedNames: boolean = bun === undefined;
  */
 export function assertNodeJs(feature: string, need: string): void {
   if (isNodeJs) return;
-  const message = `${feature} does not work in ${other}, because it needs ${need}; run it with Node.js`;
+  const message = `${feature} is not supported in ${other}, because it needs ${need}. Run it with Node.js.`;
   throw new RaftError('RAFT_UNSUPPORTED_RUNTIME', message, { details: { outcome: 'rejected' } });
 }
 

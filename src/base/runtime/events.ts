@@ -37,11 +37,11 @@ export type Listener<E> = (event: E) => void;
 
 /** Options for waiting for an event. */
 export interface OnceOptions<E> {
-  /** Cancels the wait: the promise rejects with the signal's reason. */
+  /** A signal that cancels the wait. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /**
-   * A filter: events for which it returns false are ignored. Default: the first event of the kind
-   * counts.
+   * A filter for the awaited event. Events for which it returns false are ignored. Default: the
+   * first event of the kind matches.
    */
   readonly when?: (event: E) => boolean;
 }

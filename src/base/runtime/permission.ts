@@ -17,7 +17,8 @@ export function messageWithFlag(error: unknown): string {
   const { code, message = String(error), permission, resource } = Object(error);
   if (code !== 'ERR_ACCESS_DENIED') return message;
   const flag = flags[permission];
-  if (flag === undefined) return `${message} No flag allows it; start Node.js without --permission`;
-  const what = resource && flag !== '--allow-worker' ? resource : 'this';
-  return `the permission model refuses ${what}; start Node.js with ${flag}`;
+  if (flag === undefined)
+    return `${message} No flag allows this operation. Start Node.js without --permission.`;
+  const what = resource && flag !== '--allow-worker' ? `access to ${resource}` : 'this operation';
+  return `The Node.js permission model denied ${what}. Start Node.js with ${flag}.`;
 }

@@ -35,20 +35,22 @@ export interface Clock {
    */
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
 
-  /** For a timeout clock, a variant that keeps running while the process is frozen. */
+  /**
+   * A variant of this clock that keeps counting while the process is suspended. Present only on the
+   * clock for timeouts, which skips such time.
+   */
   readonly steady?: Clock;
 }
 
 /** Options for `setTimer`. */
 export interface TimerOptions {
   /**
-   * Whether the timer keeps the process alive until it fires. Default: true. A caller is assumed to
-   * be waiting for such a timer, so time in which the process is frozen does not count towards its
-   * delay.
+   * Whether the timer keeps the process alive until it fires. Default: true. Time in which the
+   * process is suspended does not count towards the delay of such a timer.
    */
   readonly keepsAlive?: boolean;
   /**
-   * Whether the timer only polls for updates that a fault may have dropped. A simulation fires such
+   * Whether the timer is only a fallback that polls for missed updates. A simulation fires such
    * timers less often. Default false.
    */
   readonly isPoll?: boolean;
@@ -103,7 +105,8 @@ export const systemClock: Clock = {
   nowMs: monotonicMs,
 
   setTimer(delayMs: number, callback: () => void, options: TimerOptions = {}): Timer {
-    if (!(delayMs >= 0)) throw new RangeError(`a timer of ${delayMs} ms; expected ms >= 0`);
+    if (!(delayMs >= 0))
+      throw new RangeError(`A timer's delay must be 0 ms or more, but got ${delayMs}.`);
     return new SystemTimer(delayMs, callback, options.keepsAlive ?? true);
   },
 };

@@ -10,9 +10,11 @@ import { type Clock, sleep } from './clock.js';
 
 /** The timeout and abort signal for a call that waits. */
 export interface WaitOptions {
-  /** The time after which the call rejects with `RAFT_TIMEOUT`. Ms > 0, default 10,000. */
+  /**
+   * The timeout after which the call rejects with `RAFT_TIMEOUT`. Ms > 0, default 10,000.
+   */
   readonly timeoutMs?: number;
-  /** Cancels the wait. The call rejects with the signal's reason. */
+  /** A signal that cancels the wait. The call then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
@@ -71,6 +73,6 @@ export async function waitUntil<T>(wait: Wait<T>): Promise<T> {
 
 /** Creates the `RAFT_TIMEOUT` error for a condition that was not met in time. */
 export function timedOut(what: string, timeoutMs: number): RaftError {
-  const message = `gave up waiting for ${what} after ${Math.round(timeoutMs)} ms`;
+  const message = `Timed out after ${Math.round(timeoutMs)} ms waiting for ${what}.`;
   return new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
 }
