@@ -35,16 +35,21 @@ const timeoutMs = 600_000;
 
 export const backup: Benchmark = benchmark({
   name: 'backup',
-  question: 'How long do an export and an import take, and who waits for them?',
+  summary: 'measure export and import time',
+  question: 'How long do an export and an import take, and do they delay writes?',
   method:
-    'Exports a cluster in memory to a file, changes some keys, and imports the file. One ' +
-    'client writes all the time, one write after the other. So its longest write shows how ' +
-    'long the cluster stood still. After each import all keys must have their exported values.',
+    'Exports an in-memory cluster to a file, changes some keys, and imports the file. ' +
+    'Meanwhile, one client writes continuously, one write at a time. The latency columns ' +
+    'describe those writes, so `max` shows how long the cluster was blocked. After each ' +
+    'import, the benchmark verifies that all keys have their exported values.',
   options: {
     nodes: settings.nodes,
     keys: { ...settings.keys, default: 1_000_000 },
     valueBytes: settings.valueBytes,
-    rounds: setting('exports and imports', integer({ min: 1, max: 1_000, default: 3 })),
+    rounds: setting(
+      'number of export and import rounds',
+      integer({ min: 1, max: 1_000, default: 3 }),
+    ),
     dataDir: settings.dataDir,
   },
   examples: { '1,000,000 keys': '' },
@@ -109,8 +114,8 @@ export const backup: Benchmark = benchmark({
   ],
   columns: [
     { head: 'during', of: ({ name }) => name },
-    { head: 'takes', show: ms, hasRange: true, of: ({ took }) => took?.median },
-    { head: 'file', show: mebibytes, of: ({ fileBytes }) => fileBytes },
+    { head: 'duration', show: ms, hasRange: true, of: ({ took }) => took?.median },
+    { head: 'file size', show: mebibytes, of: ({ fileBytes }) => fileBytes },
     ...latencyColumns,
   ],
 });

@@ -30,32 +30,41 @@ import { changeBytes } from './jobs/cache-writes.js';
 
 export const cache: Benchmark = benchmark({
   name: 'cache',
-  question: 'What does a cache hit, and what does it cost, beside Redis?',
+  summary: "measure the cache's hit ratio, speed and memory use",
+  question: 'How does the cache compare with Redis in hit ratio, speed and memory use?',
   method: [
-    '`ratio` divides each figure by a reference from the same run, and `× Redis` by that of ' +
-      'Redis. Values are texts of 1 kB, unless a row names others.',
-    'A hit ratio is that of `getOrLoad` on a trace, with a bound of 1 kB for every tenth key. The ' +
-      'reference is an exact LRU with as many entries as the cache has at the end. The traces are ' +
-      'made from `--seed`: a Zipf distribution, the same with scans of keys that never return, and ' +
-      'one whose popular keys change. `--trace` replays a file instead, which has each key as a ' +
-      '32-bit big-endian number.',
-    `The time of a hit is that of a slice of ${hitSliceMs} ms, divided by its calls. Hits take ` +
-      `turns with plain gets of the same values, on ${count(hitKeys)} keys. Both build the key ` +
-      'for each call. The cache reports its hits in the background, which may fall into any slice.',
-    `Sets into a full cache take turns with plain sets, in slices of ${setSliceMs} ms. Each has a ` +
-      'new key, and so evicts an entry. Plain sets overwrite as many keys as fit into the bound. ' +
-      `\`${processCount} × 64\` means the host and its guests, each with 64 calls in flight. Only ` +
-      'a store on disk has guests. A speed or a time is the median of its slices.',
-    'For memory and disk, `--floods` times the bound goes through a cache on disk. Sizes are read ' +
-      'each time that the bound has gone through. They rise and fall, so the figure is the peak ' +
-      'of the second half, and the reference that of the first.',
-    'The bytes written are the keys and values of all changes, and ' +
-      `${changeBytes} more for each, which is about what etcd keeps in its history. Here values ` +
-      'have 200 bytes, the cache is full, and each entry that is hit is read ten times.',
-    'Redis has `maxmemory-policy allkeys-lru`, and the same bound above what it uses when empty. ' +
-      'Beside a store on disk it has `appendfsync always`. It is always reached through a Unix ' +
-      'socket. Its LRU counts in whole seconds, so a fast replay costs it hits. The comparison ' +
-      'needs the program redis-server, and ioredis in the working directory or in `NODE_PATH`.',
+    '`ratio` is each result divided by a reference from the same run, and `× Redis` is the ' +
+      'result divided by that of Redis. Values are 1 kB strings unless the row says ' +
+      'otherwise.',
+    '`hit-ratio` replays a trace of key accesses through `getOrLoad`, with a size limit of ' +
+      '1 kB for every ten distinct keys. The reference is an exact LRU cache with as many ' +
+      "entries as balsa's cache holds at the end. Three traces are generated from `--seed`: " +
+      'a Zipf distribution, the same with scans of keys that are never used again, and one ' +
+      'whose popular keys change over time. `--trace` replays a file of 32-bit big-endian ' +
+      'keys instead.',
+    `\`hits\` measures the time per cache hit, on ${count(hitKeys)} keys. Hits alternate ` +
+      `with plain gets of the same values in ${hitSliceMs} ms time slices, and both include ` +
+      'building the key. The cache records its hits in the background, and that work may ' +
+      'fall into any slice.',
+    '`sets` writes new keys to a full cache, so that each write evicts an entry. These ' +
+      `writes alternate in ${setSliceMs} ms time slices with plain sets, which overwrite as ` +
+      'many keys as fit within the size limit. Speeds and times are medians over the slices.',
+    '`host` is the process that runs the nodes, and `guest` is a client process, which ' +
+      `requires a store on disk. \`${processCount} × 64\` means ${processCount} processes ` +
+      'including the host, each with 64 calls in flight.',
+    '`memory` writes `--floods` times the size limit (the `bound`) to a cache on disk, and ' +
+      'samples memory and disk use after each multiple of the limit. Usage fluctuates, so ' +
+      'the result is the peak in the second half of the run, and the reference is the peak ' +
+      'in the first half.',
+    '`writes` counts the bytes written to the store: the keys and values of all changes, ' +
+      `plus ${changeBytes} bytes per change. This is roughly what etcd keeps in its history. ` +
+      'In this part, values are 200 bytes, the cache is full, and each entry that is hit is ' +
+      'read ten times.',
+    'Redis uses a Unix socket and `maxmemory-policy allkeys-lru`, and its memory limit is ' +
+      "the cache's size limit plus what it uses when empty. When compared with a store on " +
+      'disk, it uses `appendfsync always`. Its LRU clock has a resolution of one second, so ' +
+      'a fast replay lowers its hit ratio. The comparison requires redis-server, and ioredis ' +
+      'in the working directory or in `NODE_PATH`.',
   ].join('\n\n'),
   options,
   examples: { '3 nodes': '', 'sets on 1 node': '--nodes 1 --only sets' },

@@ -25,22 +25,27 @@ import { Subject } from './harness/subject.js';
 
 export const catchUp: Benchmark = benchmark({
   name: 'catch-up',
-  question: 'How long does a follower that was away take to catch up?',
+  summary: 'measure how fast a lagging follower catches up',
+  question: 'How long does a follower take to catch up after an outage?',
   method:
-    'Ends the thread of a follower, writes a lot without it, and starts it again under a ' +
-    'steady load. `level` is the time until it has applied everything that was committed. It ' +
-    'gets this from the log of the others or as a snapshot. p99 is that of the writes ' +
-    'before, during and after this time.',
+    'Crashes a follower, makes many writes while it is down, and restarts it under a ' +
+    'steady write load. `caught up after` is the time until the follower has applied all ' +
+    'committed entries. `via` shows whether it received log entries or a snapshot. The ' +
+    'latency columns describe the writes before, during and after the catch-up.',
   options: {
     nodes: settings.faultTolerantNodes,
     writes: setting(
-      'writes while it is away',
+      'number of writes while the follower is down',
       integer({ min: 1, max: 1_000_000_000, default: 1_000_000 }),
     ),
     keys: { ...settings.keys, default: 100_000 },
     valueBytes: settings.valueBytes,
     rate: settings.rate,
-    seconds: { ...settings.seconds, help: 'time that is measured before, and after', default: 3 },
+    seconds: {
+      ...settings.seconds,
+      help: 'seconds to measure before and after the catch-up',
+      default: 3,
+    },
     ...settings.durability,
   },
   examples: { 'in memory': '', 'on disk': '--data-dir' },
@@ -59,18 +64,18 @@ export const catchUp: Benchmark = benchmark({
       ...target,
       calls: writes,
       onProgress: (done) =>
-        context.reportProgress((0.6 * done) / writes, `writing without ${away}`),
+        context.reportProgress((0.6 * done) / writes, `writing while ${away} is down`),
     });
     using load = new SteadyLoad({ ...target, rate, outstanding: 16_384, loadId: 2 });
     const pass = (): Promise<void> => pause(1_000 * seconds, signal);
     await load.nextAcknowledged();
-    context.reportProgress(0.6, `serving without ${away}`);
+    context.reportProgress(0.6, `measuring while ${away} is down`);
     load.begin('before');
     await pass();
     const { elections: electionsBefore } = await cluster.metrics();
     const followerStatus = statusOf(cluster, away);
     const leaderStatus = statusOf(cluster, await cluster.waitForLeader({ signal }));
-    context.reportProgress(0.8, `${away} catches up`);
+    context.reportProgress(0.8, `waiting for ${away} to catch up`);
     load.begin('during');
     const elapsed = stopwatch();
     await cluster.restart(away);
@@ -99,14 +104,14 @@ export const catchUp: Benchmark = benchmark({
     };
   },
   columns: [
-    { head: 'entries', of: ({ entries }) => entries },
-    { head: 'by', of: ({ by }) => by },
-    { head: 'level', show: ms, hasRange: true, of: ({ caughtUpMs }) => caughtUpMs },
+    { head: 'missed entries', of: ({ entries }) => entries },
+    { head: 'via', of: ({ by }) => by },
+    { head: 'caught up after', show: ms, hasRange: true, of: ({ caughtUpMs }) => caughtUpMs },
     { head: 'p99 before', show: micros, of: ({ stages }) => stages.before.latencyMicros.p99 },
-    { head: 'during', show: micros, of: ({ stages }) => stages.during.latencyMicros.p99 },
-    { head: 'after', show: micros, of: ({ stages }) => stages.after.latencyMicros.p99 },
+    { head: 'p99 during', show: micros, of: ({ stages }) => stages.during.latencyMicros.p99 },
+    { head: 'p99 after', show: micros, of: ({ stages }) => stages.after.latencyMicros.p99 },
     { head: 'max during', show: micros, of: ({ stages }) => stages.during.latencyMicros.max },
-    { head: 'writes meanwhile', of: ({ stages }) => stages.during.writes },
+    { head: 'writes during', of: ({ stages }) => stages.during.writes },
     { head: 'elections', of: ({ elections }) => elections },
   ],
 });

@@ -7,6 +7,7 @@
  * "taken back" if another leader overwrites its log entry.
  */
 import { availableParallelism } from 'node:os';
+import { counted } from '../src/base/format/figures.js';
 import { integer } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { runSeeds } from '../src/lab/sim/seed-pool.js';
@@ -15,14 +16,18 @@ import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 export const changes: Benchmark = benchmark({
   name: 'changes',
-  question: 'Does the simulator find anything while the members change?',
+  summary: 'check membership changes in the simulator',
+  question: 'Does the simulator find any failures during membership changes?',
   method:
-    'Runs the seeds of `balsa sim --changes` from 1 on, with a thread for each core. Each has ' +
-    'changes of members together with crashes, partitions, snapshots and disk faults. A change ' +
-    'is taken back if another leader overwrites its entry. A seed fails if it breaks an ' +
-    'invariant, or if its history is not shown to be linearizable. ' +
-    '`balsa sim replay SEED --changes` runs it again.',
-  options: { seeds: setting('how many', integer({ min: 1, max: 10_000_000, default: 10_000 })) },
+    'Runs the scenarios of `balsa sim --changes`, starting from seed 1, with one thread ' +
+    'per core. Each scenario combines membership changes with crashes, partitions, ' +
+    'snapshots and disk faults. A change is `rolled back` if another leader overwrites its ' +
+    'log entry. A seed fails if it violates an invariant, or if its history cannot be ' +
+    'shown to be linearizable. To reproduce a failure, run `balsa sim replay SEED ' +
+    '--changes`.',
+  options: {
+    seeds: setting('number of seeds to run', integer({ min: 1, max: 10_000_000, default: 10_000 })),
+  },
   examples: { 'all cores': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, reportProgress }) => {
@@ -35,7 +40,10 @@ export const changes: Benchmark = benchmark({
       sums.committed += counts.reached['change committed'] ?? 0;
       sums.takenBack += counts.reached['change taken back'] ?? 0;
       if (violation !== undefined || verdict !== 'linearizable') failedSeeds.push(seed);
-      reportProgress(sums.seeds / seeds, `${sums.seeds} seeds, ${failedSeeds.length} failures`);
+      reportProgress(
+        sums.seeds / seeds,
+        `${counted(sums.seeds, 'seed')}, ${failedSeeds.length} failed`,
+      );
     };
     const range = { first: 1, last: seeds };
     await runSeeds(range, { threads, changes: true, signal, onReport }).finally(() =>
@@ -43,15 +51,16 @@ export const changes: Benchmark = benchmark({
     );
     failedSeeds.sort((one, other) => one - other);
     const [first] = failedSeeds;
-    const problem = first && `seed ${first} failed; run balsa sim replay ${first} --changes`;
+    const problem =
+      first && `Seed ${first} failed. To reproduce it, run "balsa sim replay ${first} --changes".`;
     const failures = { failures: failedSeeds.length, failedSeeds };
     return { ...sums, ...failures, ...(problem && { problem }) };
   },
   columns: [
     { head: 'seeds', of: ({ seeds }) => seeds },
-    { head: 'changes begun', of: ({ begun }) => begun },
+    { head: 'changes started', of: ({ begun }) => begun },
     { head: 'committed', of: ({ committed }) => committed },
-    { head: 'taken back', of: ({ takenBack }) => takenBack },
+    { head: 'rolled back', of: ({ takenBack }) => takenBack },
     { head: 'failures', of: ({ failures }) => failures },
     { head: 'first failed seed', show: String, of: ({ failedSeeds }) => failedSeeds[0] },
   ],

@@ -50,33 +50,40 @@ export interface StoreResult {
 const etcdCallsMax = 1_000;
 
 const options = {
-  calls: setting('calls at once', integer({ min: 10, max: 100_000, default: 10_000 })),
+  calls: setting('number of concurrent calls', integer({ min: 10, max: 100_000, default: 10_000 })),
 };
 
 export const compare: Benchmark = benchmark({
   name: 'compare',
-  question: 'How fast is balsa beside a Map, SQLite, lmdb, redis and etcd?',
-  method:
-    'Writes and reads values of 100 bytes from one thread: one call after the other, and many ' +
-    'at once. Shows the median of five rounds. The stores do different work for a set, so read ' +
-    'each figure with its guarantee. To sync is to wait until the disk has the data. SQLite runs ' +
-    'with a write-ahead log and `synchronous = NORMAL`; one transaction for all sets would be ' +
-    'much faster. redis is reached through a Unix socket. lmdb and etcd have their defaults. ' +
-    'Uses better-sqlite3 (or node:sqlite), lmdb, ioredis and etcd3 ' +
-    'if they are installed in the working directory, and the programs redis-server and etcd. ' +
-    `etcd gets at most ${etcdCallsMax} calls at once, because it refuses writes if too many wait.`,
+  summary: 'compare with a Map, SQLite, lmdb, Redis and etcd',
+  question: 'How fast is balsa compared with a Map, SQLite, lmdb, Redis and etcd?',
+  method: [
+    'Writes and reads 100-byte values from one thread, first sequentially and then ' +
+      'concurrently, and shows the median of five rounds. `one set` and `one get` are the ' +
+      'time per sequential call. The `concurrent` columns are the total time for `--calls` ' +
+      'calls.',
+    'The stores differ in durability, so read each result together with its guarantee. ' +
+      '`synced` means that the data has been flushed to disk. SQLite uses a write-ahead log ' +
+      'and `synchronous = NORMAL`, and would be much faster with all sets in one ' +
+      'transaction. Redis uses a Unix socket. lmdb and etcd use their default settings. etcd ' +
+      `is limited to ${etcdCallsMax} concurrent calls, because it rejects writes when too ` +
+      'many are pending.',
+    'The comparison uses the packages better-sqlite3 (or node:sqlite), lmdb, ioredis and ' +
+      'etcd3 if they are installed in the working directory, and the executables ' +
+      'redis-server and etcd.',
+  ].join('\n\n'),
   options,
-  examples: { '10,000 calls at once': '' },
+  examples: { '10,000 concurrent calls': '' },
   tiny: '--calls 10',
   run,
   rows: ({ stores }) => stores,
   columns: [
     { head: 'store', of: ({ name }) => name },
-    { head: 'guarantee for a set', of: ({ guarantee }) => guarantee },
+    { head: 'write guarantee', of: ({ guarantee }) => guarantee },
     { head: 'one set', show: micros, of: ({ set }) => set?.micros },
     { head: 'one get', show: micros, of: ({ get }) => get?.micros },
-    { head: 'all sets at once', show: ms, of: ({ set }) => set?.atOnceMs },
-    { head: 'all gets at once', show: ms, of: ({ get }) => get?.atOnceMs },
+    { head: 'concurrent sets', show: ms, of: ({ set }) => set?.atOnceMs },
+    { head: 'concurrent gets', show: ms, of: ({ get }) => get?.atOnceMs },
   ],
 });
 
@@ -100,12 +107,12 @@ type Open = (directory: string, signal: AbortSignal) => Promise<ComparedStore | 
 
 /** What each store guarantees once a `set` has completed, as configured in `peers`. */
 const guarantees = {
-  'balsa, 3 nodes in memory': 'on a majority; ends with the process',
+  'balsa, 3 nodes in memory': 'replicated to a majority; lost on exit',
   'balsa, 3 nodes on disk': 'synced by a majority',
-  Map: 'one copy; ends with the process',
-  SQLite: 'each set committed alone; not synced',
-  lmdb: 'committed in batches; no sync promised',
-  redis: 'in another process; saves nothing',
+  Map: 'one copy; lost on exit',
+  SQLite: 'committed individually; not synced',
+  lmdb: 'committed in batches; sync not guaranteed',
+  redis: 'in another process; not persisted',
   'etcd, 3 members': 'synced by a majority',
 } as const;
 

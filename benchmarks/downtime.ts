@@ -59,15 +59,18 @@ const faults: Readonly<Record<string, InjectFault>> = {
 
 export const downtime: Benchmark = benchmark({
   name: 'downtime',
-  question: 'How long do writes stand still after a fault?',
+  summary: 'measure the downtime after each kind of fault',
+  question: 'How long are writes unavailable after a fault?',
   method:
-    'Puts a steady load on a cluster on disk, and begins one fault after the other. Measures ' +
-    'the longest time without an acknowledged write, until a write that was sent during the ' +
-    'fault is acknowledged. Then the fault ends, and the next one meets a whole cluster. The ' +
-    'other nodes are told at once of a crash or a failed disk, except in the unannounced crash.',
+    'Runs a steady write load on a cluster on disk, and injects one fault at a time. ' +
+    '`downtime` is the longest gap between acknowledged writes, measured until a write ' +
+    'sent during the fault is acknowledged, and is the median over the trials. The fault ' +
+    'is then repaired, so every trial starts with a healthy cluster. The other nodes are ' +
+    'notified immediately of a crash or a disk failure, except in the unannounced crash. A ' +
+    'leader that `stands still` has its thread paused.',
   options: {
     nodes: settings.faultTolerantNodes,
-    trials: setting('how often each', integer({ min: 1, max: 1_000, default: 20 })),
+    trials: setting('number of trials per fault', integer({ min: 1, max: 1_000, default: 20 })),
     rate: { ...settings.rate, default: 5_000 },
     dataDir: settings.dataDir,
   },
@@ -100,15 +103,15 @@ export const downtime: Benchmark = benchmark({
   columns: [
     { head: 'fault', of: ({ fault }) => fault },
     { head: 'trials', of: ({ spread }) => spread.count },
-    { head: 'writes stand still for', show: ms, of: ({ spread }) => spread.median },
+    { head: 'downtime', show: ms, of: ({ spread }) => spread.median },
     { head: 'min', show: ms, of: ({ spread }) => spread.min },
     { head: 'max', show: ms, of: ({ spread }) => spread.max },
   ],
   drawings: [
     {
-      ...{ name: 'downtime', title: 'How long writes stand still', scale: 'log', show: ms },
+      ...{ name: 'downtime', title: 'Write downtime after a fault', scale: 'log', show: ms },
       label: ({ fault }) => fault,
-      marks: ({ spread }) => ({ 'without a write': spread }),
+      marks: ({ spread }) => ({ downtime: spread }),
     },
   ],
 });

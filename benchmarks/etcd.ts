@@ -52,29 +52,31 @@ interface Case {
 }
 
 const options = {
-  nodes: { ...settings.nodes, help: 'nodes and members' },
+  nodes: { ...settings.nodes, help: 'number of balsa nodes and of etcd members' },
   outstanding: {
-    help: 'writes under way, each measured by itself',
+    help: 'numbers of concurrent writes to measure',
     ...settings.listOf(settings.outstanding),
     default: [64, 1_024],
   },
   valueBytes: settings.valueBytes,
-  keys: { ...settings.keys, help: 'keys to write; h2load writes only one' },
+  keys: { ...settings.keys, help: 'number of keys to write (h2load writes only one)' },
   dataDir: { ...settings.dataDir, isBare: true },
-  seconds: { ...settings.seconds, help: 'time that is measured, of each' },
+  seconds: { ...settings.seconds, help: 'seconds to measure each store, per --outstanding value' },
   warmup: settings.warmup,
 };
 
 export const etcd: Benchmark = benchmark({
   name: 'etcd',
+  summary: 'compare durable writes with etcd',
   question: 'How fast is balsa on disk, compared with etcd?',
   method:
-    'Measures durable sets on balsa and on a real etcd with as many members. They run in ' +
-    'turn, on one disk. balsa gets its load from one thread of Node.js. etcd gets it from ' +
-    '`h2load`, which is written in C and needs little CPU. `ratio` is the speed of balsa ' +
-    'divided by that of etcd, and `p99 ratio` compares their 99th percentiles. ' +
-    'docs/etcd/comparison.md says what differs. Without `h2load`, etcd gets its ' +
-    'load from Node.js, too, through `@grpc/grpc-js`. Skipped if etcd is not installed.',
+    'Measures durable sets on balsa and on a real etcd cluster of the same size. The two ' +
+    'are measured alternately on the same disk. balsa receives its load from one Node.js ' +
+    'thread. etcd receives its load from `h2load`, which is written in C and uses little ' +
+    'CPU, or from Node.js through `@grpc/grpc-js` if `h2load` is not installed. `ratio` is ' +
+    "balsa's throughput divided by etcd's, and `p99 ratio` is the same for the p99 " +
+    'latency. See docs/etcd/comparison.md for how the two differ. The benchmark is skipped ' +
+    'if etcd is not installed.',
   options,
   examples: { 'durable sets': '' },
   tiny: '--seconds 0.1 --keys 100 --outstanding 16',
@@ -105,11 +107,13 @@ async function run(
 ): Promise<Comparison> {
   const version = await etcdVersion();
   const generator = await h2loadVersion();
-  if (version === undefined) return skipped('etcd', 'on Debian: apt-get install etcd-server');
+  if (version === undefined)
+    return skipped('etcd', 'On Debian, run "apt-get install etcd-server".');
   if (generator === undefined && (await loadGrpc().catch(() => undefined)) === undefined) {
     return skipped(
       'h2load',
-      'on Debian: apt-get install nghttp2-client; or npm install @grpc/grpc-js',
+      'Run "apt-get install nghttp2-client" on Debian, or use a Node.js client instead with ' +
+        '"npm install @grpc/grpc-js".',
     );
   }
   using subject = new Subject({ dataDir, syncPolicy: 'always' }, context);
@@ -159,7 +163,7 @@ async function run(
       ...alias,
     });
   }
-  context.reportProgress(1, 'counting the writes');
+  context.reportProgress(1, 'verifying the writes');
   const ours = await verifyRun(cluster, writeRecords.balsa, signal);
   const found = await theirs.verifyRun(writeRecords.etcd);
   const { acknowledged, done, problem } = found;
@@ -172,7 +176,7 @@ async function run(
 }
 
 function skipped(program: string, advice: string): Comparison {
-  return { skipped: `${program} is not installed (${advice})`, cases: [] };
+  return { skipped: `${program} is not installed. ${advice}`, cases: [] };
 }
 
 type Figures = ReturnType<typeof figuresOf>;

@@ -22,17 +22,23 @@ import { timeFailovers } from './jobs/failovers.js';
 
 export const failover: Benchmark = benchmark({
   name: 'failover',
-  question: 'How long do writes stand still when the leader dies?',
+  summary: 'measure failover time after a leader crash',
+  question: 'How long are writes unavailable when the leader crashes?',
   method:
-    'Kills the thread of the leader under a steady load, again and again. Measures the time ' +
-    'until a write that was sent after the kill is acknowledged. `timeouts` is the median ' +
-    'divided by the longest election timeout. The supervisor tells the other nodes of the death ' +
-    'at once. With `--no-announce` they wait for their election timeout, as on a network.',
+    "Repeatedly kills the leader's thread under a steady write load. `failover time` is " +
+    'the median time from the kill until a write sent after it is acknowledged. `× ' +
+    'election timeout` is that time divided by the maximum election timeout. By default, ' +
+    'the crash is announced: the cluster notifies the other nodes immediately. With ' +
+    '`--no-announce`, they wait for their election timeout, as they would on a real ' +
+    'network.',
   options: {
     nodes: settings.faultTolerantNodes,
-    kills: setting('how often the leader is killed', integer({ min: 1, max: 1_000, default: 20 })),
+    kills: setting(
+      'number of times to kill the leader',
+      integer({ min: 1, max: 1_000, default: 20 }),
+    ),
     rate: { ...settings.rate, default: 5_000 },
-    announce: setting('do not tell the other nodes of the death', flag(true)),
+    announce: setting('do not notify the other nodes of the crash', flag(true)),
     ...settings.durability,
   },
   examples: {
@@ -71,11 +77,11 @@ export const failover: Benchmark = benchmark({
   },
   columns: [
     { head: 'kills', of: ({ spread }) => spread.count },
-    { head: 'writes again after', show: ms, hasRange: true, of: ({ spread }) => spread.median },
-    { head: 'timeouts', digits: 2, of: ({ electionTimeouts }) => electionTimeouts },
+    { head: 'failover time', show: ms, hasRange: true, of: ({ spread }) => spread.median },
+    { head: '× election timeout', digits: 2, of: ({ electionTimeouts }) => electionTimeouts },
     { head: 'p99', show: ms, of: ({ spread }) => spread.p99 },
     { head: 'max', show: ms, of: ({ spread }) => spread.max },
     { head: 'elections', of: ({ elections }) => elections },
-    { head: 'death', of: ({ isAnnounced }) => (isAnnounced ? 'announced' : 'unannounced') },
+    { head: 'crash', of: ({ isAnnounced }) => (isAnnounced ? 'announced' : 'unannounced') },
   ],
 });

@@ -34,23 +34,30 @@ export type SizeFigures = Readonly<Record<FigureName | 'keys' | 'dataBytes', num
 
 export const growth: Benchmark = benchmark({
   name: 'growth',
-  question: 'Does anything grow faster than the data?',
-  method:
-    'Measures each size in fresh processes, on three nodes with values of 100 bytes, through the ' +
-    'public API. `new key` is the time to write all keys in memory, 1,024 at a time, divided by ' +
-    'their number. `memory` is the peak of the whole process until then. `get`, `set` and a ' +
-    '`range` of 10 keys are made one at a time, all over the store. `opening` is the time until ' +
-    'a closed directory with these keys answers a `get`. `steepest` is the figure that has grown ' +
-    'most since the size before. The last column divides its growth by that of the data: above 1 ' +
-    'it grows faster than the data.',
+  summary: 'measure how costs grow with the number of keys',
+  question: 'Does any cost grow faster than the data?',
+  method: [
+    'Measures each store size in fresh processes, through the public API, with three nodes ' +
+      'and 100-byte values. `get`, `set` and `range` (10 keys) are the latencies of ' +
+      'sequential calls spread over the whole store. `new key` is the time per key to fill ' +
+      'an in-memory store, with 1,024 writes in flight. `memory` is the peak memory use of ' +
+      'the process up to that point. `opening` is the time from opening a data directory ' +
+      'with these keys until the first `get` returns.',
+    '`steepest` names the metric that grew the most since the previous size. `growth ' +
+      'ratio` is its growth divided by that of the data, so a value above 1 means that it ' +
+      'grows faster than the data.',
+  ].join('\n\n'),
   options: {
     keys: {
-      help: 'keys of each size',
+      help: 'store sizes to measure, in keys',
       ...settings.listOf(integer({ min: 100, max: settings.keysMax })),
       default: [10_000, 100_000, 1_000_000, 4_000_000],
     },
-    seconds: { ...settings.seconds, help: 'time for the calls of each size', default: 2 },
-    rounds: setting('openings of each size', integer({ min: 1, max: 100, default: 3 })),
+    seconds: { ...settings.seconds, help: 'seconds to measure calls at each size', default: 2 },
+    rounds: setting(
+      'number of times to open the store at each size',
+      integer({ min: 1, max: 100, default: 3 }),
+    ),
     dataDir: settings.dataDir,
   },
   examples: { '3 nodes': '' },
@@ -75,7 +82,12 @@ export const growth: Benchmark = benchmark({
     { head: 'data', show: mebibytes, of: ({ dataBytes }) => dataBytes },
     ...names.map((name) => ({ ...figures[name], of: (size: SizeFigures) => size[name] })),
     { head: 'steepest', of: ({ steepest }) => steepest && figures[steepest.name].head },
-    { head: 'to the data', show: ratioText, hasRange: true, of: ({ steepest }) => steepest?.ratio },
+    {
+      head: 'growth ratio',
+      show: ratioText,
+      hasRange: true,
+      of: ({ steepest }) => steepest?.ratio,
+    },
   ],
   drawings: [
     {

@@ -45,14 +45,18 @@ interface Row {
 
 export const idle: Benchmark = benchmark({
   name: 'idle',
-  question: 'How much CPU does a cluster use at rest, and under a light load?',
-  method:
-    'Writes one key, waits two seconds, and measures the CPU time of the whole process from then ' +
-    'on, as a share of one core. `memory` is the resident memory of the whole process at the end. ' +
-    'Then each store gets 5 and 50 writes a second, on disk and in fresh processes, for at most ' +
-    '20 s after a warm-up of half that time. The figures of balsa include the caller, and the ' +
-    'others do not. The rows of etcd need Linux and `etcd`. Those of Redis, which has ' +
-    '`appendfsync always`, need `redis-server` and the package ioredis.',
+  summary: 'measure CPU use when idle and under light load',
+  question: 'How much CPU does a cluster use when idle and under a light load?',
+  method: [
+    'Writes one key, waits two seconds, and then measures the CPU use of the whole ' +
+      'process, as a percentage of one core. `memory` is the resident memory of the process ' +
+      'at the end.',
+    'Each store then receives 5 and 50 writes per second, on disk and in fresh processes. ' +
+      'Each rate is measured for at most 20 s, after a warm-up of half the measured time. ' +
+      'The results for balsa include the client, while those for the other stores do not. ' +
+      'The etcd rows require Linux and `etcd`. The Redis rows require `redis-server` and the ' +
+      'ioredis package, and use `appendfsync always`.',
+  ].join('\n\n'),
   options: { nodes: settings.nodes, seconds, ...settings.durability },
   examples: { '3 nodes': '' },
   tiny: '--seconds 0.1 --nodes 1',
@@ -101,7 +105,7 @@ async function measureLightLoads(
   const cases = rates.flatMap((rate) => stores.map((store) => ({ ...store, rate })));
   const rows: Row[] = [];
   for (const [at, { run, ...row }] of cases.entries()) {
-    reportProgress(at / cases.length, `${row.store}, ${row.rate} writes a second`);
+    reportProgress(at / cases.length, `${row.store}, ${row.rate} writes per second`);
     using directory = new ScratchDirectory(setup.dataDir);
     const load = { rate: row.rate, seconds: Math.min(setup.seconds, loadSecondsMax) };
     const cores = await run(load, { size: row.nodes, directory: directory.path, signal });

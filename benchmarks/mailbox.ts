@@ -32,17 +32,19 @@ import * as settings from './harness/settings.js';
 
 export const mailbox: Benchmark = benchmark({
   name: 'mailbox',
-  question: 'How long does a message take to another thread and back, and how many fit through?',
+  summary: 'measure messaging between two threads',
+  question: 'What are the latency and throughput of messages between two threads?',
   method:
-    'Sends 16 bytes to another thread and back, one at a time; then floods its mailbox and ' +
-    'counts what arrives.',
+    'Sends 16-byte messages to another thread and back, one at a time, and shows the ' +
+    "round-trip latency. Then sends messages as fast as possible to that thread's mailbox " +
+    '(a ring buffer in shared memory), and counts how many arrive per second.',
   options: { seconds: { ...settings.seconds, default: 2 } },
-  examples: { 'messages of 16 bytes': '' },
+  examples: { '16-byte messages': '' },
   tiny: '--seconds 0.1',
   run: async ({ seconds }, { signal, reportProgress }) => {
-    reportProgress(0, 'messages there and back');
+    reportProgress(0, 'measuring round trips');
     const latencyMicros = await measureRoundTrip(seconds / 2, signal);
-    reportProgress(0.5, 'a flood of messages');
+    reportProgress(0.5, 'measuring throughput');
     return { latencyMicros, messagesPerSecond: await measureRing(seconds / 2, signal) };
   },
   columns: [

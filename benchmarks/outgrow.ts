@@ -32,9 +32,9 @@ import * as settings from './harness/settings.js';
 const options = {
   valueBytes: settings.valueBytes,
   dataDir: settings.dataDir,
-  seconds: { ...settings.seconds, help: 'time that is measured, of each client', default: 5 },
+  seconds: { ...settings.seconds, help: 'seconds to measure each client, per load', default: 5 },
   events: setting(
-    'changes for the watch, 100 in each revision',
+    'number of changes for the watch to receive, 100 per revision',
     integer({ min: 100, max: 1_000_000, default: 100_000 }),
   ),
 };
@@ -55,22 +55,24 @@ interface Figure {
 
 export const outgrow: Benchmark = benchmark({
   name: 'outgrow',
-  question: 'What does the store cost on a real etcd, beside a bare client?',
+  summary: "measure the store's overhead on etcd",
+  question: 'How much overhead does the store add on etcd, compared with a bare client?',
   method:
-    'Three members of etcd on this machine. A bare client of `@grpc/grpc-js` and the store write ' +
-    'in turn, to 1,024 keys. With `exactlyOnce` each write has an idempotency key. Writes to one ' +
-    'key keep their order, and so go one at a time. The ratios divide ' +
-    'a figure of the store by that of the bare client. Then a watch gets many changes, ' +
-    'and the run fails if one is missing or out of order. Skipped if etcd is not installed.',
+    "Starts three etcd members on this machine. balsa's store and a bare `@grpc/grpc-js` " +
+    'client alternately write to 1,024 keys. With `exactlyOnce`, each write has an ' +
+    'idempotency key. Writes to a single key must stay in order, so they are sent one at a ' +
+    "time. The ratios are the store's results divided by those of the bare client. " +
+    'Finally, a watch receives many changes, and the run fails if one is missing or out of ' +
+    'order. The benchmark is skipped if etcd is not installed.',
   options,
-  examples: { 'with the data of etcd in memory': '--data-dir /dev/shm' },
+  examples: { "with etcd's data in memory (Linux)": '--data-dir /dev/shm' },
   tiny: '--seconds 0.1 --events 200',
   run,
   rows: ({ figures }: { readonly figures: readonly Figure[] }) => figures,
   columns: [
     { head: 'load', of: ({ what }) => what },
     { head: 'client', of: ({ client }) => client },
-    { head: 'a second', of: ({ perSecond }) => perSecond, hasRange: true },
+    { head: 'operations/s', of: ({ perSecond }) => perSecond, hasRange: true },
     { head: 'p50', show: micros, of: ({ latencyMicros }) => latencyMicros?.p50 },
     { head: 'p99', show: micros, of: ({ latencyMicros }) => latencyMicros?.p99 },
     { head: 'speed ratio', digits: 2, of: ({ speedRatio }) => speedRatio },
@@ -81,7 +83,7 @@ export const outgrow: Benchmark = benchmark({
 async function run({ dataDir, ...load }: ValuesOf<typeof options>, context: Context) {
   const version = await etcdVersion();
   if (version === undefined) {
-    const skipped = 'etcd is not installed (on Debian: apt-get install etcd-server)';
+    const skipped = 'etcd is not installed. On Debian, run "apt-get install etcd-server".';
     return { skipped, figures: [] };
   }
   using directory = new ScratchDirectory(dataDir);
@@ -237,7 +239,11 @@ async function watch(store: Store, events: number, signal: AbortSignal): Promise
   for await (const { changes: found } of changes) {
     const numbers = new Set(found.map(({ value }) => Number(Buffer.from(value ?? []).toString())));
     if (found.length !== changesPerRevision || numbers.size !== 1 || !numbers.has(seen)) {
-      throw new Error(`change ${seen} has ${found.length} keys, and the values ${[...numbers]}`);
+      throw new Error(
+        `The watch delivered the wrong changes for write ${seen}. Expected ` +
+          `${changesPerRevision} keys with the value ${seen}, but got ${found.length} with the ` +
+          `values ${[...numbers]}.`,
+      );
     }
     seen += 1;
     if (seen === revisions) break;

@@ -22,14 +22,21 @@ const setsPerEntry = 1_000;
 
 export const pauses: Benchmark = benchmark({
   name: 'pauses',
-  question: 'How long does a large state keep its node busy at a time?',
+  summary: 'measure how long a large state blocks a node',
+  question: 'How long does a large state block its node in a single step?',
   method:
-    'Fills the state machine with keys of 100 bytes, takes a snapshot while more sets are ' +
-    'applied, and restores it. Times each step that a node cannot interrupt. All figures come ' +
-    'from the least disturbed round.',
+    'Fills a state machine with keys that have 100-byte values. Each round then takes a ' +
+    'snapshot piece by piece while more sets are applied, and restores it into a second ' +
+    'state machine. The benchmark times every step that a node cannot interrupt. Each row ' +
+    'comes from the round in which that kind of step had the lowest maximum, so different ' +
+    'rows may come from different rounds. The state machine is filled only once, so the ' +
+    'first row does not depend on `--rounds`.',
   options: {
     keys: { ...settings.keys, default: 1_000_000 },
-    rounds: setting('snapshots', integer({ min: 1, max: 100, default: 3 })),
+    rounds: setting(
+      'number of snapshots to take and restore',
+      integer({ min: 1, max: 100, default: 3 }),
+    ),
   },
   examples: { '1,000,000 keys': '' },
   tiny: '--keys 10000 --rounds 1',
@@ -64,17 +71,20 @@ export const pauses: Benchmark = benchmark({
       snapshot.close();
       times.measure('a restore ends', () => reader.finish());
       if (copy.size !== keys) {
-        throw new RaftError('RAFT_BROKEN_INVARIANT', `${copy.size} of ${keys} keys came back`);
+        throw new RaftError(
+          'RAFT_BROKEN_INVARIANT',
+          `The restored snapshot contains ${copy.size} keys instead of ${keys}.`,
+        );
       }
     }
     return { keys, pauses: times.summary() };
   },
   rows: (result) => result.pauses,
   columns: [
-    { head: 'work', of: ({ name }) => name },
+    { head: 'step', of: ({ name }) => name },
     { head: 'longest', show: ms, hasRange: true, of: ({ longestMs }) => longestMs },
     { head: 'mean', show: ms, of: ({ meanMs }) => meanMs },
-    { head: 'times', of: ({ count }) => count },
+    { head: 'count', of: ({ count }) => count },
   ],
 });
 

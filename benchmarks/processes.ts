@@ -39,40 +39,48 @@ import { compareWithRedis, hotKey, safeOutstanding } from './processes/server-ca
 
 export const processes: Benchmark = benchmark({
   name: 'processes',
-  question: 'What does it cost to share a store between processes, beside redis?',
+  summary: 'measure a store that several processes share',
+  question: 'What does sharing a store between processes cost, compared with Redis?',
   method: [
-    'Divides each figure by a reference from the same run. Every contestant is a process of its ' +
-      'own, and every store is on disk. A run takes a few minutes.',
-    `The rows with calls in flight are those of a web server that has joined the store. It sets ` +
-      `and gets a cart of ten items, which redis keeps as JSON, and increments counters, on ` +
-      `${serverKeys} keys. It takes turns with redis in slices of ${sliceMs.server} ms.`,
-    `Its transactions read and write one of ${count(counterLoad.keys)} counters, as in ` +
-      '`balsa bench transactions`. redis has `WATCH` and `MULTI`, on a pool of connections.',
-    `The rows with \`once\`, \`expire\` and \`keepTtl\` come from the same process, with ` +
-      `${safeOutstanding} calls in flight. Each call with \`once\` has a new idempotency key, ` +
-      `which is kept for ${recordTtlMs / 1_000} seconds. redis does such a call in one Lua script, ` +
-      'and the others with `PEXPIRE` and `SET KEEPTTL`.',
-    `In the rows of ${hotKey.processes} processes, the host and those that have joined it write ` +
-      `one key, each with ${hotKey.outstanding} calls in flight. A transaction reads the key, adds ` +
-      `1, and has \`once\`. They take turns with their reference in ${hotKey.rounds} rounds. The ` +
-      'slowest and the fastest process are those of each round, and the figures are medians.',
-    `In the other rows, gets are made one at a time, and sets 1,024 at a time, on ${count(loadKeys)} keys with ` +
-      `values of 100 bytes. After a warm-up the contestants take turns, in slices of ` +
-      `${sliceMs.gets} ms for gets and ${sliceMs.sets} ms for sets. A figure is the median of ` +
-      'its slices. At the end each key must have its last value. On the bare Unix socket, one ' +
-      `Node.js process sends ${echoBytes} bytes and another one sends them back.`,
-    'redis is reached through ioredis on a Unix socket. Both stores sync a write before they ' +
-      "answer: redis has `appendfsync always`, and balsa `syncPolicy: 'always'`. redis writes " +
-      'one copy, and balsa one for each node. `pipelined` is ioredis with `enableAutoPipelining`. It needs ' +
-      'the program redis-server, and ioredis in the working directory or in `NODE_PATH`.',
-    'A takeover lasts from SIGKILL of the host until a write of a joined process is ' +
-      'acknowledged. An opening lasts from the call of `openStore` until the first write is ' +
-      'acknowledged. They take turns on one directory, always as a killed process has left it, ' +
-      'and no key may be missing afterwards. The figures are medians.',
-    'In the crowded takeover, each of the waiting processes has a write pending. It lasts until ' +
-      'the last of these is acknowledged.',
-    'The idle stores are opened first. Their CPU time is measured during the takeovers. That ' +
-      `of the shared one is the sum of its host and ${idleJoiners} joined processes.`,
+    '`ratio` is each result divided by a reference from the same run. Every client runs in ' +
+      'its own process, and every store is on disk. The host is the process that runs the ' +
+      'nodes of a shared store, and other processes join it as clients. A run takes a few ' +
+      'minutes.',
+    'The `in flight` rows model a web server that has joined the store. It sets and gets a ' +
+      'shopping cart of ten items (stored as JSON in Redis) and increments counters, on ' +
+      `${serverKeys} keys. It alternates with a Redis client in ${sliceMs.server} ms time ` +
+      'slices.',
+    `Each transaction reads and writes one of ${count(counterLoad.keys)} counters, as in ` +
+      '`balsa bench transactions`. Redis uses `WATCH` and `MULTI` on a connection pool.',
+    'The `once`, `expire` and `keepTtl` rows come from the same process, with ' +
+      `${safeOutstanding} calls in flight. Each call with \`once\` has a new idempotency ` +
+      `key, which is kept for ${recordTtlMs / 1_000} seconds. Redis implements such a call ` +
+      'with one Lua script, and the others with `PEXPIRE` and `SET KEEPTTL`.',
+    `In the rows with ${hotKey.processes} processes, the host and its clients all write ` +
+      `the same key, each with ${hotKey.outstanding} calls in flight. Each transaction reads ` +
+      'the key and adds 1, using `once`. These loads alternate with their references for ' +
+      `${hotKey.rounds} rounds. The slowest and the fastest process are determined per ` +
+      'round, and the results are medians.',
+    'In the other throughput rows, gets are sequential and sets have 1,024 calls in ' +
+      `flight, on ${count(loadKeys)} keys with 100-byte values. After a warm-up, the clients ` +
+      `alternate in time slices of ${sliceMs.gets} ms for gets and ${sliceMs.sets} ms for ` +
+      'sets, and each result is the median over its slices. At the end, every key must have ' +
+      'its last written value. In the `bare round trip`, one Node.js process sends ' +
+      `${echoBytes} bytes over a Unix socket and another echoes them.`,
+    'Redis is accessed with ioredis over a Unix socket, and `pipelined` means ' +
+      '`enableAutoPipelining`. Both stores sync each write before responding: Redis uses ' +
+      "`appendfsync always`, and balsa uses `syncPolicy: 'always'`. Redis writes one copy, " +
+      'while balsa writes one per node. The comparison requires redis-server, and ioredis in ' +
+      'the working directory or in `NODE_PATH`.',
+    "A `takeover` is a host failover, timed from the host's SIGKILL until a client's write " +
+      'is acknowledged. An `opening` is timed from the `openStore` call until the first ' +
+      'write is acknowledged. The two alternate on one data directory, always in the state ' +
+      'in which a killed process left it, and no key may be missing afterwards. The results ' +
+      'are medians. In the takeover with `--waiters` processes, each has a write pending, ' +
+      'and the time runs until the last one is acknowledged.',
+    'The idle stores are opened earlier in the run, and their CPU time is measured during ' +
+      `the takeovers. For the shared store, it is the sum of the host and ${idleJoiners} ` +
+      'client processes.',
   ].join('\n\n'),
   options,
   examples: { '3 nodes': '', '1 node': '--nodes 1 --only redis' },

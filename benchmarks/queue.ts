@@ -43,18 +43,18 @@ const unreachedLimits = { activeMax: 1_000, startsMax: 1_000_000, windowMs: 1_00
 
 const options = {
   only: setting(
-    'measure only the rows beside BullMQ, or the others',
+    'measure only the comparison with BullMQ, or only results, groups, limits and backlogs',
     optional(oneOf(['bullmq', 'backlog'])),
   ),
   nodes: settings.nodes,
-  jobs: setting('jobs of a round', integer({ min: 100, max: 1_000_000, default: 10_000 })),
+  jobs: setting('number of jobs per round', integer({ min: 100, max: 1_000_000, default: 10_000 })),
   backlog: setting(
-    'jobs of the long queues',
+    'number of jobs in each large backlog',
     integer({ min: 100, max: 4_000_000, default: 1_000_000 }),
   ),
-  rounds: setting('rounds for each speed', integer({ min: 1, max: 100, default: 5 })),
+  rounds: setting('number of rounds per measurement', integer({ min: 1, max: 100, default: 5 })),
   samples: setting(
-    'jobs whose time until the handler is measured',
+    'number of jobs for measuring the time from add() to the handler',
     integer({ min: 1, max: 100_000, default: 1_000 }),
   ),
   dataDir: settings.dataDir,
@@ -62,24 +62,29 @@ const options = {
 
 export const queue: Benchmark = benchmark({
   name: 'queue',
-  question: 'How many jobs a second does the queue finish, beside BullMQ?',
+  summary: "measure the job queue's throughput and latency",
+  question: 'How many jobs per second does the queue process, compared with BullMQ?',
   method: [
-    `One process hosts a shared store on disk, and adds the jobs, ${batchJobs} at a time. Then ` +
-      `${processCount} other processes each start a worker whose handler does nothing. ` +
-      `\`${processCount} × 16\` means a \`concurrency\` of 16 in each. A round lasts until the ` +
-      `counts, which are read every ${pollMs} ms, show that \`--jobs\` jobs are gone. It fails ` +
-      'unless the handlers have run once for each job. A figure is the median of the rounds.',
-    'BullMQ takes turns with balsa in the same processes, after a warm-up of both, and removes ' +
-      'its completed jobs. Its redis is on a Unix socket, with `appendfsync always`. balsa has ' +
-      "`syncPolicy: 'always'`, and writes a copy for each node. The comparison needs the program " +
-      'redis-server, and bullmq and ioredis in the working directory or in `NODE_PATH`.',
-    'Commits for a job are the revisions of the store during a round, divided by its jobs. The ' +
-      'references of the long queues are measured before the store has those.',
-    'Rounds of jobs with results and of jobs in groups take turns with rounds of plain ones. A ' +
-      'result is a short text, and is kept for a day. The jobs go to their groups in turn. In the ' +
-      'busy group, a fifth worker runs the first job all the time, and the rounds are of plain jobs.',
-    `For the time from \`add\` to the handler, jobs are added one by one, with pauses of ` +
-      `${pauseMs} ms. It includes the commits that add and claim the job.`,
+    `One process hosts a shared store on disk and adds jobs in batches of ${batchJobs}. ` +
+      `Then ${processCount} other processes each start a worker with an empty handler. ` +
+      `\`${processCount} × 16\` means that each worker has a \`concurrency\` of 16. A round ` +
+      `ends when the job counts, polled every ${pollMs} ms, show that \`--jobs\` jobs have ` +
+      'finished. The run fails unless the number of handler calls equals the number of ' +
+      'finished jobs. Each result is the median over the rounds.',
+    'BullMQ alternates with balsa in the same processes, after both have warmed up, and ' +
+      'removes its completed jobs. Its Redis server uses a Unix socket and `appendfsync ' +
+      "always`. balsa uses `syncPolicy: 'always'` and writes one copy per node. The " +
+      'comparison requires redis-server, and bullmq and ioredis in the working directory or ' +
+      'in `NODE_PATH`.',
+    '`commits for a job` is the number of store revisions in a round divided by the number ' +
+      'of jobs. The rows with a large backlog are compared with a short queue, which is ' +
+      'measured before any backlog is added.',
+    'Rounds with job results or job groups alternate with rounds of plain jobs. A result ' +
+      'is a short string that is kept for a day. Jobs are assigned to groups round-robin. In ' +
+      "the `busy group` rows, a fifth worker keeps the group's first job running, which " +
+      'blocks the rest of that group while plain jobs are measured.',
+    'To measure the time from `add` to the handler, jobs are added one at a time, ' +
+      `${pauseMs} ms apart. This time includes the commits that add and claim the job.`,
   ].join('\n\n'),
   options,
   examples: { '3 nodes': '', '1 node': '--nodes 1 --only bullmq' },
@@ -316,5 +321,8 @@ async function stopWorkers({ host, workers }: Run, total: number): Promise<Worke
   const gone = total - (await host.callQueue('untilLeft', total));
   const calls = worked.reduce((sum, one) => sum + one.count, 0);
   if (calls === gone) return worked;
-  throw new PeerFailure(`${count(gone)} jobs are gone after ${count(calls)} calls of a handler`);
+  throw new PeerFailure(
+    `The number of finished jobs (${count(gone)}) differs from the number of handler calls ` +
+      `(${count(calls)}). Each job should have run exactly once.`,
+  );
 }

@@ -25,20 +25,20 @@ export interface PartRow extends RatioRow {
 export const partNames: readonly string[] = Object.keys(parts);
 
 const options = {
-  only: setting('measure only this part', optional(oneOf(partNames))),
+  only: setting('run only this part', optional(oneOf(partNames))),
   against,
   nodes: settings.nodes,
   keys: setting(
-    'keys of the large store',
+    'number of keys in the large store',
     integer({ min: 1_000, max: settings.keysMax, default: 1_000_000 }),
   ),
-  rate: { ...settings.rate, help: 'sets a second for the tail', default: 100_000 },
+  rate: { ...settings.rate, help: 'sets per second in the tail part', default: 100_000 },
   seconds: setting(
-    'time that is measured: for the calls, for the machine, for each tail, and for each speed in all its rounds',
+    'seconds per measurement in the calls, machine, tail and speed parts (for speed, summed over all rounds)',
     decimal({ min: 0.1, max: 600, default: 5 }),
   ),
   rounds: setting(
-    'fresh processes of each build, for speed, failover and opening',
+    'number of runs per build in the speed, failover and opening parts',
     integer({ min: 1, max: 100, default: 5 }),
   ),
   dataDir: settings.dataDir,
@@ -46,33 +46,42 @@ const options = {
 
 export const ratios: Benchmark = benchmark({
   name: 'ratios',
-  question: 'What do memory, disk, each kind of call, the warm-up and the tail cost, as ratios?',
+  summary: 'measure memory, disk and call costs as ratios',
+  question:
+    'What are the relative costs of memory, disk, each kind of call, warm-up and tail latency?',
   method: [
-    'Divides each figure by a reference from the same run. Every part runs in fresh processes, ' +
-      'with values of 100 bytes, through the public API. All parts together take a few minutes.',
-    `\`memory\` writes every key ${passes} times, 1,024 at a time, and closes the cluster. The ` +
-      'figure is the peak of the whole process, and the data are the bytes of keys and values.',
-    '`disk` adds up the files of all nodes after the cluster has closed.',
-    `\`calls\` makes one call at a time, on ${count(smallKeys)} keys. The kinds of calls take ` +
-      'turns in slices of 20 ms, and a figure is the median of its slices.',
-    '`machine` submits `null` to a state machine that does nothing, with 1,024 calls in flight. ' +
-      'It takes turns with as many sets in slices of 200 ms, after a warm-up of the same length.',
-    '`warmup` makes sets from the start of a cluster in memory on, while V8 optimizes its code.',
-    '`tail` makes sets at a fixed rate, and times each from when it was due. The cold start is ' +
-      'the first 3 s of a new cluster. The other rows follow a further warm-up that is as long ' +
-      'as the measurement, but at most 10 s. `no store` is the same loop without a store. The ' +
-      'last row compares a corruption check every second with none.',
-    '`speed`, `failover` and `opening` take turns with the build that `--against` names, and ' +
-      'show medians. Without it they have no ratio, and a report leaves them out. A failover ' +
-      'follows a crash that is announced to the other nodes. An opening ' +
-      'lasts until a closed directory answers a `get`. To make another build, run this in a ' +
-      'clone: `git worktree add ../other COMMIT && (cd ../other && npm ci)`.',
+    '`ratio` is each result divided by a reference from the same run. Every part runs in ' +
+      'fresh processes, through the public API, with 100-byte values. Running all parts ' +
+      'takes a few minutes.',
+    `\`memory\` writes every key ${passes} times, with 1,024 writes in flight, and closes ` +
+      'the cluster. It compares the peak memory use of the process with the total size of ' +
+      'the keys and values.',
+    "`disk` measures the total size of all nodes' files after the cluster has closed.",
+    `\`calls\` makes one call at a time, on ${count(smallKeys)} keys. The different kinds ` +
+      'of call alternate in 20 ms time slices, and each result is the median over its ' +
+      'slices. `once` means that the call has an idempotency key.',
+    '`machine` submits `null` to a state machine that does nothing, with 1,024 calls in ' +
+      'flight. It alternates with the same load of sets in 200 ms time slices, after a ' +
+      'warm-up as long as the measurement.',
+    '`warmup` measures the write throughput of a new in-memory cluster while V8 is still ' +
+      'optimizing its code.',
+    '`tail` measures p99 latency at a fixed write rate, timing each set from its scheduled ' +
+      'start. `cold start` covers the first 3 s of a new cluster. The other rows follow an ' +
+      'additional warm-up as long as the measurement, up to 10 s. `no store` is the same ' +
+      'loop without a store. The last row compares running the corruption check every second ' +
+      'with disabling it.',
+    '`speed`, `failover` and `opening` alternate between this build and the one given with ' +
+      '`--against`, and show medians. Without `--against` they have no ratio, and `balsa ' +
+      'bench report` omits them. `failover` crashes the leader and notifies the other nodes ' +
+      'immediately. `opening` is the time from opening a data directory until the first ' +
+      '`get` returns. To create another build, run this in a clone of balsa: `git worktree ' +
+      'add ../other COMMIT && (cd ../other && npm ci)`.',
   ].join('\n\n'),
   options,
   examples: {
     'all parts': '',
-    'also with ratios to another build': '--against ../other',
-    'one part, in half a minute': '--only calls',
+    'also compare with another build': '--against ../other',
+    'one part, in about 30 seconds': '--only calls',
     'on one node': '--nodes 1',
   },
   tiny: '--keys 1000 --rate 1000 --seconds 0.1 --rounds 1',

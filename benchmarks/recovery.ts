@@ -14,7 +14,7 @@ import { promisify } from 'node:util';
 import { RaftError } from '../src/base/errors.js';
 import { mebibytes, ms } from '../src/base/format/figures.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { integer, invalidOption } from '../src/base/options/options.js';
+import { integer, optionError } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import type { ClusterOptions } from '../src/cluster/public-options.js';
@@ -31,13 +31,15 @@ type CacheState = 'cold' | 'warm';
 
 export const recovery: Benchmark = benchmark({
   name: 'recovery',
-  question: 'How long does a node take to come back from a long log?',
+  summary: 'measure crash recovery from a long log',
+  question: 'How long does a node take to recover from a long log?',
   method:
-    'Writes a long log on one node without saving its state, and ends its thread. `serves` ' +
-    'is the time from the call of `createCluster` until a linearizable read is answered. ' +
-    '`CPU` is the CPU time of the whole process until then. `cold` means that the files were ' +
-    'not in the cache of the operating system. The node must have the same state as before. ' +
-    'The columns on the right are the steps of a start, measured once more on one thread.',
+    'Writes a long log on a single node without taking a snapshot, kills the node, and ' +
+    'restarts it. `ready after` is the time from the `createCluster` call until a ' +
+    'linearizable read returns, and `CPU` is the CPU time of the process over that period. ' +
+    "`cold` means that the files were not in the operating system's page cache. The run " +
+    'fails unless the node recovers the same state as before. The last five columns break ' +
+    'recovery down into steps, which are measured separately on one thread.',
   options: {
     // Log files grow in steps of up to 16 MiB, so a short log cannot be measured accurately.
     bytes: {
@@ -48,7 +50,10 @@ export const recovery: Benchmark = benchmark({
     keys: { ...settings.keys, default: 100_000 },
     // A value must fit into half of a log entry.
     valueBytes: { ...settings.valueBytes, ...integer({ min: 8, max: 30_000, default: 100 }) },
-    recoveries: setting('how often each', integer({ min: 1, max: 100, default: 3 })),
+    recoveries: setting(
+      'number of recoveries per page cache state (cold and warm)',
+      integer({ min: 1, max: 100, default: 3 }),
+    ),
     dataDir: settings.dataDir,
   },
   examples: { 'a log of 1 GiB': '--recoveries 1', 'a log of 128 MiB': '--bytes 128MiB' },
@@ -73,7 +78,10 @@ export const recovery: Benchmark = benchmark({
         served.push(elapsed);
         const { digest } = await cluster.inspect(nodeId);
         if (digest !== written.digest) {
-          throw new RaftError('RAFT_BROKEN_INVARIANT', 'the state that came back is another one');
+          throw new RaftError(
+            'RAFT_BROKEN_INVARIANT',
+            'The recovered state differs from the state before the crash.',
+          );
         }
         await crashWithoutSnapshot(cluster, path);
         subject.signal.throwIfAborted();
@@ -90,8 +98,13 @@ export const recovery: Benchmark = benchmark({
   },
   rows: ({ cases }) => cases,
   columns: [
-    { head: 'cache', of: ({ cache }) => cache },
-    { head: 'serves', show: ms, hasRange: true, of: ({ servedMsSpread }) => servedMsSpread.median },
+    { head: 'page cache', of: ({ cache }) => cache },
+    {
+      head: 'ready after',
+      show: ms,
+      hasRange: true,
+      of: ({ servedMsSpread }) => servedMsSpread.median,
+    },
     { head: 'max', show: ms, of: ({ servedMsSpread }) => servedMsSpread.max },
     { head: 'CPU', show: ms, of: ({ cpuMs }) => spreadOf(cpuMs).median },
     ...stepNames.map((head) => {
@@ -139,8 +152,12 @@ const longLogOptions: ClusterOptions = {
 function assertSpace(directory: string, bytes: number): void {
   const { bavail, bsize } = statfsSync(directory);
   if (bavail * bsize >= bytes + spareBytes) return;
-  const found = `is on a disk with ${mebibytes(bavail * bsize)} free`;
-  throw invalidOption('--data-dir', found, `${mebibytes(bytes + spareBytes)} at least`);
+  throw optionError(
+    '--data-dir',
+    `The disk has only ${mebibytes(bavail * bsize)} free, but the benchmark needs ` +
+      `${mebibytes(bytes + spareBytes)}. Free some space, reduce --bytes, or choose another ` +
+      'disk with --data-dir.',
+  );
 }
 
 interface LogSize {
@@ -183,7 +200,10 @@ async function crashWithoutSnapshot(cluster: Cluster, directory: string): Promis
   await cluster.crash(nodeId, { restart: false });
   const names = readdirSync(join(directory, nodeId));
   if (!names.some((name) => name.includes('.snapshot'))) return;
-  throw new RaftError('RAFT_BROKEN_INVARIANT', 'the node has saved its state by itself');
+  throw new RaftError(
+    'RAFT_BROKEN_INVARIANT',
+    'The node took a snapshot unexpectedly, so recovery from the full log cannot be measured.',
+  );
 }
 
 function logBytesIn(directory: string): number {

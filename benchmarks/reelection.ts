@@ -10,7 +10,7 @@
 import { count, counted, ms, percent } from '../src/base/format/figures.js';
 import type { PlotMark } from '../src/base/format/plot/plot.js';
 import { spreadOf } from '../src/base/format/spread.js';
-import { integer, invalidOption, oneOf } from '../src/base/options/options.js';
+import { integer, oneOf, optionError } from '../src/base/options/options.js';
 import { setting } from '../src/base/options/setting.js';
 import { Prng } from '../src/base/prng.js';
 import { systemClock } from '../src/base/time/clock.js';
@@ -42,33 +42,43 @@ const courseTerms: readonly (PlotMark | undefined)[] = [
 
 export const reelection: Benchmark = benchmark({
   name: 'reelection',
-  question: 'How many terms does it take to have a leader again?',
+  summary: 'count the terms needed to elect a new leader',
+  question: 'How many terms does it take to elect a new leader?',
   method:
-    'Lets some nodes fail, always with the leader among them, and counts the terms until ' +
-    'another node leads. A term without a leader means that the votes were split. The next ' +
-    'trial begins when all nodes are back and have the same log. `course` is the number of ' +
-    'terms that a course project found with its own nodes. The others find a cut by their ' +
-    'election timeout, and are told of a crash at once.',
+    'Makes several nodes fail, always including the leader, and counts the terms until ' +
+    'another node is elected. More than one term means that the vote was split. The next ' +
+    'trial starts when all nodes are back and have the same log. The remaining nodes ' +
+    'detect a `cut` (network partition) by their election timeout, but are notified of a ' +
+    '`crash` immediately. For comparison, `course` is the number of terms that a student ' +
+    'project in a distributed systems course reported for its own Raft implementation.',
   options: {
     nodes: { ...settings.faultTolerantNodes, default: 8 },
     failed: {
-      help: 'how many fail at once',
+      help: 'number of nodes that fail together',
       ...settings.listOf(integer({ min: 1, max: 4 })),
       default: [1, 2, 3],
     },
-    trials: setting('how often each', integer({ min: 1, max: 100_000, default: 100 })),
+    trials: setting(
+      'number of trials per --failed value',
+      integer({ min: 1, max: 100_000, default: 100 }),
+    ),
     fault: {
-      help: 'cut off from the others, or the thread ended',
+      help: 'whether the failing nodes are cut off from the others or crash',
       ...oneOf<Fault>(['cut', 'crash']),
       default: 'cut' as const,
     },
   },
-  examples: { 'cut off': '', 'threads ended': '--fault crash' },
+  examples: { 'cut off': '', crashed: '--fault crash' },
   tiny: '--nodes 4 --failed 1 --trials 1',
   run: async ({ nodes: size, failed, trials, fault }, context) => {
     const most = minorityOf(size);
     if (failed.some((count) => count > most)) {
-      throw invalidOption('--failed', `is '${failed.join()}'`, `at most ${most} of ${size} nodes`);
+      throw optionError(
+        '--failed',
+        `--failed is ${failed.join()}, but a cluster of ${size} nodes cannot elect a leader if ` +
+          `more than ${counted(most, 'node')} ${most === 1 ? 'fails' : 'fail'}. Lower --failed ` +
+          'or raise --nodes.',
+      );
     }
     using subject = new Subject({}, context);
     await using cluster = await subject.open({ size });
@@ -91,12 +101,12 @@ export const reelection: Benchmark = benchmark({
   },
   rows: ({ cases }) => cases,
   columns: [
-    { head: 'failed', of: ({ failed }) => failed },
+    { head: 'failed nodes', of: ({ failed }) => failed },
     { head: 'trials', of: ({ terms }) => terms.length },
     { head: '1 term', show: percent, of: ({ terms }) => shareOf(terms, (term) => term === 1) },
     { head: '2 terms', show: percent, of: ({ terms }) => shareOf(terms, (term) => term === 2) },
-    { head: 'more', show: percent, of: ({ terms }) => shareOf(terms, (term) => term > 2) },
-    { head: 'most', of: ({ termSpread }) => termSpread.max },
+    { head: '3+ terms', show: percent, of: ({ terms }) => shareOf(terms, (term) => term > 2) },
+    { head: 'max terms', of: ({ termSpread }) => termSpread.max },
     { head: 'time', show: ms, hasRange: true, of: ({ msSpread }) => msSpread.median },
     { head: 'p99', show: ms, of: ({ msSpread }) => msSpread.p99 },
     { head: 'max', show: ms, of: ({ msSpread }) => msSpread.max },
@@ -106,14 +116,14 @@ export const reelection: Benchmark = benchmark({
     {
       ...{
         name: 'reelection',
-        title: 'Terms until a node leads again',
+        title: 'Terms until a new leader is elected',
         scale: 'linear',
         show: count,
       },
       label: ({ failed }, example) => `${counted(failed, 'node')} failed, ${example}`,
       marks: ({ failed, termSpread }) => ({
         'this cluster': termSpread,
-        'nodes of the course': courseTerms[failed],
+        'course project': courseTerms[failed],
       }),
     },
   ],

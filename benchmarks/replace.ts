@@ -26,18 +26,20 @@ const afterShare = 0.2;
 
 export const replace: Benchmark = benchmark({
   name: 'replace',
-  question: 'What do clients notice while a node is replaced?',
+  summary: 'measure write latency while a node is replaced',
+  question: 'How does replacing a node affect clients?',
   method:
-    'Fills a store, puts a steady load on it, and calls `replaceNode` for a follower. p99 is ' +
-    'that of the writes before the call and during it, each timed from when it was due. ' +
-    '`ratio` divides the second by the first. `failed` and `elections` count from the call on. ' +
-    '`max after` is the slowest write just after the call, while the old node is freed.',
+    'Fills a store, runs a steady write load, and calls `replaceNode` for a follower. The ' +
+    'latency columns describe the writes before and during that call, each timed from its ' +
+    'scheduled start. `ratio` is `p99 during` divided by `p99 before`. `max after` is the ' +
+    "slowest write just after the call, while the old node's memory is freed. `failed` " +
+    'counts failed writes, and `elections` counts the elections since the call.',
   options: {
     nodes: settings.faultTolerantNodes,
     keys: { ...settings.keys, default: 1_000_000 },
     valueBytes: settings.valueBytes,
     rate: { ...settings.rate, default: 5_000 },
-    seconds: { ...settings.seconds, help: 'time that is measured before the call', default: 5 },
+    seconds: { ...settings.seconds, help: 'seconds to measure before the replacement', default: 5 },
     ...settings.durability,
   },
   examples: { 'in memory': '', 'on disk': '--data-dir' },
@@ -55,7 +57,7 @@ export const replace: Benchmark = benchmark({
       onProgress: (done) => context.reportProgress((0.4 * done) / keys, 'writing the keys'),
     });
     using load = new SteadyLoad({ ...target, rate, outstanding: 16_384, loadId: 2 });
-    context.reportProgress(0.4, 'serving');
+    context.reportProgress(0.4, 'measuring before the replacement');
     await load.nextAcknowledged();
     await pause(1_000 * warmUpShare * seconds, signal);
     load.begin('before');
@@ -88,11 +90,11 @@ export const replace: Benchmark = benchmark({
   columns: [
     { head: 'replaced in', show: ms, hasRange: true, of: ({ replacedMs }) => replacedMs },
     { head: 'p99 before', show: micros, of: ({ stages }) => stages.before.latencyMicros.p99 },
-    { head: 'during', show: micros, of: ({ stages }) => stages.during.latencyMicros.p99 },
+    { head: 'p99 during', show: micros, of: ({ stages }) => stages.during.latencyMicros.p99 },
     { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
     { head: 'max during', show: micros, of: ({ stages }) => stages.during.latencyMicros.max },
     { head: 'max after', show: micros, of: ({ stages }) => stages.after.latencyMicros.max },
-    { head: 'writes meanwhile', of: ({ stages }) => stages.during.writes },
+    { head: 'writes during', of: ({ stages }) => stages.during.writes },
     { head: 'failed', of: ({ failed }) => failed },
     { head: 'elections', of: ({ elections }) => elections },
   ],

@@ -21,21 +21,23 @@ import { timeOpening } from './jobs/opening.js';
 
 export const restart: Benchmark = benchmark({
   name: 'restart',
-  question: 'How long until a closed cluster serves again, and how much disk does it take?',
+  summary: 'measure restart time and disk use',
+  question: 'How long does a cluster take to restart, and how much disk space does it use?',
   method:
-    'Writes keys over and over on disk, closes the cluster and opens it again. `serves` is ' +
-    'the time from the call of `createCluster` until a linearizable read is answered. `CPU` ' +
-    'is the CPU time of the whole process until then. `directory` is the size of the largest ' +
-    'directory of a node: after the first close, and at its maximum.',
+    'Writes keys to a cluster on disk, and then closes and reopens it several times. ' +
+    '`ready after` is the time from the `createCluster` call until a linearizable read ' +
+    'returns, and `CPU` is the CPU time of the process over that period. `close` is the ' +
+    'time to shut down. `directory` is the size of the largest node directory after the ' +
+    'first shutdown, and `peak directory` is the largest size seen up to then.',
   options: {
     keys: { ...settings.keys, default: 100_000 },
     writes: setting(
-      'number of writes; by default one for each key',
+      'number of writes, which is raised to --keys if it is lower; by default one per key',
       optional(integer({ min: 1, max: 1_000_000_000 })),
     ),
     valueBytes: settings.valueBytes,
     outstanding: settings.outstanding,
-    restarts: setting('how often', integer({ min: 1, max: 1_000, default: 5 })),
+    restarts: setting('number of restarts', integer({ min: 1, max: 1_000, default: 5 })),
     dataDir: settings.dataDir,
   },
   examples: { '100,000 writes': '', '2,000,000 writes': '--writes 2000000' },
@@ -62,7 +64,7 @@ export const restart: Benchmark = benchmark({
     const closed: Elapsed[] = [];
     let verified: LoadVerdict | undefined;
     while (served.length < restarts && verified?.problem === undefined) {
-      context.reportProgress(0.8 + (0.2 * served.length) / restarts, 'opening the cluster again');
+      context.reportProgress(0.8 + (0.2 * served.length) / restarts, 'reopening the cluster');
       const opening = stopwatch();
       const { store, elapsed } = await timeOpening(() =>
         subject.open(longTimeouts, () => openedMs.push(opening().ms)),
@@ -89,12 +91,17 @@ export const restart: Benchmark = benchmark({
   },
   columns: [
     { head: 'writes/s', of: ({ writesPerSecond }) => writesPerSecond },
-    { head: 'serves', show: ms, hasRange: true, of: ({ servedMsSpread }) => servedMsSpread.median },
+    {
+      head: 'ready after',
+      show: ms,
+      hasRange: true,
+      of: ({ servedMsSpread }) => servedMsSpread.median,
+    },
     { head: 'max', show: ms, of: ({ servedMsSpread }) => servedMsSpread.max },
     { head: 'CPU', show: ms, of: ({ cpuMs }) => spreadOf(cpuMs).median },
     { head: 'close', show: ms, of: ({ closedMs }) => spreadOf(closedMs).median },
     { head: 'directory', show: mebibytes, of: ({ directoryBytes }) => directoryBytes },
-    { head: 'at most', show: mebibytes, of: ({ directoryBytesMost }) => directoryBytesMost },
+    { head: 'peak directory', show: mebibytes, of: ({ directoryBytesMost }) => directoryBytesMost },
   ],
 });
 

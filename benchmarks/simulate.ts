@@ -17,12 +17,16 @@ const kinds = ['none', 'all'] as const;
 
 export const simulate: Benchmark = benchmark({
   name: 'simulate',
-  question: 'How many seeds a second does a test of your code get?',
+  summary: 'measure the speed of simulate() from balsa/test',
+  question: 'How many seeds per second does a simulation test run?',
   method:
-    'Calls `simulate` of `balsa/test` on one thread, first without faults and then with all. ' +
-    'In each seed, two clients on three nodes add 1 to a counter with `retry`, and the test ' +
-    'reads it. The time includes the first seeds, in which the compiler warms up.',
-  options: { seeds: setting('runs of each', integer({ min: 1, max: 1_000_000, default: 1_000 })) },
+    'Calls `simulate` from `balsa/test` on one thread, first without faults and then with ' +
+    'all kinds of faults. For each seed, two clients of a three-node cluster increment a ' +
+    'counter with `retry` enabled, and the test checks the result. The time includes the ' +
+    'JIT warm-up during the first seeds.',
+  options: {
+    seeds: setting('number of seeds per row', integer({ min: 1, max: 1_000_000, default: 1_000 })),
+  },
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, reportProgress }) => {
@@ -51,8 +55,8 @@ export const simulate: Benchmark = benchmark({
     { head: 'faults', of: ({ faults }) => faults },
     { head: 'seeds', of: ({ seeds }) => seeds },
     { head: 'seeds/s', hasRange: true, of: ({ seedsPerSecond }) => seedsPerSecond },
-    { head: 'by CPU time', of: ({ seedsPerCpuSecond }) => seedsPerCpuSecond },
-    { head: 'faults a seed', digits: 1, of: ({ faultsPerSeed }) => faultsPerSeed },
+    { head: 'seeds/CPU second', of: ({ seedsPerCpuSecond }) => seedsPerCpuSecond },
+    { head: 'faults/seed', digits: 1, of: ({ faultsPerSeed }) => faultsPerSeed },
   ],
 });
 
@@ -60,5 +64,9 @@ export const simulate: Benchmark = benchmark({
 async function countTwice(sim: Sim): Promise<void> {
   await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => store.increment('n'))));
   const count = await sim.cluster.get('n');
-  if (count !== 2) throw new RaftError('RAFT_BROKEN_INVARIANT', `the count is ${count}, not 2`);
+  if (count !== 2)
+    throw new RaftError(
+      'RAFT_BROKEN_INVARIANT',
+      `The counter is ${count} after two increments, but should be 2.`,
+    );
 }

@@ -20,12 +20,16 @@ const scenarios = { swarm: drawScenario, calm };
 
 export const simulation: Benchmark = benchmark({
   name: 'simulation',
-  question: 'How fast does virtual time pass?',
+  summary: 'measure the speed of the simulator behind balsa sim',
+  question: 'How much faster than real time does the simulator run?',
   method:
-    'Runs the seeds from 1 on, on one thread. `swarm` has the clusters, faults and checks of ' +
-    '`balsa sim`. `calm` has three nodes, no faults, and 100 calls a simulated second. `speed` ' +
-    'is the simulated time divided by the real time, or by the CPU time of the process.',
-  options: { seeds: setting('runs of each', integer({ min: 1, max: 100_000, default: 200 })) },
+    'Runs scenarios on one thread, starting from seed 1. `swarm` uses the random clusters, ' +
+    'faults and checks of `balsa sim`. `calm` uses three nodes, no faults, and 100 calls ' +
+    'per simulated second. `speedup` is the simulated time divided by the elapsed time, ' +
+    'and `CPU speedup` is the simulated time divided by the CPU time of the process.',
+  options: {
+    seeds: setting('number of seeds per row', integer({ min: 1, max: 100_000, default: 200 })),
+  },
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, reportProgress }) => {
@@ -37,7 +41,10 @@ export const simulation: Benchmark = benchmark({
         reportProgress((kinds.length + (seed - 1) / seeds) / 2, name);
         const { counts, violation } = await runScenario(scenarioOf(seed));
         if (violation !== undefined) {
-          throw new RaftError('RAFT_BROKEN_INVARIANT', `${name}, seed ${seed}: ${violation.text}`);
+          throw new RaftError(
+            'RAFT_BROKEN_INVARIANT',
+            `The '${name}' scenario violated an invariant with seed ${seed}: ${violation.text}`,
+          );
         }
         sums.simulatedMs += counts.simulatedMs;
         sums.events += counts.events;
@@ -59,11 +66,11 @@ export const simulation: Benchmark = benchmark({
   },
   rows: ({ kinds }) => kinds,
   columns: [
-    { head: 'clusters', of: ({ name }) => name },
-    { head: 'speed', hasRange: true, of: (kind) => kind.simulatedSecondsPerSecond },
-    { head: 'by CPU time', of: (kind) => kind.simulatedSecondsPerCpuSecond },
+    { head: 'scenario', of: ({ name }) => name },
+    { head: 'speedup', hasRange: true, of: (kind) => kind.simulatedSecondsPerSecond },
+    { head: 'CPU speedup', of: (kind) => kind.simulatedSecondsPerCpuSecond },
     { head: 'events/s', of: ({ eventsPerSecond }) => eventsPerSecond },
-    { head: 'frames/s', of: ({ framesPerSecond }) => framesPerSecond },
+    { head: 'messages/s', of: ({ framesPerSecond }) => framesPerSecond },
     { head: 'seeds/s', digits: 1, of: ({ seedsPerSecond }) => seedsPerSecond },
   ],
 });

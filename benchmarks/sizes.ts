@@ -24,13 +24,15 @@ interface Size extends RunResult {
 
 export const sizes: Benchmark = benchmark({
   name: 'sizes',
-  question: 'What does another node cost?',
+  summary: 'compare clusters of different sizes',
+  question: 'How does the number of nodes affect performance?',
   method:
-    'Puts the same load on clusters of different sizes, one after the other. All nodes share ' +
-    'the cores of the machine. `ratio` is the speed divided by that of the first size.',
+    'Runs the same load on clusters of different sizes, one after another. All nodes share ' +
+    "this machine's cores. `ratio` is each cluster's throughput divided by that of the " +
+    'first.',
   options: {
     sizes: {
-      help: 'nodes of each cluster',
+      help: 'cluster sizes to measure, in nodes',
       ...settings.listOf(integer({ min: 1, max: 9 })),
       default: [1, 3, 5, 7],
     },
@@ -38,7 +40,7 @@ export const sizes: Benchmark = benchmark({
     valueBytes: settings.valueBytes,
     keys: settings.keys,
     readRatio: settings.readRatio,
-    seconds: { ...settings.seconds, help: 'time that is measured, of each', default: 5 },
+    seconds: { ...settings.seconds, help: 'seconds to measure each cluster', default: 5 },
     warmup: settings.warmup,
   },
   examples: { '1,024 sets at a time': '' },
@@ -67,8 +69,8 @@ export const sizes: Benchmark = benchmark({
     { head: 'operations/s', hasRange: true, of: ({ opsPerSecond }) => opsPerSecond },
     { head: 'ratio', digits: 2, of: ({ ratioToFirst }) => ratioToFirst },
     ...latencyColumns,
-    { head: 'CPU µs each', digits: 2, of: ({ cpuMicrosPerOp }) => cpuMicrosPerOp },
+    { head: 'CPU µs/op', digits: 2, of: ({ cpuMicrosPerOp }) => cpuMicrosPerOp },
     { head: 'memory', show: mebibytes, of: ({ rssBytes }) => rssBytes },
-    { head: 'lost', of: ({ verified }) => verified.lost },
+    { head: 'lost writes', of: ({ verified }) => verified.lost },
   ],
 });

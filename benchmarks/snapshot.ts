@@ -9,7 +9,7 @@
  */
 
 import { ms, ratioText } from '../src/base/format/figures.js';
-import { invalidOption } from '../src/base/options/options.js';
+import { optionError } from '../src/base/options/options.js';
 import type { ValuesOf } from '../src/base/options/setting.js';
 import { Prng } from '../src/base/prng.js';
 import { systemClock } from '../src/base/time/clock.js';
@@ -48,13 +48,16 @@ interface PeriodRow extends TurnTimes {
 
 export const snapshot: Benchmark = benchmark({
   name: 'snapshot',
-  question: 'What does the saving of a large state cost those who write?',
+  summary: 'measure how snapshots affect write latency',
+  question: 'How much does taking a snapshot of a large state delay writes?',
   method:
-    'Writes at a steady rate to a cluster with many keys, whose nodes save their states when ' +
-    'that is due. `turn` is the longest time in which a node did nothing else. `own` is the ' +
-    'same without the time in which it waited for a CPU. `loop` is how late its event loop ' +
-    'was (p99). The percentiles on the right are those of the writes. `ratio` divides ' +
-    'their p99 while a node saves by that of the other time.',
+    'Writes at a steady rate to a cluster with many keys, whose nodes take snapshots ' +
+    'automatically. The `saving` row covers the time during which any node is taking a ' +
+    'snapshot, and `otherwise` covers the rest. `blocked` is the longest time that a node ' +
+    'spent in one event-loop iteration, and `own` is the same without the time it waited ' +
+    "for a CPU. `loop delay` is the p99 delay of a node's event loop. The percentiles are " +
+    'write latencies, and `ratio` is their p99 during snapshots divided by their p99 the ' +
+    'rest of the time.',
   options,
   examples: { 'in memory': '', 'on disk': '--data-dir' },
   tiny: '--keys 10 --value-bytes 100000 --rate 300 --seconds 1',
@@ -71,12 +74,12 @@ export const snapshot: Benchmark = benchmark({
     { name: 'otherwise', ...otherwise },
   ],
   columns: [
-    { head: 'while', of: ({ name }) => name },
-    { head: 'saves', of: ({ snapshots }) => snapshots },
-    { head: 'each', show: ms, of: ({ snapshotMs }) => snapshotMs },
-    { head: 'turn', show: ms, hasRange: true, of: ({ longestMs }) => longestMs },
+    { head: 'period', of: ({ name }) => name },
+    { head: 'snapshots', of: ({ snapshots }) => snapshots },
+    { head: 'duration', show: ms, of: ({ snapshotMs }) => snapshotMs },
+    { head: 'blocked', show: ms, hasRange: true, of: ({ longestMs }) => longestMs },
     { head: 'own', show: ms, of: ({ own }) => own?.longestMs },
-    { head: 'loop', show: ms, of: ({ loopDelayMs }) => loopDelayMs.p99 },
+    { head: 'loop delay', show: ms, of: ({ loopDelayMs }) => loopDelayMs.p99 },
     { head: 'writes', of: ({ writes }) => writes },
     ...latencyColumns,
     { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
@@ -114,7 +117,7 @@ async function run(
     onDone: (startMs, endMs) => calls.push(startMs, endMs),
     onProgress: () => {
       const done = (systemClock.nowMs() - beganMs) / (1_000 * seconds);
-      context.reportProgress(0.3 + 0.6 * Math.min(1, done), 'saving states under load');
+      context.reportProgress(0.3 + 0.6 * Math.min(1, done), 'taking snapshots under load');
     },
   });
   signal.throwIfAborted();
@@ -126,10 +129,10 @@ async function run(
       : { beganMs: savingSinceMs, endedMs: Number.POSITIVE_INFINITY },
   );
   if (saved.length + current.length === 0) {
-    throw invalidOption(
+    throw optionError(
       '--seconds',
-      `is '${seconds}', and no state was saved in that time`,
-      'more',
+      `No node took a snapshot during the ${seconds} s measurement. Increase --seconds or ` +
+        '--rate.',
     );
   }
   const writes = splitCalls(calls, [...saved, ...current]);

@@ -38,13 +38,20 @@ const cases: readonly Case[] = [
 
 export const start: Benchmark = benchmark({
   name: 'start',
-  question: 'How long does a new cluster need until its first write?',
+  summary: "measure a new cluster's time to its first write",
+  question: 'How long does a new cluster take to complete its first write?',
   method:
-    'Starts a fresh process, which imports balsa, creates clusters in memory and writes one key ' +
-    'to each. The time is from the call of `createCluster` until all writes are acknowledged. ' +
-    'A bare thread loads nothing and sends one message: no node can start faster. ' +
-    'Shows the median of the rounds. Bytecode of `balsa compile` shortens the start of a node.',
-  options: { rounds: setting('how often each', integer({ min: 1, max: 1_000, default: 9 })) },
+    'Starts a fresh process that imports balsa, creates in-memory clusters and writes one ' +
+    'key to each. The time runs from the `createCluster` call until all writes are ' +
+    'acknowledged, and is the median over the rounds. For comparison, a `bare thread` ' +
+    'loads nothing and sends one message, so no node can start faster. Nodes start faster ' +
+    'after `balsa compile` has cached their bytecode.',
+  options: {
+    rounds: setting(
+      'number of times to measure each row',
+      integer({ min: 1, max: 1_000, default: 9 }),
+    ),
+  },
   examples: { 'in a fresh process': '' },
   tiny: '--rounds 1',
   run: async ({ rounds }, { signal, reportProgress }) => {
@@ -62,7 +69,7 @@ export const start: Benchmark = benchmark({
   },
   rows: ({ starts }) => starts,
   columns: [
-    { head: 'what', of: ({ what }) => what },
+    { head: 'measurement', of: ({ what }) => what },
     { head: 'time', show: ms, hasRange: true, of: ({ spread }) => spread.median },
   ],
 });

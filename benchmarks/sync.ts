@@ -19,10 +19,11 @@ const fileBytes = 2 ** 24;
 
 export const sync: Benchmark = benchmark({
   name: 'sync',
-  question: 'How long does a sync take in the call, and through the thread pool?',
+  summary: 'compare blocking and thread-pool disk syncs',
+  question: 'How long does a disk sync take as a blocking call, and through the thread pool?',
   method:
-    'Writes 4 KiB and syncs them with `fdatasync`. Uses the synchronous calls and those of the ' +
-    'thread pool in turn, on one file.',
+    'Writes 4 KiB to a file and syncs it with `fdatasync`. Alternates between blocking ' +
+    'calls (`in the call`) and asynchronous calls, which use the Node.js thread pool.',
   options: { seconds: { ...settings.seconds, default: 2 }, dataDir: settings.dataDir },
   examples: { '4 KiB': '' },
   tiny: '--seconds 0.1',
@@ -55,5 +56,5 @@ export const sync: Benchmark = benchmark({
     { how: 'in the call', latencyMicros: inTheCall },
     { how: 'through the thread pool', latencyMicros: throughThePool },
   ],
-  columns: [{ head: 'how', of: ({ how }) => how }, ...latencyColumns],
+  columns: [{ head: 'method', of: ({ how }) => how }, ...latencyColumns],
 });

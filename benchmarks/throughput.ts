@@ -16,12 +16,13 @@ export type { RunResult } from './cluster/run.js';
 
 export const throughput: Benchmark = benchmark({
   name: 'throughput',
-  question: 'How many operations a second, how late, and what does consensus cost?',
+  summary: 'measure throughput, latency and failover time',
+  question: 'What are the throughput and latency, and what does consensus cost?',
   method:
-    'Puts load on a cluster in this process. In turn with it, measures the same store on one ' +
-    'thread without consensus. `ratio` is the speed of the cluster divided by the speed of ' +
-    'that store. `trips` is the median latency divided by the time that a message needs to ' +
-    'another thread and back. `cores` is the CPU time of the whole process divided by the ' +
+    'Runs a load on a cluster in this process, alternating with a baseline: the same store ' +
+    "on one thread without consensus. `ratio` is the cluster's throughput divided by the " +
+    "baseline's. `trips` is the median latency divided by the round-trip time of a message " +
+    'to another thread. `cores` is the CPU time of the whole process divided by the ' +
     'measured time.',
   options: pointSettings,
   examples: {
@@ -31,7 +32,7 @@ export const throughput: Benchmark = benchmark({
     '1,024 gets at a time': '--read-ratio 1',
     'half gets, half sets': '--read-ratio 0.5',
     'sets from 2 threads': '--clients 2 --no-baseline',
-    '100,000 sets a second': '--rate 100000 --no-baseline',
+    '100,000 sets per second': '--rate 100000 --no-baseline',
     'sets on 1 node': '--nodes 1 --no-baseline',
     'sets on 5 nodes': '--nodes 5 --no-baseline',
     '1,024 sets on disk': '--data-dir --no-baseline',
@@ -58,11 +59,11 @@ export const throughput: Benchmark = benchmark({
   ],
   drawings: [
     {
-      ...{ name: 'throughput', title: 'Operations a second', scale: 'linear', show: count },
+      ...{ name: 'throughput', title: 'Operations per second', scale: 'linear', show: count },
       marks: ({ opsPerSecond }) => ({ 'a second': opsPerSecond }),
     },
     {
-      ...{ name: 'latency', title: 'How long an operation takes', scale: 'log', show: micros },
+      ...{ name: 'latency', title: 'Operation latency', scale: 'log', show: micros },
       marks: ({ latencyMicros: { p50, p99, p999 } }) => ({ p50, p99, 'p99.9': p999 }),
     },
   ],

@@ -26,13 +26,16 @@ import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.
 const sliceMs = 200;
 
 const options = {
-  keys: setting('different keys', integer({ min: 1, max: 100_000, default: counterLoad.keys })),
+  keys: setting(
+    'number of distinct keys',
+    integer({ min: 1, max: 100_000, default: counterLoad.keys }),
+  ),
   outstanding: setting(
-    'transactions in flight',
+    'number of concurrent transactions',
     integer({ min: 1, max: 1_000, default: counterLoad.outstanding }),
   ),
   seconds: setting(
-    'time that is measured for each store, after a warm-up',
+    'seconds to measure each store, after a warm-up',
     decimal({ min: 0.1, max: 600, default: 2 }),
   ),
   dataDir: settings.dataDir,
@@ -40,22 +43,26 @@ const options = {
 
 export const transactions: Benchmark = benchmark({
   name: 'transactions',
-  question: 'How many transactions a second, beside lmdb, SQLite and Redis?',
+  summary: 'compare transactions with lmdb, SQLite and Redis',
+  question: 'How many transactions per second, compared with lmdb, SQLite and Redis?',
   method: [
-    `A transaction reads one counter, and writes it again. One thread keeps ` +
-      `${counterLoad.outstanding} in flight, on ${count(counterLoad.keys)} keys in turn, so they ` +
-      'hardly ever conflict. Each store has a process of its own, and they take turns. A run ' +
-      'fails unless the counters of each store add up to its commits. A ratio is the speed of ' +
-      'balsa, divided by that of the other store: below 1, balsa is slower. Beside a store that ' +
-      'writes files, it is that of balsa on disk, which always syncs.',
-    'balsa and lmdb run in the process of the caller, and commit many transactions together. ' +
-      'lmdb has its asynchronous `transaction`. SQLite has a write-ahead log, prepared statements ' +
-      'and `BEGIN IMMEDIATE`. It blocks the thread, and commits each transaction alone. Redis is ' +
-      `reached through ioredis on a Unix socket, with a pool of ${redisConnections} connections. ` +
-      '`WATCH` and `GET` take one round trip, and `MULTI` to `EXEC` another. A Lua script would ' +
-      'need only one, but cannot run code of the caller.',
-    'Uses lmdb, better-sqlite3 (or node:sqlite) and ioredis if the working directory or ' +
-      '`NODE_PATH` has them, and the program redis-server.',
+    'Each transaction reads a counter and writes it back incremented. By default, one ' +
+      `thread keeps ${counterLoad.outstanding} transactions in flight and cycles through ` +
+      `${count(counterLoad.keys)} keys, so conflicts are rare. Each store runs in its own ` +
+      "process, and the stores are measured alternately. The run fails unless each store's " +
+      "counters add up to its number of commits. Each ratio is balsa's throughput divided by " +
+      "the other store's, so below 1 balsa is slower. Stores that write files are compared " +
+      'with balsa on disk, which always syncs.',
+    "balsa and lmdb run in the caller's process and commit transactions in batches. lmdb " +
+      'uses its asynchronous `transaction`. SQLite uses a write-ahead log, prepared ' +
+      'statements and `BEGIN IMMEDIATE`. It blocks the thread and commits each transaction ' +
+      'separately. Redis is accessed with ioredis over a Unix socket, using a pool of ' +
+      `${redisConnections} connections. \`WATCH\` and \`GET\` take one round trip, and ` +
+      '`MULTI` through `EXEC` takes another. A Lua script would need only one, but cannot ' +
+      "run the caller's code.",
+    'The comparison uses redis-server and the packages lmdb, better-sqlite3 (or ' +
+      'node:sqlite) and ioredis, if they are installed in the working directory or in ' +
+      '`NODE_PATH`.',
   ].join('\n\n'),
   options,
   examples: { '256 in flight': '' },
@@ -64,8 +71,8 @@ export const transactions: Benchmark = benchmark({
   rows: ({ stores }) => stores,
   columns: [
     { head: 'store', of: ({ name }) => name },
-    { head: 'a commit is', of: ({ guarantee }) => guarantee },
-    { head: 'a second', show: count, of: ({ perSecond }) => perSecond },
+    { head: 'commit guarantee', of: ({ guarantee }) => guarantee },
+    { head: 'transactions/s', show: count, of: ({ perSecond }) => perSecond },
     { head: 'ratio, 1 node', show: ratioText, hasRange: true, of: (row) => row.oneNodeRatio },
     { head: 'ratio, 3 nodes', show: ratioText, hasRange: true, of: (row) => row.threeNodesRatio },
   ],
@@ -97,15 +104,15 @@ interface Contestant {
 
 const contestants: readonly Contestant[] = (
   [
-    ['balsa, 1 node in memory', 'lost with the process', 1, 'in memory'],
-    ['balsa, 3 nodes in memory', 'on a majority; lost with the process', 3, 'in memory'],
-    ['Redis, without files', 'in another process; lost with that one', 'redis', 'in memory'],
+    ['balsa, 1 node in memory', 'lost on exit', 1, 'in memory'],
+    ['balsa, 3 nodes in memory', 'replicated to a majority; lost on exit', 3, 'in memory'],
+    ['Redis, without files', 'in another process; not persisted', 'redis', 'in memory'],
     ['balsa, 1 node on disk', 'synced', 1, 'synced'],
     ['balsa, 3 nodes on disk', 'synced by a majority', 3, 'synced'],
     ['lmdb, `overlappingSync: false`', 'synced', 'lmdb', 'synced'],
     ['SQLite, `synchronous = FULL`', 'synced', 'sqlite', 'synced'],
     ['Redis, `appendfsync always`', 'synced by another process', 'redis', 'synced'],
-    ['lmdb, with its defaults', 'written; no sync promised', 'lmdb', 'written'],
+    ['lmdb, with its defaults', 'written; sync not guaranteed', 'lmdb', 'written'],
     ['SQLite, `synchronous = NORMAL`', 'written; not synced', 'sqlite', 'written'],
   ] as const
 ).map(([name, guarantee, store, data]) => ({ name, guarantee, store, data }));
@@ -143,7 +150,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
     reportProgress(at / (2 * contestants.length), `warming up ${contestant.name}`);
     ready[contestant.name] = await startAndWarmUp(contestant, run);
   }
-  reportProgress(0.5, 'taking turns');
+  reportProgress(0.5, 'measuring the stores');
   const slices = Math.ceil((1_000 * size.seconds) / sliceMs);
   const speeds = await interleavedMedians(ready, slices, (one) =>
     one.call('transactions', size, Math.min(sliceMs, 1_000 * size.seconds)),

@@ -48,17 +48,21 @@ const warmUpChanges = 5_000;
 
 export const verbs: Benchmark = benchmark({
   name: 'verbs',
-  question: 'What do reads, transactions, ranges and watches cost, and how much memory a key?',
+  summary: 'measure reads, transactions, ranges and watches',
+  question:
+    'What do reads, transactions, ranges and watches cost, and how much memory does a key use?',
   method:
-    `Three nodes in memory. Reads are made one at a time, of ${count(readKeys)} keys. The range ` +
-    'is a tenth of all keys. A watch is measured from the call of `set` in another thread until ' +
-    `${watchers} watchers have the change, one change at a time, and compared with a message ` +
-    'there and back. Times are medians, except for the longest turn. The memory is that of one ' +
-    'node, without the bytes of keys and values.',
+    `Uses a three-node cluster in memory. Reads are sequential, over ${count(readKeys)} ` +
+    'keys. The range scan covers a tenth of all keys, and `longest turn` is the longest ' +
+    'time that a node was blocked during it. Watch latency is the time from a `set` call ' +
+    `in another thread until ${watchers} watchers have received the change, one change at ` +
+    'a time. `round trips` expresses it in message round trips between two threads. All ' +
+    'times except the longest turn are medians. The memory per key is the overhead on one ' +
+    'node, excluding the key and value themselves.',
   options: {
     seconds: { ...settings.seconds, default: 2 },
     keys: setting(
-      'keys of the largest store',
+      'number of keys for the range and memory measurements',
       integer({ min: 1_000, max: 2_000_000, default: 1_000_000 }),
     ),
   },
@@ -77,7 +81,7 @@ export const verbs: Benchmark = benchmark({
   },
   rows: ({ figures }) => figures,
   columns: [
-    { head: 'what', of: ({ what }) => what },
+    { head: 'measurement', of: ({ what }) => what },
     { head: 'time', show: micros, of: (figure) => figure.micros },
     { head: 'round trips', digits: 1, of: ({ roundTrips }) => roundTrips },
     { head: 'bytes', of: ({ bytes }) => bytes },
@@ -201,7 +205,11 @@ async function ranges(cluster: Cluster, { keys, context }: Size): Promise<Figure
     const beganMs = systemClock.nowMs();
     let found = 0;
     for await (const _ of cluster.entries({ prefix: `${part}/` })) found += 1;
-    if (found * 10 !== total) throw new Error(`${found} keys of ${total} begin with ${part}/`);
+    if (found * 10 !== total)
+      throw new Error(
+        `A range scan of the prefix '${part}/' returned ${found} of ${total} keys, but should ` +
+          'have returned a tenth of them.',
+      );
     times.push(systemClock.nowMs() - beganMs);
   }
   const turns = await Promise.all(nodes.map((node) => cluster.turns(node)));

@@ -32,7 +32,7 @@ export async function memory(run: Run): Promise<CacheRow[]> {
     while (samples.length < floods) {
       run.reportProgress(
         ((side === 'cache' ? 0 : 1) + samples.length / floods) / 2,
-        `flooding ${side}`,
+        `writing to ${side === 'cache' ? 'the cache' : 'Redis'}`,
       );
       await host.callCaches('flood', side);
       samples.push({

@@ -24,26 +24,26 @@ interface Options {
 
 export const options: Options = {
   only: setting(
-    'measure only this part; with --trace by default hit-ratio',
+    'run only this part; by default all parts, or hit-ratio with --trace',
     optional(oneOf(parts)),
   ),
-  trace: setting('replay this file of 32-bit big-endian keys', optional(text('a file'))),
+  trace: setting('trace of 32-bit big-endian keys to replay', optional(text('a file'))),
   accesses: setting(
-    'accesses of a trace; by default 10,000, or up to a million of a file',
+    'number of accesses per trace; by default 10,000, or up to 1,000,000 with --trace',
     optional(integer({ min: 100, max: accessesMax })),
   ),
   nodes: settings.nodes,
   rounds: setting(
-    'slices for each speed, after a warm-up of the same length',
+    'number of time slices per measurement, after an equally long warm-up',
     integer({ min: 1, max: 1_000, default: 5 }),
   ),
-  bytesMax: setting('the bound of the cache, for sets and memory', {
+  bytesMax: setting('cache size limit in the sets and memory parts', {
     ...settings.byteSize({ min: 2 ** 20, max: 2 ** 28 }),
     default: 2 ** 21,
     defaultInWords: '2MiB',
   }),
   floods: setting(
-    'how many times the bound goes through the cache, for memory',
+    'amount of data that the memory part writes, in multiples of the cache size limit',
     integer({ min: 2, max: 10_000, default: 100 }),
   ),
   dataDir: settings.dataDir,

@@ -6,7 +6,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { counted } from '../../src/base/format/figures.js';
-import { describe, invalidOption } from '../../src/base/options/options.js';
+import { describe, optionError } from '../../src/base/options/options.js';
 import { Prng } from '../../src/base/prng.js';
 
 export interface Trace {
@@ -69,8 +69,10 @@ function zipfOf(prng: Prng, population: number): () => number {
  */
 export function readTrace(path: string, accesses: number = accessesMax): Trace {
   const traceError = (why: string, cause?: unknown): Error => {
-    const found = `is ${describe(path)}, which ${why}`;
-    return invalidOption('--trace', found, 'a file of 32-bit big-endian keys', cause);
+    const message =
+      `The --trace file ${describe(path)} ${why}. Pass an uncompressed binary file of 32-bit ` +
+      'big-endian keys.';
+    return optionError('--trace', message, cause);
   };
   let start: ReturnType<typeof readFileStart>;
   try {
@@ -78,15 +80,16 @@ export function readTrace(path: string, accesses: number = accessesMax): Trace {
   } catch (error) {
     throw traceError(`cannot be read (${(error as NodeJS.ErrnoException).code})`, error);
   }
-  if (start === undefined) throw traceError('is no regular file');
+  if (start === undefined) throw traceError('is not a regular file');
   const { bytes, size } = start;
   if (size === 0) throw traceError('is empty');
   // The magic numbers of xz, gzip and zstd.
   if (/^(?:fd377a585a00|1f8b08|28b52ffd)/.test(bytes.toString('hex', 0, 6))) {
     throw traceError('is compressed');
   }
-  if (/^[\t\n\r -~]+$/.test(bytes.toString('latin1', 0, 4_096))) throw traceError('is text');
-  if (size % 4 !== 0) throw traceError(`has ${counted(size, 'byte')}, no multiple of 4`);
+  if (/^[\t\n\r -~]+$/.test(bytes.toString('latin1', 0, 4_096))) throw traceError('is a text file');
+  if (size % 4 !== 0)
+    throw traceError(`has a size of ${counted(size, 'byte')}, which is not a multiple of 4`);
   const keys = Array.from({ length: bytes.length >> 2 }, (_, at) => bytes.readUInt32BE(4 * at));
   return { name: basename(path), keys };
 }

@@ -56,7 +56,7 @@ export async function measureUnderFaults(
     recordEvent({
       kind: 'election',
       name: `${nodeId} elected`,
-      text: `${nodeId} leads in term ${term}`,
+      text: `${nodeId} becomes the leader in term ${term}`,
     });
   });
   const nemesis = new Nemesis({

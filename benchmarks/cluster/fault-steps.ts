@@ -6,7 +6,8 @@
  * until the end of the run.
  */
 import { isRaftError } from '../../src/base/errors.js';
-import { invalidOption } from '../../src/base/options/options.js';
+import { describe, nameAdvice, optionError } from '../../src/base/options/options.js';
+import { suggestion } from '../../src/base/options/similar-names.js';
 import { Prng } from '../../src/base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../src/lab/faults/fault.js';
 import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
@@ -25,7 +26,7 @@ const stepsMax = 100;
 const neverMs = 2 ** 30;
 const shapes = ['halves', 'majority-minority', 'bridge', 'majorities-ring'] as const;
 const vocabulary =
-  'isolate-WHO, partition-WHO, one-way-WHO, crash-WHO, pause-WHO, transfer-WHO, ' +
+  'isolate-NODE, partition-NODE, one-way-NODE, crash-NODE, pause-NODE, transfer-NODE, ' +
   `${shapes.map((shape) => `partition-${shape}`).join(', ')}, loss-RATE (up to 1), ` +
   'delay-TIME (up to 1s), heal, restart or resume';
 
@@ -43,7 +44,7 @@ const endings: Readonly<Record<string, readonly FaultSpec['kind'][]>> = {
 export function faultPlanOf(point: Point): NamedFault[] {
   const words = point.fault?.split(',') ?? [];
   if (words.length > stepsMax) {
-    throw invalidOption('--fault', `has ${words.length} steps`, `at most ${stepsMax}`);
+    throw faultError(`--fault has ${words.length} steps, but the limit is ${stepsMax}.`);
   }
   const steps = words.map((word) => stepOf(word.trim(), point));
   const plan: NamedFault[] = [];
@@ -59,7 +60,12 @@ export function faultPlanOf(point: Point): NamedFault[] {
       const isMeant = who === 'all' || one.name.endsWith(`-${who}`);
       return isMeant && one.until === neverMs && endings[ending]?.includes(one.fault.kind);
     });
-    if (ended.length === 0) throw invalidStep(name, 'an earlier fault that it ends');
+    if (ended.length === 0) {
+      throw faultError(
+        `The --fault step ${describe(name)} has no active fault to end. Add a matching fault ` +
+          'at an earlier time, or remove the step.',
+      );
+    }
     for (const one of ended) Object.assign(one, { until: at, endName: name });
   }
   return plan;
@@ -68,10 +74,17 @@ export function faultPlanOf(point: Point): NamedFault[] {
 function stepOf(word: string, { seconds }: Point): { name: string; at: number } {
   const [, name = '', time = ''] = /^(.+)@(.*)$/.exec(word) ?? [];
   const at = msOf(time);
-  if (Number.isNaN(at))
-    throw invalidStep(word, 'a step with its time, such as heal@6s or heal@500ms');
+  if (Number.isNaN(at)) {
+    throw faultError(
+      `The --fault step ${describe(word)} has no valid time. Write each step as NAME@TIME, ` +
+        'such as heal@6s or heal@500ms.',
+    );
+  }
   if (at < seconds * 1_000) return { name, at };
-  throw invalidStep(word, `a time before the end at ${seconds} s, or more --seconds`);
+  throw faultError(
+    `The --fault step ${describe(word)} would never happen, because the run ends at ` +
+      `${seconds} s. Use an earlier time or increase --seconds.`,
+  );
 }
 
 function faultOf(name: string): FaultSpec {
@@ -93,7 +106,21 @@ function faultOf(name: string): FaultSpec {
   if (verb === 'loss' && lossRate > 0 && lossRate <= 1) return { kind, options: { lossRate } };
   if (verb === 'delay' && delayMs > 0 && delayMs <= delayMsMax)
     return { kind, options: { delayMs } };
-  throw invalidStep(name, vocabulary);
+  if (verb === 'loss' || verb === 'delay') {
+    const expected =
+      verb === 'loss'
+        ? 'a rate above 0 and up to 1, such as loss-0.1'
+        : 'a time above 0 and up to 1s, such as delay-50ms';
+    throw faultError(`The --fault step ${describe(name)} needs ${expected}.`);
+  }
+  const advice = suggestion(name, stepNames(rest || 'leader')) ?? `Expected one of ${vocabulary}.`;
+  throw faultError(`Unknown fault ${describe(name)} in --fault. ${advice}`);
+}
+
+/** Returns the valid steps that a misspelt one with the argument `rest` may have meant. */
+function stepNames(rest: string): string[] {
+  const verbs = ['isolate', 'partition', 'one-way', 'crash', 'pause', 'transfer'];
+  return [...verbs.map((verb) => `${verb}-${rest}`), ...Object.keys(endings)];
 }
 
 /** Throws unless the fault would affect at least one node or link of the point's cluster. */
@@ -111,12 +138,22 @@ function checkVictims(name: string, fault: FaultSpec, point: Point): void {
     if (!isRaftError(error)) throw error;
     if (error.code === 'RAFT_UNKNOWN_NODE') {
       const known = [...nodes, 'follower', ...roles.map((role) => role.replaceAll(' ', '-'))];
-      throw invalidStep(name, `a fault of ${known.join(', ')}`);
+      const who = String(error.details.nodeId).replaceAll(' ', '-');
+      const advice = nameAdvice(who, [...known, ...(name.startsWith('partition-') ? shapes : [])]);
+      throw faultError(
+        `Unknown node ${describe(who)} in the --fault step ${describe(name)}. ${advice}`,
+      );
     }
   }
-  throw invalidStep(name, `a fault that is possible with --nodes ${nodes.length}`);
+  const rule =
+    fault.kind === 'transfer'
+      ? 'A transfer must select exactly one node.'
+      : 'A fault must affect at least one node or link.';
+  throw faultError(
+    `The --fault step ${describe(name)} is not possible with --nodes ${nodes.length}. ${rule}`,
+  );
 }
 
-function invalidStep(word: string, expected: string): Error {
-  return invalidOption('--fault', `has '${word}'`, expected);
+function faultError(message: string): Error {
+  return optionError('--fault', message);
 }

@@ -99,6 +99,6 @@ export function advisedTimeoutMs(point: Point): number {
  * change it, because the CLI rejects a repeated flag.
  */
 export function timeoutAdvice(point: Point): string {
-  const verb = point.electionTimeoutMs === undefined ? 'add' : 'change the flag to';
+  const verb = point.electionTimeoutMs === undefined ? 'add' : 'change the existing flag to';
   return `${verb} --election-timeout-ms ${advisedTimeoutMs(point)}`;
 }

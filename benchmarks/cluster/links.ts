@@ -4,7 +4,7 @@
  * emulated by injecting faults into the links between them.
  */
 
-import { invalidOption } from '../../src/base/options/options.js';
+import { describe, nameAdvice, optionError } from '../../src/base/options/options.js';
 import type { LinkOptions } from '../../src/network/rule.js';
 import { delayMsMax, nodeIdsOf, type Point } from './point.js';
 
@@ -24,18 +24,28 @@ export function delaysOf(point: Point): DelayOf {
   const ids = nodeIdsOf(point);
   const named = new Set<string>();
   const pairs = (point.pairDelayMs?.split(',') ?? []).map((word) => {
-    const invalidPair = (expected: string): Error =>
-      invalidOption('--pair-delay-ms', `has '${word}'`, expected);
+    const invalidPair = (problem: string): Error =>
+      optionError('--pair-delay-ms', `The --pair-delay-ms entry ${describe(word)} ${problem}`);
     const [, names, ms] = /^(\w+(?:-\w+)?)=((?!0\d)\d*\.?\d+)$/.exec(word) ?? [];
     if (names === undefined || Number(ms) > delayMsMax) {
-      throw invalidPair(`NODE=MS or NODE-NODE=MS, with 0 to ${delayMsMax} ms`);
+      throw invalidPair(
+        `is invalid. Use NODE=MS or NODE-NODE=MS with a delay from 0 to ${delayMsMax} ms, such ` +
+          'as n3=40 or n1-n2=0.25.',
+      );
     }
     const ends = names.split('-');
-    if (ends[0] === ends[1] || ends.some((end) => !ids.includes(end))) {
-      throw invalidPair(`one or two of ${ids.join(', ')}`);
+    const unknown = ends.find((end) => !ids.includes(end));
+    if (unknown !== undefined) {
+      throw invalidPair(`names the unknown node ${describe(unknown)}. ${nameAdvice(unknown, ids)}`);
     }
+    if (ends[0] === ends[1])
+      throw invalidPair('names the same node twice. Use two different nodes.');
     const name = ends.toSorted().join('-');
-    if (named.has(name)) throw invalidPair(`${name} once; a list is written as ${name}=1,40`);
+    if (named.has(name)) {
+      throw invalidPair(
+        `repeats ${name}. To measure several delays, write a list such as ${name}=1,40.`,
+      );
+    }
     named.add(name);
     return { ends, ms: Number(ms) };
   });

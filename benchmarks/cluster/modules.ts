@@ -9,15 +9,15 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { invalidOption, invalidValue } from '../../src/base/options/options.js';
+import { invalidValue, optionError } from '../../src/base/options/options.js';
 import { importWorkload } from '../../src/lab/load/custom-workload.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { loadMachine } from '../../src/replica/node/machine-module.js';
 import type { Point } from './point.js';
 
 const kinds = {
-  machine: { load: loadMachine, expected: 'a module that exports createStateMachine' },
-  workload: { load: importWorkload, expected: 'a module whose default export makes one call' },
+  machine: { load: loadMachine, duty: 'export createStateMachine()' },
+  workload: { load: importWorkload, duty: 'default-export a function that makes one call' },
 };
 
 /**
@@ -43,10 +43,13 @@ export class Modules implements Disposable {
     for (const kind of ['machine', 'workload'] as const) {
       const file = point[kind];
       if (file === undefined) continue;
-      if (!isFile(file)) throw invalidValue(`--${kind}`, file, 'a file that exists');
+      if (!isFile(file)) throw invalidValue(`--${kind}`, file, 'the path of an existing file');
       this.urls[kind] = await this.#load(kind, file).catch((cause: unknown) => {
         const why = String(cause instanceof Error ? cause.message : cause).replace(/\s+/g, ' ');
-        throw invalidOption(`--${kind}`, `is '${file}': ${why}`, kinds[kind].expected, cause);
+        const message =
+          `The --${kind} module must ${kinds[kind].duty}, but '${file}' could not be loaded: ` +
+          `${why}`;
+        throw optionError(`--${kind}`, message, cause);
       });
     }
   }
@@ -61,8 +64,10 @@ export class Modules implements Disposable {
       const compiler = findEsbuild(url);
       if (compiler === undefined) {
         const advice =
-          'If Node.js cannot run this TypeScript, run "npm install --save-dev esbuild"';
-        throw new Error(`${Object(error).message}. ${advice}`, { cause: error });
+          'If Node.js cannot run this TypeScript file, run "npm install --save-dev esbuild".';
+        throw new Error(`${String(Object(error).message).replace(/\.$/, '')}. ${advice}`, {
+          cause: error,
+        });
       }
       this.#directory ??= new ScratchDirectory();
       url = await compile(compiler, file, join(this.#directory.path, `${kind}.mjs`));

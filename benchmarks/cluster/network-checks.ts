@@ -7,7 +7,7 @@
  * it.
  */
 import { count, ms } from '../../src/base/format/figures.js';
-import { invalidOption } from '../../src/base/options/options.js';
+import { optionError } from '../../src/base/options/options.js';
 import { backlogMs, heartbeatShareOf, writeCostMs } from './backlog.js';
 import { resendIntervalOf, tickOf } from './cluster-options.js';
 import {
@@ -50,25 +50,29 @@ function timeoutProblemOf(point: Point): string | undefined {
   const { nodes, lossRate = 0 } = point;
   const timeoutMs = electionTimeoutOf(point);
   if (worstRoundTripMs(point) > timeoutMs - tickOf(point)) {
-    return `needs up to ${ms(worstRoundTripMs(point))} to reach a majority and back`;
+    return `a round trip to a majority takes up to ${ms(worstRoundTripMs(point))}`;
   }
   if (worstCallMs(point) >= resendIntervalOf(point)) {
-    return `needs up to ${ms(worstCallMs(point))} to respond to a client`;
+    return `responding to a client takes up to ${ms(worstCallMs(point))}`;
   }
   // Count at most two followers. A larger cluster has more of them, but also needs more for a
   // majority.
   const roundTrips = (Math.min(2, nodes - 1) * timeoutMs) / heartbeatOf(point);
   const silenceChance = roundTripLossOf(point) ** roundTrips;
   const losesLeader = lossRate > electableLossRateMax && silenceChance > silenceChanceMax;
-  return nodes > 1 && losesLeader ? `loses ${count(100 * lossRate)}% of its messages` : undefined;
+  return nodes > 1 && losesLeader
+    ? `the network loses ${count(100 * lossRate)}% of its messages`
+    : undefined;
 }
 
 function timeoutError(point: Point): Error {
-  const alternative = point.lossRate && point.heartbeatMs ? 'a shorter --heartbeat-ms, or ' : '';
-  return invalidOption(
+  const alternative = point.lossRate && point.heartbeatMs ? 'shorten --heartbeat-ms or ' : '';
+  const setup = point.syncMs ? 'this setup (including --sync-ms)' : 'this setup';
+  return optionError(
     point.syncMs ? 'the network with --sync-ms' : 'the network',
-    `${timeoutProblemOf(point)}, so an election timeout of ${ms(electionTimeoutOf(point))} is too short`,
-    `${alternative}a longer timeout: ${timeoutAdvice(point)}`,
+    `An election timeout of ${ms(electionTimeoutOf(point))} is too short for ${setup}, ` +
+      `where ${timeoutProblemOf(point)}. To fix this, ` +
+      `${alternative}${timeoutAdvice(point)}.`,
   );
 }
 
@@ -82,11 +86,13 @@ function isCongested(point: Point): boolean {
 
 function backlogError(point: Point): Error {
   const writes = Math.floor(backlogMsMax / writeCostMs(point));
-  const fewer = writes >= point.clients ? `--outstanding ${writes} or less` : 'smaller values';
-  return invalidOption(
+  const fewer =
+    writes >= point.clients ? `--outstanding ${writes} or less` : 'a smaller --value-bytes';
+  return optionError(
     'the load',
-    `would queue for ${count(backlogMs(point) / 1_000)} s because of the bandwidth or the in-flight window, and the limit is ${backlogMsMax / 1_000} s`,
-    fewer,
+    `Writes would queue for ${count(backlogMs(point) / 1_000)} s because of the limited ` +
+      'bandwidth or in-flight window, but the benchmark allows at most ' +
+      `${backlogMsMax / 1_000} s. Use ${fewer}.`,
   );
 }
 
@@ -94,9 +100,10 @@ function checkHeartbeats(point: Point): void {
   const { bytesPerSecond = 0 } = point;
   const share = heartbeatShareOf(point);
   if (share <= heartbeatShareMax) return;
-  throw invalidOption(
+  throw optionError(
     '--bytes-per-second',
-    `is ${bytesPerSecond}, of which a heartbeat every ${heartbeatOf(point)} ms would use ${count(100 * share)}%`,
-    `less frequent heartbeats, or --bytes-per-second ${2 * bytesPerSecond} or more`,
+    `A heartbeat every ${heartbeatOf(point)} ms would use ${count(100 * share)}% of the ` +
+      `bandwidth of ${bytesPerSecond} bytes per second. Use a longer --heartbeat-ms, or ` +
+      `--bytes-per-second ${2 * bytesPerSecond} or more.`,
   );
 }

@@ -4,7 +4,7 @@
  * anything that could make the numbers misleading, such as a busy machine or an understated
  * downtime.
  */
-import { faultPlanOf } from './fault-steps.js';
+import { faultPlanOf, type NamedFault } from './fault-steps.js';
 import { timeoutAdvice } from './latency-model.js';
 import { electionTimeoutOf, hasNetwork, type Point } from './point.js';
 import type { RunResult } from './run.js';
@@ -29,13 +29,13 @@ export function bottleneckOf(point: Point, run: RunResult): Bottleneck | undefin
 
 const bottleneckNotes: Readonly<Record<Bottleneck, string>> = {
   cpu: 'Throughput was limited by the CPUs, which all nodes and clients share.',
-  bandwidth: 'Throughput was limited by the bandwidth.',
+  bandwidth: 'Throughput was limited by the network bandwidth (--bytes-per-second).',
   outstanding:
     'Throughput was limited by the number of concurrent calls. Raise --outstanding to increase it.',
 };
 
 const reads: Readonly<Record<Point['readMode'], string>> = {
-  memory: 'Gets read shared memory and bypass the network.',
+  memory: 'Reads are served from shared memory and bypass the network.',
   'read-index':
     'Reads use ReadIndex: the leader confirms its leadership with a majority before it responds.',
   lease: 'Reads use a lease: the leader responds without contacting its followers.',
@@ -53,16 +53,22 @@ export function notesOf(point: Point, run: RunResult): string[] {
 function setupNotes(point: Point): Note[] {
   const { fault, readRatio, readMode, announceCrashes, nodes } = point;
   const isDistributed = nodes > 1 && (hasNetwork(point) || fault !== undefined);
-  const hasCrash = faultPlanOf(point).some((step) => step.fault.kind === 'crash');
+  const hasLeaderCrash = faultPlanOf(point).some(mayCrashLeader);
   const crashes = announceCrashes
-    ? 'Crashes are announced, so followers do not wait for their election timeout.'
-    : 'Crashes are not announced, so followers detect a crashed leader by their election timeout.';
+    ? 'Followers are notified of a crash immediately (--announce-crashes), so they do not wait for their election timeout.'
+    : 'Crashes are not announced to the other nodes, so followers detect a crashed leader by their election timeout.';
   return [
     point.virtualTime &&
       'CPU time is not modelled: in virtual time, only the network, the disk and timers take time.',
     isDistributed && readRatio > 0 && reads[readMode],
-    isDistributed && hasCrash && crashes,
+    isDistributed && hasLeaderCrash && crashes,
   ];
+}
+
+/** Whether a step crashes nodes, unless it selects them by a role that excludes the leader. */
+function mayCrashLeader({ fault }: NamedFault): boolean {
+  if (fault.kind !== 'crash') return false;
+  return [fault.nodes ?? []].flat().some((who) => !/follower|without the leader/.test(who));
 }
 
 function loadNotes(point: Point, run: RunResult): Note[] {
@@ -75,16 +81,17 @@ function loadNotes(point: Point, run: RunResult): Note[] {
   const backlog =
     fault === undefined && !hasErrors ? ' Calls queued up, so latency grows with --seconds.' : '';
   return [
-    limit !== undefined && bottleneckNotes[limit],
+    // If the requested rate was reached, only that rate limited the throughput.
+    limit !== undefined && (rate === undefined || isBehind) && bottleneckNotes[limit],
     !point.virtualTime &&
       run.cpu.otherProcesses > 0.25 &&
-      'Other processes used more than a quarter of the CPU time.',
-    hasErrors && 'The latency percentiles include failed calls, up to the time of their failure.',
+      'Other processes used more than a quarter of the CPU capacity, which may have distorted the results.',
+    hasErrors && 'The latency percentiles include failed calls, each timed until it failed.',
     fault === undefined &&
       run.stepDowns === 0 &&
       'RAFT_TIMEOUT' in run.errors &&
-      'Calls timed out although the leader stayed in office. Lower --outstanding to shorten their queue.',
-    isBehind && `The requested rate was not reached.${backlog}`,
+      'Calls timed out although the leader did not change. Lower --outstanding so that fewer calls queue up.',
+    isBehind && `The requested --rate was not reached.${backlog}`,
   ];
 }
 
@@ -92,7 +99,7 @@ function faultNotes(point: Point, run: RunResult): Note[] {
   const { fault, rate, readRatio, outstanding } = point;
   if (fault === undefined) {
     const deposed = 'A leader stepped down because messages were late or lost.';
-    return [run.stepDowns > 0 && `${deposed} To keep it, ${timeoutAdvice(point)}`];
+    return [run.stepDowns > 0 && `${deposed} To prevent this, ${timeoutAdvice(point)}.`];
   }
   const { downtimeSamples: samples = [], timeline } = run;
   // The chance that all concurrent calls are reads, so that no write is waiting during an outage.
@@ -100,14 +107,14 @@ function faultNotes(point: Point, run: RunResult): Note[] {
   const writeIntervalMs = readRatio === 1 ? 0 : 1_000 / ((rate ?? Infinity) * (1 - readRatio));
   return [
     writeIntervalMs > Math.max(20, electionTimeoutOf(point) / 5) &&
-      'Downtime starts when a write waits, so infrequent writes understate it. Raise --rate to avoid that.',
+      'Downtime is measured from the first write that has to wait, so infrequent writes understate it. Raise --rate for a more accurate result.',
     samples.some(({ isLowerBound }) => isLowerBound) &&
-      'Writes had not recovered when a run ended, so the downtime is a lower bound.',
+      'A run ended while writes were still unavailable, so the downtime is a lower bound. Increase --seconds or end the fault earlier.',
     mayMissOutage &&
-      'Stalled reads can keep the load from making any write, which understates the downtime. Raise --outstanding to avoid that.',
+      'If all concurrent calls are stalled reads, no write is attempted, which understates the downtime. Raise --outstanding to avoid that.',
     rate === undefined &&
-      'Without --rate, no new calls are made during a stall, so the latency percentiles understate it.',
+      'Without --rate, clients make no new calls during an outage, so the latency percentiles understate its effect.',
     (timeline?.events ?? []).some(({ kind }) => kind === 'missed') &&
-      'A fault was skipped because no node matched it.',
+      'A fault was skipped because no node matched it at that time, such as "leader" during an election.',
   ];
 }

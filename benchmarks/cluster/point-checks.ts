@@ -3,7 +3,7 @@
  * that a bad combination of flags does not fail midway. This file has the general checks, and calls
  * those for Raft parameters, the network, faults and virtual time.
  */
-import { invalidOption } from '../../src/base/options/options.js';
+import { describe, nameAdvice, optionError } from '../../src/base/options/options.js';
 import { assertFits } from '../harness/settings.js';
 import { faultPlanOf } from './fault-steps.js';
 import { checkNetworks } from './network-checks.js';
@@ -23,22 +23,36 @@ function checkPoint(point: Point): void {
   assertFits(point);
   checkRaftFlags(point);
   if (outstanding < clients) {
-    throw invalidOption(
+    throw optionError(
       '--outstanding',
-      `is '${outstanding}'`,
-      'at least one call for each client',
+      `--outstanding is ${outstanding}, but each of the ${clients} clients needs at least ` +
+        'one call in flight. Raise --outstanding or lower --clients.',
     );
   }
   if (threads > nodes)
-    throw invalidOption('--threads', `is '${threads}'`, `at most ${nodes}, one for each node`);
+    throw optionError(
+      '--threads',
+      `--threads (${threads}) cannot be greater than --nodes (${nodes}).`,
+    );
   if (!ids.includes(leader))
-    throw invalidOption('--leader', `is '${leader}'`, `one of ${ids.join(', ')}`);
+    throw optionError(
+      '--leader',
+      `Unknown node ${describe(leader)} in --leader. ${nameAdvice(leader, ids)}`,
+    );
   if (machine !== undefined && workload === undefined) {
-    throw invalidOption('--machine', 'would get no command', '--workload beside it');
+    throw optionError(
+      '--machine',
+      '--machine requires --workload, because the default load sends no commands to a custom ' +
+        'state machine.',
+    );
   }
   if (point.virtualTime) checkVirtualPoint(point);
   const hasCrash = faultPlanOf(point).some(({ fault }) => fault.kind === 'crash');
   if (point.announceCrashes && !hasCrash) {
-    throw invalidOption('--announce-crashes', 'has no effect', 'a crash in --fault');
+    throw optionError(
+      '--announce-crashes',
+      '--announce-crashes has no effect without a crash. Add one to --fault, such as ' +
+        'crash-leader@1s.',
+    );
   }
 }

@@ -78,28 +78,28 @@ const onOrOff = optional(oneOf<Switch>(['on', 'off']));
 export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<PointOptions[Name]> } =
   {
     virtualTime: setting(
-      'run on the simulator: results depend only on the flags and --seed, and CPU time is not modelled',
+      'run in the simulator, where results depend only on the flags and --seed, and CPU time is not modelled',
       flag(false),
     ),
     nodes: settings.nodes,
     threads: setting(
-      'threads for the nodes; by default one for each',
+      'number of threads that run the nodes; by default one per node',
       optional(integer({ min: 0, max: 9 })),
     ),
     electionTimeoutMs: setting(
-      'the shortest election timeout, which is half of the longest; by default 150',
+      'minimum election timeout (the maximum is twice as long); by default 150',
       optional(integer({ min: 20, max: electionTimeoutMsMax })),
     ),
     heartbeatMs: setting(
-      'heartbeat interval; by default 50, or a third of an election timeout below 100 (at least 10)',
+      'heartbeat interval; by default 50, or a third of the election timeout (at least 10) if that timeout is below 100',
       optional(integer({ min: 10, max: electionTimeoutMsMax / 2 })),
     ),
     preVote: setting(
-      'whether a node checks that it can win before it starts an election; by default on',
+      'PreVote, with which a node checks that it can win before it starts an election; by default on',
       onOrOff,
     ),
     checkQuorum: setting(
-      'whether a leader steps down when it cannot reach a majority; by default on',
+      'CheckQuorum, with which a leader steps down when it cannot reach a majority; by default on',
       onOrOff,
     ),
     entryBytesMax: setting(
@@ -111,17 +111,17 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       optional(integer({ min: 1, max: 2 ** 19 })),
     ),
     inflightBytesMax: setting(
-      'maximum unacknowledged bytes per follower, but one entry always fits; by default, and at most, twice --entry-bytes-max rounded up to a power of two',
+      'maximum unacknowledged bytes per follower (one entry is always allowed); by default the highest allowed value, which is twice --entry-bytes-max rounded up to a power of two',
       optional(integer({ min: 1, max: 2 ** 25 })),
     ),
     delayMs: setting('one-way delay between the nodes', delay),
     pairDelayMs: setting(
-      'another one-way delay for all links of a node, or for a pair',
+      'override the one-way delay for all links of a node, or for one pair of nodes',
       optional(text('delays such as n3=40,n1-n2=0.25')),
     ),
-    jitterMs: setting('adds a random delay, from 0 to this, to each message', delay),
+    jitterMs: setting('maximum random delay added to each message', delay),
     lossRate: setting(
-      'share of the messages between nodes that are lost',
+      'fraction of messages between nodes that are lost',
       optional(decimal({ min: 0, max: 0.9 })),
     ),
     bytesPerSecond: setting(
@@ -130,12 +130,12 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     ),
     clientDelayMs: setting('one-way delay between the clients and the nodes', delay),
     syncMs: setting(
-      'time that a node needs to sync its log; with --data-dir, it is added to that of the real disk',
+      'emulated latency of each log sync (with --data-dir, added to that of the real disk)',
       delay,
     ),
     leader: setting(
-      'who leads at the start; with a network or faults by default n1',
-      optional(text('a node')),
+      'initial leader; by default n1 with an emulated network or faults, and otherwise any node',
+      optional(text('a node id')),
     ),
     outstanding: setting(
       `${settings.outstanding.help}; by default 1,024`,
@@ -144,39 +144,47 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     valueBytes: settings.valueBytes,
     keys: settings.keys,
     zipf: setting(
-      'draws the keys by a Zipf distribution with this exponent; by default uniformly',
+      'exponent of a Zipf distribution for choosing keys; by default a uniform distribution',
       optional(decimal({ min: 0, max: 5 })),
     ),
-    readRatio: { ...settings.readRatio, help: 'share of gets' },
+    readRatio: { ...settings.readRatio, help: 'fraction of calls that are gets' },
     readMode: setting(
-      'how a get reads; by default memory, but read-index with a network or faults',
+      'how gets are served; by default memory (shared memory), or read-index with an emulated network or faults',
       optional(oneOf<ReadMode>(['memory', 'read-index', 'lease', 'stale'])),
     ),
     rate: setting(
-      'calls a second, each timed from when it was made, or from 2 ms after it was due if that is ' +
-        'earlier; by default each call follows a response, but --virtual-time with --fault makes 100 writes per second unless --outstanding is given',
+      'fixed number of calls per second, each timed from when it was made, but from no later ' +
+        'than 2 ms after its scheduled start; by default each response triggers the next call, ' +
+        'except that --virtual-time with --fault makes 100 writes per second unless ' +
+        '--outstanding is given',
       optional(integer({ min: 1, max: 100_000_000 })),
     ),
     clients: setting(
-      'clients that make the calls; several clients have a thread each',
+      'number of clients (if there are several, each has its own thread)',
       integer({ min: 1, max: 16, default: 1 }),
     ),
-    machine: setting('a custom state machine, for --workload', optional(text('a file'))),
-    workload: setting('a module whose default export makes one call', optional(text('a file'))),
+    machine: setting(
+      'module with a custom state machine, for use with --workload',
+      optional(text('a file')),
+    ),
+    workload: setting(
+      'module whose default export makes one call, to replace the built-in load',
+      optional(text('a file')),
+    ),
     fault: setting(
-      'faults during the measured time',
+      'faults to inject during the measurement',
       optional(text('steps such as isolate-leader@3s,heal@6s')),
     ),
-    announceCrashes: setting('tell the other nodes of a crash at once', flag(false)),
-    baseline: setting('do not measure the store without consensus', flag(true)),
+    announceCrashes: setting('notify the other nodes of a crash immediately', flag(false)),
+    baseline: setting('skip the baseline (the same store without consensus)', flag(true)),
     ...settings.durability,
     seconds: setting(
-      'time that is measured in a run; by default 10, or 2 in a sweep without faults; with --virtual-time 2, or until 1 s and four election timeouts after the last fault',
+      'seconds to measure per run; by default 10, or 2 in a sweep without faults. With --virtual-time, the default is 2, or 1 s plus four election timeouts past the last fault',
       optional(settings.seconds),
     ),
     warmup: {
       ...settings.warmup,
-      help: `${settings.warmup.help}, or half of that in a sweep without faults; 0.1 with --virtual-time`,
+      help: `${settings.warmup.help} (half of that in a sweep without faults, and 0.1 with --virtual-time)`,
     },
   };
 

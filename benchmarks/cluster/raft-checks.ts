@@ -4,7 +4,7 @@
  * election timeout. The errors name command-line flags rather than cluster options.
  */
 
-import { invalidOption, invalidValue } from '../../src/base/options/options.js';
+import { optionError } from '../../src/base/options/options.js';
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
 import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 
@@ -16,16 +16,26 @@ export function checkRaftFlags(point: Point): void {
   const { readMode, checkQuorum, syncMs, syncPolicy = 'always' } = point;
   const [heartbeatMs, timeoutMs] = [heartbeatOf(point), electionTimeoutOf(point)];
   if (2 * heartbeatMs > timeoutMs) {
-    const expected = `at most half of the election timeout of ${timeoutMs} ms, or --election-timeout-ms ${2 * heartbeatMs} or more`;
-    throw invalidValue('--heartbeat-ms', heartbeatMs, expected);
+    throw optionError(
+      '--heartbeat-ms',
+      `The heartbeat interval of ${heartbeatMs} ms is more than half of the election timeout ` +
+        `of ${timeoutMs} ms. Use a shorter --heartbeat-ms, or --election-timeout-ms ` +
+        `${2 * heartbeatMs} or more.`,
+    );
   }
   if (readMode === 'lease' && checkQuorum === 'off') {
-    const expected = '--check-quorum on, or --read-mode read-index';
-    throw invalidOption('--read-mode', "is 'lease', which requires CheckQuorum", expected);
+    throw optionError(
+      '--read-mode',
+      '--read-mode lease requires CheckQuorum. Use --check-quorum on, or --read-mode ' +
+        'read-index.',
+    );
   }
   if (syncMs !== undefined && syncPolicy !== 'always') {
-    const found = `is '${syncPolicy}', so writes would not wait for --sync-ms`;
-    throw invalidOption('--sync-policy', found, 'only one of these flags');
+    throw optionError(
+      '--sync-policy',
+      `--sync-ms cannot be combined with --sync-policy ${syncPolicy}, because writes would ` +
+        'not wait for the sync. Remove one of these flags.',
+    );
   }
   checkSizes(point);
 }
@@ -34,8 +44,11 @@ function checkSizes(point: Point): void {
   const { valueBytes, entryBytesMax = 2 ** 20 } = point;
   const neededBytes = 2 * (valueBytes + encodingBytes);
   if (neededBytes > entryBytesMax) {
-    const found = `is ${valueBytes}, but an encoded value must fit into half of a log entry`;
-    throw invalidOption('--value-bytes', found, `--entry-bytes-max ${neededBytes} or more`);
+    throw optionError(
+      '--value-bytes',
+      `--value-bytes ${valueBytes} is too large, because an encoded value must fit into half ` +
+        `of a log entry. Use smaller values, or --entry-bytes-max ${neededBytes} or more.`,
+    );
   }
   const windows = [
     ['--inflight-entries-max', point.inflightEntriesMax, inflightEntriesMax({ entryBytesMax })],
@@ -43,6 +56,10 @@ function checkSizes(point: Point): void {
   ] as const;
   for (const [flag, value, { accept, expected }] of windows) {
     if (value === undefined || accept(value, flag) !== undefined) continue;
-    throw invalidValue(flag, value, `${expected}, or an --entry-bytes-max above ${entryBytesMax}`);
+    throw optionError(
+      flag,
+      `${flag} is ${value}, but must be ${expected} when --entry-bytes-max is ` +
+        `${entryBytesMax}. Lower it, or raise --entry-bytes-max.`,
+    );
   }
 }

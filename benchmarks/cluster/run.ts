@@ -121,7 +121,7 @@ export async function runPoint(
     measureAlternately({ testbed, measured, without }, point, context),
     signal,
   );
-  context.reportProgress(0.9, 'reading everything back');
+  context.reportProgress(0.9, 'verifying the writes');
   if (solo) await assertNoLostWrites(solo.client, without?.writeRecords ?? [], signal);
   const verified = await verify(testbed, point, measured, context);
   const elections = 1 + (await cluster.metrics()).elections - before.elections;
@@ -201,7 +201,7 @@ async function measureAlternately(
     reportProgress(done, 'measuring the cluster');
     if (fault === undefined) await measure();
     else timeline = await measureUnderFaults(testbed, point, seed, measure);
-    if (without !== undefined) reportProgress(done, 'measuring without consensus');
+    if (without !== undefined) reportProgress(done, 'measuring the baseline');
     await without?.measure((seconds / windows) * baselineShare);
   }
   const traffic = meter.traffic(writes);
@@ -226,7 +226,9 @@ async function verify(
   const stopped = (): string[] =>
     cluster
       .status()
-      .nodes.flatMap(({ id, failure }) => (failure ? `${id} has stopped: ${failure.message}` : []));
+      .nodes.flatMap(({ id, failure }) =>
+        failure ? `${id} stopped during the run: ${failure.message}` : [],
+      );
   const timeoutMs = 6 * requestTimeoutOf(point);
   if (stopped().length === 0) await cluster.waitForLeader({ signal, timeoutMs });
   const verdict = await verifyRun(cluster, urls.workload === undefined ? writeRecords : [], signal);
@@ -242,7 +244,9 @@ async function assertNoLostWrites(
 ): Promise<void> {
   const { samples } = await verifyLoad(store, writeRecords, signal);
   if (samples.length === 0) return;
-  throw new Error(`the store without consensus has wrong values at ${samples.join(', ')}`);
+  throw new Error(
+    `The baseline (the store without consensus) returned wrong values at ${samples.join(', ')}.`,
+  );
 }
 
 export function baselineOf(measured: WindowsSummary, without: Omit<Baseline, 'ratio'>): Baseline {

@@ -81,7 +81,9 @@ export class Sweep {
       const joined = aggregateRuns(runs);
       const isVoid = joined.opsPerSecond === 0 && Object.keys(joined.errors).length > 0;
       const problem =
-        point.workload && isVoid ? 'the calls of the workload have failed' : undefined;
+        point.workload && isVoid
+          ? 'All measured calls of the --workload module failed.'
+          : undefined;
       const remarks = {
         limitedBy: bottleneckOf(point, joined),
         notes: notesOf(point, joined),
@@ -204,7 +206,7 @@ async function measureMachine(
   { reportProgress, signal }: Context,
 ): Promise<RunResult['machine']> {
   if (point.virtualTime) return { roundTripMicros: 0, ringMessagesPerSecond: 0 };
-  reportProgress(0, 'what threads and rings can do');
+  reportProgress(0, 'measuring messaging between threads');
   const seconds = Math.min(0.5, point.seconds / 4);
   return {
     roundTripMicros: (await measureRoundTrip(seconds, signal)).p50,

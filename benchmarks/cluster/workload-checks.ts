@@ -4,7 +4,7 @@
  * `withTimeLimit` detects calls that never settle during it.
  */
 
-import { invalidOption } from '../../src/base/options/options.js';
+import { optionError } from '../../src/base/options/options.js';
 import { Prng } from '../../src/base/prng.js';
 import { type Clock, systemClock } from '../../src/base/time/clock.js';
 import type { Clients } from '../../src/lab/load/clients.js';
@@ -44,18 +44,20 @@ export async function tryWorkload(url: string, trial: Trial): Promise<void> {
     call('key0', new Uint8Array(valueBytes), readRatio === 1).catch((cause: unknown) => {
       if (left > 1) return attempt(left - 1);
       const isWrongMachine = Object(cause).code === 'RAFT_WRONG_MACHINE';
-      const expected = isWrongMachine ? machineAdvice(trial) : 'a call that succeeds';
-      const found = `has failed in each of its first ${trials} calls: ${thrownText(cause)}`;
-      throw invalidOption('--workload', found, expected, cause);
+      const advice = isWrongMachine ? ` ${machineAdvice(trial)}` : '';
+      const message =
+        `The first ${trials} calls of the --workload module all failed.${advice} The last ` +
+        `error was: ${thrownText(cause)}`;
+      throw optionError('--workload', message, cause);
     });
   await within(virtual?.clock ?? systemClock, 2 * timeoutMs, attempt(trials));
 }
 
 function machineAdvice({ machineName }: Trial): string {
-  if (machineName === undefined) return 'a state machine, given with --machine';
+  if (machineName === undefined) return 'Pass the state machine that it uses with --machine.';
   if (machineName === '')
-    return 'store.submit or store.query, because the machine has no name property';
-  return `store.machine('${machineName}'), store.submit or store.query`;
+    return "Use store.submit() or store.query(), because the state machine has no 'name' property.";
+  return `Use store.machine('${machineName}'), store.submit() or store.query().`;
 }
 
 /**
@@ -69,8 +71,12 @@ export function withTimeLimit(clients: Clients, clock: Clock, timeoutMs: number)
 
 function within<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const found = `has a call that has not ended after ${limitMs / 1_000} s`;
-    const giveUp = (): void => reject(invalidOption('--workload', found, 'a promise that settles'));
+    const giveUp = (): void => {
+      const message =
+        `A call of the --workload module was still pending after ${limitMs / 1_000} s. Make ` +
+        'sure that the promise it returns always settles.';
+      reject(optionError('--workload', message));
+    };
     const timer = clock.setTimer(limitMs, giveUp, { keepsAlive: false });
     work.then(resolve, reject).finally(() => timer[Symbol.dispose]());
   });

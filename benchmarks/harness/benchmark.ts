@@ -8,9 +8,10 @@
  *
  *     export const start: Benchmark = benchmark({
  *       name: 'start',
- *       question: 'How long does a new cluster take to its first write?',
- *       method: 'Creates a cluster, writes one key and closes it, again and again.',
- *       options: { nodes, rounds: setting('how often', whole({ min: 1, default: 9 })) },
+ *       summary: "measure a new cluster's time to its first write",
+ *       question: 'How long does a new cluster take to complete its first write?',
+ *       method: 'Repeatedly creates a cluster, writes one key and closes the cluster.',
+ *       options: { nodes, rounds: setting('number of rounds', integer({ min: 1, default: 9 })) },
  *       examples: { '3 nodes': '', '1 node': '--nodes 1' },
  *       tiny: '--rounds 1',
  *       run: async ({ nodes, rounds }, { seed, signal }) => { … return { firstWriteMs }; },
@@ -89,9 +90,11 @@ export const latencyColumns: readonly Column<{ readonly latencyMicros: LatencyMi
 
 interface Definition<Values, R extends Result, Row> {
   readonly name: string;
+  /** The entry in the list of commands: a lower-case phrase of at most 55 characters. */
+  readonly summary: string;
   /**
-   * The question that the benchmark answers, in one line. It is used as the command's summary and
-   * as the title of its report section.
+   * The question that the benchmark answers, in one line. It opens the command's help and output,
+   * and is the title of its report section.
    */
   readonly question: string;
   /** How the benchmark measures, and what its columns mean where that is not obvious. */

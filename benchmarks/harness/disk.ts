@@ -51,7 +51,7 @@ export function measureDisk(directory: ScratchDirectory, seconds: number): DiskF
     return { fileSystem: directory.fileSystem, syncMicros: timeSyncs(file, seconds) };
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw new RaftError('RAFT_STORAGE_FAILED', `${directory.path} cannot be written: ${why}`, {
+    throw new RaftError('RAFT_STORAGE_FAILED', `Cannot write to ${directory.path}: ${why}`, {
       cause: error,
     });
   } finally {

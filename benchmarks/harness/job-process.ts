@@ -9,7 +9,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { builtFile } from '../../src/built-file.js';
 import type { Jobs } from '../jobs/jobs.js';
-import { PeerFailure } from './peer-failure.js';
+import { exitText, PeerFailure } from './peer-failure.js';
 
 export interface JobOptions {
   readonly signal: AbortSignal;
@@ -39,7 +39,7 @@ export async function runJob<Name extends keyof Jobs>(
   const ended = new Promise<{ failure: string | undefined; stdout: string }>((resolve) => {
     const words = jobArguments(name, input, entry);
     const child = execFile(process.execPath, words, (error, stdout, stderr) => {
-      const how = `its process ended with ${error?.signal ?? error?.code}`;
+      const how = `The process exited (${exitText(error?.code, error?.signal)}).`;
       resolve({ failure: error === null ? undefined : stderr.trim() || how, stdout });
     });
     kill = () => void child.kill('SIGKILL');
@@ -53,5 +53,7 @@ export async function runJob<Name extends keyof Jobs>(
   process.off('exit', kill);
   signal.throwIfAborted();
   if (failure === undefined) return JSON.parse(stdout);
-  throw new PeerFailure(`a measurement of ${fileURLToPath(entry)} failed: ${failure}`);
+  throw new PeerFailure(
+    `A benchmark process for the build ${fileURLToPath(entry)} failed: ${failure}`,
+  );
 }

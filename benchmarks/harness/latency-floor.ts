@@ -26,7 +26,10 @@ export class LatencyFloor implements AsyncDisposable {
       const file = directory === '' ? undefined : join(directory, role);
       const workerData: BareNode = { counters, isLeader: role === 'leader', file };
       return new Worker(builtFile('workers/bare-node.js'), { workerData }).on('error', (cause) => {
-        this.#failure = new PeerFailure(`a bare thread has failed: ${cause}`, { cause });
+        this.#failure = new PeerFailure(
+          `A worker thread that measures the minimum write latency failed: ${cause}`,
+          { cause },
+        );
         incrementAndNotify(counters, counter.acknowledged);
       });
     });

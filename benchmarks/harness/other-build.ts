@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { invalidOption, optional, text } from '../../src/base/options/options.js';
+import { optional, optionError, text } from '../../src/base/options/options.js';
 import { type Setting, setting } from '../../src/base/options/setting.js';
 import { describeCommit } from '../../src/lab/measure/machine.js';
 
@@ -18,8 +18,8 @@ export interface OtherBuild {
 }
 
 export const against: Setting<string | undefined> = setting(
-  'another build of balsa to compare with: a clone after npm ci, or an installed package',
-  optional(text('a folder')),
+  'another balsa build to compare with (a clone after "npm ci", or an installed package)',
+  optional(text('a directory')),
 );
 
 /**
@@ -27,16 +27,17 @@ export const against: Setting<string | undefined> = setting(
  * balsa.
  */
 export async function findBuild(folder: string): Promise<OtherBuild> {
-  const invalidBuild = (why: string, expected: string): Error =>
-    invalidOption('--against', `is '${folder}', ${why}`, expected);
+  const invalidBuild = (why: string, advice: string): Error =>
+    optionError('--against', `The --against directory '${folder}' ${why}. ${advice}`);
   const { name, version, exports } = manifestIn(folder) ?? {};
   const main = exports?.['.']?.default;
   if (name !== 'balsa' || typeof main !== 'string') {
-    const why = existsSync(folder) ? 'which has no package.json of balsa' : 'which does not exist';
-    throw invalidBuild(why, 'the folder of a clone of balsa, or of an installed package');
+    const why = existsSync(folder) ? "does not contain balsa's package.json" : 'does not exist';
+    throw invalidBuild(why, 'Pass a clone of balsa or an installed balsa package.');
   }
   const file = resolve(folder, main);
-  if (!existsSync(file)) throw invalidBuild(`which lacks ${main}`, 'a build: run npm ci there');
+  if (!existsSync(file))
+    throw invalidBuild(`does not contain ${main}`, 'Run "npm ci" there to build it.');
   const commit = await describeCommit(folder);
   return { name: commit ?? `version ${version}`, entry: pathToFileURL(file).href };
 }

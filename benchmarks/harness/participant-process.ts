@@ -11,7 +11,7 @@ import type { CacheDriver } from '../jobs/caches.js';
 import type { Participant, ParticipantReply } from '../jobs/participant.js';
 import type { QueueDriver } from '../jobs/queues.js';
 import { jobArguments } from './job-process.js';
-import { PeerFailure } from './peer-failure.js';
+import { exitText, PeerFailure } from './peer-failure.js';
 
 export class ParticipantProcess {
   readonly #child: ChildProcess;
@@ -39,7 +39,7 @@ export class ParticipantProcess {
       .on('message', (reply) => this.#onReply(reply as ParticipantReply));
     this.#closed = new Promise((resolve) => {
       this.#child.once('close', (code, signalName) => {
-        this.#failure = errorOutput.trim() || `its process ended with ${signalName ?? code}`;
+        this.#failure = errorOutput.trim() || `The process exited (${exitText(code, signalName)}).`;
         this.#onReply({ failure: this.#failure });
         resolve();
       });
@@ -47,7 +47,8 @@ export class ParticipantProcess {
   }
 
   get pid(): number {
-    if (this.#child.pid === undefined) throw new PeerFailure('a process could not be started');
+    if (this.#child.pid === undefined)
+      throw new PeerFailure('A benchmark process could not be started.');
     return this.#child.pid;
   }
 
@@ -65,7 +66,7 @@ export class ParticipantProcess {
       else resolve({ failure: this.#failure });
     });
     this.#signal.throwIfAborted();
-    if (failure !== undefined) throw new PeerFailure(`a measurement failed: ${failure}`);
+    if (failure !== undefined) throw new PeerFailure(`A benchmark process failed: ${failure}`);
     return result as Awaited<ReturnType<Participant[Order]>>;
   }
 

@@ -6,3 +6,8 @@
 export class PeerFailure extends Error {
   override readonly name = 'PeerFailure';
 }
+
+/** Describes how a child process ended, such as `exit code 1` or `signal SIGKILL`. */
+export function exitText(code: unknown, signalName: string | null | undefined): string {
+  return signalName ? `signal ${signalName}` : `exit code ${code}`;
+}

@@ -91,7 +91,7 @@ async function disk({ nodes, keys, dataDir, signal, reportProgress }: Run): Prom
   await runJob('write', { ...input, passes: 1 }, { signal });
   const copies = { what: 'the data on each node', figure: nodes * dataBytesOf(keys) };
   rows.push(rowOf(`${count(keys)} keys`, many, copies));
-  reportProgress(0.7, 'deleting them');
+  reportProgress(0.7, 'deleting the keys');
   await runJob('empty', input, { signal });
   return [...rows, rowOf('the same store, emptied', many, copies)];
 }
@@ -155,7 +155,7 @@ const callPairs: readonly (readonly [CallName, CallName])[] = [
 ];
 
 async function calls({ nodes, seconds, seed, signal, reportProgress }: Run): Promise<Ratio[]> {
-  reportProgress(0, 'in turn');
+  reportProgress(0, 'measuring');
   const all = Object.keys(callTexts) as CallName[];
   const times = {} as Record<CallName, number>;
   // The idempotency records that `once` leaves would slow down other calls, so each pair that uses
@@ -172,7 +172,7 @@ async function calls({ nodes, seconds, seed, signal, reportProgress }: Run): Pro
 }
 
 async function machine({ nodes, seconds, signal, reportProgress }: Run): Promise<Ratio[]> {
-  reportProgress(0, 'in turn');
+  reportProgress(0, 'measuring');
   const input = { nodes, keys: smallKeys, seconds };
   const { submits, sets } = await runJob('emptyMachine', input, { signal });
   const what = 'submits a second to an empty machine, 1,024 outstanding';

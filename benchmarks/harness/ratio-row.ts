@@ -46,11 +46,11 @@ export function ratioRowsOf(result: Readonly<Record<string, unknown>>): readonly
 }
 
 export const ratioColumns: readonly Column<RatioRow>[] = [
-  { head: 'what', of: ({ what }) => what },
-  { head: 'figure', show: inUnit, of: ({ figure }) => figure },
+  { head: 'measurement', of: ({ what }) => what },
+  { head: 'result', show: inUnit, of: ({ figure }) => figure },
   { head: 'reference', of: ({ reference }) => reference?.what },
   {
-    head: 'its figure',
+    head: 'reference result',
     show: inUnit,
     of: ({ reference }) => reference && (reference.figure ?? 'not installed'),
   },

@@ -39,7 +39,10 @@ export async function measureSteps(
   const [scan, fill, crc] = [new Timer(), new Timer(), new Timer()];
   const state = scan.add(() => recoverState(withTimedReads(scanReads), directory));
   if (state === undefined) {
-    throw new RaftError('RAFT_BROKEN_INVARIANT', `the log in ${directory} cannot be loaded`);
+    throw new RaftError(
+      'RAFT_BROKEN_INVARIANT',
+      `Cannot load the Raft log that the benchmark wrote to ${directory}.`,
+    );
   }
   const limits = { logBytesMax, entriesMax: 2 ** 18, entryBytesMax: 2 ** 20 };
   const place = { fs: nodeFileSystem, directory, directoryId: state.wal.directoryId };

@@ -8,24 +8,29 @@ import { mebibytes } from '../../src/base/format/figures.js';
 import {
   decimal,
   integer,
-  invalidOption,
   type Option,
   oneOf,
   optional,
+  optionError,
 } from '../../src/base/options/options.js';
 import { hasThousandsDot, type Setting, setting } from '../../src/base/options/setting.js';
 import { clusterSize } from '../../src/cluster/options.js';
 
-export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
+export const nodes: Setting<number> = setting('number of nodes', clusterSize);
 
 /** The cluster size for a benchmark that takes down a node, so at least 3. */
 export const faultTolerantNodes: Setting<number> = setting(
-  'nodes of the cluster',
-  integer({ min: 3, max: 9, default: 3, why: 'fewer do not survive the loss of one' }),
+  'number of nodes',
+  integer({
+    min: 3,
+    max: 9,
+    default: 3,
+    why: 'a smaller cluster cannot survive the loss of a node',
+  }),
 );
 
 export const keys: Setting<number> = setting(
-  'different keys',
+  'number of distinct keys',
   integer({ min: 1, max: 2_000_000, default: 10_000 }),
 );
 
@@ -33,34 +38,34 @@ export const keys: Setting<number> = setting(
 export const keysMax = 8_000_000;
 
 export const valueBytes: Setting<number> = setting(
-  'length of a value',
+  'size of each value in bytes',
   integer({ min: 8, max: 524_000, default: 100 }),
 );
 
 export const outstanding: Setting<number> = setting(
-  'calls under way, each with a promise of its own',
+  'number of concurrent calls',
   integer({ min: 1, max: 65_536, default: 1_024 }),
 );
 
 export const readRatio: Setting<number> = setting(
-  'share of linearizable gets',
+  'fraction of calls that are linearizable gets',
   decimal({ min: 0, max: 1, default: 0 }),
 );
 
 /** The write rate of an open-loop load, which sends writes without waiting for responses. */
 export const rate: Setting<number> = setting(
-  'writes a second',
+  'writes per second',
   integer({ min: 1, max: 1_000_000, default: 20_000 }),
 );
 
 export const seconds: Setting<number> = setting(
-  'time that is measured',
+  'seconds to measure',
   decimal({ min: 0.1, max: 3_600, default: 10 }),
 );
 
 /** The warm-up time in seconds. `warmupOf` supplies the default. */
 export const warmup: Setting<number | undefined> = setting(
-  'warm-up before the measurement; by default equally long, but at most 4 s',
+  'seconds of warm-up before the measurement; by default the measured time, up to 4 s',
   optional(decimal({ min: 0, max: 600 })),
 );
 
@@ -83,7 +88,7 @@ export function warmupOf(time: {
 /** Turns a numeric option into one that accepts a comma-separated list. */
 export function listOf<Value>(one: Option<Value>): Option<readonly Value[]> {
   return {
-    expected: `${one.expected}, or several with commas`,
+    expected: `${one.expected}, or a comma-separated list of them`,
     accept: (given, name) => {
       const words = String(given).split(',');
       // Reject thousands separators: `1,024` does not mean 1 and 24.
@@ -127,22 +132,22 @@ const directory: Option<string> = {
 
 export const durability: { readonly [Name in keyof Durability]: Setting<Durability[Name]> } = {
   dataDir: {
-    help: 'keep the data on disk, in a temporary directory inside this one',
+    help: "store the data on disk, in a temporary subdirectory of this directory (or of the system's temporary directory)",
     isBare: true,
     ...optional(directory),
   },
   syncPolicy: setting(
-    'when a node waits for its disk; by default always',
+    'when nodes sync their log to disk; by default always',
     optional(oneOf(['always', 'interval', 'none'])),
   ),
 };
 
 /** The `--data-dir` option for benchmarks that always need a disk. */
 export const dataDir: Setting<string> = {
-  help: 'where to make a temporary directory',
+  help: 'where to create the temporary data directory',
   ...directory,
   default: tmpdir(),
-  defaultInWords: 'the temporary directory of the system',
+  defaultInWords: "the system's temporary directory",
 };
 
 /**
@@ -155,6 +160,9 @@ export function assertFits(
 ): void {
   const { keys: count = 0, valueBytes: length = 0 } = data;
   if (length === 0 || count * length <= dataBytesMax) return;
-  const found = `is '${count}', with values of ${length} bytes`;
-  throw invalidOption('--keys', found, `at most ${mebibytes(dataBytesMax)} of values`);
+  throw optionError(
+    '--keys',
+    `${count} keys with ${length}-byte values exceed this benchmark's data limit of ` +
+      `${mebibytes(dataBytesMax)}. Reduce --keys or --value-bytes.`,
+  );
 }

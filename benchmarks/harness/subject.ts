@@ -8,7 +8,7 @@
  */
 
 import { RaftError } from '../../src/base/errors.js';
-import { invalidOption } from '../../src/base/options/options.js';
+import { optionError } from '../../src/base/options/options.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { createCluster } from '../../src/cluster/create-cluster.js';
 import type { ClusterOptions } from '../../src/cluster/public-options.js';
@@ -33,8 +33,11 @@ export class Subject implements Disposable {
   /** Throws `RAFT_INVALID_OPTION` for a directory that cannot be used. */
   constructor({ dataDir, syncPolicy }: Partial<Durability>, { seed, signal }: Context) {
     if (dataDir === undefined && syncPolicy !== undefined) {
-      const found = `is '${syncPolicy}', for data in memory`;
-      throw invalidOption('--sync-policy', found, '--data-dir beside it');
+      throw optionError(
+        '--sync-policy',
+        `--sync-policy ${syncPolicy} has no effect when the data is in memory. Add --data-dir ` +
+          'to run on disk.',
+      );
     }
     this.signal = AbortSignal.any([signal, this.#failure.signal]);
     this.#directory = dataDir === undefined ? undefined : new ScratchDirectory(dataDir);

@@ -66,12 +66,14 @@ export class CacheDriver {
   }
 
   get #cache(): Cache {
-    if (this.#opened === undefined) throw new Error('no cache is open');
+    if (this.#opened === undefined)
+      throw new Error('The benchmark process has not opened a cache yet.');
     return this.#opened;
   }
 
   get #server(): RedisCache {
-    if (this.#redis === undefined) throw new Error('there is no Redis');
+    if (this.#redis === undefined)
+      throw new Error('The benchmark process is not connected to Redis.');
     return this.#redis;
   }
 
@@ -112,7 +114,8 @@ export class CacheDriver {
     };
     for (const number of keys) {
       const value = await target.getOrLoad(`k${number}`, load);
-      if (!value.startsWith(`k${number}.`)) throw new Error(`k${number} has a wrong value`);
+      if (!value.startsWith(`k${number}.`))
+        throw new Error(`The cache returned a wrong value for the key 'k${number}'.`);
     }
     return hits;
   }
@@ -156,7 +159,8 @@ export class CacheDriver {
     const loop = async (): Promise<void> => {
       while (left > 0) {
         left -= 1;
-        if (!(await this.#set(side, this.#keyFor(side)))) throw new Error('a value was not cached');
+        if (!(await this.#set(side, this.#keyFor(side))))
+          throw new Error('The cache did not store a value while the benchmark was filling it.');
       }
     };
     await Promise.all(Array.from({ length: floodOutstanding }, loop));
@@ -169,7 +173,10 @@ export class CacheDriver {
   async assertFull(): Promise<void> {
     const { bytes, bytesMax, evictions } = await this.stats();
     if (evictions > 0 && bytes <= bytesMax) return;
-    throw new Error(`the cache has ${bytes} of ${bytesMax} bytes, after ${evictions} evictions`);
+    throw new Error(
+      `The cache should have evicted entries and stayed within its limit of ${bytesMax} ` +
+        `bytes, but it holds ${bytes} bytes after ${evictions} evictions.`,
+    );
   }
 
   /**
@@ -211,7 +218,7 @@ export class CacheDriver {
 }
 
 function missing(key: string): never {
-  throw new Error(`the key ${key} is missing`);
+  throw new Error(`The key '${key}' is missing, although the benchmark wrote it earlier.`);
 }
 
 /** Creates a driver. `socket` is the path of the Redis socket, if Redis is being measured. */

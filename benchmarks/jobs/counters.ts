@@ -66,7 +66,10 @@ export class Counters {
     const values = await Promise.all(this.#keys.map((key) => this.#store.read(key)));
     const sum = values.reduce<number>((all, one) => all + Number(one), 0);
     if (sum === this.#committed) return;
-    throw new Error(`the counters add up to ${count(sum)} after ${count(this.#committed)} commits`);
+    throw new Error(
+      `The counters add up to ${count(sum)}, but ${count(this.#committed)} increments were ` +
+        'committed.',
+    );
   }
 }
 

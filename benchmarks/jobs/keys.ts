@@ -72,7 +72,8 @@ export async function fill(
  */
 export async function assertCount(store: Store, keys: number): Promise<void> {
   const found = await store.count();
-  if (found !== keys) throw new Error(`the store has ${found} keys; expected ${keys}`);
+  if (found !== keys)
+    throw new Error(`The store contains ${found} keys, but should contain ${keys}.`);
 }
 
 /** Returns the total size of the keys and values in the standard data set with this many keys. */

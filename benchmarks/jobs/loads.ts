@@ -86,5 +86,6 @@ async function runWithoutErrors(options: LoadOptions): Promise<LoadReport> {
 /** Throws if any call failed, because failed calls would not show up in the results. */
 export function assertNoErrors(report: LoadReport): void {
   const errors = Object.keys(report.errors);
-  if (errors.length > 0) throw new Error(`sets failed with ${errors.join(', ')}`);
+  if (errors.length > 0)
+    throw new Error(`Some of the benchmark's writes failed with ${errors.join(', ')}.`);
 }

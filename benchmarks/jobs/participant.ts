@@ -101,12 +101,14 @@ export class Participant {
   }
 
   get #store(): BalsaStore {
-    if (this.#opened === undefined) throw new Error('no store is open');
+    if (this.#opened === undefined)
+      throw new Error('The benchmark process has not opened a store yet.');
     return this.#opened;
   }
 
   get #counters(): Counters {
-    if (this.#created === undefined) throw new Error('there are no counters');
+    if (this.#created === undefined)
+      throw new Error('The benchmark process has not created its counters yet.');
     return this.#created;
   }
 
@@ -137,7 +139,8 @@ export class Participant {
    */
   async takeOver({ pid, key }: { readonly pid: number; readonly key: string }): Promise<number> {
     const store = this.#store as SharedStore;
-    if (store.isHost) throw new Error('a process that should have joined is the host');
+    if (store.isHost)
+      throw new Error('Cannot measure a host failover, because this process is already the host.');
     const elapsed = stopwatch();
     process.kill(pid, 'SIGKILL');
     // The old host may still acknowledge a write before the signal reaches it.
@@ -183,7 +186,8 @@ export class Participant {
 
   /** Calls a method of the `QueueDriver` that `useQueue` created. */
   queue(order: keyof QueueDriver, input: readonly unknown[]): Promise<unknown> {
-    if (this.#queue === undefined) throw new Error('no queue is open');
+    if (this.#queue === undefined)
+      throw new Error('The benchmark process has not opened a queue yet.');
     return Reflect.apply(this.#queue[order], this.#queue, input);
   }
 
@@ -196,7 +200,8 @@ export class Participant {
 
   /** Calls a method of the `CacheDriver` that `useCaches` created. */
   caches(order: keyof CacheDriver, input: readonly unknown[]): Promise<unknown> {
-    if (this.#caches === undefined) throw new Error('no cache is open');
+    if (this.#caches === undefined)
+      throw new Error('The benchmark process has not opened a cache yet.');
     return Reflect.apply(this.#caches[order], this.#caches, input);
   }
 
@@ -227,7 +232,8 @@ export class Participant {
     do {
       for (const end = this.#gets + getsPerClockCheck; this.#gets < end; this.#gets += 1) {
         const key = this.#keys[this.#gets % loadKeys] as string;
-        if (!(await target.get(key))) throw new Error(`the key ${key} is missing`);
+        if (!(await target.get(key)))
+          throw new Error(`The key '${key}' is missing, although the benchmark wrote it earlier.`);
       }
     } while (systemClock.nowMs() - beganMs < sliceMs);
     return (1_000 * (this.#gets - before)) / (systemClock.nowMs() - beganMs);
@@ -248,7 +254,7 @@ export class Participant {
    */
   async safe({ kind, outstanding: loops, keys }: SafeLoad, sliceMs: number): Promise<number> {
     const call = (this.#connected?.safe ?? safeCallsOf(this.#store))[kind];
-    if (call === undefined) throw new Error(`redis has no ${kind}`);
+    if (call === undefined) throw new Error(`The '${kind}' workload is not implemented for Redis.`);
     const name = ownName();
     return await rateOf((key) => call(key, `${name}/${this.#ids++}`), { loops, keys, sliceMs });
   }
@@ -284,7 +290,7 @@ export class Participant {
       const key = this.#keys[set % loadKeys] as string;
       const found = await this.#target.get(key);
       if (found instanceof Uint8Array && valueOfSet(set).equals(found)) return;
-      throw new Error(`the key ${key} lacks its last write`);
+      throw new Error(`The key '${key}' does not have the value that was last written to it.`);
     };
     await Promise.all(this.#keys.map(check));
   }

@@ -201,7 +201,8 @@ interface BullMq {
 
 function bullQueue(path: string, name: string): QueueBackend {
   const bullmq = loadInstalled<BullMq>('bullmq');
-  if (bullmq === undefined) throw new Error('bullmq is not installed');
+  if (bullmq === undefined)
+    throw new Error('bullmq is not installed. Run "npm install bullmq" in the working directory.');
   // Disable reconnection, so that calls fail if the server exits.
   const connection = { path, retryStrategy: null };
   let opened: BullQueue | undefined;

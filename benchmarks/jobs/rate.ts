@@ -22,7 +22,8 @@ export async function rateOf(
     do {
       const key = `${calls % keys}`;
       calls += 1;
-      if (!(await call(key))) throw new Error(`the key ${key} is missing`);
+      if (!(await call(key)))
+        throw new Error(`The key '${key}' is missing, although the benchmark wrote it earlier.`);
     } while (systemClock.nowMs() < endMs);
   };
   await Promise.all(Array.from({ length: loops }, loop));

@@ -19,7 +19,10 @@ export class RedisCache {
 
   constructor(path: string) {
     const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
-    if (ioredis === undefined) throw new Error('ioredis is not installed');
+    if (ioredis === undefined)
+      throw new Error(
+        'ioredis is not installed. Run "npm install ioredis" in the working directory.',
+      );
     // Disable reconnection, so that calls fail if the server exits.
     this.#redis = new ioredis.Redis({ path, lazyConnect: true, retryStrategy: null });
   }

@@ -62,7 +62,10 @@ interface RedisTarget extends CallTarget {
 
 export async function connectRedis(input: RedisInput): Promise<RedisTarget> {
   const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
-  if (ioredis === undefined) throw new Error('ioredis is not installed');
+  if (ioredis === undefined)
+    throw new Error(
+      'ioredis is not installed. Run "npm install ioredis" in the working directory.',
+    );
   // Disable reconnection, so that calls fail if the server exits.
   const redis = new ioredis.Redis({ ...input, lazyConnect: true, retryStrategy: null });
   await redis.connect();
@@ -110,9 +113,11 @@ export async function connectEcho(path: string): Promise<CallTarget> {
     missingBytes -= chunk.length;
     if (missingBytes === 0) onResponse(chunk);
   });
-  socket.on('end', () => socket.destroy(new Error('the echo has ended')));
+  socket.on('end', () =>
+    socket.destroy(new Error("The benchmark's echo server closed the connection.")),
+  );
   return {
-    set: () => Promise.reject(new Error('an echo stores nothing')),
+    set: () => Promise.reject(new Error("The benchmark's echo server does not support set().")),
     get: () =>
       new Promise((resolve) => {
         onResponse = resolve;

@@ -25,12 +25,12 @@ export async function measureHostFailovers(
   const takeovers: ProcessRow[] = [];
   const openings: ProcessRow[] = [];
   for (const keys of new Set([smallKeys, run.keys])) {
-    run.reportProgress(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
+    run.reportProgress(keys === smallKeys ? 0.5 : 0.7, `host failovers with ${count(keys)} keys`);
     const { takeover, opening } = await measureHostFailover({ ...run, keys });
     takeovers.push(takeover);
     openings.push(opening);
   }
-  run.reportProgress(0.9, `takeovers with ${run.waiters} waiting processes`);
+  run.reportProgress(0.9, `host failovers with ${run.waiters} waiting processes`);
   return { takeovers: [...takeovers, await measureFailoverWithWaiters(run)], openings };
 }
 

@@ -31,7 +31,7 @@ export async function measurePlainCalls(
   await using group = new ParticipantGroup(signal);
   const shared = { dataDir: join(dataDir, 'shared'), shared: true, size: run.nodes };
 
-  reportProgress(0.05, 'a store that nobody joins');
+  reportProgress(0.05, 'a shared store with a single process');
   const host = await startWithStore(group, shared);
   const plain = await startWithStore(group, {
     dataDir: join(dataDir, 'plain'),

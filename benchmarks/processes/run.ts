@@ -26,24 +26,24 @@ interface Options {
 
 export const options: Options = {
   only: setting(
-    'measure only the calls beside redis, or the takeovers',
+    'measure only the comparison with Redis, or only host failovers (takeovers)',
     optional(oneOf(['redis', 'takeovers'])),
   ),
   nodes: settings.nodes,
   seconds: setting(
-    'time that is measured for each speed, after a warm-up of at least that length',
+    'approximate seconds to measure each throughput row, after a warm-up',
     decimal({ min: 0.1, max: 600, default: 3 }),
   ),
   keys: setting(
-    'keys of the large directory',
+    'number of keys in the large store',
     integer({ min: smallKeys, max: settings.keysMax, default: 250_000 }),
   ),
   rounds: setting(
-    'takeovers and openings of a directory',
+    'number of times to measure each host failover and opening',
     integer({ min: 1, max: 100, default: 5 }),
   ),
   waiters: setting(
-    'processes that wait during the crowded takeover',
+    'number of client processes in the host failover with many clients',
     integer({ min: 2, max: 64, default: 16 }),
   ),
   dataDir: settings.dataDir,

@@ -47,8 +47,9 @@ const loads = {
 
 const manyCalls = excerptOf(throughput, {
   method:
-    'One thread keeps 64 or 1,024 calls in flight. On disk, a majority syncs each write before ' +
-    'it is acknowledged. `ratio` divides the speed by that of the same store without consensus.',
+    'One thread keeps 64 or 1,024 calls in flight. On disk, a majority syncs each write ' +
+    'before it is acknowledged. `ratio` is the throughput divided by that of the same ' +
+    'store without consensus.',
   examples: Object.fromEntries(
     Object.entries(loads).map(([label, words]) => [label, `${words} --seconds 3`]),
   ),
@@ -59,32 +60,34 @@ const manyCalls = excerptOf(throughput, {
 const oneSet = excerptOf(single, {
   question: 'How long does a single write take?',
   method:
-    'Writes one key, and awaits each write before the next. `threads` is the number of threads ' +
-    'that the three nodes share. The default is 3. With 0 they run on the thread of the program. ' +
-    '`floor` is the p50 of bare threads that only wake each other, and on disk write and sync.',
+    'Writes one key repeatedly, awaiting each write before the next. `threads` is the ' +
+    'number of threads that the three nodes share (default: 3). With 0, they run on the ' +
+    "application's thread. `floor` is a practical lower limit: the p50 of bare threads " +
+    'that only wake each other and, on disk, write and sync a record.',
   columns: ['data', 'threads', ['set, p50', 'p50'], 'p99', 'floor'],
 });
 
 const reads = excerptOf(verbs, {
   question: 'What do reads, ranges, watches and contended transactions cost?',
   method:
-    'Reads are made one at a time, of 10,000 keys. A watch is timed from the call of `set` in ' +
-    'another thread.',
+    'Reads are sequential, over 10,000 keys. Watch latency is measured from the `set` call ' +
+    'in another thread.',
   examples: { '3 nodes': '--seconds 1' },
   rows: ['time', /./],
-  columns: ['what', 'time'],
+  columns: ['measurement', 'time'],
 });
 
 const costs: Section = {
   ...benchmark<object, Result, PartRow>({
     ...ratios,
-    question: 'What do other calls, the warm-up, the tail and the files cost?',
+    question: 'What are the costs of other calls, warm-up, tail latency and disk space?',
     method:
-      'Calls are made one at a time, and take turns with their reference. The empty state ' +
-      'machine does nothing, so its row shows the cost of consensus alone. The warm-up is the ' +
-      'time in which V8 optimizes the code of a new cluster. The tail times each set from when ' +
-      'it was due, after 13 s of warm-up; the cold start is the first 3 s of that. Its last row ' +
-      'has `corruptionCheckMs: 1000`. The files are those of all nodes, after the cluster has closed.',
+      'Calls are made one at a time, alternating with their reference. The empty state ' +
+      'machine does nothing, so its row shows the cost of consensus alone. The warm-up is ' +
+      "the period in which V8 optimizes a new cluster's code. The `tail` rows time each set " +
+      'from its scheduled start, after 13 s of warm-up, and the cold start is the first 3 s ' +
+      'of that warm-up. The last of these rows uses `corruptionCheckMs: 1000`. File sizes ' +
+      'are totals for all nodes after the cluster has closed.',
     examples: {
       calls: '--only calls',
       'state machine': '--only machine',
@@ -95,9 +98,9 @@ const costs: Section = {
     },
     rows: (result) => ratioRowsOf(result) as readonly PartRow[],
     columns: [
-      { head: 'what', of: ({ what }) => what.replace('disk, closed: ', '') },
+      { head: 'measurement', of: ({ what }) => what.replace('disk, closed: ', '') },
       {
-        head: 'figure',
+        head: 'result',
         show: inUnit,
         of: ({ part, figure }) => (['calls', 'warmup'].includes(part) ? undefined : figure),
       },
@@ -117,8 +120,8 @@ const sizes: Section = {
   ...excerptOf(growth, {
     question: 'How do memory and the time to open grow with the data?',
     method:
-      '`memory` is the peak of the whole process while it writes all keys. `opening` lasts until ' +
-      'a closed directory with these keys answers a `get`.',
+      '`memory` is the peak memory use of the process while it writes all keys. `opening` is ' +
+      'the time from opening a data directory with these keys until the first `get` returns.',
     columns: ['keys', 'data', 'memory', 'opening'],
     isSteady: true,
   }),
@@ -128,92 +131,96 @@ const sizes: Section = {
 
 const firstWrite = excerptOf(start, {
   method:
-    'A fresh process imports balsa. The other rows last from the call of `createCluster` until ' +
-    'a write is acknowledged. The bytecode of `balsa compile` shortens them.',
+    'The first row is the time to import balsa in a fresh process. The others run from the ' +
+    '`createCluster` call until a write is acknowledged, and are shorter after `balsa ' +
+    'compile` has cached the bytecode.',
   examples: { 'in a fresh process': '--rounds 3' },
-  rows: ['what', /^(?!.*bare)/],
-  columns: ['what', 'time'],
+  rows: ['measurement', /^(?!.*bare)/],
+  columns: ['measurement', 'time'],
 });
 
 const atRest = excerptOf(idle, {
   method:
-    '`CPU` is a share of one core. `memory` is the resident memory of the whole process. ' +
-    'The writes go to fresh processes, which sync each of them. The figures of balsa include the ' +
-    'caller, and the others do not.',
+    '`CPU` is a percentage of one core, and `memory` is the resident memory of the whole ' +
+    'process. The writes go to fresh processes, which sync every write. The results for ' +
+    'balsa include the client, while those for the other stores do not.',
   examples: { '3 nodes': '--seconds 20' },
   isSteady: true,
   columns: ['store', 'nodes', 'writes/s', 'CPU', 'memory'],
 });
 
 const comparedWithRedis = excerptOf(processes, {
-  question: 'How fast is a shared store beside Redis?',
+  question: 'How fast is a shared store compared with Redis?',
   method: [
-    'Two processes are measured in turn. One has joined a store on disk, and the other uses ioredis ' +
-      'on a Unix socket. Both stores sync each write before they answer: Redis has ' +
-      '`appendfsync always`. Redis writes one copy, and balsa one for each node. A ratio above 1 ' +
-      'means that balsa is faster.',
-    'A value is a shopping cart of ten items, and there are 500 keys. The rows with `expire`, ' +
-      '`keepTtl` and `once` have 32 calls in flight. Each call with `once` has a new idempotency ' +
-      'key. Redis does such a call in one Lua script. A transaction reads and writes one of 10,000 ' +
-      'counters. For that, Redis has `WATCH` and `MULTI`, on a pool of connections.',
+    'Two client processes are measured alternately. One has joined a shared store on disk, ' +
+      'and the other uses ioredis over a Unix socket. Both stores sync each write before ' +
+      'responding (Redis uses `appendfsync always`). Redis writes one copy, while balsa ' +
+      'writes one per node. A ratio above 1 means that balsa is faster.',
+    'Each value is a shopping cart of ten items, and there are 500 keys. The `expire`, ' +
+      '`keepTtl` and `once` rows have 32 calls in flight. Each call with `once` has a new ' +
+      'idempotency key, which Redis implements with one Lua script. Each transaction reads ' +
+      'and writes one of 10,000 counters, for which Redis uses `WATCH` and `MULTI` on a ' +
+      'connection pool.',
   ].join('\n\n'),
   examples: { '1 node': '--only redis --nodes 1', '3 nodes': '--only redis' },
-  rows: ['what', /^(?!.* 16 in flight)/],
-  columns: ['what', 'figure', ['its figure', 'Redis'], 'ratio'],
+  rows: ['measurement', /^(?!.* 16 in flight)/],
+  columns: ['measurement', 'result', ['reference result', 'Redis'], 'ratio'],
   isSideBySide: true,
 });
 
 const takeover = excerptOf(processes, {
-  question: 'How long does a takeover last when the host is killed?',
+  question: 'How long does a host failover take?',
   method:
-    'A takeover lasts from SIGKILL of the host until a write of a joined process is ' +
-    'acknowledged. With several waiting processes, it lasts until the last write. `ratio` ' +
-    'divides it by the time to open the same data without `shared`.',
+    "A host failover (`takeover`) is timed from the host's SIGKILL until a client process " +
+    'has a write acknowledged, or with several waiting processes, until the last one has. ' +
+    '`ratio` is that time divided by the time to open the same data without `shared`.',
   examples: { '3 nodes': '--only takeovers' },
-  rows: ['what', /^a takeover/],
-  columns: ['what', ['figure', 'time'], 'ratio'],
+  rows: ['measurement', /^a takeover/],
+  columns: ['measurement', ['result', 'time'], 'ratio'],
   isSteady: true,
 });
 
 const jobs = excerptOf(queue, {
   method:
-    'One process adds the jobs to a shared store on disk. Four others each run a worker whose ' +
-    'handler does nothing: `4 × 16` means a `concurrency` of 16 in each. BullMQ takes turns with ' +
-    'balsa in the same processes, on a Redis with `appendfsync always`. For the time from `add` ' +
-    'to the handler, jobs are added one by one.',
+    'One process adds jobs to a shared store on disk. Four others each run a worker with ' +
+    'an empty handler, and `4 × 16` means that each has a `concurrency` of 16. BullMQ ' +
+    'alternates with balsa in the same processes, using Redis with `appendfsync always`. ' +
+    'To measure the time from `add` to the handler, jobs are added one at a time.',
   examples: { '1 node': '--only bullmq --nodes 1', '3 nodes': '--only bullmq' },
-  rows: ['what', /^(?:jobs|from)/],
-  columns: ['what', 'figure', ['its figure', 'BullMQ'], 'ratio'],
+  rows: ['measurement', /^(?:jobs|from)/],
+  columns: ['measurement', 'result', ['reference result', 'BullMQ'], 'ratio'],
   isSideBySide: true,
 });
 
 const backlog = excerptOf(queue, {
   question: 'Do results, groups or a long queue slow the workers down?',
   method:
-    'Four processes each run a worker with a `concurrency` of 16, on a shared store on disk. ' +
-    '`ratio` divides their speed by that with 10,000 plain jobs. The last row is the speed of ' +
-    'other jobs, while the first job of that group runs.',
+    'Four processes each run a worker with a `concurrency` of 16, on a shared store on ' +
+    'disk. `ratio` is their throughput divided by their throughput with 10,000 plain jobs. ' +
+    'The last row measures other jobs while the busy group is blocked by its first job.',
   examples: { '3 nodes': '--only backlog' },
-  rows: ['what', /^jobs/],
-  columns: ['what', 'ratio'],
+  rows: ['measurement', /^jobs/],
+  columns: ['measurement', 'ratio'],
   isSteady: true,
 });
 
 const caching = excerptOf(cache, {
   method: [
-    '`ratio` divides each figure by its reference, and `× Redis` by that of Redis with ' +
-      '`allkeys-lru` and the same bound. Values have 1 kB. Redis is on a Unix socket, and has ' +
-      '`appendfsync always` beside a store on disk.',
-    'The hit ratios are those of generated traces, with a bound of 1 kB for every tenth key. The ' +
-      'exact LRU has as many entries as the cache. The LRU of Redis counts in whole seconds, so ' +
-      'this fast replay costs it hits. `--trace FILE` replays your own trace.',
-    'Hits and sets take turns with plain calls of the same store. Each set evicts an entry, ' +
-      'except on one key. `4 × 64` means four processes, each with 64 calls in flight. The rows ' +
-      'of sizes divide the peak between 50 and 100 times the bound by the peak before that. The ' +
-      'bytes written are about what etcd keeps in its history, for values of 200 bytes.',
+    '`ratio` is each result divided by its reference, and `× Redis` is the result divided ' +
+      'by that of Redis with `allkeys-lru` and the same size limit. Values are 1 kB. Redis ' +
+      'uses a Unix socket, and `appendfsync always` when it is compared with a store on disk.',
+    'Hit ratios are measured on generated traces, with a size limit of 1 kB for every ten ' +
+      "distinct keys. The exact LRU has as many entries as the cache. Redis's LRU clock has " +
+      'a resolution of one second, so this fast replay lowers its hit ratio. Use `--trace ' +
+      'FILE` to replay your own trace.',
+    'Hits and sets alternate with plain calls on the same store. Each set evicts an entry, ' +
+      'except in the `one key` row. `4 × 64` means four processes, each with 64 calls in ' +
+      'flight. The size rows write 100 times the size limit (the `bound`), and compare the ' +
+      'peak in the second half with the peak in the first. The bytes written are roughly ' +
+      'what etcd keeps in its history, for 200-byte values.',
   ].join('\n\n'),
   examples: { '3 nodes': '' },
-  columns: ['what', 'figure', 'reference', 'ratio', 'Redis', '× Redis'],
+  columns: ['measurement', 'result', 'reference', 'ratio', 'Redis', '× Redis'],
   isSteady: true,
 });
 
@@ -239,12 +246,13 @@ function speedColumn(head: string, call: 'set' | 'get', time: keyof Times): Colu
 
 const comparedWithOthers = benchmark<object, Result, Peer>({
   ...compare,
-  question: 'How fast is an embedded store beside a Map, SQLite, lmdb and Redis as a cache?',
+  question: 'How fast is an embedded store compared with a Map, SQLite, lmdb and Redis as a cache?',
   method:
-    'Each figure is the speed of balsa in the process of its nodes, divided by that of the other ' +
-    'store: below 1, balsa is slower. The stores do different work for a set. On disk, a majority ' +
-    'of the nodes syncs each one. SQLite has a write-ahead log and `synchronous = NORMAL`; one ' +
-    'transaction for all sets would be much faster. At once means 10,000 calls.',
+    "Each number is balsa's speed, in the process that runs its nodes, divided by the " +
+    "other store's speed. Below 1, balsa is slower. The stores differ in durability. On " +
+    "disk, a majority of balsa's nodes syncs each set. SQLite uses a write-ahead log and " +
+    '`synchronous = NORMAL`, and would be much faster with all sets in one transaction. ' +
+    'The `concurrent` columns make 10,000 calls concurrently.',
   rows: (result): Peer[] => {
     const stores = result['stores'] as readonly StoreResult[];
     const others = stores.filter(({ name }) => !/^(?:balsa|etcd)/.test(name));
@@ -256,19 +264,20 @@ const comparedWithOthers = benchmark<object, Result, Peer>({
   },
   columns: [
     { head: 'store', of: ({ name }) => name },
-    { head: 'its guarantee for a set', of: ({ guarantee }) => guarantee },
+    { head: 'write guarantee', of: ({ guarantee }) => guarantee },
     { head: 'balsa', of: ({ place }) => place },
     speedColumn('one set', 'set', 'micros'),
     speedColumn('one get', 'get', 'micros'),
-    speedColumn('sets at once', 'set', 'atOnceMs'),
-    speedColumn('gets at once', 'get', 'atOnceMs'),
+    speedColumn('concurrent sets', 'set', 'atOnceMs'),
+    speedColumn('concurrent gets', 'get', 'atOnceMs'),
   ],
 });
 
 const comparedWithEtcd = excerptOf(etcd, {
   method:
-    'Three nodes and three members of etcd take turns with durable sets, on one disk. The ' +
-    'ratios divide the figure of balsa by that of etcd. docs/etcd/comparison.md says what differs.',
+    'Durable sets are measured alternately on three balsa nodes and on three etcd members, ' +
+    "using the same disk. The ratios are balsa's results divided by etcd's. See " +
+    'docs/etcd/comparison.md for how the two differ.',
   examples: { 'durable sets': '--seconds 2' },
   rows: ['store', /etcd/],
   columns: [
@@ -282,54 +291,56 @@ const comparedWithEtcd = excerptOf(etcd, {
 
 const onEtcd = excerptOf(outgrow, {
   method:
-    'The store and a bare client of `@grpc/grpc-js` write in turn to three members of etcd, ' +
-    'whose data is in memory. `ratio` divides the speed of the store by that of the bare client. ' +
-    'Writes to one key keep their order, so they go one at a time.',
+    'The store and a bare `@grpc/grpc-js` client alternately write to three etcd members, ' +
+    "which keep their data in memory. `ratio` is the store's throughput divided by the " +
+    "bare client's. Writes to a single key must stay in order, so they are sent one at a " +
+    'time.',
   examples: { '3 members': '--data-dir /dev/shm --seconds 2' },
   rows: ['client', /^store/],
-  columns: ['load', 'client', 'a second', 'p50', ['speed ratio', 'ratio']],
+  columns: ['load', 'client', 'operations/s', 'p50', ['speed ratio', 'ratio']],
 });
 
 const faults = excerptOf(downtime, {
   method:
-    'Three nodes on disk get 5,000 writes a second, and each fault happens 20 times. The time is ' +
-    'the longest one without an acknowledged write. Each fault meets a healthy cluster. The other ' +
-    'nodes are told at once when the leader crashes or its disk fails. After a pause, a cut or ' +
-    'an unannounced crash they wait for their election timeout of 150 to 300 ms, as on a network.',
-  columns: ['fault', ['writes stand still for', 'median'], 'min', 'max'],
+    'Three nodes on disk receive 5,000 writes per second, and each fault is injected 20 ' +
+    'times, always into a healthy cluster. The downtime is the longest gap between ' +
+    'acknowledged writes. The other nodes are notified immediately when the leader crashes ' +
+    'or its disk fails. After a pause, a partition or an unannounced crash, they wait for ' +
+    'their election timeout of 150 to 300 ms, as on a real network.',
+  columns: ['fault', ['downtime', 'median'], 'min', 'max'],
   drawn: ['downtime'],
   isSteady: true,
 });
 
 const catchingUp = excerptOf(catchUp, {
   method:
-    'A follower on disk misses a million writes to 100,000 keys. It starts again under 20,000 ' +
-    'writes a second. The percentiles are those of these writes.',
+    'A follower on disk misses a million writes to 100,000 keys, and then restarts under a ' +
+    'load of 20,000 writes per second. The percentiles are the latencies of that load.',
   examples: { 'on disk': '--data-dir --seconds 2' },
-  columns: [['level', 'caught up after'], 'by', 'p99 before', ['during', 'p99 during']],
+  columns: ['caught up after', 'via', 'p99 before', 'p99 during'],
 });
 
 const replacing = excerptOf(replace, {
   method:
-    '`replaceNode` replaces a follower with a million keys on disk, under 5,000 writes a second. ' +
-    'The percentiles are those of these writes.',
+    '`replaceNode` replaces a follower that has a million keys on disk, under a load of ' +
+    '5,000 writes per second. The percentiles are the latencies of that load.',
   examples: { 'on disk': '--data-dir --seconds 2' },
-  columns: ['replaced in', 'p99 before', ['during', 'p99 during'], 'max during', 'failed'],
+  columns: ['replaced in', 'p99 before', 'p99 during', 'max during', 'failed'],
 });
 
 const exporting = excerptOf(backup, {
   method:
-    'Exports a million keys to a file, and imports it again. Meanwhile a client makes one write ' +
-    'after the other. Its longest write shows how long the cluster stood still.',
-  rows: ['takes', /./],
-  columns: [['during', 'what'], 'takes', 'file', ['max', 'longest write']],
+    'Exports a million keys to a file and imports them again, while a client makes one ' +
+    'write at a time. Its longest write shows how long the cluster was blocked.',
+  rows: ['duration', /./],
+  columns: [['during', 'operation'], 'duration', 'file size', ['max', 'longest write']],
   isSteady: true,
 });
 
 const seeds = excerptOf(simulate, {
   method:
-    '`simulate` runs on one thread. In each seed, two clients add 1 to a counter with `retry`, ' +
-    'and the test reads it. The time includes the warm-up.',
+    '`simulate` runs on one thread. For each seed, two clients increment a counter with ' +
+    '`retry` enabled, and the test checks the result. The time includes the JIT warm-up.',
   columns: ['faults', 'seeds/s'],
 });
 

@@ -46,10 +46,10 @@ function textOf(cell: CellReader): string {
   return [
     ...markdownLines({ head: ['three nodes', 'writes/s', 'p50', 'p99'], rows }),
     '',
-    `- **An empty state machine** gets ${cell('ratios', ['state machine'], 'figure')} commands a second in memory, at 1,024 in flight.`,
-    `- **etcd:** on disk, balsa writes ${etcd('64')} times as fast at 64 in flight, and ${etcd('1,024')} times at 1,024.`,
-    `- **Five writes a second** cost ${cpu('balsa', '3')} of a core, or ${cpu('balsa', '1')} with one node, caller included.`,
-    `- **Redis wins** there, with ${cpu('Redis', '1')}, and from other processes: balsa has ${redis('1')} of its speed for one synced write at a time, and ${redis('64')} for 64.`,
+    `- **An empty state machine** handles ${cell('ratios', ['state machine'], 'result')} commands per second in memory, with 1,024 in flight.`,
+    `- **etcd:** on disk, balsa writes ${etcd('64')} times as fast with 64 writes in flight, and ${etcd('1,024')} times as fast with 1,024.`,
+    `- **At 5 writes per second,** balsa uses ${cpu('balsa', '3')} of one core (${cpu('balsa', '1')} with a single node), including the client. Redis uses ${cpu('Redis', '1')}.`,
+    `- **Redis is faster from another process:** for durable writes, balsa reaches ${redis('1')} times its throughput with one write in flight, and ${redis('64')} times with 64.`,
   ].join('\n');
 }
 

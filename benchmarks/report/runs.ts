@@ -120,5 +120,5 @@ async function measure(
     signal,
   );
   if (exitCode === 0) return JSON.parse(stdout) as RunReport;
-  throw new Error(`'${command}' ended with ${exitCode}: ${stderr.trim()}`);
+  throw new Error(`The command "${command}" failed with exit code ${exitCode}: ${stderr.trim()}`);
 }

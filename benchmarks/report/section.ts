@@ -7,6 +7,7 @@
  * flags) are run to fill the table.
  */
 import type { LinePlot } from '../../src/base/format/plot/line-plot.js';
+import { nameAdvice } from '../../src/base/options/options.js';
 import type { Benchmark, Result } from '../harness/benchmark.js';
 
 export interface Section extends Benchmark {
@@ -62,7 +63,10 @@ export function excerptOf(
 ): Section {
   const { head } = whole.table([]);
   const placeOf = (name: string): number => {
-    if (!head.includes(name)) throw new Error(`${whole.name} has no column '${name}'`);
+    if (!head.includes(name))
+      throw new Error(
+        `Unknown column '${name}' in the '${whole.name}' benchmark. ${nameAdvice(name, head)}`,
+      );
     return head.indexOf(name);
   };
   const pairs = columns.map((one) => (typeof one === 'string' ? ([one, one] as const) : one));

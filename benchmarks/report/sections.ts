@@ -20,7 +20,7 @@ import { type Section, withFixedSize } from './section.js';
 
 const durable: Section = {
   ...throughput,
-  question: 'How many operations a second on disk, with each sync policy?',
+  question: 'What is the throughput on disk with each sync policy?',
   examples: Object.fromEntries(
     Object.entries(throughput.examples).filter(([, words]) => words.includes('--data-dir')),
   ),
@@ -30,10 +30,12 @@ const durable: Section = {
 const memory: Section = {
   ...benchmark({
     name: throughput.name,
-    question: 'How much memory does a long run take?',
+    summary: throughput.summary,
+    question: 'How much memory does a long run use?',
     method:
-      'Measures the resident memory of the whole process when the measured time begins, and ' +
-      'its maximum. Nodes trim their logs, so it depends on the load and not on its length.',
+      'Measures the resident memory of the whole process at the start of the measurement and ' +
+      'at its peak. Nodes compact their logs, so memory use depends on the load but not on ' +
+      'the length of the run.',
     options: throughput.options,
     examples: { '1,024 sets at a time': '--no-baseline' },
     tiny: throughput.tiny,
@@ -42,7 +44,7 @@ const memory: Section = {
       { head: 'seconds', of: ({ seconds }) => seconds },
       { head: 'writes', of: ({ verified }) => verified.acknowledged },
       { head: 'at the start', show: mebibytes, hasRange: true, of: (run) => run.rssBytesAtStart },
-      { head: 'at most', show: mebibytes, hasRange: true, of: (run) => run.rssBytes },
+      { head: 'peak', show: mebibytes, hasRange: true, of: (run) => run.rssBytes },
     ],
   }),
   flagsFor: (seconds = 10) => `--seconds ${Math.min(3_600, Math.round(60 * seconds) / 10)}`,

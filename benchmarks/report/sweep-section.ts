@@ -23,12 +23,13 @@ const pointsOf = (result: Result): readonly SweptPoint[] => result['points'] as 
 export const sweep: Section = {
   ...benchmark<object, Result, SweptPoint>({
     ...throughput,
-    question: 'What does a delay between the nodes cost?',
+    question: 'How does network delay between the nodes affect writes?',
     method:
-      'One thread writes to three nodes. Each message between them has the delay. `bound` is the ' +
-      'round trip that a write needs in theory. No short cut is used. One run of the command ' +
-      'measures each point three times, and takes the median. ' +
-      'docs/guide/benchmark.md says how to sweep other options.',
+      'One thread writes to three nodes, and every message between the nodes is delayed. ' +
+      '`bound` is the theoretical minimum latency of a write, which is one round trip. ' +
+      'Neither in-process optimization is used. The command measures each configuration ' +
+      'three times and reports the median. See docs/guide/benchmark.md for how to sweep ' +
+      'other options.',
     examples: { '3 nodes': '--delay-ms 0,1,5,40 --outstanding 1,64,1024' },
     tiny: `${throughput.tiny} --runs 1 --delay-ms 0,1 --outstanding 1`,
     rows: pointsOf,
@@ -49,7 +50,7 @@ function plotOf(all: readonly SweptPoint[]): LinePlot {
   const loads = new Set(all.map(({ config }) => config.outstanding));
   return {
     name: 'sweep',
-    title: 'Writes a second to three nodes in memory',
+    title: 'Writes per second to three nodes in memory',
     x: {
       label: 'one-way delay between the nodes',
       scale: 'linear',

@@ -5,7 +5,7 @@
  * takes no virtual time, and a loop of such calls would never reach the end of its run.
  * `checkVirtualPoint` detects this from the flags, and `instantCallGuard` at run time.
  */
-import { invalidOption } from '../../../src/base/options/options.js';
+import { optionError } from '../../../src/base/options/options.js';
 import { latencyBoundsOf } from '../latency-model.js';
 import type { Point } from '../point.js';
 
@@ -13,7 +13,7 @@ import type { Point } from '../point.js';
  * Calls shorter than this count as instant. On real threads, CPU time would dominate their latency.
  */
 const callMsMin = 0.1;
-const tooFast = `take no time (less than ${callMsMin} ms), because CPU time is not modelled`;
+const tooFast = `take less than ${callMsMin} ms, because CPU time is not modelled`;
 
 /**
  * Throws `RAFT_INVALID_OPTION` if the point has a flag that applies only to real threads, or if its
@@ -31,13 +31,13 @@ export function checkVirtualPoint(point: Point): void {
     leader = 'n1',
   } = point;
   const realOnly = [
-    ['--threads', threads, 'only one of these flags'],
-    ['--data-dir', dataDir, '--sync-ms instead, which simulates a disk'],
-    ['--sync-policy', syncPolicy, '--sync-ms instead, which simulates a disk'],
+    ['--threads', threads, 'Remove one of these flags.'],
+    ['--data-dir', dataDir, 'Use --sync-ms to simulate a disk instead.'],
+    ['--sync-policy', syncPolicy, 'Use --sync-ms to simulate a disk instead.'],
   ] as const;
-  for (const [flag, value, expected] of realOnly) {
+  for (const [flag, value, advice] of realOnly) {
     if (value !== undefined)
-      throw invalidOption(flag, 'has no effect with --virtual-time', expected);
+      throw optionError(flag, `${flag} has no effect with --virtual-time. ${advice}`);
   }
   const { read, write } = latencyBoundsOf(point, [leader]);
   const isReadOnly = readRatio === 1;
@@ -48,11 +48,10 @@ export function checkVirtualPoint(point: Point): void {
     ...(isReadOnly ? [] : ['--sync-ms 1']),
     clientDelayAdvice(point),
   ];
-  const found = `cannot measure ${isReadOnly ? 'reads' : 'writes'} that ${tooFast}`;
-  throw invalidOption(
+  throw optionError(
     '--virtual-time',
-    found,
-    `a delay at every point, such as ${remedies.join(' or ')}`,
+    `--virtual-time cannot measure ${isReadOnly ? 'reads' : 'writes'} that ${tooFast}. ` +
+      `Make sure that every configuration has a delay, such as ${remedies.join(' or ')}.`,
   );
 }
 
@@ -67,13 +66,16 @@ export function instantCallGuard(
 ): (startMs: number, endMs: number) => void {
   // A valid load may make many instant reads between two writes, for each outstanding call.
   const streakMax = point.rate === undefined ? 100_000 + 200 * point.outstanding : Infinity;
-  const awaiting = point.workload === undefined ? '' : 'a workload that awaits the store, with ';
+  const awaiting =
+    point.workload === undefined ? '' : ' Also make sure that the workload awaits its store calls.';
   let streak = 0;
   return (startMs, endMs) => {
     streak = endMs - startMs < callMsMin ? streak + 1 : 0;
     if (streak !== streakMax) return;
-    const expected = `${awaiting}${clientDelayAdvice(point)}, or a fixed --rate`;
-    fail(invalidOption('--virtual-time', `cannot measure calls that ${tooFast}`, expected));
+    const message =
+      `--virtual-time cannot measure calls that ${tooFast}. Add ${clientDelayAdvice(point)}, ` +
+      `or set a fixed --rate.${awaiting}`;
+    fail(optionError('--virtual-time', message));
   };
 }
 

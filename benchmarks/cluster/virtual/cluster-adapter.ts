@@ -24,7 +24,10 @@ export function adaptCluster(world: BenchWorld, clock: Clock): TestedCluster {
       if (found) return found;
       await sleep(clock, tickMs);
     }
-    throw new RaftError('RAFT_TIMEOUT', `timed out after ${timeoutMs} ms waiting for ${what}`);
+    throw new RaftError(
+      'RAFT_TIMEOUT',
+      `Timed out after ${timeoutMs} ms of virtual time while waiting for ${what}.`,
+    );
   }
   return {
     client,
@@ -65,7 +68,10 @@ export function adaptCluster(world: BenchWorld, clock: Clock): TestedCluster {
       const digests = nodes.map(({ booted }) => booted?.machine.digest());
       if (new Set(digests).size === 1) return;
       const found = nodes.map(({ id }, at) => `${id} ${digests[at]}`).join(', ');
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `the nodes have different digests: ${found}`);
+      throw new RaftError(
+        'RAFT_BROKEN_INVARIANT',
+        `The nodes applied the same log but have different state digests: ${found}.`,
+      );
     },
   };
 }

@@ -121,9 +121,9 @@ async function drive<T>(
 function failureOf({ violation }: BenchWorld): RaftError {
   if (violation?.error instanceof RaftError) return violation.error;
   const reason = violation
-    ? `'${violation.invariant}' does not hold: ${violation.text}`
-    : 'no events are left';
-  return new RaftError('RAFT_BROKEN_INVARIANT', `the simulation stopped because ${reason}`, {
+    ? `the invariant '${violation.invariant}' was violated: ${violation.text}`
+    : 'it ran out of events before the benchmark finished.';
+  return new RaftError('RAFT_BROKEN_INVARIANT', `The simulation stopped because ${reason}`, {
     cause: violation?.error,
   });
 }

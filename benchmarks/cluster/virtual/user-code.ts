@@ -7,7 +7,7 @@
  * modules.
  */
 
-import { invalidOption } from '../../../src/base/options/options.js';
+import { optionError } from '../../../src/base/options/options.js';
 import { Prng } from '../../../src/base/prng.js';
 import { assertNodeJs } from '../../../src/base/runtime/engine.js';
 import type { Clock } from '../../../src/base/time/clock.js';
@@ -56,8 +56,10 @@ export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
   assertNodeJs('--workload with --virtual-time', 'async hooks');
   const prng = world.prng.fork('Math.random');
   const failWith = (cause: unknown): void => {
-    const found = `has left an error unhandled: ${thrownText(cause)}`;
-    fail(invalidOption('--workload', found, 'an await for each of its calls', cause));
+    const message =
+      'The --workload module must await each of its calls and handle errors in its timers. ' +
+      `It left this error unhandled: ${thrownText(cause)}`;
+    fail(optionError('--workload', message, cause));
   };
   const simulationContext: SimulationContext = {
     nowMs: clock.nowMs,
@@ -75,8 +77,10 @@ export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
     fail: failWith,
     unhandled: new Map(),
     outside: (what) => {
-      const expected = 'only store calls and timers, or a run without --virtual-time';
-      fail(invalidOption('--workload', `waits for ${what}, which cannot be simulated`, expected));
+      const message =
+        `The --workload module waits for ${what}, which cannot be simulated. Use only store ` +
+        'calls and timers, or run without --virtual-time.';
+      fail(optionError('--workload', message));
       return { [Symbol.dispose]: () => {} };
     },
   };

@@ -60,7 +60,9 @@ export async function openEtcdLoad(
         ...{ acknowledged, done, lost, h2load: { acknowledged, done } },
         // These counts are always 0, because any failed call aborts the measurement.
         ...{ rejected: 0, ghosts: 0, unknown: 0, unknownDone: 0 },
-        ...(lost > 0 && { problem: `etcd did ${done} writes and acknowledged ${acknowledged}` }),
+        ...(lost > 0 && {
+          problem: `etcd acknowledged ${acknowledged} writes but applied only ${done}.`,
+        }),
       };
     },
     [Symbol.asyncDispose]: async () => {},
@@ -76,7 +78,7 @@ async function fromThisThread(members: EtcdMembers, options: EtcdLoadOptions): P
       const { samples, ...found } = await verifyLoad(store, writeRecords, signal);
       let done = 0;
       for await (const { version } of store.entries({}, { signal })) done += version;
-      const problem = `wrong values in etcd at ${samples.join(', ')}`;
+      const problem = `etcd returned wrong values after the run, at ${samples.join(', ')}.`;
       return { ...found, done, ...(samples.length > 0 && { problem }) };
     },
     [Symbol.asyncDispose]: () => store.close(),

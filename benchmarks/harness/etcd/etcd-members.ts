@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { systemClock } from '../../../src/base/time/clock.js';
-import { PeerFailure } from '../peer-failure.js';
+import { exitText, PeerFailure } from '../peer-failure.js';
 
 export interface EtcdMembersOptions {
   /** The number of members. */
@@ -65,7 +65,7 @@ export async function etcdVersion(): Promise<string | undefined> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     const why = error instanceof Error ? error.message : String(error);
-    throw new PeerFailure(`etcd cannot be run: ${oneLine(why)}`, { cause: error });
+    throw new PeerFailure(`Cannot run etcd: ${oneLine(why)}`, { cause: error });
   }
 }
 
@@ -157,7 +157,7 @@ export class EtcdMembers implements AsyncDisposable {
 
   #memberAt(port: number): Member {
     const member = this.#members.find((one) => one.port === port);
-    if (member === undefined) throw new PeerFailure(`no member of etcd has port ${port}`);
+    if (member === undefined) throw new PeerFailure(`No etcd member uses port ${port}.`);
     return member;
   }
 
@@ -178,7 +178,9 @@ export class EtcdMembers implements AsyncDisposable {
       if (leader !== undefined) return leader;
       await wait(pollMs, undefined, { signal }).catch(() => signal.throwIfAborted());
     }
-    throw new PeerFailure(`etcd has no leader after ${startTimeoutMs / 1_000} s`);
+    throw new PeerFailure(
+      `The etcd cluster did not elect a leader within ${startTimeoutMs / 1_000} s.`,
+    );
   }
 
   /** Resolves to a key's etcd version, which is the number of times it was written. */
@@ -239,7 +241,7 @@ export class EtcdMembers implements AsyncDisposable {
     child.stdin?.on('error', () => {});
     const ended = new Promise<void>((resolve) => {
       child.once('error', (error) => {
-        this.#fail(`etcd cannot be run: ${error.message}`, error);
+        this.#fail(`Cannot run etcd: ${error.message}`, error);
         resolve();
       });
       child.once('exit', (code, signalName) => {
@@ -247,7 +249,9 @@ export class EtcdMembers implements AsyncDisposable {
         const words = exitReasonIn(logFile);
         const isKilled = this.#members.some((one) => one.process === child && one.isKilled);
         if (!isKilled) {
-          this.#fail(`member ${name} of etcd ended with ${code ?? signalName}: ${words}`);
+          this.#fail(
+            `etcd member ${name} exited unexpectedly (${exitText(code, signalName)}): ${words}`,
+          );
         }
         resolve();
       });
@@ -355,7 +359,7 @@ function killGroup({ pid }: ChildProcess): void {
 /** Extracts from a member's log why it exited: the last fatal message, or else the last line. */
 function exitReasonIn(file: string): string {
   const text = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
-  const lines = text === '' ? ['it said nothing'] : text.split('\n');
+  const lines = text === '' ? ['Its log is empty.'] : text.split('\n');
   // After a panic, the last lines are the stack trace, so search for the message before it.
   return oneLine(lines.findLast((line) => fatalLine.test(line)) ?? lines.at(-1) ?? '');
 }

@@ -77,7 +77,9 @@ export function h2load({ port, signal, ...options }: H2loadOptions): Clients {
       return [{ operations, seconds, latencies, errors: {}, writeRecord }];
     } catch (error) {
       signal.throwIfAborted();
-      throw new PeerFailure(`h2load: ${errorTextOf(error)}`, { cause: error });
+      throw new PeerFailure(`The load generator h2load failed: ${errorTextOf(error)}`, {
+        cause: error,
+      });
     }
   };
 }
@@ -96,8 +98,8 @@ function errorTextOf(error: unknown): string {
  */
 function succeededIn(report: string): number {
   const found = /^requests: .* (\d+) succeeded, (\d+) failed, /m.exec(report);
-  if (found === null) throw new Error(`it said nothing of its requests: ${report}`);
-  if (found[2] !== '0') throw new Error(`${found[2]} calls failed`);
+  if (found === null) throw new Error(`Its output contains no request counts: ${report}`);
+  if (found[2] !== '0') throw new Error(`${found[2]} of its requests to etcd failed.`);
   return Number(found[1]);
 }
 

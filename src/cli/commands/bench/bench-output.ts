@@ -109,9 +109,9 @@ export function machineText(): string {
 
 function diskText({ fileSystem, syncMicros }: DiskFigures): string {
   const { p50, p99 } = syncMicros;
-  const warning = fileSystem === 'tmpfs' ? ' (memory: nothing there is durable)' : '';
-  const alone = `4 KiB written and synced in ${micros(p50)} (p50), ${micros(p99)} (p99)`;
-  return `${fileSystem}${warning}; by itself ${alone}`;
+  const warning = fileSystem === 'tmpfs' ? ' (in memory, so not durable)' : '';
+  const alone = `a raw 4 KiB write and sync takes ${micros(p50)} (p50), ${micros(p99)} (p99)`;
+  return `${fileSystem}${warning}; ${alone}`;
 }
 
 /**
@@ -119,9 +119,11 @@ function diskText({ fileSystem, syncMicros }: DiskFigures): string {
  */
 export function verdictText(verdict: LoadVerdict, config: { readonly workload?: unknown }): string {
   const { acknowledged, lost, ghosts, digestsEqual } = verdict;
-  const ghostly = ghosts > 0 ? `, ${count(ghosts)} REJECTED BUT DONE` : '';
-  const digests = `${digestsEqual ? 'equal' : 'DIFFERENT'} digests on all nodes`;
-  const writes = `${count(acknowledged)} acknowledged writes, ${count(lost)} lost${ghostly}`;
+  const ghostly = ghosts > 0 ? `, ${count(ghosts)} REJECTED BUT APPLIED` : '';
+  const digests = digestsEqual
+    ? 'all nodes have the same state'
+    : 'the nodes have DIFFERENT states';
+  const writes = `${counted(acknowledged, 'acknowledged write')}, ${count(lost)} lost${ghostly}`;
   // The writes of a custom workload are not tracked, so only the digests can be compared.
   return config.workload === undefined ? `${writes}; ${digests}` : digests;
 }

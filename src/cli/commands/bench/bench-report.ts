@@ -20,10 +20,12 @@ import {
 import { sections } from '../../../../benchmarks/report/sections.js';
 import {
   decimal,
+  describe,
   flag,
   integer,
-  invalidValue,
+  nameAdvice,
   optional,
+  optionError,
   text,
 } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
@@ -35,23 +37,23 @@ import type { Terminal } from '../../terminal/terminal.js';
 
 const settings = {
   runs: setting(
-    'runs of each command; by default 3, or 1 where the figures vary little',
+    'number of runs per command; by default 3, or 1 for benchmarks whose results vary little',
     optional(integer({ min: 1, max: 100 })),
   ),
   seconds: setting(
-    'measured time, for benchmarks that have this option',
+    'seconds to measure, for benchmarks that have this option',
     optional(decimal({ min: 0.1, max: 3_600 })),
   ),
   kills: setting(
-    'kills of the leader in a run of failover',
+    'number of leader kills per run of the failover benchmark',
     optional(integer({ min: 1, max: 1_000 })),
   ),
   trials: setting(
-    'failures of each kind in a run of reelection',
+    'number of trials per row in the reelection benchmark',
     optional(integer({ min: 1, max: 100_000 })),
   ),
   against,
-  tiny: setting('make the smallest possible runs, as a test', flag(false)),
+  tiny: setting('use the smallest possible runs, as a smoke test', flag(false)),
   out: { help: 'where to write the page', ...text('a file'), default: 'docs/benchmarks.md' },
 };
 
@@ -59,13 +61,14 @@ export const reportCommand: CommandMaker = define({
   name: 'report',
   summary: 'run the main benchmarks and write docs/benchmarks.md',
   description:
-    'Runs the examples of the other benchmarks several times, each in its own process. Writes ' +
-    'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
-    'folder plots beside it. Each section is written as soon as it is measured, and the other ' +
-    'sections of the page stay. If a section fails, the others are still measured, and the exit ' +
-    'code is 1. Bytecode of balsa compile is not used. The default takes about an hour.',
+    'Runs the benchmarks, each run in its own process, and writes a Markdown page with the ' +
+    'median results, the machine, the commit and the commands. Plots are written to the ' +
+    '`plots` directory next to the page. Each section is saved as soon as it is measured, ' +
+    "and the page's other sections are kept. If a section fails, the rest are still " +
+    'measured and the exit code is 1. The bytecode cache of `balsa compile` is not used. ' +
+    'The default sections take about an hour.',
   words: {
-    '[names...]': `what to measure: ${[...defaultSections.keys()].join(', ')} (the default), or ${[...sections.keys()].slice(defaultSections.size).join(', ')}`,
+    '[names...]': `sections to measure: ${[...defaultSections.keys()].join(', ')} (all measured by default), or ${[...sections.keys()].slice(defaultSections.size).join(', ')}`,
   },
   options: settings,
   examples: `
@@ -87,8 +90,10 @@ async function run(
   const known = [...sections.keys()];
   const wanted = names.length === 0 ? [...defaultSections.keys()] : names;
   const unknownName = names.find((name) => !known.includes(name));
-  if (unknownName !== undefined)
-    throw invalidValue('names', unknownName, `some of ${known.join(', ')}`);
+  if (unknownName !== undefined) {
+    const advice = nameAdvice(unknownName, known);
+    throw optionError('names', `Unknown report section ${describe(unknownName)}. ${advice}`);
+  }
   // Validate the paths up front, because a failure at the end would waste the whole measurement.
   await checkOutputFile('--out', out);
   if (options.against !== undefined) await findBuild(options.against);
@@ -112,7 +117,7 @@ async function run(
       measured = await measureExamples(section, { ...plan, onRun });
     } catch (error) {
       signal.throwIfAborted();
-      stderr.write(`balsa: the section ${name} is not renewed: ${(error as Error).message}\n`);
+      stderr.write(`balsa: The section '${name}' was not updated. ${(error as Error).message}\n`);
       failures += 1;
       continue;
     }
@@ -123,7 +128,7 @@ async function run(
     if (out === settings.out.default) updateReadme(page);
   }
   if (isPipe) await writeOutput('--out', out, page);
-  if (failures < plans.length) stdout.write(`${out} is written\n`);
+  if (failures < plans.length) stdout.write(`Wrote ${out}\n`);
   return failures === 0 ? exitCode.ok : exitCode.failed;
 }
 

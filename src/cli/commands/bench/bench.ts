@@ -32,13 +32,13 @@ import { runSweep } from './sweep/sweep-command.js';
 /** The flags that every benchmark accepts. */
 const common = {
   seed: setting(
-    'makes the random choices repeatable',
+    'seed that makes the random choices repeatable',
     optional(integer({ min: 0, max: 2 ** 32 - 1 })),
   ),
-  json: setting('print one JSON object', flag(false)),
+  json: setting('print the results as one JSON object', flag(false)),
 };
 
-const peers = setting('deprecated, use balsa bench etcd', optional(oneOf(['etcd'])));
+const peers = setting('deprecated alias of "balsa bench etcd"', optional(oneOf(['etcd'])));
 
 type Options = ValuesOf<typeof common>;
 
@@ -46,9 +46,9 @@ type Options = ValuesOf<typeof common>;
  * Hints about other benchmarks, which plain `balsa bench` shows in its help and below its results.
  */
 const hints = [
-  'balsa bench ratios  # memory, each kind of call, the tail, and another build, as ratios',
-  'balsa bench growth  # calls, memory and the time to open, from 10,000 to 4 million keys',
-  'balsa bench --help  # all other benchmarks',
+  'balsa bench ratios  # relative costs of memory, disk and calls, or compare two builds',
+  'balsa bench growth  # latency, memory and startup time, from 10,000 to 4 million keys',
+  'balsa bench --help  # list all benchmarks',
 ];
 
 /**
@@ -57,7 +57,7 @@ const hints = [
  */
 const [bench, ...others] = benchmarks.map((benchmark) => ({
   name: benchmark.name,
-  summary: benchmark.question,
+  summary: benchmark.summary,
   description: `${benchmark.question}\n\n${benchmark.method}`,
   options: { ...benchmark.options, ...common },
   examples: `\nExamples:\n${examplesOf(benchmark).join('\n')}`,
@@ -73,8 +73,7 @@ export const benchCommand: CommandMaker = define({
   description: `${bench?.description}\n\n${sweepHelp.description}`,
   run: ({ peers: _, seed, ...flags }, terminal) =>
     runSweep({ ...flags, seed: seedOf(seed) }, terminal, hints),
-  summary: 'measure throughput and latency; its subcommands measure the rest',
-  examples: `${bench?.examples}${sweepHelp.examples}\n\nMore figures:\n  ${hints.slice(0, -1).join('\n  ')}`,
+  examples: `${bench?.examples}${sweepHelp.examples}\n\nMore benchmarks:\n  ${hints.slice(0, -1).join('\n  ')}`,
   commands: [...others.map((benchmark) => define(benchmark)), reportCommand],
 });
 

@@ -22,7 +22,7 @@ import { significant } from './tables.js';
 const stepsMax = 200;
 
 const y: Axis = {
-  label: 'runs with at most this downtime',
+  label: 'cumulative share of runs',
   scale: 'linear',
   show: (share) => `${count(100 * share)} %`,
   ticks: [0, 0.25, 0.5, 0.75, 1],

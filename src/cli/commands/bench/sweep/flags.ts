@@ -13,10 +13,10 @@ import {
 } from '../../../../../benchmarks/cluster/point.js';
 import { count } from '../../../../base/format/figures.js';
 import {
+  describe,
   integer,
-  invalidOption,
-  invalidValue,
   optional,
+  optionError,
   text,
 } from '../../../../base/options/options.js';
 import { type Setting, setting } from '../../../../base/options/setting.js';
@@ -50,21 +50,23 @@ const listed = Object.entries(pointSettings).map(([name, one]) => {
 export const sweepSettings: { readonly [Name in keyof SweepFlags]: Setting<SweepFlags[Name]> } = {
   ...Object.fromEntries(listed),
   runs: setting(
-    'runs of each point; by default 1, or 3 in a sweep',
+    'number of runs per configuration; by default 1, or 3 in a sweep',
     optional(integer({ min: 1, max: 10_000 })),
   ),
   csv: setting(
-    'write a row for each point, or for each step of a timeline',
+    'write the results as CSV, with one row per configuration, or per time step with --fault',
     optional(text('a file')),
   ),
-  html: setting('write one page with plots', optional(text('a file'))),
+  html: setting('write the results as an HTML page with plots', optional(text('a file'))),
 };
 
 export const sweepHelp: Readonly<Record<'description' | 'examples', string>> = {
   description:
-    'Each number except --runs and --seed can be a list, such as --nodes 3,5,7. So can --leader, ' +
-    '--pre-vote, --check-quorum, --read-mode and --sync-policy. Such a sweep measures each combination, at most ' +
-    `${pointsMax} points. docs/guide/benchmark.md explains networks, faults and workloads.`,
+    'Every numeric flag except --runs and --seed accepts a comma-separated list, such as ' +
+    '--nodes 3,5,7. So do --leader, --pre-vote, --check-quorum, --read-mode and ' +
+    '--sync-policy. Lists define a parameter sweep, which measures every combination of ' +
+    `their values, up to ${pointsMax} configurations. See docs/guide/benchmark.md for ` +
+    'emulated networks, faults and custom workloads.',
   examples: `
   balsa bench --nodes 5 --delay-ms 5 --jitter-ms 1 --loss-rate 0.01
   balsa bench --nodes 3,5,7 --delay-ms 0,0.25,5,40 --html sweep.html --csv sweep.csv
@@ -82,11 +84,19 @@ function withLists(one: Setting<unknown>): Setting<unknown> {
     // Reject a comma that looks like a thousands or decimal separator: `1,024` does not mean 1 and
     // 24, nor does `0,05` mean 0 and 5.
     if (words.some((word) => /^(0\d|$)/.test(word))) {
-      throw invalidValue(name, given, 'commas only between values, as in 1024 or 0.05,0.1');
+      throw optionError(
+        name,
+        `${name} ${describe(given)} is not a valid list. Use commas only between values, not ` +
+          'as thousands or decimal separators: for example, 1024 or 0.05,0.1.',
+      );
     }
     const values = words.map((word) => parseArgument(one, name, word));
     if (new Set(values).size === values.length) return values;
-    throw invalidValue(name, given, 'each value once; --runs repeats a point');
+    throw optionError(
+      name,
+      `${name} ${describe(given)} contains a duplicate value. To repeat a measurement, use ` +
+        '--runs.',
+    );
   };
   return { ...one, accept };
 }
@@ -128,8 +138,13 @@ function pairLists(given: string): string[] {
 
 function combinations<T>(lists: readonly (readonly T[])[]): T[][] {
   const total = lists.reduce((product, { length }) => product * length, 1);
-  if (total > pointsMax)
-    throw invalidOption('the sweep', `has ${count(total)} points`, `at most ${pointsMax}`);
+  if (total > pointsMax) {
+    throw optionError(
+      'the sweep',
+      `The lists of flag values produce ${count(total)} combinations, but the limit is ` +
+        `${pointsMax}. Use fewer values.`,
+    );
+  }
   let found: T[][] = [[]];
   for (const list of lists) found = found.flatMap((begun) => list.map((one) => [...begun, one]));
   return found;

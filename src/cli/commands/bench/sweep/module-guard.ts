@@ -6,7 +6,7 @@
  * modules print would be mixed into those results.
  */
 
-import { invalidOption } from '../../../../base/options/options.js';
+import { optionError } from '../../../../base/options/options.js';
 import { nextTurn } from '../../../../base/time/clock.js';
 import { thrownText } from '../../../../lab/load/thrown-text.js';
 import type { Terminal } from '../../../terminal/terminal.js';
@@ -23,14 +23,16 @@ export async function guardModules(
   const moduleFailure = new AbortController();
   const onRejection = (cause: unknown): void => {
     if (moduleFailure.signal.aborted) return;
-    const found = `has left a rejection unhandled: ${thrownText(cause)}`;
-    moduleFailure.abort(
-      invalidOption('--workload', found, 'an await for each of its calls', cause),
-    );
+    const message =
+      'The --workload module must await each of its calls. It left this promise rejection ' +
+      `unhandled: ${thrownText(cause)}`;
+    moduleFailure.abort(optionError('--workload', message, cause));
   };
   const onIdle = (): void => {
-    const found = 'awaits a promise that never settles';
-    moduleFailure.abort(invalidOption('--workload or --machine', found, 'one that does'));
+    const message =
+      'The --workload or --machine module awaits a promise that never settles, so the ' +
+      'benchmark cannot continue.';
+    moduleFailure.abort(optionError('--workload or --machine', message));
   };
   const { write } = process.stdout;
   process.stdout.write = (text: string | Uint8Array, ...more: unknown[]): boolean => {

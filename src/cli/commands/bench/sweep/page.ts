@@ -5,7 +5,7 @@
  * The page shows the verification result, tables with a row for each point (combination of flag
  * values) of the sweep, the plots, the timelines of runs with injected faults, and the setup.
  */
-import { count } from '../../../../base/format/figures.js';
+import { counted } from '../../../../base/format/figures.js';
 import { Markup, markup } from '../../../../base/format/markup.js';
 import { drawLinePlot } from '../../../../base/format/plot/line-plot.js';
 import { plotWidth } from '../../../../base/format/plot/plot.js';
@@ -47,9 +47,9 @@ export function pageOf(outcome: SweepResult, commit: string | undefined): string
   const verdict =
     problems.length === 0
       ? verdictMarkup('good', verdictText(verified, config))
-      : verdictMarkup('bad', problems.join('; '));
+      : verdictMarkup('bad', problems.join(' '));
   const failures = Object.entries(errors).map(
-    ([code, times]) => `Failed with ${code}: ${count(times)}.`,
+    ([code, times]) => `${counted(times, 'call')} failed with ${code}.`,
   );
   const timelines = measured.map(({ point, figures }, at) => {
     const { timeline } = figures;
@@ -76,7 +76,7 @@ ${figuresOf(sweepCharts(outcome), 'sweep')}`;
 </head>
 <body>
 <main>
-<h1>Benchmark of a cluster</h1>
+<h1>Cluster benchmark</h1>
 <pre>${commandText()}</pre>
 <p>${verdict}</p>
 ${pointsTables(outcome).map(isSingleRun ? tilesOf : rowsOf)}

@@ -33,7 +33,7 @@ type Group = readonly [name: string, points: readonly MeasuredPoint[]];
 const speed: Unit = { label: 'operations per second', show: compact };
 const latency: Unit = { label: 'latency', show: (micros) => `${significant(micros / 1_000)} ms` };
 const boundStyle = {
-  name: 'theoretical bound',
+  name: 'theoretical minimum',
   line: 'dashed',
   hasMarks: false,
   style: stylesCount - 1,
@@ -139,7 +139,7 @@ function throughputCharts(groups: readonly Group[], steps: XAxis): Chart[] {
     return chart(
       `${what} per ${unit}`,
       steps.x,
-      { label: 'between all nodes', show: compact },
+      { label: 'total between all nodes', show: compact },
       series,
     );
   };
@@ -189,7 +189,7 @@ export function timelineCharts(
     line('p99', (step) => step.latencyMicros?.p99),
     { ...line('', () => boundMicros?.call || undefined), ...boundStyle },
   ];
-  const due = { ...x, label: 'time at which a call was due' };
+  const due = { ...x, label: 'scheduled start time of the call' };
   return [
     { title: 'Throughput over time', x, y: { ...speed, scale: 'linear' }, series: speeds, markers },
     { ...chart('Latency over time', due, latency, latencies), markers },

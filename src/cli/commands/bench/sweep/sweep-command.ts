@@ -14,7 +14,7 @@ import { Sweep, type SweepProgress } from '../../../../../benchmarks/cluster/swe
 import { throughput } from '../../../../../benchmarks/throughput.js';
 import { counted } from '../../../../base/format/figures.js';
 import { alignedLines } from '../../../../base/format/table.js';
-import { invalidValue } from '../../../../base/options/options.js';
+import { describe, optionError } from '../../../../base/options/options.js';
 import { printable } from '../../../../base/runtime/printable.js';
 import { describeCommit } from '../../../../lab/measure/machine.js';
 import { exitCode } from '../../../command.js';
@@ -62,7 +62,10 @@ export async function runSweep(
   if (csv !== undefined) await checkOutputFile('--csv', csv);
   if (html !== undefined) await checkOutputFile('--html', html);
   if (csv !== undefined && html !== undefined && resolve(csv) === resolve(html)) {
-    throw invalidValue('--csv', csv, 'another file than that of --html');
+    throw optionError(
+      '--csv',
+      `--csv and --html both name ${describe(csv)}. Use two different files.`,
+    );
   }
   const failure = await measure(sweep, { points, varied, runs, seed }, terminal).catch(
     (error: unknown) => ({ error }),
@@ -110,8 +113,10 @@ async function measure(
       const lists = varied.map((name) => {
         return ` (${headingOf(name)} ${[...new Set(points.map((one) => one[name]))].join(' | ')})`;
       });
-      const what = `${counted(points.length, 'point')}${lists.join('')}, ${counted(runs, 'run')} each`;
-      stderr.write(`${what}: about ${left}. Ctrl-C keeps the finished runs.\n`);
+      const what = `${counted(points.length, 'configuration')}${lists.join('')}, ${counted(runs, 'run')} each`;
+      stderr.write(
+        `Measuring ${what}. This will take about ${left}. If you press Ctrl-C, the finished runs are still reported.\n`,
+      );
     }
     bar ??= createProgress(stderr);
     if (total === 1) return;
@@ -142,7 +147,7 @@ function timelineBlocks({ measured, varied, runs }: SweepResult): string[][] {
     return [[timelineTitle(point, { varied, runs })], ...tables];
   });
   if (blocks.length === 0 || measured.length <= timelinesMax) return blocks;
-  return [['The timeline of each point is in the output of --html, --csv and --json.']];
+  return [['To see the timeline of each configuration, use --html, --csv or --json.']];
 }
 
 function sweepText(outcome: SweepResult, stdout: Output, hints: readonly string[]): string {
@@ -150,7 +155,7 @@ function sweepText(outcome: SweepResult, stdout: Output, hints: readonly string[
   const [table, ...tables] = pointsTables(outcome);
   // Start a new line for the advice, so that its flag and value stay together and can be copied.
   const notes = remarksOf(outcome).flatMap((note) =>
-    note.split(/ (?=To keep it)/).flatMap(wrapped),
+    note.split(/ (?=To prevent this)/).flatMap(wrapped),
   );
   const isPlain = varied.length === 0 && measured[0].point.leader === undefined;
   const presentation = {

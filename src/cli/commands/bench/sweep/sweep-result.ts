@@ -98,12 +98,14 @@ export function remarksOf({ measured, varied, runs, isComplete }: SweepResult): 
     const meant = measured.filter(({ figures }) => figures.notes.includes(note));
     if (meant.length === measured.length) return note;
     const others = measured.filter((one) => !meant.includes(one));
-    const [lead, listed] = 2 * others.length < meant.length ? ['Except at', others] : ['At', meant];
+    const [lead, listed] =
+      2 * others.length < meant.length ? ['Except with', others] : ['With', meant];
     const values = listed.map(({ point }) => varied.map((name) => point[name]).join('/'));
     return `${lead} ${varied.map(headingOf).join('/')} ${values.join(', ')}: ${note}`;
   });
-  const bound = 'The bound is the lowest latency that is theoretically possible in this setup.';
-  const medians = `Throughput and latencies are medians of ${isComplete ? '' : 'up to '}${runs} runs; ± is half their range.`;
+  const bound =
+    '"bound" is the theoretical minimum latency for the configured network and disk delays.';
+  const medians = `Throughput and latencies are medians of ${isComplete ? '' : 'up to '}${runs} runs, and ± is half the range across those runs.`;
   const downtime =
     'The downtime of a run is the longest period in which writes were waiting or failing and none succeeded.';
   const all = measured.map(({ figures }) => figures);
