@@ -177,6 +177,6 @@ function batchOf(changes: readonly Change[]): Buffer {
 }
 
 function unreadable({ index }: Entry): RaftError {
-  const message = `entry ${index} of the log has no commands of data format 1`;
+  const message = `Cannot upgrade the log: entry ${index} does not contain valid commands in data format 1.`;
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { index } });
 }

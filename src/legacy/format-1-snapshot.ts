@@ -74,7 +74,7 @@ export function* readFormat1Snapshot(source: SnapshotSource): Generator<Format1P
   const version = input.u32();
   const newest = versions[magic];
   if (newest === undefined || (version !== newest && version !== newest - 1)) {
-    throw corruptSnapshot('it does not begin as a state of data format 1');
+    throw corruptSnapshot('it does not have a valid header for data format 1');
   }
   const isStore = magic === 'blsa';
   const [first, second] = [input.u32(), input.u32()];
@@ -91,7 +91,7 @@ export function* readFormat1Snapshot(source: SnapshotSource): Generator<Format1P
     yield { kind: 'staged', importId, bytes: input.take(input.f64()) };
   }
   for (let bytes = input.some(); bytes.length > 0; bytes = input.some()) {
-    if (isStore) throw corruptSnapshot('bytes follow its end');
+    if (isStore) throw corruptSnapshot('it has unexpected bytes after its end');
     yield { kind: 'machine', bytes };
   }
 }
@@ -154,7 +154,7 @@ class Input {
   }
 
   #advance(byteLength: number): number {
-    if (!(byteLength >= 0 && this.#fill(byteLength))) throw corruptSnapshot('its end is missing');
+    if (!(byteLength >= 0 && this.#fill(byteLength))) throw corruptSnapshot('it is truncated');
     this.#at += byteLength;
     return this.#at - byteLength;
   }

@@ -326,7 +326,7 @@ export class DiskSpace implements DiskUsage {
 export function makeSpaceToOpen(fs: FileSystem, { directory }: FileStorageOptions): void {
   const hasSpace = (): boolean => (fs.freeBytes?.(directory) ?? mebi) >= mebi;
   const remove = (path: string): unknown => fs.exists(path) && fs.remove(path);
-  attempt('opening it', directory, () => {
+  attempt('opening the directory', directory, () => {
     for (const name of fs.exists(directory) ? fs.list(directory) : []) {
       // `QueuedFileSystem` names a temporary file `NAME~NUMBER` while its usual name is in use.
       const isEarlyDraft = draftNames.some((draft) => name.startsWith(`${draft}~`));

@@ -51,7 +51,7 @@ const mebi = 2 ** 20;
  */
 const checkEveryMs = 10;
 /** Phrases for error messages that say what the storage was doing when the disk failed. */
-const writingLog = 'writing to its log';
+const writingLog = 'writing to the log';
 const writingSnapshot = 'writing a snapshot';
 
 const sinkWithoutSpace: SnapshotSink = {
@@ -117,7 +117,7 @@ class FileStorage implements Storage {
     this.disk = new DiskSpace(this.#fs, options, {
       useLog: (action) => {
         this.#assertUsable();
-        return this.#attempt('preparing its log', () => action(this.#wal));
+        return this.#attempt('preparing the log', () => action(this.#wal));
       },
       snapshotBytes: () => this.#snapshotBytes,
       snapshotIndex: () => this.log.snapshotIndex,
@@ -127,7 +127,7 @@ class FileStorage implements Storage {
         this.#syncNow();
       },
     });
-    const { wal, log, snapshotBytes, fallbackIndex } = this.#attempt('opening it', () =>
+    const { wal, log, snapshotBytes, fallbackIndex } = this.#attempt('opening the directory', () =>
       this.#openLog(),
     );
     this.#wal = wal;
@@ -142,7 +142,7 @@ class FileStorage implements Storage {
     // The newest snapshot was damaged and recovery fell back to an older one. Record that in the
     // log.
     disposeOnError(wal, () =>
-      this.#attempt('opening it', () => this.#logBounds({ continues: true })),
+      this.#attempt('opening the directory', () => this.#logBounds({ continues: true })),
     );
   }
 
@@ -272,7 +272,7 @@ class FileStorage implements Storage {
   }
 
   #syncWaiting(): void {
-    const what = 'making its log durable';
+    const what = 'syncing the log to disk';
     const { whenDone = (done) => done() } = this.#options;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -298,7 +298,7 @@ class FileStorage implements Storage {
   maintain(): boolean {
     if (this.#isClosed) return false;
     this.#assertUsable();
-    return this.#attempt('preparing its log', () => {
+    return this.#attempt('preparing the log', () => {
       this.#checkFilesIfDue('maintenance');
       const isInterval = this.#options.syncPolicy === 'interval';
       // While space is scarce, do not recreate the ballast (a placeholder file) or the spare (the
@@ -330,7 +330,7 @@ class FileStorage implements Storage {
   shrink({ keepsFallback }: { readonly keepsFallback: boolean }): void {
     if (this.#isClosed || this.#failure !== undefined) return;
     if (!keepsFallback) this.#fallbackIndex = this.log.snapshotIndex;
-    this.#attempt('closing its log', () => this.#assertInPlace());
+    this.#attempt('closing the log', () => this.#assertInPlace());
     this.disk.shrink(this.#firstIndexOnDisk);
     this.#hasGarbage = true;
   }
@@ -343,7 +343,7 @@ class FileStorage implements Storage {
     using _snapshots = this.snapshots;
     using writer = this.#writer;
     if (this.#failure !== undefined) return;
-    this.#attempt('closing its log', () => {
+    this.#attempt('closing the log', () => {
       this.#assertInPlace();
       writer?.abandon();
       this.#syncNow();
@@ -352,7 +352,7 @@ class FileStorage implements Storage {
   }
 
   abandon(): void {
-    this.#failure ??= new RaftError('RAFT_STOPPED', 'the node that used this storage was killed');
+    this.#failure ??= new RaftError('RAFT_STOPPED', 'The node that used this storage was killed.');
     this.close();
   }
 
@@ -362,7 +362,7 @@ class FileStorage implements Storage {
       beforeRoll: () => this.#assertInPlace(),
       attemptRead: (action) => {
         this.#assertUsable();
-        return this.#attempt('reading its log', action);
+        return this.#attempt('reading the log', action);
       },
     });
   }
@@ -456,6 +456,9 @@ class FileStorage implements Storage {
   #assertUsable(): void {
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.#isClosed) return;
-    throw new RaftError('RAFT_STOPPED', 'this storage was closed; open the directory once more');
+    throw new RaftError(
+      'RAFT_STOPPED',
+      'The storage is closed. Open its directory again to use it.',
+    );
   }
 }

@@ -41,8 +41,8 @@ export function rejectNewerFormat(file: string, version: number): void {
   if (version <= dataFormat) return;
   throw new RaftError(
     'RAFT_STORAGE_NEWER',
-    `${file} has data format ${version}; this release of balsa reads formats 1 to ${dataFormat}. ` +
-      'Open it with the release that wrote it, or a later one',
+    `${file} uses data format ${version}, but this version of balsa reads only formats 1 to ` +
+      `${dataFormat}. Open it with the version that wrote it, or a later one.`,
     { details: { file, version } },
   );
 }

@@ -35,7 +35,7 @@ export interface NodeContents {
  * Throws `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT` or `RAFT_STORAGE_FAILED`.
  */
 export function readContents(fs: FileSystem, directory: string, identity: Identity): NodeContents {
-  const state = attempt('reading it', directory, () => recoverState(fs, directory));
+  const state = attempt('reading data', directory, () => recoverState(fs, directory));
   if (state === undefined) throw logLostError(directory);
   const { wal } = state;
   // A mixed log has commands in data format 1 (that of balsa's oldest release) and in a later
@@ -46,7 +46,7 @@ export function readContents(fs: FileSystem, directory: string, identity: Identi
   const location = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
   if (wal.directoryId !== location.directoryId) {
     const path = segmentPath(directory, wal.segments[0]?.sequence ?? 1);
-    throw corruptionError(path, 16, 'this log belongs to another directory');
+    throw corruptionError(path, 16, 'the log belongs to a different node or cluster');
   }
   const rows = wal.rows.filter(({ index }) => index > name.index);
   const { index, term } = rows.at(-1) ?? name;

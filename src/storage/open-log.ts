@@ -72,7 +72,7 @@ function createOrResume(fs: FileSystem, options: FileStorageOptions, owner: LogO
   if (state.wal.directoryId !== directoryId) {
     const path = segmentPath(directory, state.wal.segments[0]?.sequence ?? 1);
     // 16 is the offset of the directory id in a segment's header.
-    throw corruptionError(path, 16, 'this log belongs to another directory');
+    throw corruptionError(path, 16, 'the log belongs to a different node or cluster');
   }
   const { snapshotBytes, fallbackIndex } = state;
   const log = createDiskLog(fs, options, owner, state);

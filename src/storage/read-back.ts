@@ -42,7 +42,7 @@ export interface StoredFiles {
  * The bytes of log that one step checks, as for a snapshot. A larger record takes a single step.
  */
 const stepBytes = 2 ** 18;
-const reading = 'reading it';
+const reading = 'reading data';
 
 /**
  * Checks the identity file, the log segments from newest to oldest, and the snapshot. Throws
@@ -130,7 +130,11 @@ function* readSegment(
       at = record.end;
     }
     if (at === 0)
-      throw corruptionError(file.path, offset, 'a record that had been durable is damaged');
+      throw corruptionError(
+        file.path,
+        offset,
+        'a log record that was already synced to disk is damaged',
+      );
     offset += at;
   }
   return previousEnd;

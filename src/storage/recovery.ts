@@ -20,7 +20,7 @@ import {
 import type { SnapshotName } from './storage.js';
 import type { RecoveredRow } from './wal/wal-record.js';
 import { type RecoveredWal, recoverWal } from './wal/wal-recovery.js';
-import { corruptionError, segmentPath } from './wal/wal-segment.js';
+import { missingFileError, segmentPath } from './wal/wal-segment.js';
 
 export interface RecoveredState {
   readonly wal: RecoveredWal;
@@ -83,7 +83,7 @@ function continuesFrom({ rows, bounds }: RecoveredWal, { index }: SnapshotName):
 function verifySnapshot(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName): number {
   if (name.index === 0) return 0;
   const path = snapshotPath(location.directory, name);
-  if (!fs.exists(path)) throw corruptionError(path, 0, 'this snapshot is gone');
+  if (!fs.exists(path)) throw missingFileError(path, 'snapshot');
   using reader = new SnapshotFileReader(fs, location, name);
   reader.verify();
   return reader.byteLength;
@@ -102,7 +102,7 @@ function startOf(
   const first = rows[0]?.index ?? bounds.lastIndex + 1;
   if (first <= firstIndex) return { firstIndex, termBeforeFirst };
   const missing = segmentPath(directory, (segments[0]?.sequence ?? 1) - 1);
-  throw corruptionError(missing, 0, `this is gone, with entries ${firstIndex} to ${first - 1}`);
+  throw missingFileError(missing, `log segment with entries ${firstIndex} to ${first - 1}`);
 }
 
 /**

@@ -13,7 +13,8 @@ import { codeOf } from '../base/system/system.js';
 export function logLostError(directory: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
-    `the log in ${directory} is gone, and with it the votes of its node. ${repairAdviceFor(directory)}`,
+    `The log in ${directory} is missing, and with it the node's record of its votes. ` +
+      `${repairAdviceFor(directory)}`,
     { details: { directory } },
   );
 }
@@ -22,8 +23,8 @@ export function logLostError(directory: string): RaftError {
 export function fileRemovedError(file: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
-    `${file} was removed, moved or replaced while its node ran. The node has stopped, because ` +
-      'its next start would not find what it stores',
+    `${file} was removed, moved or replaced while its node was running. The node has ` +
+      'stopped, because anything it wrote would be missing after a restart.',
     { details: { directory: dirname(file), file } },
   );
 }
@@ -32,23 +33,37 @@ export function fileRemovedError(file: string): RaftError {
  * The error for a node whose state differs from the majority's, according to the corruption check.
  */
 export function divergedError(nodeId: string, index: number): RaftError {
-  const message = `${nodeId} has diverged: its state at index ${index} is not that of the majority`;
+  const message =
+    `${nodeId} has diverged: its state at log index ${index} differs from the state of the ` +
+    'majority.';
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, divergedAt: index } });
 }
 
 const replacing =
-  'Replace the node (`replaceNode`, `balsa member replace`), or close the cluster and';
+  'Replace the node with replaceNode() or "balsa member replace", or close the cluster and';
 
 /** Returns instructions for repairing a node whose directory is missing or damaged. */
 export function repairAdviceFor(directory: string): string {
-  return `${replacing} run: balsa log rebuild ${directory} OTHER...`;
+  const command = `balsa log rebuild ${directory} OTHER...`;
+  return `${replacing} run "${command}" with the directories of all other nodes.`;
+}
+
+/** Returns a message without the instructions of `repairAdviceFor`. */
+export function withoutRepairAdvice(message: string): string {
+  const at = message.indexOf(replacing);
+  return at < 0 ? message : message.slice(0, at).trimEnd();
+}
+
+/** Appends advice to a message. An operating system's message lacks the full stop between them. */
+export function appendAdvice(message: string, advice: string): string {
+  return `${message}${/[.?!]$/.test(message) ? '' : '.'} ${advice}`;
 }
 
 /** Appends repair instructions to a corruption error. Returns any other error unchanged. */
 export function withRepairAdvice(error: unknown, directory: string): unknown {
   if (!(error instanceof RaftError) || error.code !== 'RAFT_STORAGE_CORRUPT') return error;
   const { code, message, details } = error;
-  return new RaftError(code, `${message}. ${repairAdviceFor(directory)}`, {
+  return new RaftError(code, appendAdvice(message, repairAdviceFor(directory)), {
     cause: error,
     details,
   });
@@ -68,16 +83,17 @@ export function withRecoveryAdvice(error: unknown): unknown {
   if (!isRaftError(error) || !isDataLoss(error)) return error;
   const { code, message, details } = error;
   const advice =
-    'No majority can start. If the disks are lost for good, run `balsa member recover`';
+    'Too few nodes can start to form a majority. If their data is permanently lost, run ' +
+    '"balsa member recover".';
   const text = message.includes(replacing)
-    ? message.replace(replacing, `${advice}. If only this node is lost,`)
-    : `${message}. ${advice}`;
+    ? message.replace(replacing, `${advice} If only this node is lost,`)
+    : appendAdvice(message, advice);
   return new RaftError(code, text, { cause: error, details });
 }
 
 /**
  * Runs a disk operation, and rethrows operating system errors as `RAFT_STORAGE_FAILED`. `what`
- * describes the operation for the message, such as "opening it".
+ * describes the operation for the message, such as "reading the log".
  */
 export function attempt<T>(what: string, directory: string, action: () => T): T {
   try {
@@ -93,7 +109,7 @@ export function storageFailure(error: unknown, what: string, directory: string):
   const code = codeOf(error) ?? 'unknown';
   return new RaftError(
     'RAFT_STORAGE_FAILED',
-    `the storage in ${directory} failed while ${what}: ${messageWithFlag(error)}`,
+    `A storage error occurred in ${directory} while ${what}: ${messageWithFlag(error)}`,
     { cause: error, details: { directory, code } },
   );
 }

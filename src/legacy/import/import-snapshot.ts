@@ -111,13 +111,21 @@ async function stageAll(
 }
 
 function importTimedOut(timeoutMs: number): RaftError {
-  return new RaftError('RAFT_TIMEOUT', `the import did not end within ${timeoutMs} ms`, {
-    details: { outcome: 'rejected', timeoutMs },
-  });
+  return new RaftError(
+    'RAFT_TIMEOUT',
+    `The import timed out after ${timeoutMs} ms and was not applied.`,
+    {
+      details: { outcome: 'rejected', timeoutMs },
+    },
+  );
 }
 
 function importSuperseded(): RaftError {
-  return new RaftError('RAFT_OVERLOADED', 'another import began; only the last one goes on', {
-    details: { outcome: 'rejected' },
-  });
+  return new RaftError(
+    'RAFT_OVERLOADED',
+    'The import was cancelled because another import started. Run only one import at a time.',
+    {
+      details: { outcome: 'rejected' },
+    },
+  );
 }

@@ -79,7 +79,7 @@ async function fingerprintOf(originals: Originals): Promise<string> {
         stamps.push(`${name} ${file?.ino} ${file?.size} ${file?.mtimeNs}`);
       }
     } catch (error) {
-      throw storageFailure(error, 'listing its files', directory);
+      throw storageFailure(error, 'listing the files', directory);
     }
   }
   return stamps.join('\n');
@@ -90,7 +90,7 @@ function existing(originals: Originals): string[] {
 }
 
 function inUse(directory: string): RaftError {
-  const message = `${directory} is in use by another process; expected a closed cluster`;
+  const message = `${directory} is in use by another process. Close the cluster first.`;
   return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }
 
@@ -114,7 +114,11 @@ async function copyUnder(
     }
   } catch (error) {
     await dispose();
-    throw storageFailure(error, `copying it to ${tmpdir()}`, nodes.at(-1)?.from ?? 'the cluster');
+    throw storageFailure(
+      error,
+      `copying the files to ${tmpdir()}`,
+      nodes.at(-1)?.from ?? 'the cluster',
+    );
   }
   return {
     directories: Object.fromEntries(nodes.map(({ nodeId, to }) => [nodeId, to])),

@@ -30,9 +30,9 @@ export function assertSyncAllowed(directory: string): void {
     if (code !== 'ERR_ACCESS_DENIED') return;
     throw new RaftError(
       'RAFT_STORAGE_FAILED',
-      `nothing in ${directory} can be made durable: the permission model refuses fsync, whatever ` +
-        'flag is added. Start Node.js without --permission (--experimental-permission), or leave ' +
-        'dataDir out',
+      `Cannot sync data in ${directory} to disk: the Node.js permission model blocks fsync, ` +
+        'and no flag allows it. Start Node.js without --permission ' +
+        "(--experimental-permission), or omit 'dataDir' to keep the data in memory.",
       { cause, details: { directory, code } },
     );
   }
@@ -46,7 +46,7 @@ export async function createAndLockDirectory(directory: string): Promise<Directo
     await disk.flush();
     return await lockDirectory(directory);
   } catch (error) {
-    throw storageFailure(error, 'taking it', directory);
+    throw storageFailure(error, 'locking the directory', directory);
   }
 }
 

@@ -46,8 +46,8 @@ export function otherOwnerError(directory: string, cause?: unknown): RaftError {
   const { uid } = statSync(identityPath(directory));
   return new RaftError(
     'RAFT_ACCESS_DENIED',
-    `${directory} belongs to user ${uid}, and this command cannot write as ` +
-      `that user${why}; expected that its owner runs the command`,
+    `${directory} belongs to user ${uid}, and this command cannot write as that user${why}. ` +
+      "Run the command as the directory's owner.",
     { cause, details: { outcome: 'rejected', directory } },
   );
 }

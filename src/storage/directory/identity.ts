@@ -58,7 +58,7 @@ export function readIdentity(fs: FileSystem, directory: string): Identity | unde
 function readAsWritten(fs: FileSystem, directory: string): Identity | undefined {
   const path = identityPath(directory);
   if (!fs.exists(path)) return undefined;
-  const members = attempt('reading its identity', directory, () =>
+  const members = attempt('reading identity.json', directory, () =>
     readJsonObject(fs, path, bytesMax),
   );
   const { checksum, ...identity } = members;
@@ -79,14 +79,14 @@ function readAsWritten(fs: FileSystem, directory: string): Identity | undefined 
   if (typeof format === 'number' && !isDamage(format)) rejectNewerFormat(path, format);
   const old = format === 1 ? oldIdentityOf(members, checksumOf) : undefined;
   if (old !== undefined) return old;
-  throw corruptionError(path, 0, 'the file does not say whose directory this is');
+  throw corruptionError(path, 0, 'the file does not contain a valid node and cluster identity');
 }
 
 /** Atomically replaces the identity, in the current format. The file is durable on return. */
 export function writeIdentity(fs: FileSystem, directory: string, identity: Identity): void {
   const path = identityPath(directory);
   const members = { ...identity, format: dataFormat };
-  attempt('writing its identity', directory, () => writeChecked(fs, path, members));
+  attempt('writing identity.json', directory, () => writeChecked(fs, path, members));
 }
 
 /**
@@ -122,12 +122,14 @@ export function checkMachines(written: MachineNames = {}, own: MachineNames, whe
   for (const [slot, name] of Object.entries(written)) {
     const found = own[slot];
     if (found === name || (name === '' && found !== undefined)) continue;
-    const which = slot === '' ? 'a stateMachine' : `the state machine '${slot}'`;
-    const expected = name === '' ? which : `${which} with the name '${name}'`;
-    const has = found === undefined ? 'has none' : `has '${found}'`;
+    const which = slot === '' ? "a 'stateMachine'" : `the state machine '${slot}'`;
+    const expected = name === '' ? which : `${which} whose name is '${name}'`;
+    const actual =
+      found === undefined ? 'there is no such state machine' : `its name is '${found}'`;
     throw new RaftError(
       'RAFT_WRONG_MACHINE',
-      `${where} is of a cluster with ${expected}; this cluster ${has}`,
+      `${where} was written by a cluster with ${expected}, but in this cluster ${actual}. ` +
+        'Use the same state machines that wrote the data.',
       { details: { outcome: 'rejected' } },
     );
   }
@@ -142,7 +144,8 @@ export function checkCodec(
   if (written === undefined || own === undefined || written === own) return;
   throw new RaftError(
     'RAFT_INVALID_OPTION',
-    `codec is '${own}', but the values in ${where} have the codec '${written}'; expected that one`,
+    `The values in ${where} were written with the codec '${written}' and cannot be used with ` +
+      `'${own}'. Set the codec to '${written}'.`,
     { details: { outcome: 'rejected', option: 'codec' } },
   );
 }

@@ -66,16 +66,16 @@ export function membersFilePath(directory: string): string {
 export function readMembersFile(fs: FileSystem, path: string): StoredMembership | undefined {
   if (!fs.exists(path)) return undefined;
   const read = (): Record<string, unknown> => readJsonObject(fs, path, bytesMax);
-  const { checksum, format, ...record } = attempt('reading its members', path, read);
+  const { checksum, format, ...record } = attempt('reading the member list', path, read);
   const isSound = checksum === checksumOf({ format: membersFileFormat, ...record });
   if (isSound && format === membersFileFormat) return record as unknown as StoredMembership;
   if (typeof format === 'number' && !(isSound && mayBeFlipped(format)))
     rejectNewerFormat(path, format);
-  throw corruptionError(path, 0, 'the file does not say which nodes the cluster has');
+  throw corruptionError(path, 0, 'the file does not contain a valid list of cluster members');
 }
 
 /** Atomically replaces the file. The file is durable on return. */
 export function writeMembersFile(fs: FileSystem, path: string, record: StoredMembership): void {
   const members = { format: membersFileFormat, ...record };
-  attempt('writing its members', path, () => writeChecked(fs, path, members));
+  attempt('writing the member list', path, () => writeChecked(fs, path, members));
 }

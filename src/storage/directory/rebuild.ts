@@ -17,7 +17,7 @@
 
 import { join } from 'node:path';
 import { isRaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { Identity } from '../descriptions.js';
 import type { FileStorageOptions } from '../file-storage-options.js';
 import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
@@ -61,7 +61,7 @@ export async function rebuildDirectory(
   return rebuildFrom(directory, others);
 }
 
-const rebuilding = 'rebuilding it';
+const rebuilding = 'rebuilding the node';
 
 /** Like `rebuildDirectory`, but without locking the directories. */
 export function rebuildFrom(
@@ -129,10 +129,9 @@ function contentsOf(fs: FileSystem, { directory, identity }: OtherNode): NodeCon
 function identityOf(fs: FileSystem, directory: string): Identity {
   const identity = readIdentity(fs, directory);
   if (identity !== undefined && isBootstrapped(identity)) return identity;
-  throw invalidOption(
+  throw optionError(
     'others',
-    `names ${directory}, which is not the directory of a node`,
-    'directories of nodes',
+    `${directory} is not a node's data directory. Pass the directories of all the other nodes.`,
   );
 }
 
@@ -154,13 +153,15 @@ function newestMembershipRecord(
  */
 function assertHasOtherVoter({ configuration, isSettled }: StoredMembership, nodeId: string): void {
   if (isSettled && configuration.voters.some((id) => id !== nodeId)) return;
-  const found = isSettled
-    ? 'has only learners'
-    : 'is of a cluster in the midst of a change of members';
-  const expected =
-    'voters that have every committed entry. Open the cluster and replace the node, or, if it ' +
-    'has no majority, run `balsa member recover`';
-  throw invalidOption('others', found, expected);
+  const reason = isSettled
+    ? 'the other nodes are all learners'
+    : 'a membership change was in progress';
+  throw optionError(
+    'others',
+    `Cannot rebuild ${nodeId}: ${reason}, so committed entries may be missing from the other ` +
+      'logs. Open the cluster and replace the node. If the cluster has no majority, run "balsa ' +
+      'member recover".',
+  );
 }
 
 /** Returns the id of the one missing node. Throws unless every other node appears exactly once. */
@@ -171,7 +172,7 @@ function missingNode(
 ): string {
   const [first] = others;
   if (first === undefined)
-    throw invalidOption('others', 'is empty', 'the directories of all other nodes');
+    throw optionError('others', 'To rebuild a node, pass the directories of all the other nodes.');
   const { clusterId } = first.identity;
   const { nodes } = membershipRecord ?? first.identity;
   const found = others.map(({ identity }) => identity.nodeId);
@@ -186,11 +187,11 @@ function missingNode(
   ) {
     return nodeId;
   }
-  throw invalidOption(
+  throw optionError(
     'others',
-    `names the directories of ${found.join(', ')}`,
-    `those of all nodes of one cluster but the one of ${directory}: of ${nodes.length - 1} of ` +
-      nodes.join(', '),
+    `To rebuild ${directory}, pass the directory of every other node of the same cluster: ` +
+      `${nodes.length - 1} of the nodes ${nodes.join(', ')}. The given directories belong to ` +
+      `${found.join(', ')}${isOneCluster ? '' : ' of different clusters'}.`,
   );
 }
 
@@ -214,10 +215,11 @@ function assertNotAnotherNode(
   if (identity === undefined) return;
   if ([clusterId, formerClusterId].includes(identity.clusterId) && identity.nodeId === nodeId)
     return;
-  throw invalidOption(
+  throw optionError(
     'directory',
-    `is ${directory}, which is ${identity.nodeId} of cluster ${identity.clusterId}`,
-    `an empty one, or that of ${nodeId} of cluster ${clusterId}, which is missing in the others`,
+    `Cannot rebuild the missing node ${nodeId} of cluster ${clusterId} in ${directory}, which ` +
+      `belongs to ${identity.nodeId} of cluster ${identity.clusterId}. Use an empty directory or ` +
+      "the missing node's own.",
   );
 }
 

@@ -133,7 +133,10 @@ export function* fillStorages(
     // Adopt the snapshot's term, so that the next election is in a later term than any entry.
     storage.saveHardState({ currentTerm: name.term });
     if (sinks[at]?.finish() !== 'ok' || storage.append([next]) !== 'ok') {
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `a storage has no room for ${byteLength} bytes`);
+      throw new RaftError(
+        'RAFT_BROKEN_INVARIANT',
+        `A node's storage has no space for the backup (${byteLength} bytes).`,
+      );
     }
     storage.sync(() => {});
   }
@@ -153,8 +156,8 @@ export function assertNew(fs: FileSystem, directory: string): void {
 export function hasDataError(directory: string): RaftError {
   return new RaftError(
     'RAFT_INVALID_OPTION',
-    `${directory} has data; expected a new directory: a backup is restored into a new cluster. ` +
-      '`balsa snapshot import --replace` replaces the state of a closed one',
+    `Cannot restore a backup into ${directory}, because it already contains data. Use a new ` +
+      'directory, or run "balsa snapshot import --replace" to overwrite a closed cluster.',
     { details: { option: 'dataDir', directory } },
   );
 }

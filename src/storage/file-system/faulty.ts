@@ -9,15 +9,23 @@ import { Prng } from '../../base/prng.js';
 import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
 
 /**
- * The faults to inject into a disk. Each chance is a probability from 0 to 1 for each call, all 0
- * by default. The object is structured-cloneable.
+ * The faults to inject into a node's disk. Each `…Chance` option is a probability from 0 to 1 per
+ * disk operation, and 0 by default. The object is structured-cloneable.
  */
 export interface DiskFaults {
-  /** Seeds all random choices. An integer from 0 to 2^32 - 1, default 0. */
+  /**
+   * The random seed that decides when disk faults occur. An integer from 0 to 2^32 - 1, default 0.
+   */
   readonly seed?: number;
-  /** A read, a write or a sync throws `EIO`. A failed write may have been partly applied. */
+  /**
+   * The probability that a read, write or sync fails with `EIO`. A failed write may have been
+   * partly applied.
+   */
   readonly errorChance?: number;
-  /** A write throws `ENOSPC`, as does every later write, even one that does not grow its file. */
+  /**
+   * The probability that a write finds the disk full and fails with `ENOSPC`. Every later write
+   * then fails too, even one that does not grow its file.
+   */
   readonly fullChance?: number;
   /**
    * The disk's free space from now on, in bytes. >= 0. A write that grows a file uses up this
@@ -25,15 +33,15 @@ export interface DiskFaults {
    * that of the real disk.
    */
   readonly freeBytes?: number;
-  /** The disk accepts a write, but silently flips one bit of it. */
+  /** The probability that a write succeeds but silently has one bit flipped. */
   readonly flipChance?: number;
-  /** A write silently lands at the wrong offset in its file. */
+  /** The probability that a write silently lands at the wrong offset in its file. */
   readonly misdirectChance?: number;
   /** The maximum number of writes that are silently corrupted; >= 0. Default: no limit. */
   readonly silentMax?: number;
-  /** A write or a sync takes `stallMs` longer. */
+  /** The probability that a write or sync stalls for `stallMs`. */
   readonly stallChance?: number;
-  /** How long a stall takes, up to a day. Set it together with `stallChance`. */
+  /** How long a disk stall lasts, in ms, up to a day. Set it together with `stallChance`. */
   readonly stallMs?: number;
 }
 

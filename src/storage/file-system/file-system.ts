@@ -237,7 +237,9 @@ function isOfStore(path: string): boolean {
 }
 
 function rejectChange(path: string): never {
-  throw Object.assign(new Error(`EROFS: only looking, '${path}'`), { code: 'EROFS' });
+  throw Object.assign(new Error(`EROFS: cannot write in read-only mode, '${path}'`), {
+    code: 'EROFS',
+  });
 }
 
 class NodeFile implements OpenFile {
@@ -261,7 +263,9 @@ class NodeFile implements OpenFile {
       tryOrUndefined(() => fs.fchownSync(this.#descriptor, owner.uid, owner.gid));
     if (this.#stats.isFile()) return;
     this[Symbol.dispose]();
-    throw Object.assign(new Error(`EINVAL: no regular file, open '${path}'`), { code: 'EINVAL' });
+    throw Object.assign(new Error(`EINVAL: not a regular file, open '${path}'`), {
+      code: 'EINVAL',
+    });
   }
 
   size(): number {

@@ -160,7 +160,7 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   /** Drops the queued operations, as a crash would. */
-  drop(reason: Error = new Error('the node that used this disk was killed')): void {
+  drop(reason: Error = new Error('The node that used this disk was killed.')): void {
     this.#failure ??= reason;
     this.#queue = this.#queue.filter(({ runsAfterError }) => runsAfterError);
     this.#endStall?.();
@@ -329,7 +329,7 @@ class QueuedFile implements OpenFile {
   sync(): void {
     this.#disk.runInPool((done) => {
       // An error may have dropped the queued `open`. After `flush`, a sync can still get here.
-      if (this.#file === undefined) throw new Error(`${this.path} is not open`);
+      if (this.#file === undefined) throw new Error(`Cannot sync ${this.path}: it is not open.`);
       this.#file.syncLater?.(done);
     });
   }

@@ -163,7 +163,9 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   payload(index: number): StoredPayload {
     const { firstIndex, lastIndex } = this.#bounds.current;
     if (!(index >= firstIndex && index <= lastIndex)) {
-      throw broken(`entry ${index} is not held; ${firstIndex} to ${lastIndex} are`);
+      throw broken(
+        `Entry ${index} is not in the log, which holds entries ${firstIndex} to ${lastIndex}.`,
+      );
     }
     this.#index.locate(index, this.#cursor);
     this.#cursor.bytes = this.#memory.log.written;
@@ -204,7 +206,11 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
       index === this.snapshotIndex && isPartial !== this.#bounds.current.isPartial;
     if (index <= this.snapshotIndex && !isOtherKind) return;
     if (!Number.isSafeInteger(index) || !(term >= this.snapshotTerm)) {
-      throw broken(`a snapshot of entry ${index}, term ${term} after one of ${this.snapshotTerm}`);
+      throw broken(
+        `Cannot store a snapshot at index ${index}, term ${term}: the index must be an ` +
+          `integer, and the term at least ${this.snapshotTerm}, the term of the previous ` +
+          'snapshot.',
+      );
     }
     const continues = this.termAt(index) === term;
     this.#change({
@@ -308,7 +314,10 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
         end > this.#memory.log.written.byteLength
       ) {
         const found = `entry ${row.index}, term ${row.term}, bytes ${row.start} to ${end}`;
-        throw new RaftError('RAFT_STORAGE_CORRUPT', `in the place of entry ${index}: ${found}`);
+        throw new RaftError(
+          'RAFT_STORAGE_CORRUPT',
+          `The in-memory log is corrupt: the position of entry ${index} holds ${found}.`,
+        );
       }
       this.#segments.restore(index, row.start, row.byteLength);
       termBefore = row.term;
@@ -332,7 +341,10 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
 
   #assertOpen(): void {
     if (!this.#isClosed) return;
-    throw new RaftError('RAFT_STOPPED', 'this storage was closed; open the buffers once more');
+    throw new RaftError(
+      'RAFT_STOPPED',
+      'The in-memory storage is closed. Open it again to use it.',
+    );
   }
 
   #assertAppendable(entries: readonly Entry[], keptIndex: number): void {
@@ -340,7 +352,10 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
       // A higher index would leave a gap. A lower one would remove committed entries that a
       // snapshot covers.
       const expected = `${this.snapshotIndex + 1} to ${this.lastIndex + 1}`;
-      throw broken(`an append at ${keptIndex + 1}; expected ${expected}`);
+      throw broken(
+        `Cannot append to the log at index ${keptIndex + 1}: the index must be from ` +
+          `${expected}.`,
+      );
     }
     let index = keptIndex;
     let term = this.termAt(keptIndex) ?? 0;
@@ -363,8 +378,8 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
 export function assertPayload({ index, byteLength, payload }: Entry, entryBytesMax: number): void {
   if (payload.length === byteLength && byteLength <= entryBytesMax) return;
   throw broken(
-    `entry ${index} says ${byteLength} bytes and has ${payload.byteLength}; ` +
-      `expected the same, and at most ${entryBytesMax}`,
+    `Log entry ${index} declares ${byteLength} bytes and its payload has ` +
+      `${payload.byteLength}. The two sizes must be equal and at most ${entryBytesMax}.`,
   );
 }
 
@@ -378,6 +393,7 @@ function broken(message: string): RaftError {
  */
 function outOfOrder(entry: Entry, before: Pick<Entry, 'index' | 'term'>): RaftError {
   return broken(
-    `entry ${entry.index}, term ${entry.term} after ${before.index}, term ${before.term}`,
+    `Log entry ${entry.index} (term ${entry.term}) cannot follow entry ${before.index} (term ` +
+      `${before.term}): indexes must be consecutive and terms must not decrease.`,
   );
 }

@@ -101,8 +101,9 @@ export function assertFollows(current: HardState, next: HardState): void {
   });
   throw new RaftError(
     'RAFT_BROKEN_INVARIANT',
-    `term and vote ${after} after ${before}; expected a later term, or the ` +
-      `same with the same vote, for an id of 1 to ${nodeIdLengthMax} characters`,
+    `Cannot change the stored term and vote from ${before} to ${after}. The term must not ` +
+      'decrease, a vote must not change within a term, and a node id must have 1 to ' +
+      `${nodeIdLengthMax} characters.`,
   );
 }
 
@@ -157,6 +158,7 @@ export function assertSane(bounds: Bounds, entriesMax: number): void {
   if (isOrdered && lastIndex - firstIndex + 1 <= entriesMax) return;
   throw new RaftError(
     'RAFT_STORAGE_CORRUPT',
-    `entries ${firstIndex} to ${lastIndex} with a snapshot of ${snapshotIndex} cannot be`,
+    `The log's bounds are corrupt: it claims to hold entries ${firstIndex} to ${lastIndex} ` +
+      `with a snapshot at index ${snapshotIndex}.`,
   );
 }

@@ -79,7 +79,11 @@ export async function lockDirectory(
     }
     own[Symbol.dispose]();
   }
-  throw new RaftError('RAFT_STORAGE_LOCKED', `others keep taking ${directory}; try again`);
+  throw new RaftError(
+    'RAFT_STORAGE_LOCKED',
+    `Could not lock ${directory}, because other processes kept trying to lock it at the same ` +
+      'time. Try again.',
+  );
 }
 
 /** The error that `lockDirectory` would reject with right now, if any. Changes nothing on disk. */
@@ -204,13 +208,14 @@ export function lockedError(
   const where = !own.host.startsWith(host) ? ` on ${host}` : isOwn ? ' (this one)' : '';
   const isUnproven = verdict === 'unknown';
   const advice = isUnproven
-    ? '. Nothing here can tell whether that process still runs. If it has ended, run: ' +
+    ? ' balsa cannot tell whether that process is still running. If it has exited, run: ' +
       `balsa unlock ${quoted(directory)}`
     : '';
   const file = join(directory, claim.name);
   return new RaftError(
     'RAFT_STORAGE_LOCKED',
-    `${directory} is in use by process ${pid}${where}; expected one process at a time${advice}`,
+    `${directory} is in use by process ${pid}${where}. Only one process can open it at a ` +
+      `time.${advice}`,
     { details: { directory, pid, host, file, ...(isUnproven && { isUnproven }) } },
   );
 }

@@ -74,21 +74,25 @@ export class BackupReader extends PieceReader {
 
 function requireBackup(head: FoundHead | undefined, path: string): FoundHead {
   if (head === undefined) {
-    throw new RaftError('RAFT_SNAPSHOT_FOREIGN', `${path} is no snapshot that balsa exported`, {
-      details: { file: path },
-    });
+    throw new RaftError(
+      'RAFT_SNAPSHOT_FOREIGN',
+      `${path} is not a backup file exported by balsa.`,
+      {
+        details: { file: path },
+      },
+    );
   }
   if (head.version > dataFormat) {
-    const known = `this release of balsa reads formats 1 to ${dataFormat}`;
+    const known = `this version of balsa reads only formats 1 to ${dataFormat}`;
     throw new RaftError(
       'RAFT_SNAPSHOT_NEWER',
-      `${path} has data format ${head.version}; ${known}`,
+      `${path} uses data format ${head.version}, but ${known}. Upgrade balsa to read it.`,
       {
         details: { file: path, version: head.version },
       },
     );
   }
-  if (!head.isSound) throw corruptionError(path, 0, 'its header is damaged');
+  if (!head.isSound) throw corruptionError(path, 0, 'the header is damaged');
   return head;
 }
 
@@ -137,7 +141,8 @@ export function exportStoredSnapshot(
   const places = nodes.map(({ directory }) => directory).join(', ');
   throw new RaftError(
     'RAFT_INVALID_OPTION',
-    `no node in ${places} has saved its state yet: all of it is in the log`,
+    `There is no snapshot to export from ${places}: no node has written one yet, so all data ` +
+      'is still in the log.',
     { details: { option: 'dataDir' } },
   );
 }

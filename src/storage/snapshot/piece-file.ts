@@ -30,7 +30,7 @@ const crcBytes = 8;
 /** The size of each piece except the last. */
 const pieceBytes = 2 ** 20;
 
-const reading = 'reading it';
+const reading = 'reading data';
 
 /** The header fields that identify the file type and the snapshot. */
 interface PieceFileHead {
@@ -273,7 +273,11 @@ export class PieceReader implements Disposable {
       this.#buffered = number;
       return bytes;
     }
-    throw corruptionError(this.#file.path, at, 'this piece of the snapshot is damaged');
+    throw corruptionError(
+      this.#file.path,
+      at,
+      'this part of the snapshot is damaged or incomplete',
+    );
   }
 }
 

@@ -60,16 +60,20 @@ export class SnapshotFileWriter extends PieceWriter {
 export class SnapshotFileReader extends PieceReader {
   constructor(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName) {
     const require = (head: FoundHead | undefined, path: string): FoundHead => {
-      if (!head?.isSound) throw corruptionError(path, 0, 'the file does not begin as a snapshot');
+      if (!head?.isSound) throw corruptionError(path, 0, 'the snapshot header is invalid');
       rejectNewerFormat(path, head.version);
       if (!isKnownVersion(head.version)) {
-        throw corruptionError(path, 8, `it has version ${head.version}, which no release writes`);
+        throw corruptionError(path, 8, `the header has the unknown format version ${head.version}`);
       }
       if (!head.metadata.equals(metadataOf(location))) {
-        throw corruptionError(path, 0, 'this snapshot belongs to another directory');
+        throw corruptionError(path, 0, 'the snapshot belongs to a different node or cluster');
       }
       if (head.name.index !== name.index || head.name.term !== name.term) {
-        throw corruptionError(path, 16, `it is the snapshot of entry ${head.name.index}`);
+        throw corruptionError(
+          path,
+          16,
+          `the header (index ${head.name.index}) does not match the file name`,
+        );
       }
       return head;
     };

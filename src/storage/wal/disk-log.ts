@@ -136,7 +136,7 @@ export class DiskLog implements StoredLog {
     const { firstIndex, lastIndex } = this;
     const row = index - firstIndex;
     if (!(row >= 0 && row < this.#rows.length)) {
-      const text = `entry ${index} is not held; ${firstIndex} to ${lastIndex} are`;
+      const text = `Entry ${index} is not in the log, which holds entries ${firstIndex} to ${lastIndex}.`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', text);
     }
     const { attempt = runDirectly } = this.#options;
@@ -214,7 +214,7 @@ export class DiskLog implements StoredLog {
     const damage = corruptionError(
       segmentPath(directory, sequence),
       start,
-      `entry ${index} is damaged`,
+      `log entry ${index} is damaged`,
     );
     throw withRepairAdvice(damage, directory);
   }

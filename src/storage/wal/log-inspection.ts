@@ -101,7 +101,7 @@ function retryWhileFilesChange<T>(
       before = namesIn(fs, directory);
       return read(finishedFiles(fs, directory, identityIfSound(fs, directory)));
     } catch (error) {
-      const failure = storageFailure(error, 'reading it', directory);
+      const failure = storageFailure(error, 'reading data', directory);
       if (tries === triesMax || before === '' || before === namesIn(fs, directory)) throw failure;
     }
   }
@@ -162,7 +162,7 @@ function assertOwn(directory: string, wal: RecoveredWal, identity: Identity | un
   const { clusterId, nodeId } = identity;
   if (wal.directoryId === directoryIdOf(clusterId, nodeId)) return;
   const path = segmentPath(directory, wal.segments[0]?.sequence ?? 1);
-  throw corruptionError(path, 16, `this log is not that of ${nodeId} of cluster ${clusterId}`);
+  throw corruptionError(path, 16, `the log does not belong to ${nodeId} of cluster ${clusterId}`);
 }
 
 /**
@@ -183,7 +183,12 @@ function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {
   if (summary !== undefined && state?.snapshot.index !== summary.bounds.snapshotIndex) {
     const newest = listSegments(fs, directory).at(-1) ?? 0;
     const path = segmentPath(directory, newest);
-    throw corruptionError(path, 0, `the snapshot of entry ${summary.bounds.snapshotIndex} is gone`);
+    const { snapshotIndex } = summary.bounds;
+    throw corruptionError(
+      path,
+      0,
+      `the log refers to a missing snapshot at index ${snapshotIndex}`,
+    );
   }
   return summary;
 }

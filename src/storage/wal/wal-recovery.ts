@@ -29,6 +29,7 @@ import {
 import {
   corruptionError,
   listSegments,
+  missingFileError,
   readSegment,
   segmentBytesOf,
   segmentHeaderBytes,
@@ -104,17 +105,13 @@ class Recovery {
     const path = segmentPath(this.#directory, sequence);
     const expected = (this.#segments.at(-1)?.sequence ?? sequence - 1) + 1;
     if (sequence !== expected) {
-      throw corruptionError(
-        segmentPath(this.#directory, expected),
-        0,
-        'this segment of the log is gone',
-      );
+      throw missingFileError(segmentPath(this.#directory, expected), 'log segment');
     }
     using file = this.#fs.open(path, 'existing');
     // Reuse the previous segment's buffer, because allocating one costs more than reading the file.
     const { bytes, name } = readSegment(file, sequence, this.#active?.bytes);
     if (this.#segments.length > 0 && name.directoryId !== this.#directoryId) {
-      throw corruptionError(path, 16, 'this segment belongs to another directory');
+      throw corruptionError(path, 16, 'the log segment belongs to a different node or cluster');
     }
     this.#directoryId = name.directoryId;
     const known: KnownSegment = { sequence, byteLength: segmentBytesOf(bytes), highestIndex: 0 };
@@ -128,7 +125,11 @@ class Recovery {
       this.#take(position, bytes, known, path);
     });
     if (end.kind === 'corrupt') {
-      throw corruptionError(path, end.offset, 'a record that had been durable is damaged');
+      throw corruptionError(
+        path,
+        end.offset,
+        'a log record that was already synced to disk is damaged',
+      );
     }
     this.#assertPlausible(count, sequence, path);
     this.#segments.push(known);
@@ -139,11 +140,7 @@ class Recovery {
     const active = this.#active as RecoveredWal['active'];
     if (this.#rolledAt !== undefined) {
       const next = (this.#segments.at(-1)?.sequence ?? 0) + 1;
-      throw corruptionError(
-        segmentPath(this.#directory, next),
-        0,
-        'the newest segment of the log is gone',
-      );
+      throw missingFileError(segmentPath(this.#directory, next), 'newest log segment');
     }
     return {
       directoryId: this.#directoryId,
@@ -162,7 +159,11 @@ class Recovery {
    */
   #begin(position: RecordPosition, bytes: Buffer, path: string): void {
     if (position.type !== recordType.head) {
-      throw corruptionError(path, position.offset, 'the segment does not begin with its head');
+      throw corruptionError(
+        path,
+        position.offset,
+        'the log segment does not start with a header record',
+      );
     }
     const { previousEnd, hardState, bounds } = readHead(
       bytes,
@@ -180,7 +181,7 @@ class Recovery {
       throw corruptionError(
         before,
         previous.end.offset,
-        'a record that had been durable is damaged',
+        'a log record that was already synced to disk is damaged',
       );
     }
   }
@@ -195,7 +196,7 @@ class Recovery {
     throw corruptionError(
       path,
       segmentHeaderBytes,
-      'the head of this segment, or of the one before, is gone',
+      'the header record of this log segment or the previous one is missing',
     );
   }
 
@@ -231,7 +232,11 @@ class Recovery {
     const { index } = row;
     if (index > this.#lastIndex + 1 || index <= this.#bounds.snapshotIndex) {
       const expected = `${this.#bounds.snapshotIndex + 1} to ${this.#lastIndex + 1}`;
-      throw corruptionError(path, position.offset, `entry ${index} in the position of ${expected}`);
+      throw corruptionError(
+        path,
+        position.offset,
+        `found entry ${index} where the log needs an index from ${expected}`,
+      );
     }
     const first = this.#rows[0]?.index ?? index;
     if (index < first) this.#rows = [];

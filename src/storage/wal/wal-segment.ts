@@ -71,21 +71,21 @@ export function readSegmentHeader(
     bytes.length >= segmentHeaderBytes &&
     bytes.toString('latin1', 0, magic.length) === magic &&
     bytes.readUInt32LE(crcAt) === crc32(bytes.subarray(0, crcAt));
-  if (!isHeader) throw corruptionError(path, 0, 'the file does not begin as a segment of a log');
+  if (!isHeader) throw corruptionError(path, 0, 'the log segment header is invalid');
   const found = { version: bytes.readUInt32LE(8), sequence: bytes.readUInt32LE(12) };
   rejectNewerFormat(path, found.version);
   if (!isKnownVersion(found.version)) {
-    throw corruptionError(path, 8, `it has version ${found.version}, which no release writes`);
+    throw corruptionError(path, 8, `the header has the unknown format version ${found.version}`);
   }
   if (found.sequence !== sequence) {
     throw corruptionError(
       path,
       12,
-      `it is segment ${found.sequence} under the name of ${sequence}`,
+      `the file is named as log segment ${sequence} but contains segment ${found.sequence}`,
     );
   }
   if (fileBytes < segmentBytesOf(bytes)) {
-    throw corruptionError(path, fileBytes, 'the file ends here and not where its segment does');
+    throw corruptionError(path, fileBytes, 'the log segment is truncated');
   }
   return { sequence, directoryId: bytes.readUInt32LE(16) };
 }
@@ -108,9 +108,14 @@ export function withVersion(segment: Buffer, version: number): Buffer {
  * node must not serve from this directory.
  */
 export function corruptionError(file: string, offset: number, found: string): RaftError {
-  return new RaftError('RAFT_STORAGE_CORRUPT', `${file}, offset ${offset}: ${found}`, {
-    details: { file, offset },
-  });
+  const message = `${file} is corrupt at offset ${offset}: ${found}.`;
+  return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { file, offset } });
+}
+
+/** Like `corruptionError`, for a file that should exist. `what` is a noun, such as 'snapshot'. */
+export function missingFileError(file: string, what: string): RaftError {
+  const message = `The node's data is incomplete: the ${what} (${file}) is missing.`;
+  return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { file, offset: 0 } });
 }
 
 /** Where a log's segments are stored, and how they are created. */
