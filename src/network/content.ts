@@ -24,7 +24,7 @@ export type ContentTest =
   | readonly [name: string, value: unknown][];
 
 export const contentOption: Option<ContentTest> = {
-  expected: 'an object with fields, or a function',
+  expected: 'an object with the field values to match, or a predicate function',
   accept: (predicate) => {
     if (typeof predicate === 'function') return predicate as ContentTest;
     return isRecord(predicate) ? Object.entries(predicate) : undefined;

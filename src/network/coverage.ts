@@ -10,9 +10,9 @@
 import {
   flag,
   group,
-  invalidOption,
   listOf,
   type Option,
+  optionError,
   text,
   unknownNode,
 } from '../base/options/options.js';
@@ -59,7 +59,7 @@ export function betweenIn(participants: Participants): Option<Coverage> {
   const direction = group<CheckedDirection>({ from: ends, to: ends, bothWays: flag(false) });
   const links = linksIn(participants);
   return {
-    expected: "'nodes', 'everyone', a list of links, or links from some ends to others",
+    expected: "'nodes', 'everyone', a list of links, or an object with 'from' and 'to'",
     accept: (between = 'nodes', name) => {
       if (Array.isArray(between)) return links.accept(between, name);
       const isGroup = between === 'nodes' || between === 'everyone';
@@ -85,10 +85,10 @@ export function linksIn(participants: Participants): Option<Coverage> {
         checkEndpoint(source, participants);
         checkEndpoint(destination, participants);
         if (source === destination) {
-          throw invalidOption(
+          throw optionError(
             name,
-            `has a link from ${source} to itself`,
-            'links between two ends',
+            `'${name}' contains a link from ${source} to itself. A link's source and ` +
+              'destination must differ.',
           );
         }
         destinations.set(source, (destinations.get(source) ?? new Set<string>()).add(destination));
@@ -99,7 +99,7 @@ export function linksIn(participants: Participants): Option<Coverage> {
 }
 
 function endsIn(participants: Participants): Option<CheckedEnds> {
-  const list = listOf(text('an id'), 'ids');
+  const list = listOf(text('a node or client id'), 'node or client ids');
   return {
     expected: "'nodes', 'clients', 'everyone', an id, or a list of ids",
     accept: (ends = 'nodes', name) => {

@@ -13,10 +13,14 @@ import type { Prng } from '../base/prng.js';
  * be fractional.
  */
 export type Distribution =
-  /** Always the same delay. */
+  /** A fixed delay, the same for every message. */
   | {
       readonly kind: 'fixed';
-      /** @deprecated Pass the number itself instead of a distribution. */
+      /**
+       * The fixed delay in milliseconds.
+       *
+       * @deprecated Pass the number itself instead of a distribution.
+       */
       readonly ms: number;
     }
   /** Every delay from `minMs` to `maxMs` is equally likely. */

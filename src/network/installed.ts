@@ -9,11 +9,11 @@
 import { checkOptions, flag, type OptionTable, oneOf, text } from '../base/options/options.js';
 import type { Coverage } from './coverage.js';
 
-/** What happens to held frames when the fault that holds them is removed. */
+/** Options for removing a network fault: what happens to the messages that it held back. */
 export interface ReleaseOptions {
   /**
-   * Whether the held frames are delivered. Otherwise they are dropped and counted as `discard`.
-   * Default: true.
+   * Whether the messages that the fault held back are delivered. Otherwise they are dropped, and
+   * counted as `discard` in the network metrics. Default: true.
    */
   readonly deliver?: boolean;
 }
@@ -37,7 +37,10 @@ export interface Installed extends Disposable {
   release(options?: ReleaseOptions): void;
 }
 
-/** What a partition does with frames on cut links: 'drop' loses them, 'hold' keeps them. */
+/**
+ * What a partition does with the messages that it blocks: 'drop' discards them, and 'hold' keeps
+ * them until the partition is healed.
+ */
 export type PartitionMode = 'drop' | 'hold';
 
 /** Options for installing a partition. */

@@ -8,7 +8,7 @@
  * two map lookups, no matter how many rules apply to other links.
  */
 
-import { checkOption, invalidValue, text } from '../base/options/options.js';
+import { checkOption, describe, optionError, text } from '../base/options/options.js';
 import { covers } from './coverage.js';
 import type { ActivePartition, PartitionMode } from './installed.js';
 import type { Link, TrafficCounters } from './link.js';
@@ -69,7 +69,11 @@ export class LinkTable {
   addEnd(id: string, group: 'nodes' | 'clients'): void {
     checkOption(text('an id'), `network.${group}`, id);
     if (this.state.nodes.has(id) || this.state.clients.has(id)) {
-      throw invalidValue(`network.${group}`, id, 'an id that is not there yet');
+      throw optionError(
+        `network.${group}`,
+        `The network already has a node or client with the id ${describe(id)}. Use a different ` +
+          'id.',
+      );
     }
     this.state[group].add(id);
   }

@@ -11,15 +11,15 @@ import { group, type Option, text } from '../base/options/options.js';
 
 /** A one-way link between two endpoints: nodes or clients. */
 export interface Link {
-  /** The sender. */
+  /** The id of the node or client that sends on this link. */
   readonly source: string;
-  /** The receiver. */
+  /** The id of the node or client that receives on this link. */
   readonly destination: string;
 }
 
 export const linkOption: Option<Link> = group<Link>({
-  source: text('the id of a node or a client'),
-  destination: text('the id of a node or a client'),
+  source: text('a node or client id'),
+  destination: text('a node or client id'),
 });
 
 /**

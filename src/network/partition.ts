@@ -10,7 +10,7 @@
  */
 
 import { assertNever } from '../base/errors.js';
-import { checkOption, invalidOption, listOf, optional, variants } from '../base/options/options.js';
+import { checkOption, listOf, optional, optionError, variants } from '../base/options/options.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 import { type Link, linkOption } from './link.js';
 import {
@@ -23,24 +23,33 @@ import {
 
 /** The shape of a network partition. */
 export type PartitionShape =
-  /** Groups that cannot reach each other. A single group is cut off from all other nodes. */
+  /**
+   * Splits the nodes into groups that cannot reach each other. If only one group is given, it is
+   * cut off from all other nodes.
+   */
   | { readonly kind: 'symmetric'; readonly groups: readonly Selector[] }
-  /** `to` receives nothing from `from`. The default of each is all other nodes. */
+  /**
+   * Blocks messages from the `from` nodes to the `to` nodes, but not the other way. If you omit one
+   * of the two, it means all other nodes.
+   */
   | { readonly kind: 'one-way'; readonly from?: Selector; readonly to?: Selector }
-  /** Each of these nodes is cut off from every other node. */
+  /** Cuts each of the selected nodes off from every other node. */
   | { readonly kind: 'isolate'; readonly nodes: Selector }
   /**
-   * Two random halves, the smaller one first. With an even number of nodes, neither half has a
+   * Splits the nodes into two random halves. With an even number of nodes, neither half has a
    * majority.
    */
   | { readonly kind: 'halves' }
-  /** A minority is cut off from the rest: the given one, or a random one. */
+  /** Cuts a minority of the nodes off from the rest: the given `minority`, or a random one. */
   | { readonly kind: 'majority-minority'; readonly minority?: Selector }
-  /** Two random halves, and one node (the given one, or a random one) connected to both. */
+  /**
+   * Splits the nodes into two random halves, with one node connected to both: the given `bridge`,
+   * or a random one.
+   */
   | { readonly kind: 'bridge'; readonly bridge?: Selector }
-  /** Every node can reach a majority, but no two nodes reach the same majority. */
+  /** Cuts links so that every node can reach a majority, but no two reach the same one. */
   | { readonly kind: 'majorities-ring' }
-  /** Exactly these links, each in one direction. */
+  /** Cuts exactly the listed links, each in one direction. */
   | { readonly kind: 'links'; readonly links: readonly Link[] };
 
 const someNodes = optional(selectorOption);
@@ -83,7 +92,7 @@ function linksOf(shape: PartitionShape, context: SelectorContext): Link[] {
       const from = shape.from === undefined ? undefined : resolveEndpoints(shape.from, context);
       const to = shape.to === undefined ? undefined : resolveEndpoints(shape.to, context);
       if (from === undefined && to === undefined) {
-        throw invalidOption('partition', 'has neither from nor to', 'at least one of them');
+        throw optionError('partition', "A one-way partition needs 'from', 'to' or both.");
       }
       return linksBetween(from ?? without(nodes, to), to ?? without(nodes, from));
     }
@@ -97,7 +106,8 @@ function linksOf(shape: PartitionShape, context: SelectorContext): Link[] {
     }
     case 'bridge': {
       const [first, ...more] = resolve(shape.bridge ?? 'random', context);
-      if (more.length > 0) throw invalidOption('partition.bridge', 'names several nodes', 'one');
+      if (more.length > 0)
+        throw optionError('partition.bridge', "'partition.bridge' must select exactly one node.");
       return bridge(prng.shuffle(nodes), first);
     }
     case 'majorities-ring':
@@ -147,8 +157,12 @@ function majorityMinority(nodes: readonly string[], minority: readonly string[])
   const sizeMax = minorityOf(nodes.length);
   const size = minority.filter((id) => nodes.includes(id)).length;
   if (size === 0 || size > sizeMax) {
-    const found = `is ${size} of ${nodes.length} nodes`;
-    throw invalidOption('partition.minority', found, `1 to ${sizeMax}`);
+    const allowed =
+      sizeMax === 0
+        ? 'A cluster this small has no minority.'
+        : `A minority has at least 1 node and at most ${sizeMax}.`;
+    const message = `'partition.minority' selects ${size} of ${nodes.length} nodes. ${allowed}`;
+    throw optionError('partition.minority', message);
   }
   return symmetric([minority, without(nodes, minority)]);
 }

@@ -23,19 +23,21 @@ import { betweenIn, type Coverage, type Participants } from './coverage.js';
 import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.js';
 import type { Link } from './link.js';
 
-/** A network fault: which frames it applies to, and the one effect that it has on them. */
+/** A network fault rule: which messages it matches, and the one effect that it has on them. */
 export interface Rule {
-  /** What happens to the frames that match. */
+  /** What the rule does to the messages that match, such as dropping or delaying them. */
   readonly effect: Effect;
-  /** The links that the rule applies to. Default: 'nodes'. */
+  /**
+   * The links that the fault applies to. 'nodes' means all links between nodes. Default: 'nodes'.
+   */
   readonly between?: Between;
-  /** Matches only these message kinds, such as `append-entries` or `write-reply`. Default: all. */
+  /** The kinds of message to match, such as `append-entries` or `write-reply`. Default: all. */
   readonly kinds?: readonly string[];
-  /** Matches only Raft messages with this content, such as `{ term: 2 }`. Default: all frames. */
+  /** A filter on the fields of Raft messages, such as `{ term: 2 }`. Default: all messages. */
   readonly content?: ContentPredicate;
-  /** The number of matching frames to let through before the rule takes effect. Default: 0. */
+  /** The number of matching messages to let through before the rule takes effect. Default: 0. */
   readonly skip?: number;
-  /** The maximum number of frames that the rule applies to. Default: `Infinity`. */
+  /** The maximum number of messages that the rule applies to. Default: `Infinity`. */
   readonly limit?: number;
   /**
    * Seeds this rule's random choices, independently of the cluster's seed. A safe integer or a
@@ -46,62 +48,65 @@ export interface Rule {
   readonly name?: string;
 }
 
-/** What a rule does. Rates are probabilities from 0 to 1 for each frame, 1 by default. */
+/**
+ * What a network fault rule does to the messages that it matches. A `rate` is the probability that
+ * a message is affected, from 0 to 1, and 1 by default.
+ */
 export type Effect =
-  /** Drops the frame. */
+  /** Drops the message. */
   | { readonly kind: 'drop'; readonly rate?: number }
   /**
-   * Delays the frame, by a fixed time if `delay` is a number (ms). Frames on the link stay in
-   * order.
+   * Delays the message by `delay`, a number of milliseconds or a distribution. Messages on the link
+   * stay in order.
    */
   | { readonly kind: 'delay'; readonly delay: number | Distribution }
-  /** Sends `copies` (1 to 100, default 1) extra copies after the frame. */
+  /** Duplicates the message: sends `copies` (1 to 100, default 1) extra copies after it. */
   | { readonly kind: 'duplicate'; readonly rate?: number; readonly copies?: number }
   /**
-   * Lets the frame arrive out of order. The frame gets a uniformly distributed delay from 0 to
-   * `withinMs` (up to 3,600,000). It can overtake delayed frames, and others can overtake it while
-   * it waits.
+   * Lets the message arrive out of order. The message gets a uniformly distributed delay from 0 to
+   * `withinMs` (up to 3,600,000). It can overtake delayed messages, and others can overtake it
+   * while it waits.
    */
   | { readonly kind: 'reorder'; readonly rate?: number; readonly withinMs: number }
-  /** Flips one bit of the frame. An empty frame is left unchanged. */
+  /** Flips one bit of the message. An empty message is left unchanged. */
   | { readonly kind: 'corrupt'; readonly rate?: number }
   /**
-   * Limits the bandwidth of each link to `bytesPerSecond` (1 to 1e12). Frames that have to wait
-   * form a queue of at most `queueBytesMax` (1 to 2^30, default 2^20). A frame that does not fit is
-   * dropped, unless the queue is empty. Heartbeats, votes and acknowledgements share the bandwidth,
-   * but have a separate queue, so they do not wait behind log entries or snapshots.
+   * Limits the bandwidth of each link to `bytesPerSecond` (1 to 1e12). Messages that have to wait
+   * form a queue of at most `queueBytesMax` (1 to 2^30, default 2^20). A message that does not fit
+   * is dropped, unless the queue is empty. Heartbeats, votes and acknowledgements share the
+   * bandwidth, but have a separate queue, so they do not wait behind log entries or snapshots.
    */
   | {
       readonly kind: 'throttle';
       readonly bytesPerSecond: number;
       readonly queueBytesMax?: number;
     }
-  /** Holds frames back until the rule is released or disposed. */
+  /** Holds messages back until the rule is released or disposed. */
   | { readonly kind: 'hold' };
 
 /**
- * The links that a rule applies to. 'nodes' means all links between nodes, so clients are not
- * affected. 'everyone' means all links. A list means exactly those links. A direction means all
- * links that lead `from` some endpoints `to` others.
+ * The links that a network fault applies to. 'nodes' means all links between nodes, so clients are
+ * not affected. 'everyone' means all links. A list means exactly those links. An object with `from`
+ * and `to` means all links from those senders to those receivers.
  */
 export type Between = 'nodes' | 'everyone' | Direction | readonly Link[];
 
 /**
- * Selects links by their endpoints. A cluster rejects a `from` or `to` that is `undefined` or an
- * empty list.
+ * Selects network links by their senders and receivers. You can omit `from` or `to`, but a cluster
+ * rejects an explicit `undefined` or an empty list.
  */
 export interface Direction {
-  /** The senders. Default: 'nodes'. */
+  /** The nodes or clients whose outgoing messages are affected. Default: 'nodes'. */
   readonly from?: Ends;
-  /** The receivers. Default: 'nodes'. */
+  /** The nodes or clients whose incoming messages are affected. Default: 'nodes'. */
   readonly to?: Ends;
   /** Whether to include the links in the opposite direction. Default: false. */
   readonly bothWays?: boolean;
 }
 
 /**
- * Endpoints of links: a group, an id, or a list of ids. To select an endpoint whose id is also the
- * name of a group, put the id in a list.
+ * The senders or receivers that a network fault applies to: a group, a node or client id, or a list
+ * of ids. To select an id that is also the name of a group, put it in a list.
  */
 export type Ends = 'nodes' | 'clients' | 'everyone' | (string & {}) | readonly string[];
 
@@ -180,28 +185,34 @@ const seedOption: Option<number | string> = {
 function scopeIn(participants: Participants): OptionTable<Scope> {
   return {
     between: betweenIn(participants),
-    kinds: optional(listOf(text('a kind'), 'message kinds')),
+    kinds: optional(listOf(text('a message kind'), 'message kinds')),
     content: optional(contentOption),
   };
 }
 
-/** Several link faults combined. Each option that is given adds one `Rule`. */
+/**
+ * The options of `cluster.link`: packet loss, delay and other faults to apply to network links. You
+ * can combine several faults.
+ */
 export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'> {
-  /** The fraction of frames that are lost. Default: 0. */
+  /** The fraction of messages that are lost, from 0 to 1. Default: 0. */
   readonly lossRate?: number;
-  /** The delay of each frame, in milliseconds or as a distribution. Default: 0. */
+  /** The delay of each message, in milliseconds or as a distribution. Default: 0. */
   readonly delayMs?: number | Distribution;
-  /** The fraction of frames that arrive twice. Default: 0. */
+  /** The fraction of messages that arrive twice, from 0 to 1. Default: 0. */
   readonly duplicateRate?: number;
-  /** The fraction of frames in which a bit is flipped. Default: 0. */
+  /** The fraction of messages in which a bit is flipped, from 0 to 1. Default: 0. */
   readonly corruptRate?: number;
-  /** The fraction of frames that may arrive out of order. Default: 0. */
+  /** The fraction of messages that may arrive out of order, from 0 to 1. Default: 0. */
   readonly reorderRate?: number;
-  /** The maximum extra delay of a reordered frame, in milliseconds. Default: 10. */
+  /** The maximum extra delay of a reordered message, in milliseconds. Default: 10. */
   readonly reorderWithinMs?: number;
-  /** Bandwidth of each link. Default: no limit. */
+  /** The bandwidth of each link, in bytes per second. Default: no limit. */
   readonly bytesPerSecond?: number;
-  /** How many bytes may wait for bandwidth before messages are dropped. Default: 1 MiB. */
+  /**
+   * How many bytes may queue on a link that `bytesPerSecond` limits. Further messages are dropped.
+   * Default: 1 MiB.
+   */
   readonly queueBytesMax?: number;
 }
 

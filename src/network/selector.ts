@@ -6,7 +6,7 @@
  */
 
 import { RaftError } from '../base/errors.js';
-import { checkOption, invalidOption, type Option, unknownNode } from '../base/options/options.js';
+import { checkOption, type Option, optionError, unknownNode } from '../base/options/options.js';
 import { Prng } from '../base/prng.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 
@@ -42,7 +42,7 @@ export type SelectorRole = (typeof roles)[number];
  * The validator for a selector's syntax. Whether its nodes exist is checked when it is resolved.
  */
 export const selectorOption: Option<Selector> = {
-  expected: 'a role, the id of a node, or a list of those',
+  expected: "a node id, a role such as 'leader', or a list of these",
   accept: (who) => {
     const isList = Array.isArray(who) && [...who].every((one) => typeof one === 'string');
     return isList || typeof who === 'string' ? who : undefined;
@@ -142,7 +142,11 @@ function draw(nodes: readonly string[], count: number, role: SelectorRole, prng:
 function leaderOf(context: SelectorContext, role: SelectorRole): string {
   const { leaderId, nodes } = context;
   if (leaderId === undefined) {
-    throw new RaftError('RAFT_NO_LEADER', `'${role}' was asked for while no leader is known`);
+    throw new RaftError(
+      'RAFT_NO_LEADER',
+      `Cannot select '${role}', because the cluster has no known leader. Wait for an election ` +
+        'and try again.',
+    );
   }
   if (!nodes.includes(leaderId)) throw unknownNode(leaderId, nodes);
   return leaderId;
@@ -153,7 +157,11 @@ function followersOf(context: SelectorContext): string[] {
 }
 
 function tooFew(role: SelectorRole, count: number): RaftError {
-  return invalidOption('selector', `is '${role}' of ${count} nodes`, 'what so many nodes can give');
+  return optionError(
+    'selector',
+    `Cannot select '${role}': there are too few nodes to choose from (${count}). Use a larger ` +
+      'cluster or a different selector.',
+  );
 }
 
 /** Whether a word is a role. A node may have the same name. */

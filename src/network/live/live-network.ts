@@ -176,7 +176,7 @@ export class LiveNetwork extends Installer {
       const spec = threadSpec();
       if (spec === undefined) return undefined;
       const thread = new RouterThread(spec, this.#routerOptions);
-      if (!thread.isReady) warnOfNoThread('it did not start in time');
+      if (!thread.isReady) warnOfNoThread('The thread did not start in time.');
       supervisor.onTurn = () => {
         if (thread.takeRuleChange()) onChange();
         return false;
@@ -194,6 +194,8 @@ export class LiveNetwork extends Installer {
 }
 
 function warnOfNoThread(reason: string): void {
-  const message = `network faults have no thread of their own, so a busy program delays messages: ${reason}`;
+  const message =
+    "Could not start the thread that applies network faults, so they run on the application's " +
+    `thread, and messages are delayed while it is busy. ${reason}`;
   process.emitWarning(message, { code: 'RAFT_WORKER_FAILED' });
 }

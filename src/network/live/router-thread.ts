@@ -111,7 +111,8 @@ export class RouterThread implements RouterHost {
     // Give up on the thread, so that a late response cannot be mistaken for that of the next call.
     Atomics.store(this.#words, word.phase, phase.ended);
     const message =
-      'the thread that applies network faults has ended; close the cluster, and create another one';
+      'The thread that applies network faults has exited or stopped responding. Close the ' +
+      'cluster and create a new one.';
     throw new RaftError('RAFT_WORKER_FAILED', message);
   }
 
