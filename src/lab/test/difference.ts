@@ -6,7 +6,7 @@
  * from state that the application keeps in a module, or from a library that saved the real
  * `Math.random` or `Date.now` before the simulator could replace them.
  */
-import type { EndedCall } from './calls/call.js';
+import { clientText, type EndedCall } from './calls/call.js';
 import type { SeedResult } from './seed.js';
 import { messageOf, originText } from './simulation-error.js';
 
@@ -16,20 +16,21 @@ export interface Difference {
    * same times.
    */
   readonly isOnlyInValues: boolean;
+  /** Completes a sentence that begins with the seed, and adds the likely causes. */
   readonly text: string;
 }
 
 const moduleStateHint =
-  'The likely cause is state that an earlier run has left in a module or outside the function, ' +
-  'such as a counter, a cache, a queue or a pool of random bytes. Make it anew in each run.';
+  'The likely cause is state that survives between runs, such as a module-level counter, cache, ' +
+  'queue or pool of random bytes. Create that state inside the test function.';
 
 /**
  * A hint for the error message. It is always included, because calls to a saved real function
  * cannot be detected.
  */
 export const importOrderHint: string =
-  'A module that was loaded before balsa/test may also have kept the real Math.random or Date.now, ' +
-  "as lodash does. Then make 'balsa/test' the first import.";
+  'Another possible cause is a library, such as lodash, that saved the real Math.random or ' +
+  "Date.now when it was loaded. To prevent that, make 'balsa/test' the first import.";
 
 /**
  * Describes how two runs differ, or returns `undefined` if they are the same. `first` must have
@@ -38,19 +39,19 @@ export const importOrderHint: string =
 export function differenceOf(first: SeedResult, second: SeedResult): Difference | undefined {
   const cause = `${moduleStateHint}${first.timersLeft > 0 ? ` ${pendingTimerHint}` : ''}\n${importOrderHint}`;
   if (second.failure !== undefined) {
-    const text = `it passed, and failed when it ran again: ${messageOf(second.failure.error)}`;
+    const text = `passed on its first run, but failed on its second: ${messageOf(second.failure.error)}`;
     return { isOnlyInValues: false, text: `${text}${originText(second.failure.error)}\n${cause}` };
   }
   const ofCalls = firstChange(first, second, shapeOf);
   const found = ofCalls ?? firstChange(first, second, (call) => call.text);
   if (found === undefined) return undefined;
-  const text = `two runs of it differ:\n${found}\n${cause}`;
+  const text = `made different store calls or got different results in two runs. The first difference was:\n${found}\n${cause}`;
   return { isOnlyInValues: ofCalls === undefined, text };
 }
 
 export const pendingTimerHint: string =
-  'An earlier run has ended while a timer was pending. That timer never fires, and a throttle or ' +
-  'a queue at the top of a module may still wait for it.';
+  'An earlier run of the test finished while a timer was pending. That timer will never fire, ' +
+  'so a module-level throttle or queue may still be waiting for it.';
 
 function firstChange(
   first: SeedResult,
@@ -60,7 +61,7 @@ function firstChange(
   for (let at = 0; at < Math.max(first.calls.length, second.calls.length); at += 1) {
     const [one, other] = [first.calls[at], second.calls[at]];
     if (one && other && partOf(one) === partOf(other)) continue;
-    return `  first:  ${textOf(one)}\n  second: ${textOf(other)}`;
+    return `  first run:  ${textOf(one)}\n  second run: ${textOf(other)}`;
   }
   return undefined;
 }
@@ -73,7 +74,7 @@ function shapeOf({ client, text, begunAt, at, outcome }: EndedCall): string {
 }
 
 function textOf(call: EndedCall | undefined): string {
-  if (call === undefined) return 'no further call';
+  if (call === undefined) return 'no more calls';
   const { begunAt, client, text, line } = call;
-  return `after ${begunAt.toFixed(1)} ms, ${client}: ${text}${line ? ` (at ${line})` : ''}`;
+  return `at ${begunAt.toFixed(1)} ms, ${clientText(client)}: ${text}${line ? ` (at ${line})` : ''}`;
 }

@@ -6,7 +6,9 @@
  * without a timeout.
  */
 
-import { checkOptions, flag } from '../../base/options/options.js';
+import { tryOrUndefined } from '../../base/errors.js';
+import { isRecord } from '../../base/options/fields.js';
+import { checkOptions, flag, optionError } from '../../base/options/options.js';
 import { sleep } from '../../base/time/clock.js';
 import type { FaultResolver } from '../../cluster/faults/fault-resolver.js';
 import { MemberChanges } from '../../cluster/membership/member-changes.js';
@@ -19,7 +21,7 @@ import type { TestBed } from './test-bed.js';
 
 /** The membership methods, which are documented on `SimCluster`. */
 interface MemberMethods {
-  addNode(name?: string, options?: object): Promise<string>;
+  addNode(nameOrOptions?: string | object, options?: object): Promise<string>;
   promoteNode(name: string): Promise<void>;
   removeNode(who: Selector): Promise<string[]>;
   replaceNode(who: Selector, options?: object): Promise<string>;
@@ -53,8 +55,16 @@ export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMe
     return result;
   };
   return {
-    addNode: (name, options = {}) =>
+    addNode: (first, second) =>
       change(() => {
+        const hasOptionsFirst = tryOrUndefined(() => isRecord(first, ['learner']));
+        if (hasOptionsFirst && second !== undefined) {
+          const text =
+            'addNode() was given two options objects. Call it as addNode(options) or ' +
+            'addNode(name, options).';
+          throw optionError('name', text);
+        }
+        const [name, options = {}] = hasOptionsFirst ? [undefined, first] : [first, second];
         const given = checkOptions({ learner: flag(false) }, options);
         return changes.addNode(name === undefined ? nextName() : name, { ...given, ...limit });
       }),

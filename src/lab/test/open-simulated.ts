@@ -4,7 +4,7 @@
  * application runs unchanged.
  */
 
-import { checkOption, flag, invalidOption, type Option } from '../../base/options/options.js';
+import { checkOption, flag, type Option, optionError } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 import { clusterOptions } from '../../cluster/options.js';
 import { trackedStore } from './calls/tracked-store.js';
@@ -30,8 +30,10 @@ export function openSimulated(
   const given: Record<string, unknown> = Object(options);
   const { codec } = bed.setup;
   if (given['codec'] !== undefined && given['codec'] !== codec) {
-    const expected = `'${codec}', or the same codec in the options of simulate`;
-    throw invalidOption('codec', 'is not that of the simulation', expected);
+    const message =
+      `The store's 'codec' option differs from the simulation's codec, '${codec}'. ` +
+      'Pass the same codec to simulate().';
+    throw optionError('codec', message);
   }
   const defaults = thread.settings;
   const { retry, exactlyOnce, requestTimeoutMs = defaults.requestTimeoutMs } = given;

@@ -8,13 +8,16 @@ import {
   abortSignal,
   checkOption,
   checkOptions,
+  describe,
   flag,
   integer,
   listOf,
+  nameAdvice,
   type Option,
   type OptionTable,
   oneOf,
   optional,
+  optionError,
   text,
 } from '../../base/options/options.js';
 import { clusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
@@ -26,46 +29,79 @@ import {
   isEtcdFault,
 } from './faults/names.js';
 
-/** The options of `simulate`. All of them have defaults. */
+/** The options of `simulate`, which tests your code under random faults. All are optional. */
 export interface SimulateOptions {
-  /** The number of seeds to run. Seeds are numbered from 1. 1 to 1,000,000,000, default 100. */
+  /**
+   * The number of times to run the test, using the random seeds 1, 2, 3 and so on. From 1 to
+   * 1,000,000,000. Default: 100.
+   */
   readonly seeds?: number;
-  /** Runs only this seed, and overrides `seeds`. Default: the environment variable `BALSA_SEED`. */
+  /**
+   * Runs the test with this random seed only, for example to reproduce a failure. Overrides
+   * `seeds`. Default: the environment variable `BALSA_SEED`.
+   */
   readonly seed?: number;
   /**
-   * The faults to inject. Default `all`. The value `all` means every fault except `client-crash`.
-   * It includes the etcd faults only if the application opens an `etcd://` address, or uses `retry`
-   * or `exactlyOnce`. Pass `['all', 'etcd']` to always include them.
+   * The kinds of fault to inject at random. Default: `all`.
+   *
+   * `all` means every fault except `client-crash`. It includes the four faults that occur only on
+   * etcd (`slow-call`, `connection-loss`, `clock-skew` and `late-expiry`) only if the application
+   * opens an `etcd://` address, or uses `retry` or `exactlyOnce`. Pass `['all', 'etcd']` to always
+   * include them.
    */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
-  /** Faults to exclude, even if `faults` includes them. Default: none. */
+  /**
+   * The kinds of fault never to inject, even if `faults` includes them. `etcd` excludes all faults
+   * that occur only on etcd. Default: none.
+   */
   readonly faultsExcept?: readonly (FaultName | 'etcd')[];
-  /** Whether the stores that `sim.run` provides use the `retry` option. Default false. */
+  /**
+   * Whether the stores in `sim.run()` retry calls until a fault has passed. This is the `retry`
+   * option of `openStore`. Default: false.
+   */
   readonly retry?: boolean;
-  /** Whether the stores that `sim.run` provides use etcd's `exactlyOnce` option. Default false. */
+  /**
+   * Whether the stores in `sim.run()` act like etcd stores opened with `exactlyOnce`. A lost
+   * connection then never leaves the outcome of a write unknown. Default: false.
+   */
   readonly exactlyOnce?: boolean;
-  /** The number of nodes. 1 to 9, default 3. */
+  /** The number of nodes in the simulated cluster. From 1 to 9. Default: 3. */
   readonly size?: number;
   /**
-   * The timeout of calls in `sim.run` that do not set `timeoutMs`. An integer > 0, default 5,000.
+   * The timeout of store calls in `sim.run()`, in milliseconds of virtual time. A call's own
+   * `timeoutMs` overrides it. An integer > 0. Default: 5,000.
    */
   readonly requestTimeoutMs?: number;
-  /** How values are encoded, as in `createCluster`. Default `balsa`. */
+  /**
+   * The encoding of values in the simulated store. A store that the test opens must not specify a
+   * different codec. Default: `balsa`.
+   */
   readonly codec?: CodecName;
-  /** Custom state machines by name, as in `createCluster`. Default: none. */
+  /**
+   * The module URLs of the custom state machines to run, by name. `simulate` also checks that they
+   * are deterministic and that their snapshots are complete. Default: none.
+   */
   readonly machines?: Readonly<Record<string, URL>>;
-  /** A single unnamed custom state machine, as in `createCluster`. Default: none. */
+  /**
+   * The module URL of a single, unnamed custom state machine to run. `simulate` also checks that
+   * it is deterministic and that its snapshots are complete. Default: none.
+   */
   readonly stateMachine?: URL;
-  /** Whether to rerun a failed seed with fewer faults, to find those that matter. Default true. */
+  /**
+   * Whether to rerun a failed seed with fewer faults, to find those that cause the failure.
+   * Default: true.
+   */
   readonly shrink?: boolean;
   /**
-   * Whether to check determinism. The check reruns the first seed, and also a failed seed after
-   * shrinking. Default true, unless only one `seed` runs.
+   * Whether to check that the test is deterministic by running seeds twice. The check covers the
+   * first seed and, unless `shrink` is false, a seed that fails. Default: true, unless `seed` or
+   * `BALSA_SEED` is set.
    */
   readonly checkRepeat?: boolean;
   /**
-   * The number of steps after which a seed fails, which stops endless loops. A step is a timer, a
-   * message or one loop iteration of a node. An integer > 0, default 1,000,000.
+   * The maximum number of simulation steps per seed, which stops tests that never finish. A step is
+   * a timer, a message or one loop iteration of a node, and a store call takes about ten. A seed
+   * that exceeds the limit fails. An integer > 0. Default: 1,000,000.
    */
   readonly stepsMax?: number;
   /**
@@ -105,9 +141,23 @@ export interface SimulateSettings extends CheckedOptions {
   readonly faultsIfOnEtcd: readonly FaultName[];
 }
 
+/** Like `oneOf`, but suggests the closest name for an unknown fault. */
+function faultOption<Name extends string>(names: readonly Name[]): Option<Name> {
+  const known = oneOf(names);
+  return {
+    ...known,
+    accept: (given, name) => {
+      const found = known.accept(given, name);
+      if (found !== undefined || typeof given !== 'string') return found;
+      const advice = nameAdvice(given, names);
+      throw optionError(name, `Unknown fault ${describe(given)} in '${name}'. ${advice}`);
+    },
+  };
+}
+
 const faultList = listOf(
-  oneOf<FaultName | FaultGroup>(['all', 'etcd', ...faultNames]),
-  'names of faults',
+  faultOption<FaultName | FaultGroup>(['all', 'etcd', ...faultNames]),
+  'fault names',
 );
 
 const faults: Option<CheckedOptions['faults']> = {
@@ -124,7 +174,7 @@ export const simulateOptions: OptionTable<CheckedOptions> = {
   seeds: integer({ min: 1, max: 1e9, default: 100 }),
   seed: optional(clusterSeed),
   faults,
-  faultsExcept: { ...listOf(oneOf(['etcd', ...faultNames]), 'names of faults'), default: [] },
+  faultsExcept: { ...listOf(faultOption(['etcd', ...faultNames]), 'fault names'), default: [] },
   retry: flag(false),
   exactlyOnce: flag(false),
   size: clusterSize,
@@ -133,9 +183,9 @@ export const simulateOptions: OptionTable<CheckedOptions> = {
   machines: clusterOptions.machines as Option<SimulateSettings['machines']>,
   stateMachine: clusterOptions.stateMachine as Option<string | undefined>,
   shrink: flag(true),
-  checkRepeat: { ...optional(flag(true)), defaultInWords: 'true without a seed' },
+  checkRepeat: { ...optional(flag(true)), defaultInWords: 'true unless a seed is set' },
   stepsMax: integer({ min: 1, default: 1_000_000 }),
-  page: optional(text('the path of a file')),
+  page: optional(text('a file path')),
   signal: optional(abortSignal),
 };
 

@@ -43,9 +43,9 @@ export function recordingOf(bed: TestBed, failure: string): Recording | undefine
   const timed = calls.filter(({ isEvent }) => !isEvent);
   if (at < chartMsMax) for (const load of loadEvents(timed)) probe.add(load);
   probe.add({ at, kind: 'failure', text: [failure, ...bed.features.warnings].join('\n') });
-  const recording = probe.finish(`seed ${seed} fails`);
+  const recording = probe.finish(`Seed ${seed} failed`);
   if (calls.length <= callsMax) return recording;
-  const early = `The first ${(calls.length - callsMax).toLocaleString('en')} calls are left out.`;
+  const early = `Only the last ${callsMax.toLocaleString('en')} of ${calls.length.toLocaleString('en')} calls are shown.`;
   return { ...recording, leftOut: `${early} ${recording.leftOut ?? ''}`.trim() };
 }
 

@@ -28,7 +28,10 @@ import {
 import { isDeadlocked, realWorkOf, stuckError } from './stuck.js';
 import { type RecordingLevel, type SimulationSetup, TestBed } from './test-bed.js';
 
-/** The function that `simulate` runs for each seed. */
+/**
+ * The test function that `simulate` runs once for each random seed. The seed fails if the function
+ * throws or its promise rejects.
+ */
 export type SimulatedTest = (sim: Sim) => unknown;
 
 /** The inputs of one run. */
@@ -153,10 +156,13 @@ class SeedRun {
     const error = machines.makers.size > 0 ? await inside(test, check) : undefined;
     if (error === undefined) return { failure: own, notes: [] };
     if (isAvaFailure(own?.error))
-      return { failure: own, notes: [`Also, ${error.message}${originText(error)}`] };
+      return {
+        failure: own,
+        notes: [`A second problem was found: ${error.message}${originText(error)}`],
+      };
     const notes =
       own && !world.violation
-        ? [`The test fails, too: ${messageOf(own.error)}${originText(own.error)}`]
+        ? [`The test itself also failed: ${messageOf(own.error)}${originText(own.error)}`]
         : [];
     return { failure: { error }, notes };
   }
@@ -226,7 +232,7 @@ class SeedRun {
     const { violation } = bed.world;
     if (violation?.error instanceof RaftError) return violation.error;
     if (violation !== undefined) {
-      const text = `'${violation.invariant}' does not hold: ${violation.text}`;
+      const text = `The simulated cluster violated the invariant '${violation.invariant}': ${violation.text}`;
       return new RaftError('RAFT_BROKEN_INVARIANT', text, { cause: violation.error });
     }
     const isEndless = this.#ownSteps > bed.setup.stepsMax;

@@ -22,46 +22,76 @@ import { openSimulated } from './open-simulated.js';
 import type { TestBed } from './test-bed.js';
 
 /**
- * The test's own store, with methods to inject faults and change the membership. The methods behave
- * like those of a live `Cluster`.
+ * The simulated cluster in a `simulate` test (`sim.cluster`). It is a store for the test's own reads
+ * and writes, and has methods to inject faults and change the membership, like a live `Cluster`.
  */
 export interface SimCluster extends Client {
-  /** The names of the current nodes. */
+  /** The names of the nodes that are currently in the simulated cluster, such as `n1`. */
   readonly nodes: readonly string[];
-  /** Returns the current leader and the state of each node. */
+  /** Returns the name of the current leader, if there is one, and the state of each node. */
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
-  /** Resolves to the leader's name as soon as there is a leader. */
+  /**
+   * Waits until the cluster has a leader, and resolves to its name. Rejects with `RAFT_NO_LEADER`
+   * if there is still none after `requestTimeoutMs` and after all temporary faults have healed.
+   */
   waitForLeader(): Promise<string>;
   /**
-   * Adds a voter or a learner, and resolves to its name. In a simulation, membership changes have
-   * no timeout.
+   * Adds a node to the cluster, and resolves to its name, which defaults to the next of `n1`, `n2`
+   * and so on. The node becomes a voter, or stays a non-voting learner with `{ learner: true }`. In
+   * a simulation, membership changes have no timeout.
    */
   addNode(name?: string, options?: { readonly learner?: boolean }): Promise<string>;
-  /** Promotes a learner to a voter, once it has caught up. */
+  /**
+   * Adds a node with a generated name such as `n4`, and resolves to that name. The node becomes a
+   * voter, or stays a non-voting learner with `{ learner: true }`.
+   */
+  addNode(options: { readonly learner?: boolean }): Promise<string>;
+  /** Promotes the learner `name` to a voter, once it has caught up with the leader's log. */
   promoteNode(name: string): Promise<void>;
-  /** Removes these nodes permanently, and resolves to their names. */
+  /**
+   * Permanently removes the selected nodes from the cluster, and resolves to their names. `who` is
+   * a node name, a role such as `'leader'`, or a list of them.
+   */
   removeNode(who: Selector): Promise<string[]>;
-  /** Replaces a node with a new one, and resolves to the new node's name. */
+  /**
+   * Replaces the selected node with a new one, and resolves to the new node's name. `who` is a node
+   * name or a role such as `'leader'`.
+   */
   replaceNode(who: Selector, options?: { readonly name?: string }): Promise<string>;
-  /** Crashes these nodes. They restart after a short delay, unless `restart` is false. */
+  /**
+   * Crashes the selected nodes, and resolves to their names. `who` is a node name, a role such as
+   * `'leader'`, or a list of them. The nodes restart after 10 ms, unless `restart` is false.
+   */
   crash(who: Selector, options?: CrashOptions): Promise<string[]>;
-  /** Restarts these nodes, and starts those that are down. */
+  /** Restarts the selected nodes, including any that are down, and resolves to their names. */
   restart(who: Selector): Promise<string[]>;
-  /** Pauses these nodes until `resume`. */
+  /** Freezes the selected nodes until `resume()` is called, and resolves to their names. */
   pause(who: Selector): Promise<string[]>;
-  /** Resumes paused nodes. */
+  /** Resumes the selected nodes after `pause()`, and returns their names. */
   resume(who: Selector): string[];
-  /** Cuts each of these nodes and named clients off individually. */
+  /**
+   * Cuts each selected node or client off from the cluster, and from the others that are selected.
+   * The partition lasts until you release the returned fault or call `heal()`.
+   */
   isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault;
-  /** Cuts links between nodes, and the links of any clients that the shape names. */
+  /**
+   * Partitions the network as `shape` describes. Clients are affected only if `shape` names them.
+   * The partition lasts until you release the returned fault or call `heal()`.
+   */
   partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault;
-  /** Makes links lose, delay, duplicate, corrupt, reorder or throttle their messages. */
+  /**
+   * Makes network links lose, delay, duplicate, corrupt, reorder or throttle their messages. The
+   * effect lasts until you release the returned fault or call `heal()`.
+   */
   link(options: WithClients<LinkOptions>): Fault;
-  /** Installs a network rule. */
+  /**
+   * Installs a network rule, which applies an effect such as a drop or a delay to matching messages.
+   * The rule stays until you release the returned fault or call `heal()`.
+   */
   rule(rule: WithClients<Rule>): Fault;
   /**
-   * Releases all faults from `isolate`, `partition`, `link` and `rule`. The seed's random faults
-   * heal automatically.
+   * Ends all network faults from `isolate()`, `partition()`, `link()` and `rule()`. The random
+   * faults that `simulate` injects are not affected, and heal automatically.
    */
   heal(options?: ReleaseOptions): void;
 }

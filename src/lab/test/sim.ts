@@ -10,9 +10,9 @@ import {
   checkOption,
   checkOptions,
   decimal,
-  invalidValue,
   type OptionTable,
   optional,
+  optionError,
   text,
 } from '../../base/options/options.js';
 import { isThenable } from '../../base/runtime/promises.js';
@@ -26,44 +26,62 @@ import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
 /**
- * The handle through which a test controls one seed of a simulation. Its methods can be
- * destructured: `({ run, cluster }) => …`.
+ * The object that `simulate` passes to the test function, for running application code as simulated
+ * clients and injecting faults. Its methods can be destructured: `({ run, cluster }) => …`.
  */
 export interface Sim {
-  /** The seed of this run. */
+  /** The random seed of this run, which determines its faults and the order of its messages. */
   readonly seed: number;
   /**
-   * The test's own store, with methods to inject node and network faults. Its calls wait until the
-   * cluster responds.
+   * The simulated cluster, for the test's own reads and writes and for injecting faults. Store
+   * calls on it wait until the cluster responds, and client faults do not affect them.
    */
   readonly cluster: SimCluster;
   /**
-   * Runs `work` as the client `name`, with its own store, and resolves to the result. Faults affect
-   * that store and the timers that `work` sets. Runs with the same name count as the same client.
+   * Runs `work` as the simulated client `name`, which represents one process of your application.
+   *
+   * `work` receives the client's store, and `run` resolves to what `work` returns. Faults affect
+   * that store and the timers that `work` sets. Runs with the same name share one client. Rejects
+   * with the error that `work` throws, or with `RAFT_STOPPED` if the client crashes.
    */
   run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
-  /** Partitions this client from the nodes. Its leases expire after their `ttlMs`. */
+  /**
+   * Drops all messages between the client `name` and the nodes. The fault lasts for `forMs` or until
+   * it is released, and meanwhile the client's leases expire after their `ttlMs`. Throws
+   * `RAFT_UNKNOWN_NODE` if `name` was never passed to `sim.run()`.
+   */
   cutOff(this: void, name: string, options?: ClientFaultOptions): ClientFault;
-  /** Pauses this client and its timers. Its leases expire after their `ttlMs`. */
+  /**
+   * Pauses the client `name` and its timers, as a long garbage collection would. The fault lasts for
+   * `forMs` or until it is released, and meanwhile the client's leases expire after their `ttlMs`.
+   * Throws `RAFT_UNKNOWN_NODE` if `name` was never passed to `sim.run()`.
+   */
   pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
   /**
-   * Drops the response to this client's next write. The write takes effect, but the call rejects
-   * with an unknown outcome.
+   * Drops the response to the next write of the client `name`. The write takes effect, but the call
+   * rejects with an unknown outcome, unless the client's store uses `retry`.
    */
   loseReply(this: void, name: string): void;
   /**
-   * Immediately revokes all leases and locks of this client. The client finds out a little later.
+   * Immediately revokes all leases and locks of the client `name`. The client is notified after a
+   * short delay.
    */
   endLeases(this: void, name: string): void;
-  /** Compacts the store's history up to the current revision. */
+  /**
+   * Discards the store's change history up to the current revision. A watch that still needs that
+   * history fails with `RAFT_COMPACTED`.
+   */
   compact(this: void): Promise<void>;
   /**
-   * Kills this client: none of its code runs again, not even a `finally` block. Its pending runs
-   * reject with `RAFT_STOPPED`, and its leases expire after their `ttlMs`. The next `run` with this
-   * name starts a new client.
+   * Kills the client `name`: none of its code runs again, not even a `finally` block. Its pending
+   * `sim.run()` calls reject with `RAFT_STOPPED`, and its leases expire after their `ttlMs`. The
+   * next `sim.run()` with this name starts a new client.
    */
   crash(this: void, name: string): void;
-  /** Sets this client's `Date` ahead by `byMs` from now on, or behind if it is negative. */
+  /**
+   * Sets the wall clock (`Date`) of the client `name` ahead by `byMs` milliseconds. A negative value
+   * sets it behind. The offset replaces any earlier one.
+   */
   skewClock(this: void, name: string, byMs: number): void;
   /**
    * Asserts that at least one seed reaches this call while `condition` is true. Otherwise
@@ -75,13 +93,13 @@ export interface Sim {
 
 /** The options of `sim.cutOff` and `sim.pause`. */
 export interface ClientFaultOptions {
-  /** The virtual time after which the fault heals. Default: until it is released. */
+  /** How long the fault lasts, in milliseconds of virtual time. Default: until it is released. */
   readonly forMs?: number;
 }
 
-/** An active fault of a client. Disposing of it heals the fault. */
+/** The fault that `sim.cutOff()` or `sim.pause()` injected. Release or dispose of it to end it. */
 export interface ClientFault extends Disposable {
-  /** Heals the fault. */
+  /** Ends the fault, so that the client reconnects or resumes. Calling it again has no effect. */
   release(): void;
 }
 
@@ -123,7 +141,11 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
       checkOption(text('a name'), 'name', name);
       // A function or a promise is always truthy, so passing one is a mistake.
       if (typeof condition === 'function' || isThenable(condition)) {
-        throw invalidValue('condition', condition, 'its result, such as true or false');
+        const message =
+          typeof condition === 'function'
+            ? 'The condition of sim.sometimes() cannot be a function. Call it and pass the result.'
+            : 'The condition of sim.sometimes() cannot be a promise. Await it and pass the result.';
+        throw optionError('condition', message);
       }
       bed.sometimes.set(name, bed.sometimes.get(name) || Boolean(condition));
     },

@@ -7,7 +7,8 @@
  * optionally writes a replay page, and throws an error that explains how to reproduce the failure.
  */
 import { isRaftError } from '../../base/errors.js';
-import { callback, checkOption, invalidOption } from '../../base/options/options.js';
+import { counted } from '../../base/format/figures.js';
+import { callback, checkOption, optionError } from '../../base/options/options.js';
 import { assertNodeJs } from '../../base/runtime/engine.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
 import { mainProcess } from '../../base/time/clock.js';
@@ -37,29 +38,45 @@ import type { SimulationSetup } from './test-bed.js';
 export interface SimulationReport {
   /** The number of seeds that ran. */
   readonly seeds: number;
-  /** How often each fault was injected, across all seeds. */
+  /** The number of times that each kind of random fault was injected, across all seeds. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
   /**
-   * The number of seeds that met each `sim.sometimes` condition. Absent if there are no conditions.
+   * The number of seeds that met each `sim.sometimes()` condition, by the condition's name. Absent
+   * if the test never called `sim.sometimes()`.
    */
   readonly sometimes?: Readonly<Record<string, number>>;
 }
 
 /**
- * Runs `test` once for each seed, under virtual time and with random faults. The simulation uses
- * real nodes and clients, and the seed determines the faults.
+ * Tests your code on a simulated cluster, under virtual time and with random faults.
  *
- * Rejects with a `SimulationError` for the first seed that fails, or with the reason of `signal` if
- * it is aborted.
+ * `test` runs once for each random seed, each time on a new, empty cluster of real nodes and
+ * clients. The seed determines the faults and the order of messages, so failures are reproducible.
+ *
+ * Resolves to a summary if every seed passes. Rejects with a `SimulationError`
+ * (`RAFT_SIMULATION_FAILED`) for the first seed that fails, with `RAFT_INVALID_OPTION` for an
+ * invalid option, or with the signal's reason if `signal` is aborted.
  *
  * @example
- * await simulate({ seeds: 200 }, async (sim) => {
- *   await Promise.all(['a', 'b'].map((name) => sim.run(name, myWorker)));
+ * await simulate({ seeds: 200, retry: true }, async (sim) => {
+ *   await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => store.increment('n'))));
  *   assert.equal(await sim.cluster.get('n'), 2);
  * });
  */
 export function simulate(options: SimulateOptions, test: SimulatedTest): Promise<SimulationReport>;
-/** Runs `test` once for each seed, with the default options. */
+/**
+ * Tests your code on a simulated cluster with the default options: `test` runs once for each of
+ * 100 random seeds, on three nodes, under virtual time and with random faults.
+ *
+ * Resolves to a summary if every seed passes. Rejects with a `SimulationError`
+ * (`RAFT_SIMULATION_FAILED`) for the first seed that fails.
+ *
+ * @example
+ * await simulate(async (sim) => {
+ *   await sim.cluster.set('n', 1);
+ *   assert.equal(await sim.cluster.get('n'), 1);
+ * });
+ */
 export function simulate(test: SimulatedTest): Promise<SimulationReport>;
 export function simulate(
   first: SimulateOptions | SimulatedTest,
@@ -79,7 +96,8 @@ export async function simulateWith(
 ): Promise<SimulationReport> {
   assertNodeJs('simulate', 'the async hooks and timers of Node.js');
   if (current() !== undefined) {
-    throw invalidOption('simulate', 'is called inside a simulation', 'it outside');
+    const text = 'Simulations cannot be nested. Call simulate() outside the running simulation.';
+    throw optionError('simulate', text);
   }
   const isShort = typeof first === 'function' && second === undefined;
   const settings = settingsOf(isShort ? {} : (first as SimulateOptions));
@@ -155,7 +173,7 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
 function compareRuns(seed: number, first: SeedResult, second: SeedResult): void {
   const difference = differenceOf(first, second);
   if (difference === undefined) return;
-  const text = `seed ${seed} depends on more than its seed; ${difference.text}`;
+  const text = `The test is not deterministic: seed ${seed} ${difference.text}`;
   if (!difference.isOnlyInValues) throw errorWithoutFaults(text, seed, second.failure?.error);
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_DIFFERS' });
 }
@@ -164,15 +182,18 @@ function compareRuns(seed: number, first: SeedResult, second: SeedResult): void 
  * Reports a failed seed as a warning, so that it is not lost when the signal aborts the shrinking.
  */
 function warnOfFailure(seed: number, { failure, call }: SeedResult): void {
-  const text = `simulate was aborted after seed ${seed} had failed: ${failureText(failure?.error, call)}`;
+  const text = `simulate() was aborted before it could report that seed ${seed} failed: ${failureText(failure?.error, call)}`;
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_FAILED' });
 }
 
 function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void {
   const missed = [...sometimes].filter(([, count]) => count === 0).map(([name]) => `'${name}'`);
   if (missed.length === 0) return;
-  const text = `no seed of ${seeds} has met ${missed.join(', ')} of sim.sometimes`;
-  throw errorWithoutFaults(`${text}; run more seeds, or let the test cause that case`, seeds);
+  const [noun, verb] = missed.length === 1 ? ['condition', 'was'] : ['conditions', 'were'];
+  const text =
+    `The sim.sometimes() ${noun} ${missed.join(', ')} ${verb} never true in ` +
+    `${counted(seeds, 'seed')}. Run more seeds, or change the test so that the situation occurs.`;
+  throw errorWithoutFaults(text, seeds);
 }
 
 /**
@@ -201,14 +222,16 @@ async function explain(
   try {
     if (file && last.failure && last.recording) page = writePage(file, last.recording);
   } catch (error) {
-    notes.push(`The page could not be written: ${(error as Error).message}`);
+    notes.push(`The replay page could not be written: ${(error as Error).message}`);
   }
   const reported = last.failure === undefined ? smallest : last;
   const { failure, call, sentences, outside } = reported;
   notes.push(...reported.warnings);
   const isStuck = isRaftError(failure?.error, 'RAFT_SIMULATION_STUCK');
   if (outside.length > 0 && !isStuck) {
-    notes.push(`Virtual time has not waited for what is outside: ${outside.join(', ')}`);
+    notes.push(
+      `The test also started real work, which virtual time does not wait for: ${outside.join(', ')}.`,
+    );
   }
   if (isStuck && hasLeftTimers && sentences.length === 0) notes.push(pendingTimerHint);
   const cause = failure?.error;
@@ -224,10 +247,10 @@ async function explain(
  */
 function notesOnRerun(first: SeedResult, second: SeedResult): string[] {
   if (second.failure !== undefined && second.endMs === first.endMs) return [];
-  const how = second.failure === undefined ? 'passed' : 'failed at another time';
+  const how = second.failure === undefined ? 'passed' : 'failed at a different time';
   return [
-    `It ${how} when it ran again. So it depends on more than its seed, such as on a variable that ` +
-      'an earlier run has changed.',
+    `The test ${how} when it was rerun with the same seed and faults, so it is not ` +
+      'deterministic. It may depend on a variable that an earlier run changed.',
     importOrderHint,
   ];
 }

@@ -9,7 +9,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { isRaftError, packError, RaftError } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
-import { type BegunCall, callTextWithLine } from './calls/call.js';
+import { type BegunCall, callTextWithLine, clientSubject } from './calls/call.js';
 import { framesText, userFramesOf } from './calls/call-site.js';
 
 /** The maximum number of errors to follow along a chain of causes. */
@@ -17,20 +17,24 @@ const causesMax = 8;
 
 /** The details of a failed seed. */
 export interface SeedFailure {
-  /** The seed that failed. */
+  /** The random seed that failed. Pass it as the `seed` option to reproduce the failure. */
   readonly seed: number;
   /** What the test threw, or why it could not finish. */
   readonly cause: unknown;
-  /** Descriptions of the random faults that remain after shrinking. */
+  /**
+   * Descriptions of the random faults in the failing run, in order. Unless `shrink` is false,
+   * `simulate` first tries to remove the faults that are not needed to reproduce the failure.
+   */
   readonly faults: readonly string[];
-  /** The path of the page that replays the run, if one was written. */
+  /** The absolute path of the HTML replay of the failed run, if the `page` option wrote one. */
   readonly page: string | undefined;
   /** Additional lines for the error message. */
   readonly notes: readonly string[];
 }
 
 /**
- * The error with which `simulate` rejects if a seed fails. Its code is `RAFT_SIMULATION_FAILED`.
+ * The error with which `simulate` rejects if a seed fails. Its code is `RAFT_SIMULATION_FAILED`,
+ * and its `cause` is what the test threw or the reason why the test could not finish.
  */
 export interface SimulationError extends RaftError, Omit<SeedFailure, 'notes' | 'cause'> {}
 
@@ -47,7 +51,7 @@ export function failureText(thrown: unknown, call: BegunCall | undefined): strin
   const message = messageOf(thrown);
   return call === undefined
     ? message
-    : `${call.client} calls ${callTextWithLine(call)}: ${message}`;
+    : `${clientSubject(call.client)} got an error from ${callTextWithLine(call)}: ${message}`;
 }
 
 /** Returns a thrown value and its causes, outermost first. */
@@ -78,13 +82,15 @@ export function originText(thrown: unknown): string {
 export function simulationError(failure: SeedFailure, call?: BegunCall): SimulationError {
   const { seed, cause, faults, page, notes } = failure;
   const lines = [
-    `seed ${seed} fails: ${failureText(cause, call)}${originText(cause)}`,
+    `Seed ${seed} failed: ${failureText(cause, call)}${originText(cause)}`,
     '',
-    faults.length === 0 ? 'It fails without any drawn fault.' : 'Faults:',
+    faults.length === 0
+      ? 'The failure occurs without any random faults.'
+      : 'Random faults injected in this run (all times are virtual):',
     ...faults.map((sentence) => `  ${sentence}`),
     ...notes,
-    ...(page === undefined ? [] : [`This page replays it: ${page}`]),
-    `Repeat it with the option { seed: ${seed} }, or with BALSA_SEED=${seed}`,
+    ...(page === undefined ? [] : [`To watch a replay of the run, open ${page}`]),
+    `To reproduce the failure, set BALSA_SEED=${seed} in the environment or pass { seed: ${seed} } to simulate().`,
   ];
   return errorOf(lines.join('\n'), failure, call?.site.frames);
 }

@@ -9,7 +9,13 @@
 import { RaftError } from '../../base/errors.js';
 import { ownerOf } from '../../protocol/frames.js';
 import { isLockRequest } from '../../state-machine/leases/lease-row.js';
-import { type BegunCall, callTextWithLine, featureOf } from './calls/call.js';
+import {
+  type BegunCall,
+  callTextWithLine,
+  clientSubject,
+  clientText,
+  featureOf,
+} from './calls/call.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
@@ -65,35 +71,38 @@ export function stuckError(bed: TestBed, { isEndless, activeFaults }: StuckDetai
   const more = waits.length - threadsShownMax;
   const lines = [
     ...waits.slice(0, threadsShownMax),
-    ...(more > 0 ? [`${more} more wait`] : []),
-    ...activeFaults.map((fault) => `the test has not healed this: ${fault}`),
+    ...(more > 0 ? [`${more} more ${more === 1 ? 'client is' : 'clients are'} waiting.`] : []),
+    ...activeFaults.map((fault) => `The test injected this fault and did not heal it: ${fault}.`),
   ];
-  let head = 'the program waits, but nothing is left that could wake it';
+  let head =
+    'The test cannot finish, because it is waiting and nothing is left that could wake it.';
   if (isEndless) {
     const passed = roundedText(world.time.nowMs());
-    head = `the program has not ended after ${setup.stepsMax} steps and ${passed}`;
-    lines.push('if it needs more, raise stepsMax');
+    head = `The test did not finish within ${setup.stepsMax} simulation steps (${passed} of virtual time).`;
+    lines.push("Look for an endless loop, or raise 'stepsMax' if the test needs more steps.");
   }
   if (outside.length > 0) {
-    head = `the program waits for something outside the simulation: ${outside.join(', ')}`;
-    lines.push('virtual time cannot wait for that: do it before simulate, or use a fake');
+    head = `The test started real work outside the simulation: ${outside.join(', ')}.`;
+    lines.push(
+      'Virtual time cannot wait for real work. Do it before calling simulate(), or use a fake.',
+    );
   }
-  if (lines.length === 0) lines.push(`the test ${unknownWait}`);
+  if (lines.length === 0) lines.push(`The test ${unknownWait}`);
   return new RaftError('RAFT_SIMULATION_STUCK', [head, ...lines].join('\n  '));
 }
 
-const unknownWait = 'waits for a promise that nothing inside the simulation settles';
+const unknownWait = 'is waiting for a promise that nothing in the simulation will settle.';
 
 /**
  * If the call is waiting for a lock, returns a clause that names the holder, such as
- * `, which a has not released`.
+ * `, which client 'a' has not released`.
  */
 function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): string {
   const rows = method === 'lock' ? (leader?.machine.leases.rows ?? []) : [];
   const line = rows.filter(isLockRequest).filter(({ lock }) => lock === args[0]);
   const [first] = line.sort((one, other) => one.token - other.token);
   const holder = first && threads.find((one) => one.owns(ownerOf(first.owner).actor));
-  return holder === undefined ? '' : `, which ${holder.id} has not released`;
+  return holder === undefined ? '' : `, which ${clientText(holder.id)} has not released`;
 }
 
 /**
@@ -105,11 +114,12 @@ function waitOf(thread: SimThread, bed: TestBed): string[] {
   const call = [...calls].find((one) => !featureOf(one)) ?? [...featureCalls][0];
   const [feature] = Array.from(calls, featureOf);
   if (hasCrashed) return [];
+  const who = clientSubject(id);
   if (call !== undefined)
-    return [`${id} waits for ${callTextWithLine(call)}${holderText(call, bed)}`];
-  if (feature !== undefined) return [`${id} waits inside ${feature}`];
-  if (timers.size > 0) return [`${id} waits for a timer`];
+    return [`${who} is waiting for ${callTextWithLine(call)}${holderText(call, bed)}.`];
+  if (feature !== undefined) return [`${who} is waiting for an internal request of ${feature}.`];
+  if (timers.size > 0) return [`${who} is waiting for a timer.`];
   return thread === bed.test || runs.size === 0 || realWork.size > 0
     ? []
-    : [`${id} ${unknownWait}`];
+    : [`${who} ${unknownWait}`];
 }

@@ -9,7 +9,13 @@
  */
 
 import { RaftError } from '../../base/errors.js';
-import { checkOption, describe, invalidValue, type Option } from '../../base/options/options.js';
+import {
+  checkOption,
+  describe,
+  nameAdvice,
+  type Option,
+  optionError,
+} from '../../base/options/options.js';
 import { Prng } from '../../base/prng.js';
 import { clientIdOption } from '../../client/client-name.js';
 import { isRole } from '../../network/selector.js';
@@ -22,7 +28,7 @@ import type { SimClient, SimClientOptions } from '../sim/client.js';
 import { SimulatedCluster } from '../sim/cluster.js';
 import { Probe } from '../sim/recording/probe.js';
 import type { ScenarioOptions } from '../sim/scenario.js';
-import type { BegunCall, EndedCall } from './calls/call.js';
+import { type BegunCall, type EndedCall, ownNames } from './calls/call.js';
 import { Features } from './calls/features.js';
 import { FaultDurations } from './faults/fault-durations.js';
 import { type FaultHooks, noFaults } from './faults/fault-hooks.js';
@@ -55,8 +61,6 @@ const dayMs = 86_400_000;
  * twice, and each additional client from `addClient` counts too.
  */
 const namesMax = 1_000;
-/** The names of the test's own thread and the operator's. */
-const ownNames = ['the test', 'the operator'] as const;
 const clientName = {
   expected: clientIdOption.expected,
   accept: clientIdOption.accept,
@@ -247,7 +251,11 @@ export class TestBed implements ThreadHost {
     const known = this.named.get(checkOption(clientName, 'name', name));
     if (known !== undefined && !known.hasCrashed) return known;
     if (this.isReserved(name)) {
-      throw invalidValue('name', name, 'a name that means no node, no role and no group');
+      throw optionError(
+        'name',
+        `A client cannot be named ${describe(name)}, because that name is reserved for a node, ` +
+          "a role such as 'leader', or a group such as 'clients'. Choose another name.",
+      );
     }
     this.#countClient();
     const { retry, exactlyOnce, requestTimeoutMs } = this.setup;
@@ -281,7 +289,9 @@ export class TestBed implements ThreadHost {
   threadOf(name: string): SimThread {
     const thread = this.named.get(checkOption(clientName, 'name', name));
     if (thread !== undefined) return thread;
-    const text = `there is no client ${describe(name)}; give this name to sim.run first`;
+    const known = [...this.named.keys()];
+    const advice = known.length === 0 ? '' : ` ${nameAdvice(name, known)}`;
+    const text = `Unknown client ${describe(name)}.${advice} A client exists only after its name is passed to sim.run().`;
     throw new RaftError('RAFT_UNKNOWN_NODE', text, { details: { outcome: 'rejected' } });
   }
 
@@ -300,9 +310,10 @@ export class TestBed implements ThreadHost {
   /** Throws `RAFT_STOPPED` if the run is over. */
   assertRunning(): void {
     if (!this.isOver) return;
-    throw new RaftError('RAFT_STOPPED', `seed ${this.world.setup.seed} of the simulation is over`, {
-      details: { outcome: 'rejected' },
-    });
+    const text =
+      `Seed ${this.world.setup.seed} of the simulation has finished, so its 'sim' object and its ` +
+      'stores can no longer be used. Await all work before the test function returns.';
+    throw new RaftError('RAFT_STOPPED', text, { details: { outcome: 'rejected' } });
   }
 
   end(): void {
@@ -312,9 +323,8 @@ export class TestBed implements ThreadHost {
 
   #countClient(): void {
     if (this.#names === namesMax) {
-      throw new RaftError('RAFT_OVERLOADED', `a seed can have ${namesMax} named clients`, {
-        details: { outcome: 'rejected' },
-      });
+      const text = `A seed can have at most ${namesMax} clients. Pass fewer distinct names to sim.run().`;
+      throw new RaftError('RAFT_OVERLOADED', text, { details: { outcome: 'rejected' } });
     }
     this.#names += 1;
   }

@@ -4,7 +4,7 @@
  * can register its own cleanup with the test runner.
  */
 
-import { checkOption, invalidOption, type Option, text } from '../../base/options/options.js';
+import { checkOption, type Option, optionError, text } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/open-clusters.js';
 import { Cluster } from '../../cluster/cluster.js';
@@ -13,16 +13,17 @@ import { openWith } from '../../cluster/opening.js';
 import { openAfterCommands, rejectSharedOption } from '../../cluster/other-processes.js';
 import type { ClusterOptions } from '../../cluster/public-options.js';
 
-/** Registers a function that a test runner calls at the end of the test. */
+/** A test runner's hook, such as ava's `t.teardown`, that runs `close` when the test finishes. */
 export type Teardown = (close: () => Promise<void>) => unknown;
 
-/** The options of `createCluster`, plus a way to close the cluster after the test. */
+/** The options of `createTestCluster`: those of `createCluster`, plus `teardown`. */
 export interface TestClusterOptions extends ClusterOptions {
-  /** The prefix of `cluster.options.name`. A random suffix is appended. Default: `test`. */
+  /** The start of the cluster's name. A random suffix makes the name unique. Default: `test`. */
   readonly name?: string;
   /**
    * Closes the cluster at the end of the test. Pass the `t` of ava or node:test, a Vitest test
-   * context, or a function such as `t.teardown` or `onTestFinished`. Default: you close it.
+   * context, or a function such as `t.teardown` or `onTestFinished`. Default: you close the
+   * cluster yourself.
    */
   readonly teardown?:
     | Teardown
@@ -31,11 +32,15 @@ export interface TestClusterOptions extends ClusterOptions {
     | { readonly onTestFinished: Teardown };
 }
 
-/** A cluster that `connect` can find only by its port or by its full `options.name`. */
+/**
+ * A live cluster for a single test, created by `createTestCluster`. Other tests cannot connect to it
+ * by accident, because `connect()` finds it only by its `port()` or its full `options.name`.
+ */
 export interface TestCluster extends Cluster {
   /**
-   * Opens a client with this id, so that faults can target it. The client closes with the cluster.
-   * Rejects with the same errors as `connect(port, { id })`.
+   * Opens a client of this cluster, which closes together with the cluster. Pass an `id` to get a
+   * separate client that faults can target by name. Rejects with `RAFT_INVALID_OPTION` for an
+   * invalid `id`, and with `RAFT_STOPPED` if the cluster is closed.
    */
   connect(id?: string): Promise<Client>;
 }
@@ -43,7 +48,7 @@ export interface TestCluster extends Cluster {
 const hooks = ['teardown', 'after', 'onTestFinished'] as const;
 
 const teardownOption: Option<Teardown> = {
-  expected: `a function, or the context of a test with one of ${hooks.join(', ')}`,
+  expected: `a function, or a test context with one of the methods ${hooks.join(', ')}`,
   default: () => undefined,
   accept: (given) => {
     const context = Object(given) as Partial<Record<(typeof hooks)[number], Teardown>>;
@@ -55,8 +60,11 @@ const teardownOption: Option<Teardown> = {
 };
 
 /**
- * Starts a cluster that no other test can find by accident. Rejects with the same errors as
- * `createCluster`.
+ * Starts a live cluster for a single test, with a unique name so that other tests cannot connect to
+ * it by accident. Pass `teardown` to close it automatically when the test finishes.
+ *
+ * Rejects with `RAFT_INVALID_OPTION` for an invalid option, `RAFT_MACHINE_FAILED` if a state machine
+ * cannot be loaded, and otherwise with the same errors as `createCluster`.
  *
  * @example
  * const cluster = await createTestCluster({ teardown: t });
@@ -74,8 +82,10 @@ export async function createTestCluster(options: TestClusterOptions = {}): Promi
   try {
     register(close);
   } catch (error) {
-    const expected = 'a function that works alone; under node:test, give t instead of t.after';
-    throw invalidOption('teardown', 'has thrown', expected, error);
+    const message =
+      "The 'teardown' function threw an error, possibly because it is a method that was detached " +
+      'from its object. With node:test, pass { teardown: t } instead of { teardown: t.after }.';
+    throw optionError('teardown', message, error);
   }
   opening = openWith(others, (own) => {
     const named = { ...own, name: `${name}-${own.newClusterId}` };

@@ -144,7 +144,9 @@ function newTimeout(
 
 function checked(callback: unknown): Callback {
   if (typeof callback === 'function') return callback as Callback;
-  const error = new TypeError(`the callback is of type ${typeof callback}; expected a function`);
+  const error = new TypeError(
+    `The "callback" argument must be of type function. Received type ${typeof callback}.`,
+  );
   throw Object.assign(error, { code: 'ERR_INVALID_ARG_TYPE' });
 }
 
@@ -162,7 +164,8 @@ function clear(_: SimulationContext, [timer]: unknown[], fake: Callback): void {
 
 function timeoutSignal(_: SimulationContext, [delayMs]: unknown[]): AbortSignal {
   const controller = new AbortController();
-  const abort = (): void => controller.abort(new DOMException('The time is up', 'TimeoutError'));
+  const abort = (): void =>
+    controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
   newTimeout([abort, delayMs], { repeats: false }).unref();
   return controller.signal;
 }

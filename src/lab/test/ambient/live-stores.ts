@@ -86,8 +86,9 @@ function rejectIfSimulated(call: string, entry: Callback): void {
   const { line } = callSiteOf(entry);
   const error = new RaftError(
     'RAFT_SIMULATION_STUCK',
-    `${call}${line ? ` (at ${line})` : ''} goes to a live store, which no fault can reach; ` +
-      'open the store inside sim.run, or use the one that sim.run gives',
+    `The test used a real store for ${call}${line ? ` (at ${line})` : ''}, but simulated faults ` +
+      'cannot affect a real store. Open the store inside sim.run(), or use the one that ' +
+      'sim.run() provides.',
     { details: { outcome: 'rejected' } },
   );
   simulationContext.fail(error);

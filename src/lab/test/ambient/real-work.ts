@@ -38,7 +38,7 @@ const request: Kind['isBusy'] = (_, wasCalled) => !wasCalled;
 const handle: Kind['isBusy'] = (native) => native.hasRef?.() === true;
 
 const kinds: readonly Kind[] = [
-  { types: /^(?:FSREQ|FILEHANDLECLOSEREQ)/, what: 'a file', isBusy: request },
+  { types: /^(?:FSREQ|FILEHANDLECLOSEREQ)/, what: 'file I/O', isBusy: request },
   { types: /^(?:GET\w+REQWRAP|QUERYWRAP)$/, what: 'a DNS query', isBusy: request },
   { types: /^(?:TCP|PIPE)CONNECTWRAP$/, what: 'a socket', isBusy: request },
   { types: /^(?:TCP|TCPSERVER|PIPESERVER|UDP)WRAP$/, what: 'a socket', isBusy: handle },
@@ -49,10 +49,10 @@ const kinds: readonly Kind[] = [
   { types: /^PROCESSWRAP$/, what: 'a child process', isBusy: handle },
   { types: /^WORKER$/, what: 'a worker thread', isBusy: handle },
   { types: /^MESSAGEPORT$/, what: 'a message port', isBusy: handle },
-  { types: /^ZLIB$/, what: 'zlib', isBusy: (zlib) => !!zlib.buffer },
+  { types: /^ZLIB$/, what: 'a zlib operation', isBusy: (zlib) => !!zlib.buffer },
   {
     types: /^(?!HTTP)[A-Z0-9]+REQUEST$/,
-    what: 'a job of crypto',
+    what: 'an asynchronous crypto operation',
     isBusy: (job, wasCalled) => !wasCalled && job.ondone !== undefined,
   },
 ];

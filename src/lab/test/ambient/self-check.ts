@@ -24,9 +24,9 @@ export function assertTimersAreVirtual(): void {
   }
   throw new RaftError(
     'RAFT_SIMULATION_FAILED',
-    `simulate does not understand the timers of this runtime (Node.js ${process.version}), ` +
-      'so no seed has run; load no library that replaces Promise, such as zone.js, ' +
-      'or else use a newer balsa, or another version of Node.js',
+    `simulate() cannot control the timers of this runtime (Node.js ${process.version}), so the ` +
+      'test did not run. Remove any library that replaces Promise, such as zone.js. If there is ' +
+      'none, upgrade balsa or use another version of Node.js.',
     { cause: cause ?? trial.error },
   );
 }

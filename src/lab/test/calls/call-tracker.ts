@@ -28,6 +28,7 @@ import {
   type Call,
   callText,
   callTextWithLine,
+  clientSubject,
   endedCall,
   errorText,
   isWrite,
@@ -125,7 +126,10 @@ export class CallTracker {
   countPeek(): void {
     const { spin } = this.#bed;
     spin.peeks += 1;
-    if (spin.peeks > peeksMax) throw this.#stuck('calls peek in a loop that lets no time pass');
+    if (spin.peeks <= peeksMax) return;
+    throw this.#stuck(
+      'keeps calling peek() in a loop, so virtual time cannot advance. Await a timer in the loop.',
+    );
   }
 
   /**
@@ -219,17 +223,17 @@ export class CallTracker {
     if (spin.retries <= retriesMax) return false;
     spin.failure = failure;
     this.#stuck(
-      `repeats ${callTextWithLine(call)} for ever, and it rejects at once`,
+      `keeps retrying ${callTextWithLine(call)}, which fails immediately, so virtual time cannot ` +
+        'advance. Wait between attempts, or stop retrying this error.',
       failure.error,
     );
     return true;
   }
 
   #stuck(text: string, cause?: unknown): RaftError {
-    const why = cause === undefined ? '' : `: ${messageOf(cause)}`;
-    const error = new RaftError('RAFT_SIMULATION_STUCK', `${this.#thread.id} ${text}${why}`, {
-      cause,
-    });
+    const why = cause === undefined ? '' : ` The last error was: ${messageOf(cause)}`;
+    const message = `${clientSubject(this.#thread.id)} ${text}${why}`;
+    const error = new RaftError('RAFT_SIMULATION_STUCK', message, { cause });
     this.#bed.fail(error);
     return error;
   }
@@ -242,8 +246,8 @@ export class CallTracker {
     const caller = current();
     if (caller === undefined) return this.#bed.assertRunning();
     const text =
-      `${callText(call)} goes to the store of an earlier run, which a variable has kept; ` +
-      'open the store anew in each run';
+      `The test used a store that was kept from an earlier simulation run, for ${callText(call)}. ` +
+      'Open the store inside the test function, so that each run gets a new one.';
     caller.fail(new RaftError('RAFT_STOPPED', text, { details: { outcome: 'rejected' } }));
     return await new Promise(() => {});
   }

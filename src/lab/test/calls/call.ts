@@ -1,6 +1,6 @@
 /**
  * The records that `simulate` keeps of the application's store calls, and the functions that format
- * them for error messages and the replay page, as in `lock 'cron', { ttlMs: 500 }`. The last few
+ * them for error messages and the replay page, as in `lock('cron', { ttlMs: 500 })`. The last few
  * functions tell the fault injection whether a call writes, and which keys it uses.
  *
  * A feature is a library on top of the store, such as the queue or the cache. Its internal store
@@ -9,6 +9,7 @@
 import { keyText } from '../../../api/key-range.js';
 import { isRaftError } from '../../../base/errors.js';
 import { isRecord } from '../../../base/options/fields.js';
+import { describe } from '../../../base/options/options.js';
 import { inspectText } from '../../../base/print/inspect-text.js';
 import { stringText } from '../../../base/print/string-text.js';
 import { ThreadLease, ThreadLock } from '../../../client/leases/lease.js';
@@ -59,16 +60,29 @@ export interface EndedCall extends Omit<CallEvent, 'kind'> {
 
 const textCharactersMax = 80;
 const stepsShownMax = 12;
-const repeatText = 'repeat, nothing changed';
+const repeatText = 'duplicate, nothing changed';
 
-/** Formats a call, as in `lock 'cron', { ttlMs: 500 }` or `commit [set 'a', 1; delete 'b']`. */
+/** The names of the test's own thread and the operator's. No client may use them. */
+export const ownNames = ['the test', 'the operator'] as const;
+
+/** Refers to a client within a sentence: `client 'a'`, or `the test`. */
+export function clientText(id: string): string {
+  return ownNames.some((name) => name === id) ? id : `client ${describe(id)}`;
+}
+
+/** Refers to a client at the start of a sentence: `Client 'a'`, or `The test`. */
+export function clientSubject(id: string): string {
+  return clientText(id).replace(/^./, (letter) => letter.toUpperCase());
+}
+
+/** Formats a call, as in `lock('cron', { ttlMs: 500 })` or `commit() [set('a', 1); delete('b')]`. */
 export function callText(call: Call): string {
   const { method, args } = call;
   const feature = featureOf(call);
-  if (feature !== undefined) return `${feature}'s request`;
+  if (feature !== undefined) return `${feature}'s internal request`;
   const steps = call.steps?.filter((step) => step.feature === undefined) ?? [];
   const shown = args.filter((arg) => arg !== undefined && typeof arg !== 'function');
-  const head = `${method} ${shown.map(withPlainHoldings).map(valueText).join(', ')}`.trim();
+  const head = `${method}(${shown.map(withPlainHoldings).map(valueText).join(', ')})`;
   if (steps.length === 0) return head;
   const more = steps.length > stepsShownMax ? [`${steps.length - stepsShownMax} more`] : [];
   return `${head} [${[...steps.slice(0, stepsShownMax).map(callText), ...more].join('; ')}]`;
@@ -123,7 +137,7 @@ function withPlainHoldings(arg: unknown): unknown {
   return holdings.length === 0 ? arg : Object.defineProperties({}, fields);
 }
 
-/** Formats a call with its source location, as in `get 'a' (at shop.js:12)`. */
+/** Formats a call with its source location, as in `get('a') (at shop.js:12)`. */
 export function callTextWithLine(call: BegunCall): string {
   const { line } = call.site;
   return line === undefined ? callText(call) : `${callText(call)} (at ${line})`;
@@ -148,12 +162,13 @@ export function resultText({ method, isRepeat }: BegunCall, value: unknown): str
 
 function valueResultText(method: string, value: unknown): string {
   const { succeeded, token, done, value: next } = Object(value);
-  if (['set', 'setMany', 'commit', 'cas'].includes(method)) return succeeded ? '' : ': refused';
+  if (['set', 'setMany', 'commit', 'cas'].includes(method))
+    return succeeded ? '' : ': condition not met';
   if (['lease', 'release', 'close', 'compact'].includes(method)) return '';
   if (method === 'transaction' && value === undefined) return '';
   if (method === 'lock') return `: token ${token}`;
   if (rowOf(method).returns !== 'iterator') return `: ${valueText(value)}`;
-  return done ? ': the end' : `: ${valueText(next)}`;
+  return done ? ': end of iteration' : `: ${valueText(next)}`;
 }
 
 /** Returns the keys that a call writes, or `all` if they are not known before it runs. */

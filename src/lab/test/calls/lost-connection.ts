@@ -7,6 +7,7 @@
 import { type ErrorCode, RaftError } from '../../../base/errors.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { SimThread } from '../thread.js';
+import { clientSubject } from './call.js';
 
 /**
  * What actually happens to the write. `late` means that it takes effect after its call has
@@ -43,18 +44,22 @@ export function connectionError(
 ): RaftError {
   const key = typeof once === 'string' ? once : Object(once).key;
   const details = { outcome: 'unknown', ...(key !== undefined && { once: key }) } as const;
-  const advice = 'a store that is opened with retry: true or exactlyOnce: true can find out';
+  const advice = 'To get a definite outcome, open the store with retry: true or exactlyOnce: true.';
   let settles = 0;
   const settle = async (): Promise<never> => {
     settles += 1;
     if (settles === settlesMax) {
-      const text = `${thread.id} repeats settle() for ever, but on etcd only ${advice}`;
+      const text =
+        `${clientSubject(thread.id)} keeps calling settle(), but on etcd it can never determine ` +
+        `the outcome of a write that lost its connection. ${advice}`;
       thread.fail(new RaftError('RAFT_SIMULATION_STUCK', text));
     }
     thread.stir();
     await sleep(thread.clock, settleMs);
-    throw new RaftError(code, `the outcome stays unknown; ${advice}`, { details, settle });
+    const text = `settle() cannot determine whether the write was applied. ${advice}`;
+    throw new RaftError(code, text, { details, settle });
   };
-  const message = 'the connection was lost, as it can be on etcd; this write may have been done';
+  const message =
+    'The connection was lost (a simulated etcd fault). The write may or may not have been applied.';
   return new RaftError(code, message, { details, settle });
 }

@@ -10,6 +10,7 @@ import { RaftError } from '../../../base/errors.js';
 import { isolate } from '../../../network/partition.js';
 import { clientFrame } from '../../../protocol/frames.js';
 import { frameName } from '../../../replica/wire.js';
+import { clientSubject, clientText } from '../calls/call.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import { type FaultLog, type Heal, roundedText } from './fault-log.js';
@@ -42,11 +43,13 @@ export class ClientFaults {
       cut.release();
       endSilence();
     };
-    return this.#log.begin(`${thread.id} is cut off`, forMs, undo, { client: thread.id });
+    const text = `${clientText(thread.id)} is cut off from the nodes`;
+    return this.#log.begin(text, forMs, undo, { client: thread.id });
   }
 
   pause(thread: SimThread, forMs: number): Heal {
-    return this.#log.begin(`${thread.id} is paused`, forMs, thread.pause(), { client: thread.id });
+    const text = `${clientText(thread.id)} is paused`;
+    return this.#log.begin(text, forMs, thread.pause(), { client: thread.id });
   }
 
   /**
@@ -58,7 +61,7 @@ export class ClientFaults {
       const between = { from: 'nodes', to: thread.id };
       const { network } = this.#bed.world.wiring;
       const rule = network.install({ between, kinds: replies, effect: { kind: 'drop' } });
-      const text = `the reply to a write of ${thread.id} is lost`;
+      const text = `the response to a write by ${clientText(thread.id)} is lost`;
       const heal = this.#log.begin(text, this.#bed.limits.longMs, () => rule.release(), {
         client: thread.id,
         isTimed: false,
@@ -68,21 +71,22 @@ export class ClientFaults {
   }
 
   endLeases(thread: SimThread): void {
-    this.#log.recordInstant(`the leases and locks of ${thread.id} end`, thread.id);
+    const text = `the leases and locks of ${clientText(thread.id)} are revoked`;
+    this.#log.recordInstant(text, thread.id);
     thread.revokeLeases();
   }
 
   /** Sets the client's `Date` ahead by `byMs` from now on, or behind if it is negative. */
   skewClock(thread: SimThread, byMs: number): void {
     const how = `${roundedText(Math.abs(byMs))} ${byMs < 0 ? 'behind' : 'ahead'}`;
-    this.#log.recordInstant(`the clock of ${thread.id} is ${how}`, thread.id);
+    this.#log.recordInstant(`the wall clock of ${clientText(thread.id)} is ${how}`, thread.id);
     thread.skewMs = byMs;
   }
 
   /** Discards the store's change history up to the current revision. */
   async compact(): Promise<void> {
     const { operator, leader } = this.#bed;
-    this.#log.recordInstant('the history is compacted');
+    this.#log.recordInstant("the store's change history is compacted");
     const { store } = operator;
     const revision = leader?.machine.revision ?? (await store.atomic().commit()).revision;
     try {
@@ -99,10 +103,11 @@ export class ClientFaults {
    */
   crash(thread: SimThread): void {
     if (thread.hasCrashed) return;
-    this.#log.recordInstant(`${thread.id} crashes`, thread.id);
+    this.#log.recordInstant(`${clientText(thread.id)} crashes`, thread.id);
     thread.pause();
     thread.hasCrashed = true;
-    const error = new RaftError('RAFT_STOPPED', `${thread.id} has crashed`, {
+    const text = `${clientSubject(thread.id)} was crashed by a simulated fault before its sim.run() finished.`;
+    const error = new RaftError('RAFT_STOPPED', text, {
       details: { outcome: 'unknown', client: thread.id },
     });
     for (const crashed of thread.runs) crashed(error);

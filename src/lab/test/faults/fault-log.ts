@@ -49,8 +49,8 @@ export class FaultLog {
     const { time, setup } = this.#bed.world;
     const { isTimed = true, nodes = [], links = [], isCut = false, client } = details;
     const heals = Number.isFinite(forMs);
-    const length = isTimed && heals ? ` for ${roundedText(forMs)}` : '';
-    this.sentences.push(`after ${roundedText(time.nowMs())}, ${text}${length}`);
+    const length = isTimed && heals ? ` (for ${roundedText(forMs)})` : '';
+    this.sentences.push(`at ${roundedText(time.nowMs())}: ${text}${length}`);
     const fault = `${this.#name} ${this.sentences.length}`;
     const event = {
       kind: 'fault',

@@ -61,14 +61,18 @@ export class ManualNetworkFaults {
     return this.#install(
       this.#network.link(options),
       { kind: 'link', options },
-      'links are changed',
+      'a link() fault is affecting messages',
     );
   }
 
   rule(given: WithClients<Rule>): Fault {
     const rule = this.#resolver.rule(given);
     const installed = this.#network.install(rule);
-    return this.#install(installed, { kind: 'rule', rule }, `a rule acts: ${installed.name}`);
+    return this.#install(
+      installed,
+      { kind: 'rule', rule },
+      `a network rule is active: ${installed.name}`,
+    );
   }
 
   heal(options?: ReleaseOptions): void {

@@ -47,7 +47,10 @@ export class ManualNodeFaults {
       const { leaderId } = world.status();
       if (leaderId !== undefined) return leaderId;
       if (this.#bed.isSettled && world.time.nowMs() > untilMs) {
-        throw new RaftError('RAFT_NO_LEADER', 'no node leads, and no fault will heal by itself');
+        const text =
+          'The simulated cluster has no leader, and no remaining fault will heal automatically. ' +
+          'Restart or resume the nodes that the test stopped, or call sim.cluster.heal().';
+        throw new RaftError('RAFT_NO_LEADER', text);
       }
       await sleep(test.clock, pollMs);
     }
@@ -95,7 +98,7 @@ export class ManualNodeFaults {
       for (const heals of Object.values(this.#heals)) heals.get(id)?.();
       node[kind]({ announce });
       const sentence = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
-      const text = announce ? sentence : `${sentence} unannounced`;
+      const text = announce ? sentence : `${sentence}, and the other nodes are not notified`;
       const undo = (): void => {
         this.#bed.manuallyStoppedNodes.delete(id);
         node.resume();

@@ -49,7 +49,8 @@ export type EtcdFaultName = (typeof etcdFaultNames)[number];
 export type ClientFaultName = (typeof clientFaultNames)[number];
 
 /**
- * The name of a fault of the nodes or of a named client. docs/lab/simulate.md describes each one.
+ * A kind of fault that `simulate` can inject into the nodes, the network or a client, such as
+ * `partition`, `crash` or `client-pause`. docs/lab/simulate.md describes each one.
  */
 export type FaultName =
   | (typeof nodeFaultNames)[number]

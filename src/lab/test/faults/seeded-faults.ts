@@ -18,7 +18,7 @@ import { assertNever } from '../../../base/errors.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { type FaultTarget, Nemesis } from '../../faults/nemesis.js';
 import { faultSentence } from '../../faults/sentence.js';
-import { type BegunCall, callText } from '../calls/call.js';
+import { type BegunCall, callText, clientText } from '../calls/call.js';
 import { type Fate, lossCodes } from '../calls/lost-connection.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
@@ -32,9 +32,9 @@ import { type ClientFaultName, type EtcdFaultName, isClientFault } from './names
 
 const skewsMs = [50, 2_000, 40_000, 600_000].flatMap((ms) => [ms, -ms]);
 const fates: Readonly<Record<Fate, string>> = {
-  done: 'is done',
-  lost: 'is not done',
-  late: 'is done later',
+  done: 'but the write is applied',
+  lost: 'and the write is not applied',
+  late: 'but the write is applied later',
 };
 /**
  * The variants of a connection loss: what happens to the write, and the error code that the call
@@ -117,17 +117,16 @@ export class SeededFaults implements FaultHooks {
     thread.isLastCallUnsafe = mayBreak;
     if (thread === this.#bed.test) return { delayMs: 0 };
     const named = (): string =>
-      `${callText({ ...call, args: call.args.slice(0, 1) })} of ${thread.id}`;
+      `${callText({ ...call, args: call.args.slice(0, 1) })} from ${clientText(thread.id)}`;
     const slow = delayMsMax > 0 ? this.#drawEtcdFault(thread, 'slow-call', call) : undefined;
     const delayMs = slow ? Math.min(Number(slow.lengthMs), delayMsMax) : 0;
-    if (slow)
-      this.log.recordInstant(`${named()} is held up for ${roundedText(delayMs)}`, thread.id);
+    if (slow) this.log.recordInstant(`${named()} is delayed by ${roundedText(delayMs)}`, thread.id);
     const isBreakable = mayBreak && !this.#bed.features.isSparing;
     const broken = isBreakable ? this.#drawEtcdFault(thread, 'connection-loss', call) : undefined;
     if (broken === undefined) return { delayMs };
     const chosen = { ...pick(losses, broken), lateMs: Number(broken.lengthMs) };
     const loss = call.method === 'transaction' ? { ...chosen, fate: 'done' as const } : chosen;
-    this.log.recordInstant(`${named()} loses its connection, and ${fates[loss.fate]}`, thread.id);
+    this.log.recordInstant(`${named()} loses its connection, ${fates[loss.fate]}`, thread.id);
     return { delayMs, loss };
   }
 
@@ -145,9 +144,11 @@ export class SeededFaults implements FaultHooks {
       return;
     }
     const lateness = pick([1, 2], fault);
-    const twice = lateness === 1 ? '' : ', and keys live twice as long';
+    const twice = lateness === 1 ? '' : ', and keys live twice as long as that';
     this.#bed.limits.ttlFactor = lateness;
-    this.log.recordInstant(`each TTL is rounded up to whole seconds, and to at least 2 s${twice}`);
+    this.log.recordInstant(
+      `TTLs are rounded up to whole seconds (at least 2 s) as on etcd${twice}`,
+    );
   }
 
   /**

@@ -49,8 +49,11 @@ export async function blame(failed: FailedTrial): Promise<Diagnosis> {
   const libraryDraw = [...uses.values()].findLast(isLibraryDraw);
   const mayBeChance = hasPassed || failed.trial === plainReplay;
   if (libraryDraw === undefined || !mayBeChance) return failed.trial;
-  const location = framesText('One possible cause is the random number drawn', libraryDraw.frames);
-  const mistake = `${libraryDraw.caller} uses random numbers from a library, or the state depends on a variable of the module`;
+  const location = framesText(
+    'One possible cause is the random number generated',
+    libraryDraw.frames,
+  );
+  const mistake = `${libraryDraw.caller}() uses random numbers from a library, or the state depends on a module-level variable`;
   return { mistake, location, advice: plainReplay.advice };
 }
 
@@ -107,7 +110,7 @@ async function rerunTrial(
 function diagnosisOf({ input, caller, frames }: Use): Diagnosis {
   if (input === 'timer') {
     return {
-      mistake: `${caller} starts a timer that changes the state`,
+      mistake: `${caller}() starts a timer that changes the state`,
       location: framesText('The timer is started', frames),
       advice: 'Store a deadline instead, and compare it with context.nowMs in a later command.',
     };
@@ -115,10 +118,10 @@ function diagnosisOf({ input, caller, frames }: Use): Diagnosis {
   const [action, replacement] =
     input === 'clock'
       ? ['The clock is read', 'context.nowMs']
-      : ['The random number is drawn', 'context.random()'];
+      : ['The random number is generated', 'context.random()'];
   return {
-    mistake: `${caller} reads the clock or random numbers`,
+    mistake: `${caller}() depends on ${input === 'clock' ? 'the local clock' : 'random numbers'}`,
     location: framesText(action, frames),
-    advice: `Use ${replacement} in apply instead, which is the same on every node.`,
+    advice: `Use ${replacement} in apply() instead. It gives the same value on every node.`,
   };
 }

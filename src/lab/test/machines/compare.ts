@@ -47,8 +47,18 @@ export function decode(bytes: Buffer): Value {
   return decodeArgument(bytes, 0, bytes.length);
 }
 
+/** Describes what a call did, as in `returned 3`. */
 export function replyText(reply: Reply): string {
-  return typeof reply === 'string' ? reply : `returns ${valueText(decode(reply))}`;
+  if (reply === 'throws') return 'threw an error';
+  const value =
+    typeof reply === 'string' ? 'a value that cannot be encoded' : valueText(decode(reply));
+  return `returned ${value}`;
+}
+
+/** Describes a wrong reply, as in `returned 3, but should have returned 4`. */
+export function mismatchText(found: Reply, expected: Reply): string {
+  const right = expected === 'throws' ? 'thrown an error' : replyText(expected);
+  return `${replyText(found)}, but should have ${right}`;
 }
 
 export function compareReplies(one: Reply, other: Reply): Likeness {

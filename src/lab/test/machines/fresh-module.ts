@@ -13,7 +13,7 @@
 import { deserialize, serialize } from 'node:v8';
 import { Preloads } from '../../../actor/supervisor/preloads.js';
 import { runTrial } from '../../../actor/supervisor/trial-thread.js';
-import { compareReplies, decode, type Reply, replyOf, replyText } from './compare.js';
+import { compareReplies, decode, mismatchText, type Reply, replyOf } from './compare.js';
 import type { Command } from './history.js';
 import { applyText, queryText, type Script } from './replay.js';
 
@@ -73,7 +73,7 @@ const program = `
       return reply(() => machine.query(one));
     });
     queryRandom = undefined;
-    if (hasDrawn) throw new Error('a difference may be chance');
+    if (hasDrawn) throw new Error('A query used random numbers, so its results cannot be compared.');
     return answers;
   };
   const run = (machine) => ({
@@ -145,8 +145,9 @@ function firstDifference(
   const [first, second] = seen.runs;
   const last = commands.at(-1);
   if (last === undefined) return undefined;
-  const idle = `An instance gets no command. Another one is after ${applyText(last)}.\nThen`;
-  const next = `A second instance applies the same commands, up to ${applyText(last)}.\nThen`;
+  const then = '\nThen, on the second instance,';
+  const idle = `Only the first instance applied the commands, up to ${applyText(last)}.${then}`;
+  const next = `Both instances applied the same commands, up to ${applyText(last)}.${then}`;
   const steady = [...queries.entries()].filter(([at]) => !differenceOf('', again[at], before[at]));
   return [
     ...steady.map(([at, one]) => differenceOf(`${idle} ${queryText(one)}`, after[at], before[at])),
@@ -166,7 +167,7 @@ function firstDifference(
 function differenceOf(call: string, one: Sent, other: Sent): Difference | undefined {
   const [found, expected] = [received(one), received(other)];
   if (compareReplies(found, expected) === 'equal') return undefined;
-  const text = `${call} ${replyText(found)}; otherwise it ${replyText(expected)}.`;
+  const text = `${call} ${mismatchText(found, expected)}.`;
   return { text, replies: [found, expected] };
 }
 

@@ -124,7 +124,7 @@ export class MachineHistory {
     if (areEquivalentEncodings(found, expected)) this.hasUnstableEncoding = true;
     else if (!mayReorder || compareSnapshots(found, expected) === 'different') {
       const command = this.commands.findLast((one) => one.index <= index);
-      const text = `the snapshot of ${nodeId} has ${excerptsText(found, expected)}`;
+      const text = `the snapshot of ${nodeId} contained ${excerptsText(found, expected)}`;
       this.divergence ??= { command, text };
     }
     return false;
@@ -142,7 +142,7 @@ export class MachineHistory {
       return;
     }
     if (compareReplies(known.reply, command.reply) === 'different') {
-      const text = `it ${replyText(known.reply)} on one node, and ${replyText(command.reply)} on another`;
+      const text = `it ${replyText(known.reply)} on one node but ${replyText(command.reply)} on another`;
       this.divergence ??= { command, text };
     }
   }

@@ -115,9 +115,13 @@ export class Instance {
     try {
       return this.#call(method, call);
     } catch (cause) {
-      throw new RaftError('RAFT_MACHINE_FAILED', `${method} throws: ${messageOf(cause)}`, {
-        cause,
-      });
+      throw new RaftError(
+        'RAFT_MACHINE_FAILED',
+        `${method}() threw an error: ${messageOf(cause)}`,
+        {
+          cause,
+        },
+      );
     }
   }
 

@@ -10,6 +10,7 @@
  * that add nothing new.
  */
 import { isRaftError, RaftError, tryOrUndefined } from '../../../base/errors.js';
+import { counted } from '../../../base/format/figures.js';
 import { describe } from '../../../base/options/options.js';
 import type { Prng } from '../../../base/prng.js';
 import { mainProcess } from '../../../base/time/clock.js';
@@ -25,6 +26,7 @@ import { kindsOf, scriptOf, withComparableQueries } from './script.js';
 import {
   type Diagnosis,
   differentNodes,
+  idleText,
   sharedState,
   stayIdle,
   type Trial,
@@ -45,6 +47,9 @@ const freshModules = 4;
  * state that instances share.
  */
 const firstSnapshots = new Map<string, Buffer>();
+
+/** Introduces the evidence from a trial, which refers to the first and the second instance. */
+const replayNote = "simulate() found this by replaying the test's commands on two instances.";
 
 export class MachineCheck {
   readonly #make: () => Machine;
@@ -78,7 +83,7 @@ export class MachineCheck {
 
   /** `name` is `''` for the unnamed state machine, and `url` identifies its module. */
   constructor(name: string, url: string, make: () => Machine) {
-    this.#title = name === '' ? 'the state machine' : `the state machine ${describe(name)}`;
+    this.#title = name === '' ? 'The state machine' : `The state machine ${describe(name)}`;
     this.#url = url;
     this.#make = make;
   }
@@ -92,7 +97,7 @@ export class MachineCheck {
     } catch (error) {
       if (!isRaftError(error)) throw error;
       const advice =
-        `\n  simulate had already created ${this.#instanceCount} instance(s). Instances must not ` +
+        `\n  simulate() had already created ${counted(this.#instanceCount, 'instance')}. Instances must not ` +
         'share a resource such as a database, and must release it when they are garbage-collected ' +
         '(see docs/guide/state-machines.md#asynchronous-setup).';
       // The first instance is created before any seed runs. For later ones, `simulationError` adds
@@ -147,7 +152,7 @@ export class MachineCheck {
     const { commands, queries, checksum, divergence } = history;
     if (history.hasUnstableEncoding) {
       this.#warn(
-        'v8.serialize gives different bytes for equal states',
+        'takes snapshots with v8.serialize(), which produced different bytes for equal states.',
         'Use another format, such as JSON',
       );
     }
@@ -222,22 +227,28 @@ export class MachineCheck {
           // The shared-state trial modifies that state, so repeating it to find the line would
           // prove nothing.
           const cause = trial === sharing ? trial : await blame({ trial, script, maker, draws });
-          return this.#error(cause, error.message);
+          return this.#error(cause, `${replayNote}\n${error.message}`);
         }
         if (!isRaftError(error, 'RAFT_MACHINE_FAILED')) throw error;
         if (replay === undefined) return error;
-        const text = `in ${this.#title}, ${error.message}\n  That is for the state ${replay.position}.`;
+        const text = `${this.#title} failed: ${error.message}\n  This happened ${replay.position}, while simulate() was replaying the test's commands.`;
         return new RaftError(error.code, text, { cause: error.cause });
       }
       reordering ??= replay.reordering;
     }
     if (reordering !== undefined) {
-      this.#warn(`restore changes an order\n${reordering}`, 'Keep the order, or sort');
+      this.#warn(
+        `has its data in a different order after restore().\n${replayNote}\n${reordering}`,
+        'Preserve the order or sort the data',
+      );
     }
-    if (this.#sharing !== undefined) return this.#error(sharedState, this.#sharing);
+    if (this.#sharing !== undefined)
+      return this.#error(sharedState, `${replayNote}\n${this.#sharing}`);
     if (divergence === undefined) return undefined;
     const { command, text } = divergence;
-    const place = command ? `The last command is ${applyText(command)}` : 'There is no command yet';
+    const place = command
+      ? `The last command was ${applyText(command)}`
+      : 'No command had been applied yet';
     return this.#error(differentNodes, `${place}, and ${text}.`);
   }
 
@@ -249,20 +260,20 @@ export class MachineCheck {
     const first = firstSnapshots.get(this.#url);
     if (first !== undefined) tryOrUndefined(() => replay.create().restore(first));
     if (!stayIdle(replay) || this.#witness === undefined) return;
-    replay.event = `An instance gets no command. Another one is ${replay.position}.`;
+    replay.event = idleText(replay);
     replay.expectSnapshot(this.#witness.snapshot, this.#witness.instance.snapshot());
   }
 
   #error({ mistake, location = '', advice }: Diagnosis, evidence: string): RaftError {
-    const text = `in ${this.#title}, ${mistake}\n${evidence}${location}\n${advice}`;
+    const text = `${this.#title} has a bug: ${mistake}.\n${evidence}${location}\n${advice}`;
     return new RaftError('RAFT_BROKEN_INVARIANT', text.replaceAll('\n', '\n  '));
   }
 
   #warn(finding: string, remedy: string): void {
     if (this.#warnedRemedies.has(remedy)) return;
     this.#warnedRemedies.add(remedy);
-    const advice = `${remedy}: the corruption check compares the bytes of snapshots.`;
-    const text = `in ${this.#title}, ${finding}\n${advice}`;
+    const advice = `${remedy}, because a real cluster detects corruption by comparing the bytes of its nodes' snapshots.`;
+    const text = `${this.#title} ${finding}\n${advice}`;
     mainProcess.emitWarning(text, { code: 'BALSA_MACHINE_ORDER' });
   }
 }

@@ -14,8 +14,8 @@ import {
   decode,
   excerptsText,
   type Likeness,
+  mismatchText,
   type Reply,
-  replyText,
 } from './compare.js';
 import type { Command } from './history.js';
 import { Instance, type InstanceFactory } from './instance.js';
@@ -45,7 +45,10 @@ export class Replay {
   readonly script: Script;
   readonly control: Instance;
   subject: Instance;
-  /** A sentence for the error message that describes what was last done to the subject alone. */
+  /**
+   * A sentence for the error message that describes what was last done to the subject alone.
+   * Messages call the control the first instance, and the subject the second.
+   */
   event = '';
   /** Whether the subject may have its entries in a different order, as it may after a restore. */
   mayReorder = false;
@@ -84,7 +87,7 @@ export class Replay {
 
   /** Applies a command to the subject alone, and checks that the result matches `expected`. */
   applyToSubject(command: Command, expected: Reply): void {
-    const repeat = this.script.repeats.includes(command) ? 'a further ' : '';
+    const repeat = this.script.repeats.includes(command) ? 'an additional ' : '';
     this.#expectReply(() => repeat + applyText(command), this.subject.apply(command), expected);
   }
 
@@ -93,7 +96,7 @@ export class Replay {
   }
 
   expectSnapshot(expected: Buffer, found: Buffer = this.subject.snapshot()): void {
-    const text = (): string => `its snapshot has ${excerptsText(found, expected)}`;
+    const text = (): string => `the snapshot contained ${excerptsText(found, expected)}`;
     this.#expect(compareSnapshots(found, expected), text);
   }
 
@@ -103,13 +106,13 @@ export class Replay {
   }
 
   #expectReply(call: () => string, found: Reply, expected: Reply): void {
-    const text = (): string => `${call()} ${replyText(found)}; otherwise it ${replyText(expected)}`;
+    const text = (): string => `${call()} ${mismatchText(found, expected)}`;
     this.#expect(compareReplies(found, expected), text);
   }
 
   #expect(likeness: Likeness, text: () => string): void {
     if (likeness === 'equal') return;
-    const sentences = `${this.event}\nThen ${text()}.`;
+    const sentences = `${this.event}\nThen, on the second instance, ${text()}.`;
     if (likeness === 'reordered' && this.mayReorder) this.reordering ??= sentences;
     else throw new RaftError('RAFT_BROKEN_INVARIANT', sentences);
   }

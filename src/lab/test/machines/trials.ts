@@ -49,40 +49,41 @@ const growth = { commands: 2_048, bytes: 2 ** 17, measuredEvery: 32 } as const;
 const timerRounds = 3;
 
 export const differentNodes: Diagnosis = {
-  mistake: 'two nodes differ after the same commands',
+  mistake: 'two nodes diverged after applying the same commands',
   advice:
-    'Look for a variable of the module, a clock, a random number, a change in query, or a field that restore misses.',
+    'Look for a module-level variable, use of the clock or of random numbers, a query() that ' +
+    'changes the state, or a field that restore() does not set.',
 };
 
 export const sharedState: Diagnosis = {
-  mistake: 'its instances share state, such as a variable of the module',
-  advice: 'Make all state inside createStateMachine.',
+  mistake: 'its instances share state, such as a module-level variable',
+  advice: 'Create all state inside createStateMachine().',
 };
 
 const oldState: Diagnosis = {
-  mistake: 'restore keeps old state',
-  advice: 'Let restore replace all state, also indexes and caches.',
+  mistake: 'restore() keeps part of the previous state',
+  advice: 'Make restore() replace all state, including indexes and caches.',
 };
 
 /** The baseline trial: both instances are treated alike, apart from their random numbers. */
 export const plainReplay: Trial = {
-  mistake: 'apply depends on something outside its instance, such as a variable of the module',
+  mistake: 'apply() depends on something outside its instance, such as a module-level variable',
   advice:
-    'Create all state inside createStateMachine. If a library generates random values, ' +
+    'Create all state inside createStateMachine(). If a library generates random values, ' +
     "as uuid, nanoid and SQLite's random() do, pass them in the command instead.",
   run: applyAlike,
 };
 
 const readsClock: Trial = {
-  mistake: 'apply reads the clock or random numbers',
-  advice: 'Use context.nowMs and context.random().',
+  mistake: 'apply() depends on the local clock or on random numbers',
+  advice: 'Use context.nowMs and context.random() instead, which are the same on every node.',
   varies: 'clock',
   run: driftClock,
 };
 
 const lateChange: Diagnosis = {
-  mistake: 'a callback changes the state after the method has returned',
-  advice: 'Make every change before the method returns, and not in a timer or promise callback.',
+  mistake: 'a callback changes the state after the method that scheduled it has returned',
+  advice: 'Change the state only synchronously, never in a timer or promise callback.',
 };
 
 /**
@@ -99,24 +100,26 @@ export const trials: readonly Trial[] = [
     clockOffsetMs: ({ jitter }: Script) => Math.round((years + jitter) * yearMs),
   })),
   {
-    mistake: 'query changes the state',
-    advice: 'Only one node runs a query. Make the change in a command, or on a copy.',
+    mistake: 'query() changes the state',
+    advice:
+      'A query runs on only one node, so the nodes would diverge. Make the change in apply(), or work on a copy.',
     run: runQueries,
   },
   { ...lateChange, varies: 'timer', run: (replay) => runCallbacks(replay, { restores: false }) },
   {
-    mistake: 'apply changes the state and then throws',
-    advice: 'The caller is told that nothing was done. Check a command before the first change.',
+    mistake: 'apply() changes the state and then throws',
+    advice:
+      'When apply() throws, the caller is told that nothing changed. Validate the command before changing the state.',
     run: skipFailures,
   },
   {
-    mistake: 'a snapshot in pieces sees later commands',
-    advice: 'Take the pieces from a copy, or from data that apply never changes.',
+    mistake: 'the pieces that snapshot() yields include changes made after the snapshot started',
+    advice: 'Yield the pieces from a copy of the state, or from data that apply() never modifies.',
     run: saveSlowly,
   },
   {
-    mistake: 'snapshot lacks a part of the state, or restore does not bring it back',
-    advice: 'Save every field in snapshot, and replace every field in restore.',
+    mistake: 'snapshot() omits part of the state, or restore() does not load it',
+    advice: 'Save every field in snapshot(), and replace every field in restore().',
     run: restart,
   },
   { ...oldState, run: (replay) => lag(replay, 0) },
@@ -143,19 +146,24 @@ export function stayIdle(replay: Replay): boolean {
   if (!isSteady) return false;
   for (const round of script.rounds.slice(1)) {
     for (const command of round) replay.applyToControl(command);
-    replay.event = `An instance gets no command. Another one is ${replay.position}.`;
+    replay.event = idleText(replay);
     for (const [encodedQuery, result] of results) replay.expectQueryResult(encodedQuery, result);
     replay.expectSnapshot(blank);
   }
   return true;
 }
 
+/** Describes the trial for shared state, as a `replay.event`. */
+export function idleText({ position }: Replay): string {
+  return `Only the first instance applied the commands. The second was checked ${position}.`;
+}
+
 function applyAlike(replay: Replay): void {
-  const event = 'A second instance applies the same commands';
+  const event = 'Both instances applied the same commands';
   for (const round of replay.script.rounds) {
     replay.event = `${event}.`;
     replay.apply(round);
-    replay.event = `${event}, and is ${replay.position}.`;
+    replay.event = `${event}, and were compared ${replay.position}.`;
     replay.compareStates();
   }
   replay.apply(replay.script.repeats);
@@ -167,12 +175,12 @@ function applyAlike(replay: Replay): void {
  */
 function driftClock(replay: Replay): void {
   const { script, subject, control } = replay;
-  const event = 'A second instance applies the same commands at a different time';
+  const event = 'The second instance applied the same commands with a different clock';
   for (const round of [...script.rounds, script.repeats]) {
     subject.environment.clockOffsetMs += Math.round((2 * dayMs) ** script.jitter);
     replay.event = `${event}.`;
     replay.apply(round);
-    replay.event = `${event}, and is ${replay.position}.`;
+    replay.event = `${event}, and was checked ${replay.position}.`;
     replay.expectSnapshot(control.snapshot());
   }
 }
@@ -194,7 +202,7 @@ async function runCallbacks(replay: Replay, { restores }: { restores: boolean })
       await untilSettled();
     }
     control.environment.catchUpWith(subject.environment);
-    replay.event = `An instance's timers and callbacks run ${replay.position}.`;
+    replay.event = `The second instance ran its pending timers and callbacks ${replay.position}.`;
     replay.expectSnapshot(state);
   }
   replay.apply(script.repeats);
@@ -207,12 +215,12 @@ function runQueries(replay: Replay): void {
     replay.apply(round);
     const state = control.snapshot();
     for (const encodedQuery of script.queries) {
-      replay.event = `An instance answers ${queryText(encodedQuery)} ${replay.position}.`;
+      replay.event = `Only the second instance ran ${queryText(encodedQuery)} ${replay.position}.`;
       const result = subject.query(encodedQuery);
       replay.expectSnapshot(state);
       replay.expectQueryResult(encodedQuery, result);
     }
-    replay.event = `An instance answers ${script.queries.map(queryText).join(', ')} between its commands.`;
+    replay.event = `Only the second instance ran ${script.queries.map(queryText).join(', ')} between the commands.`;
   }
   replay.compareStates();
   replay.apply(script.repeats);
@@ -226,7 +234,7 @@ function skipFailures(replay: Replay): void {
       if (reply !== 'throws') replay.applyToSubject(command, reply);
       else {
         const origin = framesText('Thrown', userFramesOf(Object(replay.control.thrown)));
-        replay.event = `An instance leaves out ${applyText(command)}, which throws.${origin}`;
+        replay.event = `The second instance skipped ${applyText(command)}, which threw on the first.${origin}`;
       }
     }
     if (replay.event !== '') replay.compareStates();
@@ -240,12 +248,12 @@ function saveSlowly(replay: Replay): void {
   for (const round of [...rounds, repeats]) {
     const state = replay.control.snapshot();
     const finish = replay.subject.beginSnapshot();
-    const begun = `An instance gives the first piece ${replay.position}`;
+    const begun = `The second instance yielded the first piece of a snapshot ${replay.position}`;
     replay.event = `${begun}.`;
     replay.apply(round);
     const count = round.length + (round === repeats ? grow(replay, state.length) : 0);
     const later = count > 1 ? ` ${count} commands later,` : '';
-    replay.event = `${begun}, and the others${later} ${replay.position}.`;
+    replay.event = `${begun}, and the remaining pieces${later} ${replay.position}.`;
     replay.expectSnapshot(state, finish());
   }
 }
@@ -278,7 +286,7 @@ function restart(replay: Replay): void {
     replay.apply(round);
     replay.compareStates();
     replay.subject = replay.create();
-    restore(replay, 'A new instance');
+    restore(replay, 'The second instance was recreated and');
   }
   replay.apply(replay.script.repeats);
 }
@@ -291,7 +299,7 @@ function lag(replay: Replay, parity: number): void {
   for (const [at, round] of replay.script.rounds.entries()) {
     if (at % 2 === parity) {
       for (const command of round) replay.applyToControl(command);
-      restore(replay, 'An instance that lags');
+      restore(replay, 'The second instance missed some commands and');
     } else {
       replay.apply(round);
       replay.compareStates();
@@ -309,13 +317,16 @@ function restoreOlderSnapshot(replay: Replay): void {
   const last = commands.at(-1);
   if (last === undefined) return;
   for (const command of commands) replay.subject.apply(command);
-  restore(replay, `As in an import, an instance that has done ${applyText(last)}`);
+  restore(
+    replay,
+    `The second instance applied all commands up to ${applyText(last)} and then, as in a backup import,`,
+  );
   replay.apply(commands);
   replay.compareStates();
 }
 
-function restore(replay: Replay, who: string): void {
-  replay.event = `${who} restores the snapshot from ${replay.position}.`;
+function restore(replay: Replay, opening: string): void {
+  replay.event = `${opening} restored a snapshot that the first took ${replay.position}.`;
   replay.mayReorder = true;
   replay.subject.restore(replay.control.snapshot());
   replay.compareStates();
