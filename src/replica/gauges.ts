@@ -33,25 +33,34 @@ const counts = {
   replicatedByAll: 0,
   /** The size of the node's log in bytes. */
   logBytes: 0,
-  /** Commands applied since the node last started. */
+  /** The number of commands that the node has applied since it last started. */
   commandsApplied: 0,
-  /** Entries proposed as leader since the node last started. */
+  /** The number of log entries that the node has proposed as leader since it last started. */
   entriesProposed: 0,
-  /** Reads served since the node last started, excluding reads from shared memory. */
+  /**
+   * The number of read requests that the node has served since it last started. Reads that clients
+   * make directly from shared memory are not counted.
+   */
   readsServed: 0,
-  /** Election campaigns since the node last started. */
+  /** The number of elections that the node has initiated since it last started. */
   campaigns: 0,
-  /** Elections won since the node last started. */
+  /** The number of elections that the node has won since it last started. */
   electionsWon: 0,
-  /** Client batches that the node has forwarded to the leader. */
+  /** The number of client request batches that the node has forwarded to the leader. */
   forwarded: 0,
-  /** Raft messages not sent because a link was full or dead. Raft treats them as lost. */
+  /**
+   * The number of Raft messages that the node could not send, because the link was full or the peer
+   * was down. Raft treats them as lost.
+   */
   messagesRefused: 0,
-  /** Client requests that are still waiting for a response. */
+  /** The number of client requests that are waiting for a response from the node. */
   pending: 0,
-  /** Bytes of the store that count against `storeBytesMax`. */
+  /** The size of the store in bytes, as counted against `storeBytesMax`. */
   storeBytes: 0,
-  /** The highest usage ratio among bytes, keys, memory and disk. At 1, new data is rejected. */
+  /**
+   * How full the node's fullest resource is, from 0 to 1. The resources are store bytes, keys,
+   * memory and disk. At 1, writes that add data are rejected.
+   */
   usedRatio: 0,
 };
 
@@ -63,17 +72,24 @@ export interface Gauges extends Readonly<typeof counts> {
   /** The candidate that the node voted for in its current term. */
   readonly votedFor: NodeId | undefined;
   /**
-   * The number of idempotency records (`once`). Absent if the host runs release 0.3.0 or earlier.
+   * The number of idempotency records, which writes with `once` create. Absent if the process that
+   * runs the nodes uses balsa 0.3.0 or earlier.
    */
   readonly onceRecords?: number;
-  /** The part of `storeBytes` that idempotency records use. Absent whenever `onceRecords` is. */
+  /**
+   * The part of `storeBytes` that idempotency records use. Absent if the process that runs the
+   * nodes uses balsa 0.3.0 or earlier.
+   */
   readonly onceBytes?: number;
   /**
-   * Writes that the node has responded to since it last started. A transaction counts as one.
-   * Absent whenever `onceRecords` is.
+   * The number of writes that the node has responded to since it last started. A transaction counts
+   * as one. Absent if the process that runs the nodes uses balsa 0.3.0 or earlier.
    */
   readonly writesServed?: number;
-  /** How much `storeBytes` can still grow. Absent if the host runs release 0.4.0 or earlier. */
+  /**
+   * How many more bytes the store can hold. Absent if the process that runs the nodes uses balsa
+   * 0.4.0 or earlier.
+   */
   readonly storeFreeBytes?: number;
 }
 

@@ -5,7 +5,7 @@
  *
  * Also checks at startup that the node's state machine versions are able to replay its stored log.
  */
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { BatchReader } from '../protocol/batch-reader.js';
 import { op } from '../protocol/command.js';
 import { valueByteLength } from '../protocol/value.js';
@@ -41,8 +41,11 @@ export function leaderSettings(
   const settings = { ...storeLimitsOf(limits), rules: currentRules, machines };
   const byteLength = batchOverheadBytes + valueByteLength(settings);
   if (byteLength <= entryBytesMax) return settings;
-  const expected = `at least ${byteLength}, for the names and versions of the state machines`;
-  throw invalidOption('entryBytesMax', `is ${entryBytesMax}`, expected);
+  throw optionError(
+    'entryBytesMax',
+    `'entryBytesMax' (${entryBytesMax}) is too small for the log entry that records the names ` +
+      `and versions of the state machines. Set it to at least ${byteLength}.`,
+  );
 }
 
 /**

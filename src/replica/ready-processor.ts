@@ -114,7 +114,7 @@ export class ReadyProcessor {
     // (dissertation §10.2.1).
     this.#sender.send(messages, entries);
     if (entries.length > 0 && this.#storage.append(entries) === 'full') {
-      throw new Error('the log took no entry although there was room for it');
+      throw new Error('The log rejected an append as full, although it had reported free space.');
     }
   }
 

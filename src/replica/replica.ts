@@ -375,7 +375,7 @@ export class Replica {
     this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
     this.#forwards.failUnlessSentTo(undefined);
     this.#reads.close();
-    const message = `${this.#options.self.id} stopped while it exported a snapshot`;
+    const message = `${this.#options.self.id} stopped while it was exporting a snapshot.`;
     this.#checkpoint.cancelExports(new RaftError('RAFT_NODE_DOWN', message));
     this.#replies.flush();
     try {

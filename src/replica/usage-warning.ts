@@ -7,7 +7,7 @@ import type { NodeId } from '../raft/index.js';
 /** A resource that can run out: the store's bytes or keys, or a node's memory or disk. */
 export type Resource = 'bytes' | 'keys' | 'memory' | 'disk';
 
-/** A warning that a resource is at least 80% full. */
+/** A warning that the store, or a node's memory or disk, is at least 80% full. */
 export interface UsageWarning {
   readonly resource: Resource;
   /** The fraction of the resource that is in use. At 1, new data is rejected. */

@@ -13,7 +13,7 @@ import type { UsageWarning } from '../replica/usage-warning.js';
 export type { DownReason };
 
 interface At {
-  /** The time of the event in monotonic ms. Only differences between times are meaningful. */
+  /** The time of the event in ms on the monotonic clock. Only differences are meaningful. */
   readonly at: number;
 }
 
@@ -34,7 +34,7 @@ export type ClusterEvent = At &
     | {
         readonly kind: 'storage-failed';
         readonly nodeId: NodeId;
-        /** `RAFT_STORAGE_FAILED`, or another storage error code. */
+        /** The code of the storage error, such as `RAFT_STORAGE_FAILED`. */
         readonly code: string;
         readonly message: string;
       }
@@ -42,15 +42,18 @@ export type ClusterEvent = At &
     | {
         readonly kind: 'node-diverged';
         readonly nodeId: NodeId;
-        /** The log index at which the states were compared. */
+        /** The log index at which the nodes' states were compared. */
         readonly index: number;
         /**
-         * True if a majority agrees on a different state, in which case the node stays down. False
-         * if no state has a majority.
+         * Whether the diverged node was stopped. True if a majority agrees on a different state, in
+         * which case the node stays down. False if no state has a majority.
          */
         readonly isStopped: boolean;
       }
-    /** A resource is 80% full. The event is repeated only after usage has dropped below 70%. */
+    /**
+     * The store, or a node's memory or disk, is 80% full. The event is repeated only after usage
+     * has dropped below 70%.
+     */
     | ({ readonly kind: 'store-nearly-full'; readonly nodeId: NodeId } & UsageWarning)
     /** A new node was added as a learner. */
     | { readonly kind: 'node-added'; readonly nodeId: NodeId }

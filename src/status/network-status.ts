@@ -9,8 +9,8 @@ import type { NodeId } from '../raft/index.js';
 import type { MessageRecord } from '../replica/records/message-record.js';
 
 /**
- * What a fault does, in terms of the method that installed it. Roles such as the leader are
- * resolved to node ids.
+ * A description of an active network fault: the method that installed it, and its settings. Roles
+ * such as 'leader' are replaced by node ids.
  */
 export type FaultEffect =
   | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
@@ -29,11 +29,11 @@ export interface HeldMessage {
 
 /** A message between two nodes whose link has a fault or is in slow motion. */
 export interface SeenMessage extends HeldMessage {
-  /** The message type as rules name it, such as `append-entries`. */
+  /** The kind of message, such as `append-entries`, as used in a fault rule's `kinds`. */
   readonly kind: string;
   /** The size of the message in bytes. */
   readonly byteLength: number;
-  /** When the message was sent, in monotonic ms. */
+  /** When the message was sent, in ms on the monotonic clock. */
   readonly at: number;
   /**
    * When the message will arrive, unless a fault is installed or healed meanwhile. Absent if the

@@ -9,44 +9,108 @@ import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './s
 type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id' | 'isLearner' | 'isDiverged'>;
 
 const nodeMetricDefinitions: readonly MetricDefinition<Node>[] = [
-  ['up', 'Whether the node runs: 1 or 0.', ({ state }) => Number(state === 'running')],
-  ['is_learner', 'Whether the node has no vote: 1 or 0.', (node) => Number(node.isLearner)],
-  ['diverged', 'Whether its state differs: 1 or 0.', (node) => Number(node.isDiverged === true)],
-  ['threads_started_total', 'How often the node was started.', (node) => node.incarnation],
-  ['term', 'Newest term that the node knows.', (node) => node.currentTerm],
-  ['commit_index', 'Last log index that is committed.', (node) => node.commitIndex],
-  ['applied_index', 'Last log index that the node has applied.', (node) => node.lastApplied],
-  ['log_bytes', 'Size of the log.', (node) => node.logBytes],
-  ['store_bytes', 'Size of the store.', (node) => node.storeBytes],
-  ['once_records', 'Records of idempotency keys in the store.', (node) => node.onceRecords],
-  ['once_bytes', 'Their part of the size of the store.', (node) => node.onceBytes],
-  ['used_ratio', 'Use of the fullest resource; 1 refuses new data.', (node) => node.usedRatio],
-  ['nearly_full', 'Whether that use is 0.8 or more.', (node) => Number(node.usedRatio >= 0.8)],
-  ['commands_applied_total', 'Commands applied.', (node) => node.commandsApplied],
-  ['reads_served_total', 'Reads answered.', (node) => node.readsServed],
-  ['requests_pending', 'Requests without an answer.', (node) => node.pending],
-  ['requests_forwarded_total', 'Batches passed on to the leader.', (node) => node.forwarded],
-  ['campaigns_total', 'Elections that the node has started.', (node) => node.campaigns],
-  ['frames_received_total', 'Messages received.', (node) => node.mailbox?.frames],
-  ['received_bytes_total', 'Size of the messages received.', (node) => node.mailbox?.bytes],
-  ['frames_refused_total', 'Messages refused by a full mailbox.', (node) => node.refusedFull],
+  ['up', 'Whether the node is running (1) or not (0).', ({ state }) => Number(state === 'running')],
+  [
+    'is_learner',
+    'Whether the node is a non-voting learner (1) or not (0).',
+    (node) => Number(node.isLearner),
+  ],
+  [
+    'diverged',
+    "Whether the node's state differs from that of other nodes (1) or not (0).",
+    (node) => Number(node.isDiverged === true),
+  ],
+  ['threads_started_total', 'Number of times the node was started.', (node) => node.incarnation],
+  ['term', 'Current Raft term of the node.', (node) => node.currentTerm],
+  [
+    'commit_index',
+    'Highest log index that the node knows to be committed.',
+    (node) => node.commitIndex,
+  ],
+  ['applied_index', 'Highest log index that the node has applied.', (node) => node.lastApplied],
+  ['log_bytes', "Size of the node's Raft log in bytes.", (node) => node.logBytes],
+  ['store_bytes', "Size of the node's copy of the store in bytes.", (node) => node.storeBytes],
+  ['once_records', 'Number of idempotency records in the store.', (node) => node.onceRecords],
+  ['once_bytes', 'Bytes of the store used by idempotency records.', (node) => node.onceBytes],
+  [
+    'used_ratio',
+    "Used fraction of the node's fullest resource (bytes, keys, memory or disk). At 1, new data is rejected.",
+    (node) => node.usedRatio,
+  ],
+  [
+    'nearly_full',
+    "Whether the node's bytes, keys, memory or disk are at least 80% used (1) or not (0).",
+    (node) => Number(node.usedRatio >= 0.8),
+  ],
+  [
+    'commands_applied_total',
+    'Number of commands that the node has applied since it last started.',
+    (node) => node.commandsApplied,
+  ],
+  [
+    'reads_served_total',
+    'Number of read requests that the node has served since it last started.',
+    (node) => node.readsServed,
+  ],
+  [
+    'requests_pending',
+    'Number of client requests waiting for a response from the node.',
+    (node) => node.pending,
+  ],
+  [
+    'requests_forwarded_total',
+    'Number of client request batches that the node has forwarded to the leader.',
+    (node) => node.forwarded,
+  ],
+  ['campaigns_total', 'Number of elections that the node has started.', (node) => node.campaigns],
+  [
+    'frames_received_total',
+    'Number of messages that the node has received.',
+    (node) => node.mailbox?.frames,
+  ],
+  [
+    'received_bytes_total',
+    'Total size of the messages that the node has received, in bytes.',
+    (node) => node.mailbox?.bytes,
+  ],
+  [
+    'frames_refused_total',
+    "Number of messages rejected because a queue on one of the node's links was full.",
+    (node) => node.refusedFull,
+  ],
 ];
 
 const clusterMetricDefinitions: readonly MetricDefinition<
   ClusterMetrics & Omit<ClusterStatus, 'nodes'>
 >[] = [
-  ['uptime_seconds', 'Time since the cluster was created.', ({ uptimeMs }) => uptimeMs / 1_000],
-  ['has_leader', 'Whether a node leads: 1 or 0.', ({ leaderId }) => Number(leaderId !== undefined)],
-  ['voters', 'Nodes that vote.', ({ voters }) => voters],
-  ['learners', 'Nodes that get the log, and have no vote.', ({ learners }) => learners],
+  [
+    'uptime_seconds',
+    'Time since the cluster was created, in seconds.',
+    ({ uptimeMs }) => uptimeMs / 1_000,
+  ],
+  [
+    'has_leader',
+    'Whether the cluster has a leader (1) or not (0).',
+    ({ leaderId }) => Number(leaderId !== undefined),
+  ],
+  ['voters', 'Number of voting nodes in the cluster.', ({ voters }) => voters],
+  [
+    'learners',
+    'Number of learners, which replicate the log but do not vote.',
+    ({ learners }) => learners,
+  ],
   [
     'is_joint',
-    'Whether old and new voters decide together: 1 or 0.',
+    'Whether a membership change has the cluster in joint consensus (1) or not (0).',
     ({ configuration }) => Number(configuration.outgoing !== undefined),
   ],
-  ['elections_total', 'Elections won.', ({ elections }) => elections],
-  ['corruption_checks_total', 'Comparisons of the states.', (all) => all.corruptionChecks],
-  ['restarts_total', 'Nodes that were started again.', ({ restarts }) => restarts],
+  ['elections_total', 'Number of leader elections won by any node.', ({ elections }) => elections],
+  [
+    'corruption_checks_total',
+    "Number of corruption checks, which compare the nodes' states.",
+    (all) => all.corruptionChecks,
+  ],
+  ['restarts_total', 'Number of node restarts.', ({ restarts }) => restarts],
 ];
 
 /**

@@ -5,21 +5,26 @@
  */
 import { type ClusterEvent, eventKinds } from './event.js';
 
-/** An event about the host of a shared store, as seen by this process. */
+/**
+ * An event about a shared store's host, the process that runs the nodes, as seen by this process.
+ */
 export type HostEvent = {
-  /** The time of the event in monotonic ms. Only differences between times are meaningful. */
+  /** The time of the event in ms on the monotonic clock. Only differences are meaningful. */
   readonly at: number;
 } & /** This process has reached a host again, or has become the host. */ (
   | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number | undefined }
-  /** The connection to the host was lost. Calls wait for the next host. */
+  /** The connection to the host process was lost. Calls wait for the next host. */
   | { readonly kind: 'host-lost' }
-  /** This process stopped hosting, because its nodes keep failing with this error. */
+  /** This process stopped running the nodes, because they kept failing with the given error. */
   | { readonly kind: 'host-stepped-down'; readonly code: string; readonly message: string }
-  /** This process could neither reach a host nor become one. It will try again. */
+  /** This process could neither reach a host process nor become the host. It will try again. */
   | { readonly kind: 'takeover-failed'; readonly code: string; readonly message: string }
 );
 
-/** An event in a shared store. `closed` refers to this process's store only. */
+/**
+ * An event in a shared store: a cluster event, or an event about the process that hosts the nodes.
+ * A `closed` event means only that this process closed its store.
+ */
 export type SharedEvent = ClusterEvent | HostEvent;
 
 export const sharedEventKinds: readonly SharedEvent['kind'][] = [

@@ -47,7 +47,7 @@ export interface NodeStatus extends Gauges {
 
 /** The status of all nodes at one point in time. */
 export interface ClusterStatus {
-  /** The running leader of the newest term, if there is one. */
+  /** The name of the running leader with the highest term, or `undefined` if there is none. */
   readonly leaderId: NodeId | undefined;
   /** The newest term that any node knows. */
   readonly currentTerm: number;
@@ -59,11 +59,11 @@ export interface ClusterStatus {
 
 /** The traffic on a link between two nodes since the cluster was created. */
 export interface LinkTraffic extends Link {
-  /** How many messages were sent. */
+  /** The number of messages sent on the link. */
   readonly messages: number;
   /**
-   * The total size of the messages, as a link's `bytesPerSecond` counts it. `cluster.traffic()`
-   * always includes it.
+   * The total size of the messages sent on the link, in bytes. `cluster.traffic()` always includes
+   * this field.
    */
   readonly bytes?: number;
 }
@@ -74,22 +74,22 @@ export interface Inspection {
   readonly lastApplied: number;
   /** A hash of the state, equal on all nodes that have applied the same entries. */
   readonly digest: string;
-  /** The number of keys. */
+  /** The number of keys in the node's copy of the store. */
   readonly keys: number;
 }
 
 /**
- * Counters since the cluster was created. Some fields count since a node's last start instead, and
- * say so.
+ * The metrics of a cluster and its nodes. Counters start when the cluster is created, except for
+ * those documented as counting from a node's last start.
  */
 export interface ClusterMetrics {
-  /** The time since the cluster was created. */
+  /** The time since the cluster was created, in ms. */
   readonly uptimeMs: number;
-  /** Elections won, across all nodes and restarts. */
+  /** The number of elections won, across all nodes and restarts. */
   readonly elections: number;
-  /** Node restarts, not counting each node's first start. */
+  /** The number of node restarts, not counting each node's first start. */
   readonly restarts: number;
-  /** How many times the states of the nodes were compared. */
+  /** How many times the nodes' states were compared to detect corruption. */
   readonly corruptionChecks: number;
   /** The number of nodes whose state differs from the others. */
   readonly divergedNodes: number;
@@ -99,7 +99,7 @@ export interface ClusterMetrics {
   readonly learners: number;
   /** The counters of each node, by node id. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
-  /** Counters of what injected faults did to messages. */
+  /** How many messages the injected network faults have dropped or otherwise affected. */
   readonly network: Readonly<Record<string, number>>;
   /** Resident memory of the process, in bytes. */
   readonly rssBytes: number;
@@ -109,8 +109,8 @@ export interface ClusterMetrics {
 export interface NodeMetrics extends Gauges {
   /** How many times this node was started. */
   readonly incarnation: number;
-  /** The counters of the node's mailbox. Absent while the node cannot respond. */
+  /** Counters of the node's incoming message queue. Absent while the node cannot respond. */
   readonly mailbox?: MailboxCounters;
-  /** Messages rejected because a ring buffer was full, across all links of the node. */
+  /** The number of messages rejected because a queue on one of the node's links was full. */
   readonly refusedFull: number;
 }

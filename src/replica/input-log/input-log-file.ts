@@ -32,17 +32,20 @@ export async function inputLogsIn(directory: string): Promise<string[]> {
  */
 export async function prepareInputLogs(directory: string, option: string): Promise<void> {
   const details = { option };
+  const label = option.startsWith('--') ? option : `'${option}'`;
   const found = await mkdir(directory, { recursive: true, mode: 0o700 })
     .then(() => access(directory, constants.W_OK))
     .then(() => inputLogsIn(directory))
     .catch((cause: Error) => {
-      const text = `${option} cannot be written: ${cause.message}`;
+      const text = `Cannot write input logs to the ${label} directory: ${cause.message}`;
       throw new RaftError('RAFT_INVALID_OPTION', text, { cause, details });
     });
   if (found.length === 0) return;
   // If logs of two runs were played back together, they would look like one run that violates every
   // invariant.
-  const text = `${option} is '${directory}', which has input logs; expected a directory without`;
+  const text =
+    `The ${label} directory '${directory}' already contains input logs. Use a different ` +
+    'directory, or remove the old logs.';
   throw new RaftError('RAFT_INVALID_OPTION', text, { details });
 }
 
@@ -74,16 +77,20 @@ export function readInputLog(text: string, name: string): InputRecord[] {
     const json = `${line.slice(0, -checkLength)}}`;
     check = crc32(json, check);
     const number = at + 1;
-    if (!fieldForm.test(line)) throw invalid(name, number, 'is no record of an input log');
+    if (!fieldForm.test(line)) throw invalid(name, number, 'is not an input log record');
     if (!line.endsWith(checkField(check))) {
-      throw invalid(name, number, 'is damaged, or does not follow the line before it');
+      throw invalid(
+        name,
+        number,
+        'fails its checksum: it is damaged, or lines are missing or out of order',
+      );
     }
     const record = JSON.parse(json) as InputRecord;
     if ((record.kind === 'begin') !== (at === 0)) {
       throw invalid(
         name,
         number,
-        'stands where it cannot: one record begins an input log, the first',
+        "is out of place: an input log has exactly one 'begin' record, on its first line",
       );
     }
     if (record.kind === 'begin') checkFormat(record, name);
@@ -93,7 +100,7 @@ export function readInputLog(text: string, name: string): InputRecord[] {
 
 /** Creates the error for an input log that cannot be played back. `line` starts at 1. */
 function invalid(name: string, line: number, problem: string): RaftError {
-  const text = `line ${line} of ${name} ${problem}`;
+  const text = `Line ${line} of ${name} ${problem}.`;
   return new RaftError('RAFT_INVALID_TAPE', text, { details: { line } });
 }
 
@@ -109,6 +116,7 @@ function checkFormat({ format }: BeginRecord, name: string): void {
   throw invalid(
     name,
     1,
-    `has format ${format}; expected ${inputLogFormat}: another version made it`,
+    `declares input log format ${format}, but this version of balsa reads format ` +
+      `${inputLogFormat}. Play it back with the version that recorded it`,
   );
 }

@@ -70,7 +70,12 @@ export function bootWithInputLog(
  * can delay a checkpoint, so playback would differ.
  */
 export function notRecordable(): RaftError {
-  return new RaftError('RAFT_INVALID_OPTION', 'a cluster with input logs exports no snapshots', {
-    details: { option: 'recordTo' },
-  });
+  return new RaftError(
+    'RAFT_INVALID_OPTION',
+    'Cannot export a snapshot while the cluster records input logs. Create the cluster without ' +
+      "'recordTo'.",
+    {
+      details: { option: 'recordTo' },
+    },
+  );
 }

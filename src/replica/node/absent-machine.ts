@@ -42,7 +42,8 @@ export function absentMachineOf(url: string): Machine {
 export function machineIsAbsent(): RaftError {
   return new RaftError(
     'RAFT_WRONG_MACHINE',
-    'a command has opened this cluster without its custom state machine; start its program',
+    "This operation needs the cluster's custom state machine, but the cluster was opened by " +
+      'a balsa CLI command, which does not have that code. Start the application and try again.',
     { details: { outcome: 'rejected' } },
   );
 }

@@ -3,6 +3,7 @@
  * exported `createStateMachine`, and validates the result. Every failure is reported as
  * `RAFT_MACHINE_FAILED`.
  */
+
 import { isAsyncFunction } from 'node:util/types';
 import { importUnbundled } from '../../actor/host.js';
 import { RaftError } from '../../base/errors.js';
@@ -10,6 +11,7 @@ import { describe } from '../../base/options/options.js';
 import { messageWithFlag } from '../../base/runtime/permission.js';
 import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
 import { discardIfPromise, mustBeSynchronous } from '../../protocol/synchronous.js';
+import { appendAdvice } from '../../storage/storage-error.js';
 import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
 
 /**
@@ -23,7 +25,8 @@ interface MachineModule {
 }
 
 const bundleAdvice =
-  '. If the program is bundled, the machine must be a file of its own: see docs/guide/bundlers.md';
+  'If the application is bundled, the state machine must be a separate file (see ' +
+  'docs/guide/bundlers.md).';
 
 export const machineMethods = ['apply', 'query', 'snapshot', 'restore'] as const;
 
@@ -54,14 +57,17 @@ export function checkMachine(url: string, made: unknown): Machine {
   const machine = made as Partial<Machine> | null | undefined;
   const missingMethod = machineMethods.find((method) => typeof machine?.[method] !== 'function');
   if (missingMethod !== undefined)
-    throw failed(`the machine of ${url} has no method ${missingMethod}`);
+    throw failed(`The state machine in ${url} lacks the required method ${missingMethod}().`);
   const asynchronous = machineMethods.find((method) => isAsyncFunction(machine?.[method]));
   if (asynchronous !== undefined) {
     throw failed(`In ${url}, ${mustBeSynchronous(asynchronous, "is declared 'async'")}`);
   }
   const name: unknown = machine?.name;
   if (name === undefined || (typeof name === 'string' && name !== '')) return machine as Machine;
-  throw failed(`the name of the machine of ${url} is ${describe(name)}; expected a text`);
+  throw failed(
+    `The 'name' of the state machine in ${url} must be a non-empty string, but it is ` +
+      `${describe(name)}.`,
+  );
 }
 
 async function factoryOf(url: string): Promise<MachineFactory> {
@@ -72,22 +78,23 @@ async function factoryOf(url: string): Promise<MachineFactory> {
   } catch (cause) {
     const { code, url: missing = url } = Object(cause);
     const isMissing = code === 'ERR_MODULE_NOT_FOUND' && missing === url;
+    const reason = messageWithFlag(cause);
     throw failed(
-      `${url} cannot be loaded: ${messageWithFlag(cause)}${isMissing ? bundleAdvice : ''}`,
+      `Cannot load the state machine module ${url}: ${isMissing ? appendAdvice(reason, bundleAdvice) : reason}`,
       cause,
     );
   }
   // Node.js cannot always detect the named exports of CommonJS that was compiled from TypeScript.
   const createStateMachine = module.createStateMachine ?? module.default?.createStateMachine;
   if (typeof createStateMachine === 'function') return createStateMachine as MachineFactory;
-  throw failed(`${url} exports no function createStateMachine`);
+  throw failed(`The state machine module ${url} must export a function createStateMachine().`);
 }
 
 function make(url: string, createStateMachine: MachineFactory): unknown {
   try {
     return createStateMachine();
   } catch (cause) {
-    throw failed(`createStateMachine of ${url} threw: ${messageWithFlag(cause)}`, cause);
+    throw failed(`createStateMachine() in ${url} threw an error: ${messageWithFlag(cause)}`, cause);
   }
 }
 

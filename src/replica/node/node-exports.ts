@@ -49,7 +49,11 @@ export class NodeExports {
     if (recordTo !== undefined) throw notRecordable();
     this.end(id);
     if (this.#exports.size >= exportsMax) {
-      throw new RaftError('RAFT_OVERLOADED', `${self.id} runs ${exportsMax} exports already`);
+      throw new RaftError(
+        'RAFT_OVERLOADED',
+        `${self.id} is already running ${exportsMax} snapshot exports, which is the limit. Try ` +
+          'again when one has finished.',
+      );
     }
     // Every link can carry a message as large as an entry.
     const fitting = Math.min(messageBytesMax, limits.entryBytesMax) - headBytes;
@@ -100,8 +104,10 @@ export class NodeExports {
 
   #cancelledError(): RaftError {
     const nodeId = this.#context.data.self.id;
-    const why = `it has stopped, or nobody has read for ${idleMsMax / 1_000} s`;
-    return new RaftError('RAFT_NODE_DOWN', `${nodeId} has ended the export: ${why}`, {
+    const message =
+      `${nodeId} cancelled the snapshot export, because the node stopped or the export was not ` +
+      `read for ${idleMsMax / 1_000} s. Try the export again.`;
+    return new RaftError('RAFT_NODE_DOWN', message, {
       details: { nodeId },
     });
   }

@@ -322,7 +322,7 @@ class Node implements Behavior {
       if (this.#isAbandoned) return;
       // Files may have been removed since the last write. Report the failure so that it is not
       // lost.
-      const failure = storageFailure(error, 'closing its log', this.#context.data.self.id);
+      const failure = storageFailure(error, 'closing the log', this.#context.data.self.id);
       this.#failed = new FailedNode(this.#context, packFailure(failure));
     }
   }

@@ -10,19 +10,19 @@ import { nodePerfHooks } from '../../base/runtime/builtins.js';
 import { systemClock, type Timer } from '../../base/time/clock.js';
 import { CpuWait } from './cpu-wait.js';
 
-/** Statistics on the slowest turns (loop iterations) of a node. */
+/** Statistics on a node's slowest event-loop iterations. */
 export interface LongTurns {
-  /** How long the longest turn took. */
+  /** The duration of the node's longest event-loop iteration, in ms. */
   readonly longestMs: number;
-  /** The number of turns that took longer than 10 ms. */
+  /** The number of event-loop iterations that took longer than 10 ms. */
   readonly longTurns: number;
 }
 
-/** Timings of a node's turns (loop iterations), either during snapshots or outside them. */
+/** Timings of a node's event-loop iterations, either while it writes snapshots or otherwise. */
 export interface TurnTimes extends LongTurns {
-  /** The number of turns. */
+  /** The number of event-loop iterations that were measured. */
   readonly turns: number;
-  /** The same figures, excluding time that the thread waited for a CPU. Linux only. */
+  /** The slowest iterations, excluding time that the thread waited for a CPU. Linux only. */
   readonly own?: LongTurns;
   /** The event loop delay of the node's thread, measured with a 1 ms timer. */
   readonly loopDelayMs: { readonly p99: number; readonly p999: number; readonly max: number };
@@ -30,21 +30,23 @@ export interface TurnTimes extends LongTurns {
 
 /** The period during which a node wrote a snapshot, in ms on the monotonic clock. */
 export interface Save {
-  /** When the node started writing the snapshot. */
+  /** When the node started writing the snapshot, in ms on the monotonic clock. */
   readonly beganMs: number;
-  /** When the node finished writing the snapshot. */
+  /** When the node finished writing the snapshot, in ms on the monotonic clock. */
   readonly endedMs: number;
 }
 
-/** Timings of a node's turns (loop iterations) since the last call of `turns`. */
+/** Timings of a node's event-loop iterations since the previous call of `cluster.turns`. */
 export interface TurnReport {
-  /** The turns during which the node was writing a snapshot. */
+  /** Timings of the event-loop iterations during which the node was writing a snapshot. */
   readonly saving: TurnTimes;
-  /** All other turns. */
+  /** Timings of the event-loop iterations during which the node was not writing a snapshot. */
   readonly otherwise: TurnTimes;
-  /** The finished snapshots, oldest first; at most 1,000. */
+  /**
+   * The start and end times of the snapshots that the node finished, oldest first. At most 1,000.
+   */
   readonly saved: readonly Save[];
-  /** When the current snapshot began. Absent if there is none. */
+  /** When the snapshot in progress began, in ms on the monotonic clock. Absent if there is none. */
   readonly savingSinceMs?: number;
 }
 

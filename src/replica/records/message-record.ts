@@ -37,9 +37,9 @@ export interface RecordFields {
 
 /** A message between nodes, as plain JSON data. */
 export interface MessageRecord {
-  /** The type of the message, as a `record` of `Cluster.held` shows it. */
+  /** The message type in camel case, such as `requestVote` or `appendEntries`. */
   readonly type: string;
-  /** The other fields, as plain data. */
+  /** The contents of the message, such as `term`, as plain JSON data. */
   readonly fields: RecordFields;
 }
 

@@ -75,7 +75,7 @@ function messageOf(kind: MessageKind, fields: RecordFields): Message {
     );
   } else if (kind === 'install-snapshot') {
     const { data = '' } = fields;
-    if (typeof data !== 'string') throw invalid('data', data, 'bytes in base64');
+    if (typeof data !== 'string') throw invalid('data', data, 'a base64 string');
     message['bytes'] = Buffer.from(data, 'base64');
     message['isLast'] = flagOf(fields, 'done');
   }
@@ -152,14 +152,18 @@ function encoded(message: Message): BareFrame {
       return { bytes, start: 0, end: bytes.length };
     },
   });
-  if (frame === undefined) throw invalid('entries', 'of several lengths', 'consecutive');
-  return frame;
+  if (frame !== undefined) return frame;
+  // Encoding fails only if two entries got the same index, which takes a rounding error.
+  const text =
+    "The log indexes of the message's entries exceed Number.MAX_SAFE_INTEGER. Use a smaller " +
+    "'prevLogIndex'.";
+  throw new RaftError('RAFT_INVALID_OPTION', text, { details: { option: 'entries' } });
 }
 
 function numberOf(fields: RecordFields, name: string, fallback?: number): number {
   const value = Object.hasOwn(fields, name) ? fields[name] : fallback;
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-  throw invalid(name, value, 'an integer');
+  throw invalid(name, value, 'a non-negative integer');
 }
 
 function flagOf(fields: RecordFields, name: string): boolean {

@@ -74,7 +74,9 @@ export class ExportStream {
   }
 
   abandon(): void {
-    this.fail(new RaftError('RAFT_NODE_DOWN', 'the node has given the snapshot up'));
+    this.fail(
+      new RaftError('RAFT_NODE_DOWN', 'The node abandoned the snapshot export. Try again.'),
+    );
   }
 
   fail(reason: Error): void {
@@ -89,7 +91,13 @@ export class ExportStream {
    * An earlier request that is still pending fails.
    */
   read(reader: PartReader): void {
-    this.#reader?.fail(new RaftError('RAFT_OVERLOADED', 'an export has one reader at a time'));
+    this.#reader?.fail(
+      new RaftError(
+        'RAFT_OVERLOADED',
+        'This read of a snapshot export was cancelled by a newer one. An export allows only one ' +
+          'read at a time.',
+      ),
+    );
     this.#reader = reader;
     this.#serve();
   }

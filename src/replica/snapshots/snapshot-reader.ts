@@ -25,11 +25,13 @@ const headerBytes = 2 ** 12;
 export function completeSnapshot(storage: Storage, memory: SharedArrayBuffer | undefined): void {
   const { partial } = storage.snapshots;
   if (partial === undefined) return;
-  if (memory === undefined) throw corruptSnapshot('the memory with its keys is gone');
+  if (memory === undefined)
+    throw corruptSnapshot('the shared memory that held its keys is no longer available');
   const { snapshotIndex: index, snapshotTerm: term } = storage.log;
   const sink = storage.beginSnapshot({ index, term });
   for (const piece of wholeSnapshotOf(partial, memory)) sink.write(piece);
-  if (sink.finish() === 'full') throw new Error(`the snapshot of entry ${index} has no room`);
+  if (sink.finish() === 'full')
+    throw new Error(`The storage has no space for the snapshot at index ${index}.`);
 }
 
 /**
@@ -69,7 +71,8 @@ function* partsOf(storage: Storage, byteLength: number): Generator<Uint8Array> {
   const { snapshotIndex: index, snapshotTerm: term } = storage.log;
   for (let offset = 0; ; ) {
     const part = storage.snapshots.part({ index, term }, offset, byteLength);
-    if (part === undefined) throw new Error(`the snapshot of entry ${index} is not there`);
+    if (part === undefined)
+      throw new Error(`The snapshot at index ${index} is missing from the storage.`);
     offset += part.bytes.byteLength;
     yield part.bytes;
     if (part.isLast) return;
