@@ -179,7 +179,8 @@ export class SimulatedCluster extends World implements FaultTarget {
 
   async #call<T>(call: (client: Client) => Promise<T>): Promise<T> {
     const [client] = this.clients;
-    if (client === undefined) throw new RangeError('this cluster has no client');
+    if (client === undefined)
+      throw new RangeError('The simulated cluster has no client to make the call.');
     try {
       this.requestFlush();
       return await call(client.store);

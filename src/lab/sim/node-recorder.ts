@@ -27,7 +27,7 @@ export class NodeRecorder {
     const probe = this.#probe;
     if (probe === undefined) return;
     const state = booted === undefined ? 'down' : isPaused ? 'paused' : 'running';
-    const failure = isRefused ? 'its storage lets it down' : undefined;
+    const failure = isRefused ? 'its storage failed' : undefined;
     const log = booted && storage?.log;
     probe.inspect(this.#time.nowMs(), { id, state, booted, log, failure });
   }
@@ -39,7 +39,9 @@ export class NodeRecorder {
     if (isLeading === this.#leading.has(id)) return;
     if (isLeading) this.#leading.add(id);
     else this.#leading.delete(id);
-    const text = isLeading ? `${id} leads term ${currentTerm}` : `${id} leads no more`;
+    const text = isLeading
+      ? `${id} becomes the leader in term ${currentTerm}`
+      : `${id} is no longer the leader`;
     this.#trace.remark(this.#time.nowMs(), text);
   }
 }

@@ -97,7 +97,7 @@ class Playback {
     try {
       this.#play(line);
     } catch (error) {
-      this.#reportDivergence(`the node threw ${error instanceof Error ? error.message : error}`);
+      this.#reportDivergence(`Playback failed: ${error instanceof Error ? error.message : error}`);
     }
   }
 
@@ -108,7 +108,8 @@ class Playback {
       return;
     }
     const player = this.#players.get(inputLog);
-    if (player === undefined) throw new RangeError('the input log does not begin with a beginning');
+    if (player === undefined)
+      throw new RangeError("The input log does not start with a 'begin' record.");
     if (record.kind === 'end') {
       this.#probe?.end(player.id);
       return;
@@ -121,12 +122,16 @@ class Playback {
     this.#counts.frames += record.frames.length;
     const state = player.turn(record);
     if (state !== record.state) {
-      this.#reportDivergence(`is '${state}'; it was '${record.state}'`);
+      this.#reportDivergence(
+        `The node's state is '${state}' in playback, but was '${record.state}' when recorded.`,
+      );
     } else if (record.digest !== undefined) {
       this.#counts.digests += 1;
       const digest = player.digest();
       if (digest !== record.digest)
-        this.#reportDivergence(`has state ${digest}; it was ${record.digest}`);
+        this.#reportDivergence(
+          `The node's state digest is ${digest} in playback, but was ${record.digest} when recorded.`,
+        );
     }
   }
 
@@ -317,7 +322,8 @@ class PlayedChannel implements Channel {
 
   begin(lane: Lane, kind: number, bodyBytesMax: number, correlationId: number = 0): boolean {
     const letter = this.#attempts[this.#next];
-    if (letter === undefined) throw new RangeError('it sends more than it did');
+    if (letter === undefined)
+      throw new RangeError('The node sent more messages in playback than when it was recorded.');
     this.#next += 1;
     if (letter !== '.') {
       this.refusal = rejectionsByLetter[letter as keyof typeof rejectionsByLetter] ?? 'full';
@@ -337,6 +343,7 @@ class PlayedChannel implements Channel {
 
   /** Throws if the node made fewer send attempts than it did on its real thread. */
   assertAllSent(): void {
-    if (this.#next < this.#attempts.length) throw new RangeError('it sends less than it did');
+    if (this.#next < this.#attempts.length)
+      throw new RangeError('The node sent fewer messages in playback than when it was recorded.');
   }
 }

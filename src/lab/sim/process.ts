@@ -97,13 +97,19 @@ export class HistoryWriter {
       this.#begunMs.set(event.process, world.time.nowMs());
     if (error === expectedError) return;
     if (workloadErrors.includes(error) || /^RAFT_(?!BROKEN|INVALID)/.test(error)) return;
-    world.report('client and nodes understand each other', error);
+    world.report(
+      'client and nodes understand each other',
+      `A call failed with an unexpected error: ${error}`,
+    );
   }
 
   /** Checks that the log index with which a write was acknowledged is committed. */
   acknowledged(index: number): void {
     if (index <= this.world.invariants.clusterHistory.commitIndex) return;
-    this.world.report('acknowledged is committed', `a client was told ${index}`);
+    this.world.report(
+      'acknowledged is committed',
+      `A write was acknowledged at log index ${index}, which is not committed.`,
+    );
   }
 }
 
@@ -206,7 +212,10 @@ export class ClientProcess {
       this.#updateFromResponse(request, answer);
       this.#lastError = answer.error;
       if (retry && !timeoutMs && !earlyEnd && !node && transientErrors.test(answer.error ?? '')) {
-        writer.world.report('with retry a call outlasts faults', `${op}: ${answer.error}`);
+        writer.world.report(
+          'with retry a call outlasts faults',
+          `A '${op}' call failed with the transient error ${answer.error}, although 'retry' is enabled.`,
+        );
       }
       if (outcome) writer.unsettled.add({ outcome, client: this.#client, end: record });
       else record(answer);

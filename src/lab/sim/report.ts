@@ -17,10 +17,10 @@ export function testSource(seed: number, scenario: Scenario, violation: Violatio
     "import type { Scenario } from './scenario.js';",
     "import { runScenario } from './simulation.js';",
     '',
-    `// Broke '${invariant}': ${text.replace(/\s+/g, ' ')}`,
+    `// Violated the invariant '${invariant}': ${text.replace(/\s+/g, ' ')}`,
     `const scenario: Scenario = ${JSON.stringify(scenario, undefined, 2)};`,
     '',
-    `test('seed ${seed} of the swarm, made small, breaks nothing', async (t) => {`,
+    `test('the shrunk scenario of seed ${seed} violates no invariant', async (t) => {`,
     '  const { violation } = await runScenario(scenario);',
     '',
     '  t.is(violation, undefined);',
@@ -47,11 +47,13 @@ export async function timelineOf(seed: number, scenario: Scenario): Promise<stri
   const kept = lines.filter((line, at) => at >= end || isLast.has(line) || isLandmark(line));
   const { nodes, clients, faults, operations } = scenario;
   const head = [
-    `seed ${seed} of the swarm, made small; nodes: ${nodes}, clients: ${clients}, ` +
-      `faults: ${faults.length}, calls: ${operations.length}`,
-    violation === undefined ? 'broke nothing' : `broke '${violation.invariant}': ${violation.text}`,
-    'Virtual time in ms; n1 > n2: a frame from n1 arrives at n2; entries=[2]: two of them. Of all',
-    'frames, those of elections are told, and the last ones before the end that are not routine.',
+    `Timeline of seed ${seed} after shrinking (nodes: ${nodes}, clients: ${clients}, ` +
+      `faults: ${faults.length}, calls: ${operations.length})`,
+    violation === undefined
+      ? 'No invariant was violated.'
+      : `Violated the invariant '${violation.invariant}': ${violation.text}`,
+    'Times are virtual, in ms. "n1 > n2" is a message from n1 arriving at n2, and "entries=[2]" means',
+    'two entries. Only election messages and the last non-routine messages of the run are shown.',
     '',
   ];
   return `${[...head, ...kept].join('\n')}\n`;

@@ -78,7 +78,8 @@ class Shrinker {
   }
 
   get #current(): Scenario {
-    if (this.#best === undefined) throw new RangeError('nothing is being shrunk');
+    if (this.#best === undefined)
+      throw new RangeError('The shrinker has no failing scenario to work on.');
     return this.#best;
   }
 

@@ -244,7 +244,7 @@ class Simulation {
       this.#agreedAfterMs = Math.max(this.#agreedAfterMs, passedMs);
       if (missing === undefined) return;
       if (passedMs > this.#scenario.livenessMs) {
-        const text = `${Math.round(passedMs)} ms after the last fault: ${missing}`;
+        const text = `The cluster had not converged ${Math.round(passedMs)} ms after the last fault: ${missing}.`;
         world.report('the cluster comes to rest after the faults', text);
         return;
       }
@@ -270,7 +270,11 @@ class Simulation {
       if (world.violation !== undefined) return;
       const attempt = operators.resize(size, gone);
       await this.#waitWhile(() => !attempt.isDone);
-      if (!attempt.isDone) world.report('the size can be restored', JSON.stringify(attempt.goal));
+      if (!attempt.isDone)
+        world.report(
+          'the size can be restored',
+          `The cluster could not be resized after the faults healed. The goal was ${JSON.stringify(attempt.goal)}.`,
+        );
       await this.#awaitConvergence([]);
     }
     world.countCoverage('size restored');
@@ -307,7 +311,8 @@ class Simulation {
     // still be in progress after convergence.
     const isBusy = (): boolean => processes.some((process) => process.isBusy);
     await this.#waitWhile(() => unsettled.isSettling || isBusy());
-    if (isBusy() || unsettled.isSettling) world.report('every call ends', 'one has no answer');
+    if (isBusy() || unsettled.isSettling)
+      world.report('every call ends', 'A call was still pending long after the faults healed.');
     // Settle one call at a time. In a burst they would queue behind each other, and some would time
     // out.
     for (const call of unsettled.open) await this.#settle(call);
@@ -317,7 +322,7 @@ class Simulation {
     if (open === undefined) return;
     world.report(
       'a cluster at rest settles every call',
-      open.outcome.lastError?.message ?? 'no answer',
+      `settle() could not determine the outcome of a call after the faults healed: ${open.outcome.lastError?.message ?? 'no response'}`,
     );
   }
 
@@ -361,7 +366,10 @@ class Simulation {
         await this.#waitWhile(() => taker.isBusy);
       }
       if (taker.heldLock !== undefined) continue;
-      world.report('a lock that nobody holds is free', `${key}: ${taker.lastError ?? 'no answer'}`);
+      world.report(
+        'a lock that nobody holds is free',
+        `The lock ${key} could not be acquired although nobody holds it (${taker.lastError ?? 'no response'}).`,
+      );
     }
   }
 
@@ -381,9 +389,13 @@ class Simulation {
     for (const key of keys) {
       reader.call({ process: 0, at: 0, op: 'get', key });
       await this.#waitWhile(() => reader.isBusy);
-      error ??= reader.isBusy ? 'no answer' : reader.lastError;
+      error ??= reader.isBusy ? 'no response' : reader.lastError;
     }
-    if (error !== undefined) world.report('a cluster at rest serves reads', error);
+    if (error !== undefined)
+      world.report(
+        'a cluster at rest serves reads',
+        `A read failed after the faults healed (${error}).`,
+      );
     const observer = this.#observer;
     if (observer === undefined) return;
     const writeLast = async (): Promise<void> => {
@@ -395,7 +407,10 @@ class Simulation {
     if (reader.lastError === 'RAFT_SESSION_EXPIRED') await writeLast();
     await this.#waitWhile(() => !observer.keys.has(lastKey));
     if (observer.keys.has(lastKey)) return;
-    world.report('a watch tells every change', `it was not told of '${lastKey}'`);
+    world.report(
+      'a watch tells every change',
+      `A watch never reported the final write, to the key '${lastKey}'.`,
+    );
   }
 
   /** Lets the workloads make their final checks, and verifies that they leave no state behind. */
@@ -405,7 +420,11 @@ class Simulation {
     const { running } = this.#programs;
     this.#programs.finish();
     await this.#waitWhile(() => running.size > 0);
-    if (running.size > 0) world.report('every call ends', `${[...running]} still waits`);
+    if (running.size > 0)
+      world.report(
+        'every call ends',
+        `These workloads did not finish after the faults healed: ${[...running].join(', ')}.`,
+      );
     const left = (): string | undefined => leftovers(world.nodes, world.clients);
     await this.#waitWhile(() => left() !== undefined);
     const text = left();

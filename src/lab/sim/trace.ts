@@ -111,8 +111,8 @@ function hex(word: number): string {
 const termsMax = 16;
 
 /**
- * Describes a node's state in one line, such as `n1 leads term 3, commit 4, applied 4, log 1 to 5:
- * terms 1 2 2 3 3`.
+ * Describes a node's state in one line, such as `n1 is leader in term 3, commit 4, applied 4, log 1
+ * to 5: terms 1 2 2 3 3`.
  */
 export function nodeText(node: SimNode): string {
   const { id, booted } = node;
@@ -127,10 +127,9 @@ export function nodeText(node: SimNode): string {
     terms.unshift(String(term));
     first -= 1;
   }
-  const doing = role === 'leader' ? 'leads term' : `is ${role} in term`;
   const paused = node.isPaused ? ', paused' : '';
   const log =
     terms.length === 0 ? 'empty' : `${first} to ${lastLogIndex}: terms ${terms.join(' ')}`;
   const progress = `commit ${commitIndex}, applied ${replica.lastApplied}`;
-  return `${id} ${doing} ${currentTerm}${paused}, ${progress}, log ${log}`;
+  return `${id} is ${role} in term ${currentTerm}${paused}, ${progress}, log ${log}`;
 }

@@ -37,7 +37,8 @@ export class VirtualTime implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    if (!(delayMs >= 0)) throw new RangeError(`a timer of ${delayMs} ms; expected ms >= 0`);
+    if (!(delayMs >= 0))
+      throw new RangeError(`A timer's delay must be at least 0 ms, but was ${delayMs}.`);
     const timer = new ScheduledTimer(this.#nowMs + delayMs, this.#sequence, callback);
     this.#sequence += 1;
     this.#heap.push(timer);

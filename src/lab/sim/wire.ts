@@ -185,7 +185,10 @@ export class Wiring {
     const nowMs = this.options.time.nowMs();
     this.#framesNow = nowMs === this.#countedMs ? this.#framesNow + 1 : 1;
     this.#countedMs = nowMs;
-    if (this.#framesNow > framesPerInstantMax) throw new Error('frames are sent without end');
+    if (this.#framesNow > framesPerInstantMax)
+      throw new Error(
+        `More than ${framesPerInstantMax} messages were sent without virtual time advancing, which indicates an endless loop.`,
+      );
   }
 
   /** Returns space for a frame. The space is zeroed, so no run can see the bytes of another. */

@@ -322,7 +322,11 @@ export class World implements NodeWorld, ClientWorld {
     );
     if (agreeing.length > 1) this.countCoverage('corruption check');
     const found = [...outvoted, ...disputed].join(', ');
-    if (found) this.report('the corruption check finds nothing', `${found} at ${report.index}`);
+    if (found)
+      this.report(
+        'the corruption check finds nothing',
+        `The nodes' state digests differ at log index ${report.index}. Affected nodes: ${found}.`,
+      );
   }
 
   /**
@@ -344,7 +348,11 @@ export class World implements NodeWorld, ClientWorld {
    * Called when a node has thrown an unexpected error, which would have killed a real node's actor.
    */
   failed(node: SimNode, error: unknown): void {
-    this.report('a node never fails', `${node.id}: ${textOf(error)}`, error);
+    this.report(
+      'a node never fails',
+      `${node.id} threw an unexpected error: ${textOf(error)}`,
+      error,
+    );
   }
 
   get #checks(): Invariants | undefined {

@@ -95,7 +95,7 @@ export class ClusterHistory {
       const known = this.#written.get(keyOf(index, term));
       const { bytes, start, end } = log.payload(index);
       if (known !== undefined && digestOf(bytes.subarray(start, end)) === known.digest) continue;
-      const text = `${nodeId} finds an entry ${index} of term ${term} that nobody wrote`;
+      const text = `${nodeId} recovered entry ${index} of term ${term} from its disk, but no node ever wrote that entry.`;
       this.#report('what is found again is what was written', text);
     }
   }
@@ -108,7 +108,10 @@ export class ClusterHistory {
     const known = this.#leaders.get(term);
     if (known === nodeId) return;
     if (known !== undefined) {
-      this.#report('one leader per term', `${known} and ${nodeId} lead term ${term}`);
+      this.#report(
+        'one leader per term',
+        `${known} and ${nodeId} were both leaders in term ${term}.`,
+      );
       return;
     }
     this.#leaders.set(term, nodeId);
@@ -116,7 +119,7 @@ export class ClusterHistory {
       // Entries before the start of the node's log were committed and applied there.
       if (earlier >= term || index < log.firstIndex - 1) continue;
       if (log.termAt(index) !== this.committedTerm(index)) {
-        const text = `${nodeId} leads term ${term} without entry ${index}, committed in ${earlier}`;
+        const text = `${nodeId} became the leader in term ${term} without entry ${index}, which was committed in term ${earlier}.`;
         this.#report('leader completeness', text);
       }
     }
@@ -134,7 +137,7 @@ export class ClusterHistory {
       const through = this.#committedThrough.get(inTerm) ?? 0;
       if (index > through) this.#committedThrough.set(inTerm, index);
     } else if (known.term !== term || known.digest !== digest) {
-      const text = `entry ${index} was committed with term ${known.term}; ${nodeId} has ${term}`;
+      const text = `Entry ${index} was committed with term ${known.term}, but ${nodeId} committed a different entry with term ${term} at that index.`;
       this.#report('a committed entry never changes', text);
     }
   }
@@ -145,7 +148,10 @@ export class ClusterHistory {
     const known = this.#votes.get(key) ?? candidate;
     this.#votes.set(key, known);
     if (known !== candidate) {
-      this.#report('one vote per term', `${nodeId} voted ${known} and ${candidate} in ${term}`);
+      this.#report(
+        'one vote per term',
+        `${nodeId} voted for both ${known} and ${candidate} in term ${term}.`,
+      );
     }
   }
 
@@ -162,7 +168,7 @@ export class ClusterHistory {
     const known = this.#states.get(index) ?? digest;
     this.#states.set(index, known);
     if (known !== digest) {
-      const text = `after entry ${index} ${nodeId} has state ${digest}, others ${known}`;
+      const text = `After applying entry ${index}, ${nodeId} had the state digest ${digest}, but other nodes had ${known}.`;
       this.#report('state machine safety', text);
     }
   }
@@ -181,7 +187,7 @@ export class ClusterHistory {
       const held = log.termAt(index);
       if (held === undefined || held !== this.committedTerm(index)) continue;
       if (isConflict && term < this.#committedIn(index)) continue;
-      const text = `${nodeId} gives up entry ${index} of term ${held}, which is committed`;
+      const text = `${nodeId} discarded entry ${index} of term ${held}, although it was committed.`;
       this.#report('a committed entry never changes', text);
       return;
     }
@@ -203,8 +209,12 @@ export class ClusterHistory {
     if (known === undefined) {
       this.#written.set(key, { prevTerm, digest });
     } else if (known.prevTerm !== prevTerm || known.digest !== digest) {
-      const what = known.digest === digest ? `follows term ${prevTerm}` : 'has another payload';
-      this.#report('log matching', `entry ${index} of term ${term} ${what} at ${nodeId}`);
+      const what =
+        known.digest === digest
+          ? `follows an entry of term ${prevTerm}`
+          : 'has a different payload';
+      const text = `Entry ${index} of term ${term} on ${nodeId} does not match an earlier copy: it ${what}.`;
+      this.#report('log matching', text);
     }
   }
 }

@@ -83,7 +83,7 @@ export class Configurations {
     this.#options.countCoverage('change begun');
     this.#add(node, { ...raft.membership, term: raft.currentTerm, isProposed: true });
     if (sorted(raft.configuration.voters) === sorted(voters)) return;
-    const text = `${node.id} appends ${textOf(raft.membership)} for the voters ${sorted(voters)}`;
+    const text = `${node.id} appended ${textOf(raft.membership)}, but the requested voters were ${sorted(voters)}.`;
     this.#options.report('a change does what was asked', text);
   }
 
@@ -128,20 +128,23 @@ export class Configurations {
     const { report } = this.#options;
     const newest = this.#newestAt(node);
     if (!isSame(raft.membership, newest)) {
-      const text = `${id} counts with ${textOf(raft.membership)}, its log has ${textOf(newest)}`;
+      const text = `${id} uses ${textOf(raft.membership)}, but the newest one in its log is ${textOf(newest)}.`;
       report('a node counts with the newest configuration in its log', text);
     }
     const applied = this.#newestAt(node, replica.lastApplied);
     const saved = machine.membership ?? this.#initial;
     if (!isSame(saved, applied)) {
-      const where = `after entry ${replica.lastApplied} ${id} has ${textOf(saved)}`;
-      report('a state has the members of its index', `${where}, not ${textOf(applied)}`);
+      const where = `After applying entry ${replica.lastApplied}, the state machine of ${id} had ${textOf(saved)}`;
+      report('a state has the members of its index', `${where} instead of ${textOf(applied)}.`);
     }
     if (raft.role === 'follower' || votes(newest, id)) return;
     // A node that has just lost its vote may still campaign, because it may be the only one that
     // has the entry which removed it (dissertation 4.2.2).
     if (votes(this.#newestAt(node, newest.index - 1), id)) return;
-    report('only a voter campaigns', `${id} is ${raft.role} with ${textOf(newest)}`);
+    report(
+      'only a voter campaigns',
+      `${id} is a ${raft.role}, although it is not a voter in ${textOf(newest)}.`,
+    );
   }
 
   /** Checks that a newly elected leader received the votes of a quorum of its configuration. */
@@ -153,7 +156,7 @@ export class Configurations {
       id === node.id || clusterHistory.voteOf(id, term) === node.id;
     if (isQuorum(entry.configuration, hasVoted)) return;
     const voters = idsOf(entry.configuration).filter(hasVoted).join(', ') || 'nobody';
-    const text = `${node.id} leads term ${term} by ${voters}, with ${textOf(entry)}`;
+    const text = `${node.id} became the leader in term ${term} with votes from ${voters}, which is not a quorum of ${textOf(entry)}.`;
     report('a leader has the votes of a quorum', text);
   }
 
@@ -174,18 +177,25 @@ export class Configurations {
   ): void {
     const { report } = this.#options;
     const commitIndex = booted?.raft.commitIndex ?? 0;
-    const text = `${id} appends ${textOf(entry)} after ${textOf(before)}`;
+    const text = `${id} appended ${textOf(entry)} after ${textOf(before)}`;
     const { voters, outgoing } = before.configuration;
     if (booted?.raft.termAt(commitIndex) !== entry.term) {
-      const why = `it has committed nothing in term ${entry.term}`;
-      report('a change follows a commit of the own term', `${text}; ${why}`);
+      const why = `although it had not yet committed an entry in term ${entry.term}`;
+      report('a change follows a commit of the own term', `${text}, ${why}.`);
     }
     if (commitIndex < before.index || entry.isProposed === (outgoing !== undefined)) {
-      report('one change at a time', `${text}; it has committed ${commitIndex}`);
+      report(
+        'one change at a time',
+        `${text}, which overlaps with another membership change. Its commit index was ${commitIndex}.`,
+      );
     }
     const next = entry.configuration;
     const kept = outgoing === undefined ? (next.outgoing ?? next.voters) : next.voters;
-    if (sorted(kept) !== sorted(voters)) report('voters change by joint consensus', text);
+    if (sorted(kept) !== sorted(voters))
+      report(
+        'voters change by joint consensus',
+        `${text}, which changes the voters without joint consensus.`,
+      );
   }
 
   /**
@@ -228,7 +238,7 @@ export class Configurations {
     if (counted.some(({ configuration }) => isQuorum(configuration, holds))) return;
     const held = holders.map(({ id }) => id).join(', ') || 'nobody';
     const among = counted.map(textOf).join(' or ');
-    const text = `${node.id} commits ${index}, which ${held} have stored, with ${among}`;
+    const text = `${node.id} committed entry ${index} when it was stored by ${held}, which is not a quorum of ${among}.`;
     report('committed is on a quorum', text);
   }
 

@@ -115,7 +115,7 @@ export class Invariants {
       last.frames = node.frames;
       const isCommit = last.ledTerm === currentTerm && commitIndex > last.commitIndex;
       if (isCommit && raft.termAt(commitIndex) !== currentTerm) {
-        const text = `${node.id} counts copies of ${commitIndex}, of an older term than its own`;
+        const text = `${node.id} committed entry ${commitIndex} by counting replicas, although the entry is from an earlier term.`;
         this.#report('entries of older terms are not committed by counting', text);
       }
       last.ledTerm = currentTerm;
@@ -134,7 +134,7 @@ export class Invariants {
     const { firstIndex, snapshotIndex } = storage.log;
     const order = [firstIndex - 1, snapshotIndex, lastApplied, commitIndex, raft.lastLogIndex];
     if (order.every((index, at) => at === 0 || index >= (order[at - 1] ?? 0))) return;
-    const text = `${node.id} has ${order.join(', ')}`;
+    const text = `The purged, snapshot, applied, commit and last log indexes of ${node.id} are out of order: ${order.join(', ')}.`;
     this.#report('purged <= snapshot <= applied <= commit <= last', text);
   }
 
@@ -160,7 +160,7 @@ export class Invariants {
     const { oldest, end } = records.history;
     if (records !== last.records) last.restoredFrom = oldest;
     else if (end - last.changes > this.#stepsMax) {
-      const text = `${node.id} changes ${end - last.changes} keys, at most ${this.#stepsMax}`;
+      const text = `${node.id} changed ${end - last.changes} keys in one loop iteration, but the limit is ${this.#stepsMax}.`;
       this.#report('no turn grows with the data', text);
     }
     last.records = records;
@@ -173,8 +173,8 @@ export class Invariants {
   #checkOwnVoteStored(node: SimNode, term: number): void {
     const { currentTerm, votedFor } = node.disk.durable.hardState;
     if (currentTerm > term || (currentTerm === term && votedFor === node.id)) return;
-    const found = `its disk has ${currentTerm}, ${votedFor ?? 'nobody'}`;
-    this.#report('a vote is durable', `${node.id} leads term ${term}, ${found}`);
+    const found = `its disk has term ${currentTerm} and a vote for ${votedFor ?? 'nobody'}`;
+    this.#report('a vote is durable', `${node.id} is the leader in term ${term}, but ${found}.`);
   }
 
   #checkDurableBeforeSend(node: SimNode, message: Message): void {
@@ -183,8 +183,8 @@ export class Invariants {
       // An acknowledgement to an older leader may refer to entries that have since been replaced.
       const isCurrent = message.term >= durable.hardState.currentTerm;
       if (message.success && isCurrent && message.matchIndex > durable.lastIndex) {
-        const found = `its disk has ${durable.lastIndex}`;
-        const text = `${node.id} acknowledges ${message.matchIndex}, ${found}`;
+        const found = `the log on its disk ends at ${durable.lastIndex}`;
+        const text = `${node.id} acknowledged entry ${message.matchIndex}, but ${found}.`;
         this.#report('acknowledged is durable', text);
       }
       return;
@@ -196,8 +196,8 @@ export class Invariants {
     const { currentTerm, votedFor } = durable.hardState;
     const isStored = currentTerm > message.term || votedFor === candidate;
     if (currentTerm < message.term || !isStored) {
-      const found = `its disk has ${currentTerm}, ${votedFor ?? 'nobody'}`;
-      const text = `${node.id} votes ${candidate} in ${message.term}, ${found}`;
+      const found = `its disk has term ${currentTerm} and a vote for ${votedFor ?? 'nobody'}`;
+      const text = `${node.id} voted for ${candidate} in term ${message.term}, but ${found}.`;
       this.#report('a vote is durable', text);
     }
   }
@@ -229,7 +229,7 @@ export class Invariants {
         this.#checkMonotonic(node, `match index of ${id}`, before, matchIndex);
       last.matches.set(id, matchIndex);
       if (nextIndex <= matchIndex) {
-        const text = `${node.id} has ${matchIndex} and ${nextIndex} for ${id}`;
+        const text = `The leader ${node.id} has matchIndex ${matchIndex} and nextIndex ${nextIndex} for ${id}, but nextIndex must be greater.`;
         this.#report('match index < next index', text);
       }
     }
@@ -237,7 +237,10 @@ export class Invariants {
 
   #checkMonotonic(node: SimNode, what: string, before: number, after: number): void {
     if (after >= before) return;
-    this.#report(`${what} never decreases`, `${node.id} goes from ${before} to ${after}`);
+    this.#report(
+      `${what} never decreases`,
+      `On ${node.id}, the value of '${what}' decreased from ${before} to ${after}.`,
+    );
   }
 
   #lastTurnOf(node: SimNode): LastTurn {

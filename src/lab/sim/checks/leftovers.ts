@@ -14,20 +14,22 @@ export function leftovers(
   for (const { id, store } of clients) {
     const { pendingCalls, awaited, readers } = store.counters;
     tables.push(
-      [`calls of ${id}`, pendingCalls],
-      [`requests of ${id}`, awaited],
-      [`readers of ${id}`, readers],
+      [`pending calls of ${id}`, pendingCalls],
+      [`pending requests of ${id}`, awaited],
+      [`open readers of ${id}`, readers],
     );
   }
   for (const { id, booted } of nodes) {
     if (booted === undefined) continue;
     const { replica, machine } = booted;
     tables.push(
-      [`requests at ${id}`, replica.gauges.pending],
-      [`watches and holds at ${id}`, replica.watches.size],
-      [`leases and locks at ${id}`, machine.leases.size],
+      [`pending requests on ${id}`, replica.gauges.pending],
+      [`watches and pinned revisions on ${id}`, replica.watches.size],
+      [`leases and locks on ${id}`, machine.leases.size],
     );
   }
   const [name, rows] = tables.find(([, count]) => count > 0) ?? [];
-  return name === undefined ? undefined : `the table of ${name} has ${rows} rows`;
+  return name === undefined
+    ? undefined
+    : `After all work finished, the number of ${name} was ${rows} instead of 0.`;
 }

@@ -13,6 +13,7 @@
  * session table or a short request timeout.
  */
 
+import { counted } from '../../../base/format/figures.js';
 import type { PlannedFault } from '../../faults/fault.js';
 import { boundsOf, simBounds } from '../bounds.js';
 import type { Scenario } from '../scenario.js';
@@ -38,11 +39,14 @@ export function lostCalls(
 ): readonly [invariant: string, text: string] | undefined {
   if (scenario.options.bounds === undefined || !hasCapacity(scenario)) return undefined;
   if (forgottenAfterMs < silenceMsOf(scenario)) {
-    const text = `a call got RAFT_SESSION_EXPIRED after ${Math.round(forgottenAfterMs)} ms`;
+    const text = `A call failed with RAFT_SESSION_EXPIRED after only ${Math.round(forgottenAfterMs)} ms, while its client was still waiting.`;
     return ['a client that waits is not forgotten', text];
   }
   if (unknown > 0 && isUndisturbed(scenario)) {
-    return ['without faults every outcome is known', `${unknown} are unknown`];
+    return [
+      'without faults every outcome is known',
+      `${counted(unknown, 'call')} had an unknown outcome, although no fault was injected.`,
+    ];
   }
   return undefined;
 }

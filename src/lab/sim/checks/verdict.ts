@@ -37,9 +37,10 @@ export function verdictOf(history: readonly HistoryEvent[]): HistoryVerdict {
       // An illegal history always has an operation that cannot be placed.
       const first = part.operations[stuck[0] ?? 0] as Operation;
       const atMs = (Number(first.invokedAt) / 1e6).toFixed(3);
-      const where = `of process ${first.process} at ${atMs} ms`;
-      const why = reason === undefined ? '' : `: ${reason}`;
-      return { verdict, text: `no place for '${fullLabelOf(first)}' ${where}${why}` };
+      const where = `called by process ${first.process} at ${atMs} ms`;
+      const why = reason === undefined ? '.' : `: ${reason}`;
+      const text = `No valid order of the operations includes '${fullLabelOf(first)}', ${where}${why}`;
+      return { verdict, text };
     }
     if (verdict === 'unknown') isDecided = false;
   }

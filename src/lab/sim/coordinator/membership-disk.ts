@@ -7,7 +7,7 @@
  * inject I/O errors or kill the process between any two steps.
  */
 import { join, resolve } from 'node:path';
-import { invalidOption } from '../../../base/options/options.js';
+import { optionError } from '../../../base/options/options.js';
 import { clustersIn } from '../../../cluster/directories/found-clusters.js';
 import type { Directories } from '../../../cluster/directories/layout.js';
 import { MembershipRecorder } from '../../../cluster/directories/membership-recorder.js';
@@ -96,7 +96,10 @@ export class MembershipDisk {
     return {
       checkNew: (id) => {
         if (!this.#disk.exists(identityPath(join(home, id)))) return;
-        throw invalidOption('dataDir', `of ${id} has data`, 'a new directory');
+        throw optionError(
+          'dataDir',
+          `The directory of the new node ${id} already contains data. Use a new directory.`,
+        );
       },
       add: (nodeId, _dataDir, membershipRecord) => {
         const directory = join(home, nodeId);

@@ -100,15 +100,25 @@ export class OrderRunner {
     const isOpen = (): boolean => canGoOn() && (this.#isCalling || run?.list.isSettled !== true);
     await wait(isOpen);
     if (isOpen())
-      world.report('every change is settled', JSON.stringify(run?.list.membershipRecord));
+      world.report(
+        'every change is settled',
+        `A membership change was still unfinished after the faults healed: ${JSON.stringify(run?.list.membershipRecord)}`,
+      );
     if (run === undefined || !canGoOn()) return;
     this.#settleOutcomes();
     await wait(() => this.#unknown.length > 0);
-    if (this.#unknown.length > 0) world.report('every change is settled', '`settle` has no answer');
+    if (this.#unknown.length > 0)
+      world.report(
+        'every change is settled',
+        'settle() never determined the outcome of a membership change.',
+      );
     for (const order of this.#repairs(run)) {
       for (let tries = 0; canGoOn() && (tries === 0 || this.#lastError); tries += 1) {
         if (tries === triesMax) {
-          world.report('a healed cluster can change', `${order.kind}: ${this.#lastError}`);
+          world.report(
+            'a healed cluster can change',
+            `The membership change '${order.kind}' kept failing after the faults healed: ${this.#lastError}`,
+          );
           return;
         }
         this.#call(run, { order, timeoutMs: 10_000 });
@@ -158,7 +168,7 @@ export class OrderRunner {
       () => {
         // Some calls succeed without changing anything, such as a resize to the current size.
         if (order.kind !== 'resize' && !mayMatchNoNode(order))
-          record.claim = { isDone: true, by: 'the call' };
+          record.claim = { isDone: true, by: 'The call' };
         end('done');
       },
       (error: unknown) => end(this.#failed(record, error)),
@@ -170,9 +180,13 @@ export class OrderRunner {
     this.#lastError = error;
     const outcome = isRaftError(error) ? error.details?.['outcome'] : undefined;
     if (outcome === undefined || isRaftError(error, 'RAFT_BROKEN_INVARIANT')) {
-      this.#world.report('a change fails with an outcome', String(error), error);
+      this.#world.report(
+        'a change fails with an outcome',
+        `A membership change failed with an unexpected error: ${String(error)}`,
+        error,
+      );
     } else if (outcome === 'rejected') {
-      record.claim = { isDone: false, by: 'the call' };
+      record.claim = { isDone: false, by: 'The call' };
       if (isRaftError(error, 'RAFT_STORAGE_CORRUPT'))
         this.#world.countCoverage('damaged copy noticed');
     } else {
@@ -191,7 +205,7 @@ export class OrderRunner {
     for (const open of this.#unknown) {
       open.error.settle?.().then(
         ({ done }) => {
-          open.record.claim = { isDone: done, by: '`settle`' };
+          open.record.claim = { isDone: done, by: 'settle()' };
           this.#unknown = this.#unknown.filter((other) => other !== open);
           this.#world.countCoverage(`order settled as ${done ? 'done' : 'not done'}`);
         },

@@ -262,7 +262,11 @@ export class FileDisk implements Disk {
     const corruptions = this.#corruptionCount + this.#fileSystem.corruptedWrites;
     if (corruptions > 0 && this.#history.matchesRecentState(found, corruptions))
       watch.countCoverage('end lost without a trace');
-    else report('what is durable is found again', `${nodeId} has ${first}`);
+    else
+      report(
+        'what is durable is found again',
+        `${nodeId} did not recover what it had made durable. After restarting, it has ${first}.`,
+      );
     throw new RaftError('RAFT_STORAGE_CORRUPT', `${nodeId} has ${first}`);
   }
 

@@ -179,7 +179,7 @@ export class Operators {
 
   #makeNodes(count: number): string[] {
     if (count > this.#world.slots.free) {
-      throw new RaftError('RAFT_INVALID_OPTION', `a cluster has at most ${slotsMax} nodes`);
+      throw new RaftError('RAFT_INVALID_OPTION', `A cluster can have at most ${slotsMax} nodes.`);
     }
     return Array.from({ length: count }, () => this.#world.addNode().id);
   }

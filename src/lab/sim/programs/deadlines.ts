@@ -156,7 +156,7 @@ class DeadlineChecker {
       this.#program.world.countCoverage('key expired');
       const livedMs = nowMs - write.calledMs;
       if (livedMs + this.#movedMs(write, 'ahead') >= write.ttlMs) continue;
-      const text = `${key} had ${write.ttlMs} ms, and was gone after ${livedMs.toFixed(3)}`;
+      const text = `The key ${key} had a TTL of ${write.ttlMs} ms, but expired after only ${livedMs.toFixed(3)} ms.`;
       this.#program.report(notEarly, text);
     }
   }
@@ -167,14 +167,15 @@ class DeadlineChecker {
       const write = this.#done(value);
       const livedMs = atMs - write.doneMs;
       if (livedMs <= write.ttlMs + slackMs + this.#movedMs(write, 'back')) continue;
-      const text = `${key} had ${write.ttlMs} ms, and was there after ${livedMs.toFixed(3)}`;
+      const text = `The key ${key} had a TTL of ${write.ttlMs} ms, but still existed after ${livedMs.toFixed(3)} ms.`;
       this.#program.report(notLate, text);
     }
   }
 
   #done(value: unknown): Write {
     const write = this.#writes.get(markOf(value));
-    if (write === undefined) throw new RangeError(`nobody has written ${markOf(value)}`);
+    if (write === undefined)
+      throw new RangeError(`The store returned value ${markOf(value)}, which no client wrote.`);
     write.doneMs = Math.min(write.doneMs, this.#program.nowMs);
     return write;
   }

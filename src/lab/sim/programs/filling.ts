@@ -30,7 +30,8 @@ export async function filling(program: Program): Promise<void> {
       program.world.countCoverage('store full');
       const some = prng.chance(0.5) ? range : { prefix: `file/${prng.int(1, 9)}` };
       const deleted = await program.attempt('delete', store.delete(some));
-      if (isFull(deleted)) program.report(canBeEmptied, `${deleted}`);
+      if (isFull(deleted))
+        program.report(canBeEmptied, `A delete was rejected because the store is full: ${deleted}`);
     }),
     program.repeat(plan.pauseMs, (store) => program.attempt('hit', store.increment('hits'))),
   ]);
@@ -48,7 +49,7 @@ export async function filling(program: Program): Promise<void> {
   // Disk space is freed only once the next snapshot is complete.
   const isOpen = async (): Promise<boolean> => !isRaftError(await files.add(store, longTimeout));
   if (!(await program.until(isOpen)))
-    program.report(canBeEmptied, 'it is empty, and refuses a set');
+    program.report(canBeEmptied, 'The store still rejects set() after it was emptied.');
 }
 
 class Files {
@@ -94,17 +95,22 @@ class Files {
       if (results.some(isFull)) break;
       const error = results.find((result) => isRaftError(result));
       if (isRaftError(error, 'RAFT_SESSION_EXPIRED')) left += count;
-      else if (error !== undefined) program.report(rejectsWrites, `it says ${error}`);
+      else if (error !== undefined)
+        program.report(
+          rejectsWrites,
+          `A write that was meant to fill the store failed with an unexpected error: ${error}`,
+        );
     }
     const keys = await program.mustSucceed(canBeEmptied, 'keys', () =>
       listOf(store.keys(range, longTimeout)),
     );
     const ghost = keys.find((key) => this.#rejected.has(key));
-    if (ghost !== undefined) program.report(rejectsWrites, `${ghost} was rejected, and is there`);
+    if (ghost !== undefined)
+      program.report(rejectsWrites, `The write of ${ghost} was rejected, but the key exists.`);
     if (storeBytesMax === undefined) return;
     const isAbove = keys.length * valueBytes > storeBytesMax;
     if (!isAbove && (keys.length + 3) * (valueBytes + keyBytes) >= storeBytesMax) return;
-    const text = `it has ${keys.length} values of ${valueBytes} bytes; limit ${storeBytesMax}`;
+    const text = `The full store holds ${keys.length} values of ${valueBytes} bytes, which does not match its limit of ${storeBytesMax} bytes.`;
     program.report('the limit of a store is the stated one', text);
   }
 }

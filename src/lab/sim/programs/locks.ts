@@ -32,7 +32,8 @@ export async function locks(program: Program): Promise<void> {
   const { prng, plan } = program;
   const checker = new LockChecker(program);
   const isData = (key: string): void => {
-    if (!keys.includes(key)) program.report(separateFromKeys, `nobody has written the key ${key}`);
+    if (!keys.includes(key))
+      program.report(separateFromKeys, `The store returned the key ${key}, which no client wrote.`);
   };
   const watcher = new Watcher(program, {
     prefix: 'user',
@@ -102,7 +103,10 @@ class LockChecker {
     if (this.#holds(holder)) this.#taken(holder);
     await program.sleep(thread, prng.next() * prng.pick([1, 1, 50]));
     if (lock.signal.aborted && this.#holds(holder)) {
-      program.report('a lock stays with its holder', `${name}: ${lock.signal.reason}`);
+      program.report(
+        'a lock stays with its holder',
+        `The holder of the lock ${name} lost it unexpectedly: ${lock.signal.reason}`,
+      );
     }
     if (this.#holders.get(name) === holder) this.#holders.delete(name);
     await program.attempt(`release ${name} ${lock.token}`, lock.release());
@@ -126,7 +130,10 @@ class LockChecker {
   #alarm({ clock }: SimClient, timeoutMs: number): Disposable {
     let timer = clock.setTimer(timeoutMs, () => {
       timer = clock.setTimer(lateMs, () => {
-        this.#program.report('a wait for a lock ends in time', `one of ${timeoutMs} ms goes on`);
+        this.#program.report(
+          'a wait for a lock ends in time',
+          `A lock() call was still waiting after its timeout of ${timeoutMs} ms.`,
+        );
       });
     });
     return { [Symbol.dispose]: () => timer[Symbol.dispose]() };
@@ -140,11 +147,15 @@ class LockChecker {
     const { name, token } = holder.lock;
     const other = this.#holders.get(name);
     if (other !== undefined && this.#holds(other)) {
-      const text = `${name} is held with the tokens ${other.lock.token} and ${token}`;
+      const text = `The lock ${name} has two holders, with the fencing tokens ${other.lock.token} and ${token}.`;
       this.#program.report('a lock has one holder', text);
     }
     const before = this.#tokens.get(name) ?? 0;
-    if (token <= before) this.#program.report('tokens rise', `${name}: ${token} after ${before}`);
+    if (token <= before)
+      this.#program.report(
+        'tokens rise',
+        `The lock ${name} was granted with fencing token ${token} after token ${before}, but tokens must increase.`,
+      );
     this.#holders.set(name, holder);
     this.#tokens.set(name, token);
   }

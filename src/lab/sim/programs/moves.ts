@@ -27,7 +27,8 @@ export async function moves(program: Program): Promise<void> {
     const write = store.atomic<BalsaAtomic>().move(head, `doing/${worker}/`);
     const result = await program.attempt(`move to ${worker}`, write.commit());
     for (const { key, value } of isRaftError(result) ? [] : result.moved) {
-      if (taken.has(value)) program.report(once, `${key} was also moved to ${taken.get(value)}`);
+      if (taken.has(value))
+        program.report(once, `One key was moved twice, to ${taken.get(value)} and to ${key}.`);
       taken.set(value, key);
     }
   };
@@ -51,13 +52,15 @@ export async function moves(program: Program): Promise<void> {
       return listOf(store.entries({ prefix, revision }, longTimeout));
     });
     for (const { key, value } of entries) {
-      if (found.has(value)) program.report(once, `${key} has a copy`);
+      if (found.has(value))
+        program.report(once, `The value of ${key} also exists under another key.`);
       if ((taken.get(value) ?? key) !== key)
-        program.report(once, `${key} is not where it was moved`);
+        program.report(once, `A key was moved to ${taken.get(value)}, but was found at ${key}.`);
       found.add(value);
     }
   }
   for (const value of [...acknowledged, ...taken.keys()]) {
-    if (!found.has(value)) program.report(once, `the key with the value ${value} is gone`);
+    if (!found.has(value))
+      program.report(once, `The key with the value ${value} was written, but no longer exists.`);
   }
 }

@@ -26,7 +26,8 @@ export async function payments(program: Program): Promise<void> {
     if (isRaftError(sum)) return;
     if (acknowledged.has(key)) program.world.countCoverage('named write repeated');
     acknowledged.add(key);
-    if (sum !== 1) program.report(once, `${key} is ${sum}`);
+    if (sum !== 1)
+      program.report(once, `An idempotent increment of ${key} returned ${sum} instead of 1.`);
   };
   const payAny = (store: Client): Promise<void> => pay(store, prng.int(1, plan.count));
 
@@ -40,7 +41,12 @@ export async function payments(program: Program): Promise<void> {
   });
   for (const { key, value } of entries) {
     acknowledged.delete(key);
-    if (value !== 1) program.report(once, `${key} is ${value}`);
+    if (value !== 1)
+      program.report(
+        once,
+        `The counter ${key} is ${value} instead of 1 after an idempotent increment.`,
+      );
   }
-  for (const key of acknowledged) program.report(once, `${key} was acknowledged, and is gone`);
+  for (const key of acknowledged)
+    program.report(once, `A write of ${key} was acknowledged, but the key does not exist.`);
 }

@@ -37,7 +37,7 @@ const kinds: readonly Poll[] = [
 export async function polls(program: Program): Promise<void> {
   const { prng, plan } = program;
   const chosen = prng.shuffle(kinds).slice(0, prng.int(1, kinds.length));
-  const hangUp = new Error('the client has hung up');
+  const hangUp = new Error('The simulated client cancelled its request.');
   let count = 0;
   const poll = async (store: Client, thread: SimClient): Promise<void> => {
     count += 1;

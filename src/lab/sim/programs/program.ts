@@ -130,7 +130,10 @@ export class Program {
       const result = await this.attempt(what, call());
       if (!isRaftError(result)) return result;
       if (result.code === 'RAFT_SESSION_EXPIRED' && tries < triesMax) continue;
-      this.report(invariant, `${what}: ${result.code}: ${result.message}`);
+      this.report(
+        invariant,
+        `A call (${what}) failed with ${result.code} after the faults healed: ${result.message}`,
+      );
       throw result;
     }
   }

@@ -48,7 +48,11 @@ export class Programs {
     this.running.add(plan.kind);
     byKind[plan.kind](program).then(
       () => this.running.delete(plan.kind),
-      (error: unknown) => program.report('client and nodes understand each other', `${error}`),
+      (error: unknown) =>
+        program.report(
+          'client and nodes understand each other',
+          `The '${plan.kind}' workload threw an unexpected error: ${error}`,
+        ),
     );
   }
 

@@ -58,7 +58,10 @@ async function checkWaitOrder(program: Program, thread: SimClient, name: string)
   await Promise.all(waits);
   if (served.length > 2) program.world.countCoverage('line served');
   if (served.every((position, at) => position > (served[at - 1] ?? -1))) return;
-  program.report('locks are fair', `the waiters for ${name} got it in the order ${served}`);
+  program.report(
+    'locks are fair',
+    `The lock '${name}' was not granted in order of arrival. Its waiters got it in the order ${served}.`,
+  );
 }
 
 async function hasWaiters(
@@ -73,7 +76,11 @@ async function hasWaiters(
     if (isRaftError(locks)) return false;
     const info = locks.find((one) => one.name === name);
     if (info?.token !== token) return false;
-    if (info.waiters > count) program.report(listed, `${info.waiters} of ${count} wait`);
+    if (info.waiters > count)
+      program.report(
+        listed,
+        `locks() reported ${info.waiters} waiters for a lock that has at most ${count}.`,
+      );
     if (info.waiters === count) return true;
   }
   return false;
@@ -92,10 +99,13 @@ async function breakWhenHealed(program: Program, store: Client): Promise<void> {
       other.breakLock(name, { ...longTimeout, token }),
     );
 
-  if (await breakWith(lock.token + 1)) program.report(listed, 'another token has broken a lock');
-  if ((await tokenOf()) !== lock.token) program.report(listed, 'a held lock is not listed');
+  if (await breakWith(lock.token + 1))
+    program.report(listed, 'breakLock() broke a lock although it was given the wrong token.');
+  if ((await tokenOf()) !== lock.token)
+    program.report(listed, 'locks() did not list a lock that is held.');
   await breakWith(lock.token);
-  if ((await tokenOf()) !== undefined) program.report(listed, 'a broken lock is listed');
+  if ((await tokenOf()) !== undefined)
+    program.report(listed, 'locks() still listed a lock after breakLock() broke it.');
   if (await program.until(() => lock.signal.aborted)) return;
-  program.report(listed, 'the holder of a broken lock is not told');
+  program.report(listed, 'The holder of a lock was not notified after breakLock() broke it.');
 }

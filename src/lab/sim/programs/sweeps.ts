@@ -26,6 +26,11 @@ interface Group {
 }
 
 const atomic = 'keys that end together are atomic to readers';
+const endTexts: Readonly<Record<Group['end'], string>> = {
+  range: 'their range was deleted',
+  lease: 'their lease ended',
+  deadline: 'their TTL expired',
+};
 const ttlMs = 30;
 const leaseMs = 500;
 /** The maximum number of read requests that one reader sends while a group is being deleted. */
@@ -63,7 +68,10 @@ export async function sweeps(program: Program): Promise<void> {
     // The thread or process that held a lease may have exited without closing it, so wait for it to
     // expire.
     if (await program.until(async () => (await count()) === 0)) continue;
-    program.report('keys go when their end has come', `${prefix} has outlived its ${end}`);
+    program.report(
+      'keys go when their end has come',
+      `Keys with the prefix ${prefix} still exist after ${endTexts[end]}.`,
+    );
   }
   await watcher.finish();
 }
@@ -106,7 +114,11 @@ function peek(program: Program, { prefix, keys }: Group): void {
   const store = program.world.clients[0]?.store;
   try {
     const [first, last] = [keys[0], keys.at(-1)].map((key) => store?.peek(key ?? ''));
-    if (first !== last) program.report(atomic, `peek finds only one end of ${prefix}`);
+    if (first !== last)
+      program.report(
+        atomic,
+        `peek() found only some of the keys with the prefix ${prefix}, which must change atomically.`,
+      );
   } catch (error) {
     if (!isRaftError(error)) throw error;
   }
@@ -121,7 +133,10 @@ async function read(program: Program, group: Group): Promise<void> {
     const count = await program.attempt(`read ${group.prefix}`, call);
     if (count === group.keys.length) continue;
     if (count === 0 || isRaftError(count)) return;
-    program.report(atomic, `a read finds ${count} of ${group.keys.length} keys of ${group.prefix}`);
+    program.report(
+      atomic,
+      `A read found only ${count} of the ${group.keys.length} keys with the prefix ${group.prefix}, which must change atomically.`,
+    );
   }
 }
 
@@ -148,6 +163,9 @@ function checkChanges(
   const group = groups[Number(first?.key.split('/')[1])];
   if (group === undefined || (group.end === 'deadline' && first?.type === 'delete')) return;
   if (changes.length === group.keys.length) return;
-  const part = `${changes.length} of ${group.keys.length} keys of ${group.prefix}`;
-  program.report(atomic, `a watch is told of ${part} at revision ${revision}`);
+  const part = `${changes.length} of the ${group.keys.length} keys with the prefix ${group.prefix}`;
+  program.report(
+    atomic,
+    `At revision ${revision}, a watch reported changes to ${part}, which must change atomically.`,
+  );
 }

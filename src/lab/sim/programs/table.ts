@@ -79,15 +79,18 @@ async function readSlowly(
  */
 function checkScan(program: Program, { rows, after }: Scan, writes: readonly Acknowledged[]): void {
   const shown = new Map(rows.map((row) => [row.key, row]));
-  if (shown.size < rows.length) program.report(oneState, 'it has returned a key twice');
+  if (shown.size < rows.length) program.report(oneState, 'A scan returned the same key twice.');
   const upTo = Math.max(after, newestOf(rows));
   for (const { key, mark, revision } of writes) {
     const row = shown.get(key);
     const isRight =
       row?.revision === revision ? row.mark === mark : (row?.revision ?? 0) > revision;
     if (isRight || revision > upTo) continue;
-    const found = row ? `value ${row.mark} of revision ${row.revision}` : 'nothing';
-    program.report(oneState, `at ${upTo} or later, ${key} has ${found}; ${revision} set ${mark}`);
+    const found = row ? `value ${row.mark} from revision ${row.revision}` : 'nothing';
+    program.report(
+      oneState,
+      `A scan at revision ${upTo} or later returned ${found} for ${key}, but revision ${revision} set it to value ${mark}.`,
+    );
   }
 }
 

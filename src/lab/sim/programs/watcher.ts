@@ -45,7 +45,7 @@ export class Watcher {
     this.#options = options;
     this.#thread = program.anyThread();
     this.#reading = this.#read().catch((error: unknown) => {
-      program.report(everyChange, `the watch of ${options.prefix} ended with ${error}`);
+      program.report(everyChange, `The watch of ${options.prefix} failed: ${error}`);
     });
   }
 
@@ -67,8 +67,11 @@ export class Watcher {
       return isDue && !this.#delivered.has(`${revision} ${key} ${mark}`);
     });
     if (missed !== undefined) {
-      const where = `the watch of ${prefix} is at revision ${this.#position}`;
-      program.report(everyChange, `${where}, and has missed ${missed.key} at ${missed.revision}`);
+      const where = `The watch of ${prefix} reached revision ${this.#position}`;
+      program.report(
+        everyChange,
+        `${where}, but missed the change to ${missed.key} at revision ${missed.revision}.`,
+      );
     }
     this.#stopping.abort();
     await this.#reading;
@@ -102,7 +105,10 @@ export class Watcher {
   #checkRevision(update: RevisionChanges): void {
     const { revision, changes } = update;
     if (revision <= this.#position) {
-      this.#program.report(everyChange, `revision ${revision} came after ${this.#position}`);
+      this.#program.report(
+        everyChange,
+        `A watch delivered revision ${revision} out of order, after revision ${this.#position}.`,
+      );
     }
     this.#position = revision;
     for (const change of changes) this.#checkChange(change);
@@ -121,7 +127,7 @@ export class Watcher {
     if (change.type === 'set') this.#delivered.add(`${revision} ${key} ${markOf(change.value)}`);
     const isNext = change.type === 'set' ? version === before + 1 : before > 0;
     if (isNext && key.startsWith(this.#options.prefix)) return;
-    const text = `version ${version} of ${key} came after version ${before}, at ${revision}`;
+    const text = `At revision ${revision}, a watch unexpectedly delivered version ${version} of ${key} after version ${before}.`;
     this.#program.report(everyChange, text);
   }
 }
@@ -141,5 +147,9 @@ export function checkCompaction(
 ): void {
   const { world } = program;
   if (revision < world.invariants.restoredFrom) world.countCoverage('reader behind a snapshot');
-  else program.report('a reader that keeps reading holds its history', `${reader}: ${error}`);
+  else
+    program.report(
+      'a reader that keeps reading holds its history',
+      `The store compacted history that ${reader} still needed: ${error}`,
+    );
 }

@@ -33,7 +33,7 @@ export async function recordScenario(
   const at = Math.max(probe.endsAt, result.counts.simulatedMs);
   probe.add({ at, ...verdictEvent(result, calls.length) });
   const { violation } = result;
-  const title = `seed ${seed}${violation ? ` breaks '${violation.invariant}'` : ''}`;
+  const title = `Seed ${seed}${violation ? ` violated the invariant '${violation.invariant}'` : ''}`;
   return { ...result, recording: probe.finish(title) };
 }
 

@@ -27,7 +27,10 @@ export function drawLimits<Limits extends { readonly [Name in keyof Limits]: num
   const chance = prng.fork('share of small limits').pick(chances);
   const drawn = (Object.keys(defaults) as (keyof Limits & string)[]).map((name) => {
     const values: readonly number[] | undefined = small[name];
-    if (!values?.length) throw new RangeError(`the limit ${name} has no small values`);
+    if (!values?.length)
+      throw new RangeError(
+        `The simulator has no list of small test values for the limit '${name}'.`,
+      );
     const own = prng.fork(`limit ${name}`);
     return [name, own.chance(chance) ? own.pick(values) : defaults[name]];
   });
