@@ -403,8 +403,10 @@ export class Assembly implements AsyncDisposable {
   #warnUnversioned(slot: string): void {
     if (this.#unversioned.has(slot)) return;
     this.#unversioned.add(slot);
-    const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
-    const message = `${which} replays commands that were logged before it had a version`;
+    const which = slot === '' ? "The 'stateMachine'" : `The state machine '${slot}'`;
+    const message =
+      `${which} is replaying commands that were logged before it had a 'version'. Make sure ` +
+      'that the current code applies them in the same way.';
     process.emitWarning(message, { code: 'RAFT_WRONG_MACHINE' });
   }
 
@@ -434,7 +436,7 @@ export class Assembly implements AsyncDisposable {
 }
 
 export function stopped(): RaftError {
-  return new RaftError('RAFT_STOPPED', 'the cluster is closed; create another one', {
+  return new RaftError('RAFT_STOPPED', 'The cluster is closed. Create a new one.', {
     details: { outcome: 'rejected' },
   });
 }

@@ -64,7 +64,14 @@ import { type LeaderOptions, Waits } from './waits.js';
 /**
  * A running Raft cluster, with methods to use, inspect and reconfigure its store.
  *
- * Closing the cluster settles every pending request, stops every thread and frees all resources.
+ * Create one with `createCluster`. Closing the cluster settles every pending request, stops every
+ * thread and frees all resources.
+ *
+ * @example
+ * await using cluster = await createCluster({ size: 3 });
+ * await cluster.set('greeting', 'hello');
+ * await cluster.crash('leader');
+ * console.log(await cluster.get('greeting')); // 'hello'
  */
 export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisposable {
   readonly #assembly: Assembly;
@@ -137,7 +144,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /** Queries the state machine set by the `stateMachine` option. */
   readonly query: Client['query'] = this.#method('query');
 
-  /** The client on the thread that created the cluster. */
+  /** The cluster's built-in client, for use on the thread that created the cluster. */
   get client(): Client {
     return this.#client;
   }
@@ -145,11 +152,12 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /** @hidden Makes the method assignable to any callback type. No direct call matches `never`. */
   port(this: never, ignored?: PassedOn): Promise<ClientPort>;
   /**
-   * Creates a port that any thread of the process can pass to `connect`. A port is plain data: you
-   * can send it as often as you like, and it uses no resources until a thread opens it.
+   * Creates a port, a handle that another thread passes to `connect` to get a client of this
+   * cluster.
    *
-   * The method can be used as a callback, as in `names.map(cluster.port, cluster)`. It ignores an
-   * argument that contains neither an option nor a misspelling of one.
+   * A port is plain data: you can send it as often as you like, and it uses no resources until a
+   * thread opens it. The method can be used as a callback, as in `names.map(cluster.port,
+   * cluster)`. It ignores an argument that contains neither an option nor a misspelling of one.
    */
   port(options?: PortOptions): Promise<ClientPort>;
   async port(options?: PortOptions): Promise<ClientPort> {
@@ -168,7 +176,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return [...this.#assembly.members.table.ids];
   }
 
-  /** The running leader with the highest term, or `undefined` while there is none. */
+  /** The name of the running leader with the highest term, or `undefined` if there is none. */
   get leaderId(): NodeId | undefined {
     return this.status().leaderId;
   }
@@ -195,8 +203,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Collects the counters of the cluster and its nodes. If a node does not respond promptly, the
-   * counters that only it knows are omitted.
+   * Collects the metrics of the cluster and its nodes. If a node does not respond promptly, the
+   * metrics that only it can report are omitted.
    */
   metrics(): Promise<ClusterMetrics> {
     return this.#observer.metrics();
@@ -214,15 +222,19 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#observer.describe();
   }
 
-  /** Requests a hash of a node's state. Rejects with `RAFT_NODE_DOWN`. */
+  /**
+   * Returns a hash of a node's replicated state, with its last applied index and number of keys.
+   * Rejects with `RAFT_NODE_DOWN` if the node is down.
+   */
   inspect(node: NodeId, options: WaitOptions = {}): Promise<Inspection> {
     return this.#observer.inspect(node, options);
   }
 
   /**
-   * Lists the leases known to a node, each with its remaining TTL in ms. A lease whose owning
-   * thread is alive reports its full TTL. Keys with the same expiry time count as one lease.
-   * Rejects with `RAFT_NODE_DOWN`.
+   * Lists the leases known to a node, each with its remaining TTL in milliseconds.
+   *
+   * A lease that is tied to a live thread reports its full TTL. Keys with the same expiry time
+   * count as one lease. Rejects with `RAFT_NODE_DOWN` if the node is down.
    */
   leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
     return this.#observer.leases(node, options);
@@ -230,12 +242,12 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /**
    * Returns a short summary of each of the last entries in a node's log. Rejects with
-   * `RAFT_NODE_DOWN`.
+   * `RAFT_NODE_DOWN` if the node is down.
    */
   log(
     node: NodeId,
     options: WaitOptions & {
-      /** The maximum number of entries. 1 to 1,000, default 20. */
+      /** The maximum number of log entries to return. 1 to 1,000, default 20. */
       readonly entriesMax?: number;
     } = {},
   ): Promise<LogTail> {
@@ -243,9 +255,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Reports how long a node's loop iterations took since the previous call. An iteration, or turn,
-   * is one uninterrupted batch of work. The first call starts the measurement, whose timer then
-   * wakes the node's thread every millisecond. Rejects with `RAFT_NODE_DOWN`.
+   * Reports how long a node's event-loop iterations ("turns") took since the previous call.
+   *
+   * The first call starts the measurement, whose timer then wakes the node's thread every
+   * millisecond. Rejects with `RAFT_NODE_DOWN` if the node is down.
    */
   turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
     return this.#observer.turns(node, options);
@@ -259,16 +272,20 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── waits ──
 
   /**
-   * Resolves to the name of the leader as soon as there is one. Rejects with `RAFT_UNKNOWN_NODE`,
-   * or as described in `WaitOptions`.
+   * Waits until the cluster has a leader, and resolves to its name.
+   *
+   * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with `RAFT_UNKNOWN_NODE` if
+   * `among` names an unknown node.
    */
   waitForLeader(options: LeaderOptions = {}): Promise<NodeId> {
     return this.#waits.waitForLeader(options);
   }
 
   /**
-   * Resolves when the nodes have applied the log up to `index`, which must be 0 or more. Rejects
-   * with `RAFT_UNKNOWN_NODE`, or as described in `WaitOptions`.
+   * Waits until the nodes have applied the log up to `index`, which must be 0 or more.
+   *
+   * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with `RAFT_UNKNOWN_NODE` if
+   * `nodes` names an unknown node.
    */
   waitForApplied(
     index: number,
@@ -281,11 +298,11 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Waits until all running nodes have applied the same log. Resolves to their common index and
-   * state digest. Nodes that are still starting are waited for too.
+   * Waits until all running nodes have applied the same log, and resolves to their common index and
+   * state hash. Nodes that are still starting are waited for too.
    *
-   * Rejects with `RAFT_BROKEN_INVARIANT` if logs of equal length led to different states, or as
-   * described in `WaitOptions`.
+   * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with
+   * `RAFT_BROKEN_INVARIANT` if the nodes have different states at the same index.
    */
   waitForConverged(options: WaitOptions = {}): Promise<Pick<Inspection, 'lastApplied' | 'digest'>> {
     return this.#waits.waitForConverged(options);
@@ -318,15 +335,17 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Replaces all keys and custom state machines with the contents of an exported file. The import
-   * takes effect on all nodes in the same revision, or not at all. Sessions are kept, and so are
-   * keys owned by a live thread, such as those of locks. The nodes do no other work during the last
-   * step, which takes seconds for a million keys and may cause an election.
+   * Replaces all keys and the state of all custom state machines with the contents of a backup
+   * file.
    *
-   * Rejects for an invalid file as `restoreFrom` does, and with `RAFT_STORAGE_FAILED` if the file
-   * cannot be read. Rejects with `RAFT_OVERLOADED` if another import starts, or if the current
-   * state and the file together exceed `storeBytesMax`. Can also reject for the same reasons as a
-   * write.
+   * The import takes effect on all nodes in the same revision, or not at all. Client sessions are
+   * kept, and so are keys owned by a live thread, such as those of locks. The nodes do no other
+   * work during the last step, which takes seconds for a million keys and may cause an election.
+   *
+   * Rejects with `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or
+   * `RAFT_WRONG_MACHINE` for an invalid file, and with `RAFT_STORAGE_FAILED` if the file cannot be
+   * read. Rejects with `RAFT_OVERLOADED` if another import starts, or if the current state and the
+   * file together exceed `storeBytesMax`. Can also reject for the same reasons as a write.
    *
    * @deprecated Use `createCluster({ restoreFrom })`, which does not need space for two states.
    */
@@ -337,28 +356,45 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── members ──
 
   /**
-   * Adds a node, and resolves to its name once it has caught up and become a voter. With `learner`,
-   * the call does not wait for the node to catch up. The default name is `n` followed by the next
-   * number.
+   * Adds a node, and resolves to its name once it has caught up and become a voter.
    *
-   * Like a failed write, a failed membership change has the outcome `rejected` or `unknown`. The
-   * call rejects with `RAFT_CHANGE_IN_PROGRESS` while another change is running, with
-   * `RAFT_NO_QUORUM` if the old or the new voters have no majority, with `RAFT_INVALID_OPTION`, or
-   * as described in `ChangeLimit`.
+   * Pass a name, options, or a name followed by options. The default name is `n` followed by the
+   * next number, such as `n4`. With `learner: true`, the node does not vote, and the call does not
+   * wait for it to catch up.
+   *
+   * Rejects with `RAFT_CHANGE_IN_PROGRESS` while another membership change is running, with
+   * `RAFT_NO_QUORUM` if the old or the new voters cannot form a majority, with
+   * `RAFT_INVALID_OPTION` for invalid arguments, and with `RAFT_TIMEOUT` after `timeoutMs` (default
+   * 60,000). The error's `details.outcome` is `rejected` if the change was not made, and `unknown`
+   * if it may still be.
+   *
+   * @example
+   * await cluster.addNode(); // 'n4'
+   * await cluster.addNode({ learner: true }); // 'n5'
+   * await cluster.addNode('standby', { learner: true });
    */
-  addNode(name?: string, options?: AddNodeOptions): Promise<NodeId> {
-    return this.#changes.addNode(name, options);
+  addNode(nameOrOptions?: string | AddNodeOptions, options?: AddNodeOptions): Promise<NodeId> {
+    return this.#changes.addNode(nameOrOptions, options);
   }
 
-  /** Promotes a learner to a voter, once it has caught up. Rejects as `addNode` does. */
+  /**
+   * Promotes a learner to a voter, once it has caught up with the leader.
+   *
+   * Rejects with `RAFT_UNKNOWN_NODE`, with `RAFT_NODE_DOWN` if the learner is down, and with
+   * `RAFT_INVALID_OPTION` if the node is already a voter. Like every membership change, it can also
+   * reject with `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or `RAFT_TIMEOUT`.
+   */
   promoteNode(name: NodeId, options?: ChangeLimit): Promise<void> {
     return this.#changes.promoteNode(name, options);
   }
 
   /**
    * Removes the selected nodes permanently, deletes their data, and resolves to their names. A
-   * leader transfers leadership before it is removed. Rejects with `RAFT_UNKNOWN_NODE`, or as
-   * `addNode` does.
+   * leader transfers leadership before it is removed.
+   *
+   * Rejects with `RAFT_UNKNOWN_NODE`, and with `RAFT_INVALID_OPTION` if no voter would remain. Like
+   * every membership change, it can also reject with `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
+   * `RAFT_TIMEOUT`.
    */
   removeNode(who: Selector, options?: ChangeLimit): Promise<NodeId[]> {
     return this.#changes.removeNode(who, options);
@@ -366,16 +402,22 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /**
    * Replaces one node with a new one, and resolves to the new node's name. The old node may be down
-   * or have lost its disk. Rejects as `removeNode` does.
+   * or have lost its disk.
+   *
+   * Rejects with `RAFT_UNKNOWN_NODE`, and with `RAFT_INVALID_OPTION` unless `who` selects exactly
+   * one node. Like every membership change, it can also reject with `RAFT_CHANGE_IN_PROGRESS`,
+   * `RAFT_NO_QUORUM` or `RAFT_TIMEOUT`.
    */
   replaceNode(who: Selector, options?: ReplaceNodeOptions): Promise<NodeId> {
     return this.#changes.replaceNode(who, options);
   }
 
   /**
-   * Adds or removes voters in a single change until there are `size` of them, 1 to 9. Resolves to
-   * the resulting voters. Nodes that are down are removed first, and the leader last. Rejects as
-   * `addNode` does.
+   * Adds or removes voters in a single membership change until there are `size` of them, 1 to 9.
+   * Resolves to the resulting voters. Nodes that are down are removed first, and the leader last.
+   *
+   * Rejects with `RAFT_INVALID_OPTION`, `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
+   * `RAFT_TIMEOUT`.
    */
   resize(size: number, options?: ChangeLimit): Promise<NodeId[]> {
     return this.#changes.resize(size, options);
@@ -384,8 +426,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── leadership and faults ──
 
   /**
-   * Transfers leadership, and resolves when `to` is the leader. Rejects with `RAFT_UNKNOWN_NODE`,
-   * or as described in `WaitOptions`.
+   * Transfers leadership to the node `to`, and resolves when that node is the leader.
+   *
+   * Rejects with `RAFT_UNKNOWN_NODE`, with `RAFT_INVALID_OPTION` if the node is a learner, and with
+   * `RAFT_TIMEOUT` after `timeoutMs` (default 10,000).
    */
   transferLeadership(to: NodeId, options: WaitOptions = {}): Promise<void> {
     const parts = { assembly: this.#assembly, observer: this.#observer, waits: this.#waits };
@@ -429,26 +473,38 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#nodeFaults.resume(who);
   }
 
-  /** Cuts links between nodes. Clients can still reach every node, unless the shape names them. */
+  /**
+   * Partitions the network, and returns a `Fault` that heals the partition when it is disposed.
+   * Clients can still reach every node, unless `shape` names them.
+   */
   partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.partition(shape, options);
   }
 
-  /** Cuts each of the selected nodes and clients off from all other nodes. */
+  /**
+   * Disconnects each of the selected nodes and clients from all other nodes. Returns a `Fault` that
+   * reconnects them when it is disposed.
+   */
   isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
     const shape = { kind: 'isolate', nodes: who } as const;
     return this.#assembly.networkFaults.partition(shape, options, 'isolate');
   }
 
-  /** Makes links lose, delay, duplicate, corrupt, reorder or throttle their messages. */
+  /**
+   * Makes network links lose, delay, duplicate, corrupt, reorder or throttle their messages.
+   * Returns a `Fault` that restores the links when it is disposed.
+   */
   link(options: WithClients<LinkOptions>): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.link(options);
   }
 
-  /** Installs a single network fault rule. */
+  /**
+   * Installs a network fault rule, which applies one effect, such as a delay, to the messages that
+   * match it. Returns a `Fault` that removes the rule when it is disposed.
+   */
   rule(rule: WithClients<Rule>): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.rule(rule);
@@ -458,8 +514,9 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * Revokes all leases and locks of a client, and cancels its pending lock requests. Resolves when
    * the nodes have done so. The client detects the revocation automatically.
    *
-   * Rejects with `RAFT_UNKNOWN_NODE`, or as described in `WaitOptions`. After a timeout, the leases
-   * are still revoked as soon as there is a leader.
+   * Rejects with `RAFT_UNKNOWN_NODE` for an unknown client, and with `RAFT_TIMEOUT` after
+   * `timeoutMs` (default 10,000). After a timeout, the leases are still revoked as soon as there is
+   * a leader.
    */
   endLeases(client: Client | string, options: WaitOptions = {}): Promise<void> {
     return endLeases({ assembly: this.#assembly, observer: this.#observer }, client, options);
@@ -508,7 +565,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#assembly.networkFaults.inject(message);
   }
 
-  /** Heals every network fault. Held messages are delivered, unless `options` say otherwise. */
+  /**
+   * Removes every network fault. Messages that the faults held back are delivered, unless you pass
+   * `deliver: false`.
+   */
   heal(options?: ReleaseOptions): void {
     this.#assembly.assertOpen();
     this.#assembly.networkFaults.heal(options);
@@ -558,7 +618,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this;
   }
 
-  /** Stops all nodes. Pending calls reject with `RAFT_STOPPED`. Closing twice is allowed. */
+  /**
+   * Closes the cluster and stops all nodes. Pending calls reject with `RAFT_STOPPED`. Closing twice
+   * is allowed.
+   */
   async close(): Promise<void> {
     await this.#assembly.close(this.#client.ref());
     openClusters().forget();

@@ -134,5 +134,5 @@ export class CorruptionMonitor {
 function withAdvice(error: RaftError, directory: string | undefined): unknown {
   if (directory !== undefined) return withRepairAdvice(error, directory);
   const { code, message, details } = error;
-  return new RaftError(code, `${message}. Replace the node with \`replaceNode\``, { details });
+  return new RaftError(code, `${message} Replace the node with replaceNode().`, { details });
 }

@@ -4,7 +4,7 @@
  * the call times out.
  */
 import { isRaftError } from '../base/errors.js';
-import { checkOptions, invalidValue } from '../base/options/options.js';
+import { checkOptions, describe, optionError } from '../base/options/options.js';
 import { timedOut, type WaitOptions, waitOptions } from '../base/time/waiting.js';
 import type { NodeId, TransferResult } from '../raft/index.js';
 import type { Assembly } from './assembly.js';
@@ -30,7 +30,7 @@ export async function transferLeadership(
   while (observer.status().leaderId !== to) {
     // Check again on every attempt, because a membership change may have happened in between.
     checkSuccessor(assembly, to);
-    if (clock.nowMs() > deadlineMs) throw timedOut(`${to} to lead`, limit.timeoutMs);
+    if (clock.nowMs() > deadlineMs) throw timedOut(`${to} to become the leader`, limit.timeoutMs);
     const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
     const left = { timeoutMs, ...(signal && { signal }) };
     const leader = await waits.waitForLeader(left);
@@ -41,7 +41,7 @@ export async function transferLeadership(
     // The leader abandons a failed transfer after an election timeout, and can then be asked again.
     const attemptTimeoutMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);
     const isDone = await waits
-      .until(`${to} to lead`, { signal, timeoutMs: attemptTimeoutMs }, () =>
+      .until(`${to} to become the leader`, { signal, timeoutMs: attemptTimeoutMs }, () =>
         observer.status().leaderId === to ? true : undefined,
       )
       .catch((error: unknown) => {
@@ -56,7 +56,11 @@ export async function transferLeadership(
 function checkSuccessor({ members }: Assembly, to: NodeId): void {
   members.node(to);
   if (members.table.configuration.learners.includes(to)) {
-    throw invalidValue('to', to, 'a voter; promote this learner first');
+    throw optionError(
+      'to',
+      `Cannot transfer leadership to ${describe(to)}, because it is a learner. Promote it with ` +
+        'promoteNode() first.',
+    );
   }
 }
 

@@ -20,7 +20,7 @@ import {
   publishMembership,
 } from '../base/memory/member-table.js';
 import { allocateSize } from '../base/memory/size-board.js';
-import { describe, invalidValue, unknownNode } from '../base/options/options.js';
+import { describe, optionError, unknownNode } from '../base/options/options.js';
 import { clientName, isGeneratedName } from '../client/client-name.js';
 import { allocateFailures } from '../client/routing/failure-board.js';
 import type { NodeId } from '../raft/index.js';
@@ -184,13 +184,18 @@ export class ClusterMembers {
 
   /** Throws `RAFT_INVALID_OPTION` if a client name is taken or would be ambiguous in a fault. */
   checkClientName(name: string): void {
-    const invalidName = (what: string): RaftError =>
-      invalidValue('id', name, `a name that is not ${what}`);
-    if (this.table.withId(name) !== undefined) throw invalidName('that of a node');
-    if (isRoleOrGroup(name)) throw invalidName('that of a role or a group');
-    if (isGeneratedName(name)) throw invalidName('of the form that clients without an id get');
+    const invalidName = (why: string): RaftError =>
+      optionError(
+        'id',
+        `Cannot use ${describe(name)} as a client id, because ${why}. Choose a different id.`,
+      );
+    if (this.table.withId(name) !== undefined) throw invalidName('a node has that name');
+    if (isRoleOrGroup(name)) throw invalidName('it is reserved for selecting nodes or clients');
+    if (isGeneratedName(name)) throw invalidName('that form is reserved for generated ids');
     if (!this.#clientActors.has(name)) return;
-    const message = `id ${describe(name)} belongs to an open client; close it, or choose another`;
+    const message =
+      `The client id ${describe(name)} is already in use. Close that client, or choose a ` +
+      'different id.';
     throw new RaftError('RAFT_INVALID_OPTION', message, {
       details: { outcome: 'rejected', option: 'id', isTaken: true },
     });

@@ -160,9 +160,9 @@ export function assertMemoryForNodes(
   if (byteLength <= memoryLeft()) return;
   throw new RaftError(
     'RAFT_OVERLOADED',
-    `the new nodes need ${Math.ceil(byteLength / mebi)} MiB, and the memory limit of the process ` +
-      `leaves ${Math.floor(memoryLeft() / mebi)} MiB; raise that limit, or set storeBytesMax to ` +
-      'size the cluster yourself',
+    `Adding the nodes needs ${Math.ceil(byteLength / mebi)} MiB of memory, but only ` +
+      `${Math.floor(memoryLeft() / mebi)} MiB is left under the process's memory limit. Raise ` +
+      "that limit, or set 'storeBytesMax' to size the cluster yourself.",
     { details: { outcome: 'rejected', resource: 'memory', byteLength } },
   );
 }

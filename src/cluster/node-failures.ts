@@ -152,7 +152,9 @@ export class NodeFailures {
 
   /** Tells the clients that the supervisor no longer restarts a node. */
   handleGivenUp(nodeId: NodeId): void {
-    const message = `${nodeId} died too often and is not started again`;
+    const message =
+      `${nodeId} crashed more often than the 'restart' option allows, and will not be ` +
+      'restarted automatically.';
     this.#board.set({ nodeId, code: 'RAFT_NODE_DOWN', message });
   }
 

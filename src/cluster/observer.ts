@@ -125,10 +125,10 @@ export class ClusterObserver {
     if (assembly.closing.aborted) return `Cluster${name} (closed)`;
     const faults = assembly.networkFaults.all.map((fault) => fault.name);
     return [
-      `Cluster${name}: ${leaderId ?? 'nobody'} leads in term ${currentTerm}`,
+      `Cluster${name}: ${leaderId === undefined ? 'no leader' : `leader ${leaderId}`}, term ${currentTerm}`,
       ...nodes.map(({ id, state, isLearner, lastApplied, failure, ...node }) => {
         const role = isLearner ? 'learner' : node.role;
-        const what = state === 'running' ? `${role}, has applied index ${lastApplied}` : state;
+        const what = state === 'running' ? `${role}, applied index ${lastApplied}` : state;
         return `  ${id}: ${what}${failure === undefined ? '' : ` (${failure.code})`}`;
       }),
       ...(faults.length === 0 ? [] : [`  faults: ${faults.join(', ')}`]),

@@ -66,7 +66,7 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   warnOfBuildOutput(Object.values(options.dataDir ?? {}));
   for (const { id, failure } of options.dataDir ? cluster.status().nodes : []) {
     if (failure === undefined || options.layout?.stored?.tentative.includes(id)) continue;
-    const message = `balsa runs without ${id}: ${failure.message}`;
+    const message = `The cluster is running without ${id}, which could not start: ${failure.message}`;
     process.emitWarning(message, { code: failure.code });
   }
   return cluster;

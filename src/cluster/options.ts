@@ -15,6 +15,7 @@ import { isRecord } from '../base/options/fields.js';
 import {
   checkOption,
   checkOptions,
+  describe,
   flag,
   group,
   integer,
@@ -23,6 +24,7 @@ import {
   type OptionTable,
   oneOf,
   optional,
+  optionError,
   text,
 } from '../base/options/options.js';
 import { randomHex } from '../base/runtime/builtins.js';
@@ -53,7 +55,7 @@ interface ChangedOptions {
   readonly recordTo: string | undefined;
   /** The module URL of each custom state machine. The `stateMachine` option has the empty name. */
   readonly machines: Readonly<Record<string, string>>;
-  /** The URL given as the `worker` option. */
+  /** The URL of the script that the nodes' threads run, or `undefined` for the built-in one. */
   readonly worker: string | undefined;
 }
 
@@ -73,7 +75,10 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly newClusterId: string;
   /** The codec of the values, if the caller or the stored data sets it. */
   readonly statedCodec: CodecName | undefined;
-  /** `logBytesMax`, if the caller set it. Otherwise an on-disk log grows with its snapshot. */
+  /**
+   * The `logBytesMax` option as the caller passed it. If it is `undefined`, the size limit of an
+   * on-disk log grows with the node's snapshot.
+   */
   readonly statedLogBytesMax: number | undefined;
   /** @internal `checkpointBytes`, if the caller set it. Otherwise a small state is saved sooner. */
   readonly statedCheckpointBytes: number | undefined;
@@ -90,9 +95,17 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly callBudget: CallBudget | undefined;
   /** @internal Where the cluster's files are, or `undefined` if the data is in memory. */
   readonly layout: Layout | undefined;
-  /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
+  /**
+   * The storage settings of a cluster that keeps its data on disk.
+   *
+   * @deprecated Use `dataDir`, `syncPolicy` and `syncIntervalMs` instead.
+   */
   readonly durability: ResolvedDurability | undefined;
-  /** @deprecated Read `machines['']`. */
+  /**
+   * The module URL of the unnamed custom state machine.
+   *
+   * @deprecated Use `machines['']` instead.
+   */
   readonly stateMachine: string | undefined;
 }
 
@@ -151,7 +164,7 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   historyBytesMax: ({ historyBytes: min }) =>
     integer({ min, max: 512 * mebibyte, default: Math.max(min, history.historyBytesMax) }),
   dataDir: (above) => optional(directories(nodesOf(above))),
-  restoreFrom: optional(text('the path of a file that balsa exported')),
+  restoreFrom: optional(text('the path of a backup file exported by balsa')),
   syncPolicy: { ...oneOf<SyncPolicy>(['always', 'interval', 'none']), default: 'always' },
   syncIntervalMs: integer({ min: 1, max: 60_000, default: 100 }),
   seed: () => ({ ...clusterSeed, default: randomSeed(), defaultInWords: 'a random one' }),
@@ -176,10 +189,21 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   recordTo: ({ dataDir, machines, stateMachine }) =>
     optional(
       dataDir === undefined && stateMachine === undefined && Object.keys(machines).length === 0
-        ? text('the path of a directory')
-        : { expected: 'none beside dataDir or a state machine', accept: () => undefined },
+        ? text('a directory path')
+        : {
+            expected: "no value if 'dataDir' or a custom state machine is set",
+            accept: rejectRecording,
+          },
     ),
 };
+
+function rejectRecording(_directory: unknown, name: string): never {
+  throw optionError(
+    name,
+    "'recordTo' cannot be combined with 'dataDir', 'machines' or 'stateMachine'. Input logs " +
+      'can be recorded only for an in-memory key-value store.',
+  );
+}
 
 /** Defines an option that accepts a `URL` object and converts it to a string. */
 function urlSuchAs(example: string): Option<string> {
@@ -230,7 +254,7 @@ export function withDefaults(options: ClusterOptions): ResolvedOptions {
 function machineUrls(): Option<Readonly<Record<string, string>>> {
   const url = urlSuchAs('./jobs-machine.js');
   return {
-    expected: 'an object with a URL for each name',
+    expected: 'an object that maps state machine names to module URLs',
     default: {},
     accept: (machines, name) => {
       if (!isRecord(machines)) return;
@@ -245,7 +269,7 @@ function machineUrls(): Option<Readonly<Record<string, string>>> {
 
 function nodeNames(): Option<readonly string[]> {
   return {
-    expected: `1 to ${votersMax} different names that are not empty, or how many nodes`,
+    expected: `a list of 1 to ${votersMax} unique, non-empty node names, or a node count in that range`,
     accept: (nodes) => {
       const names = clusterSize.accept(nodes, '') === undefined ? nodes : namesOf(nodes as number);
       if (!Array.isArray(names) || clusterSize.accept(names.length, '') === undefined) return;
@@ -258,7 +282,7 @@ function nodeNames(): Option<readonly string[]> {
 /** Defines the `size` option when `nodes` is given: it must match the number of names. */
 function sizeOf({ length }: readonly string[]): Option<number> {
   return {
-    expected: `${length}, as many as nodes are named, or nothing`,
+    expected: `${length}, the number of names in 'nodes'`,
     default: length,
     accept: (size) => (size === length ? length : undefined),
   };
@@ -279,7 +303,7 @@ function electionTimeout(heartbeatMs: number): Option<TimeoutRange> {
         min: Math.max(20, 2 * heartbeatMs),
         max: dayMs,
         default: Math.max(150, 2 * heartbeatMs),
-        why: 'two heartbeats, or one that is lost deposes a healthy leader',
+        why: 'with less than two heartbeat intervals, one lost heartbeat would start an election',
       }),
       maxMs: ({ minMs }) => integer({ min: minMs + 1, max: 2 * dayMs, default: 2 * minMs }),
     },
@@ -293,7 +317,7 @@ function electionTimeout(heartbeatMs: number): Option<TimeoutRange> {
  */
 function directories(nodes: readonly string[]): Option<Readonly<Record<string, string>>> {
   return {
-    expected: `a path, or a path of its own for each of ${nodes.join(', ')}`,
+    expected: `a path, or an object with a different path for each of ${nodes.join(', ')}`,
     accept: (dataDir) => {
       const isOne = typeof dataDir === 'string' && dataDir !== '';
       for (const node of isOne ? nodes : []) checkFolderName('nodes', node);
@@ -311,7 +335,11 @@ function directories(nodes: readonly string[]): Option<Readonly<Record<string, s
 /** Throws `RAFT_INVALID_OPTION` unless a node's name is usable as a directory name. */
 export function checkFolderName(option: string, name: string): void {
   if (/^\w[\w.-]{0,63}$/.test(name)) return;
-  throw invalidValue(option, name, 'letters, digits, _, - and . beside one dataDir');
+  throw optionError(
+    option,
+    `The node name ${describe(name)} cannot be used as a directory name inside 'dataDir'. Use ` +
+      "1 to 64 letters, digits, '_', '-' or '.', and do not start with '-' or '.'.",
+  );
 }
 
 /**

@@ -9,7 +9,7 @@
 
 import { existsSync } from 'node:fs';
 import { isRaftError, RaftError } from '../base/errors.js';
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { mainProcess, sleep, timeoutClock } from '../base/time/clock.js';
 import { sleepWhileBusy } from '../sharing/peer/busy-signal.js';
 import { requestYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
@@ -27,7 +27,11 @@ const hasWarned = Symbol.for('balsa has warned of node:cluster');
  */
 export function rejectSharedOption(options: unknown): void {
   if (!Object.hasOwn(Object(options), 'shared')) return;
-  throw invalidOption('shared', 'is no option of createCluster', 'openStore({ dataDir, shared })');
+  throw optionError(
+    'shared',
+    "createCluster() does not support 'shared'. To share a store between processes, use " +
+      'openStore({ dataDir, shared: true }).',
+  );
 }
 
 /**
@@ -58,9 +62,10 @@ export async function openAfterCommands<T>(
 }
 
 function withAdvice({ code, message, details }: RaftError): RaftError {
-  const advice = 'To share the store, use openStore({ dataDir, shared: true }) in all processes';
-  const [found, ...rest] = message.split(/(?<=at a time)\. /);
-  return new RaftError(code, [found, advice, ...rest].join('. '), { details });
+  const advice = 'To share the store, use openStore({ dataDir, shared: true }) in all processes.';
+  // The message may end with an unlock command, which must stay last so that it can be copied.
+  const [found, ...rest] = message.split(/(?<=at a time\.) /);
+  return new RaftError(code, [found, advice, ...rest].join(' '), { details });
 }
 
 /**
@@ -75,8 +80,9 @@ export function warnInClusterWorker(): void {
   if (!processes.isWorker) return;
   flaggedProcess[hasWarned] = true;
   process.emitWarning(
-    'this process is a worker of node:cluster, and its balsa store is its own: the other workers ' +
-      'see neither its keys nor its locks. Use openStore({ dataDir, shared: true }) in all of them',
+    'This process is a node:cluster worker, but its balsa store is not shared, so the other ' +
+      'workers cannot see its keys or locks. Use openStore({ dataDir, shared: true }) in every ' +
+      'worker.',
     { code: 'BALSA_NOT_SHARED' },
   );
 }

@@ -12,17 +12,22 @@ export type { SyncPolicy };
 
 /** The range of `electionTimeout`, in ms. Both bounds are inclusive. */
 export interface TimeoutRange {
-  /** The shortest timeout. Must be at least two heartbeat intervals. Default 150 ms. */
+  /** The shortest election timeout. Must be at least two heartbeat intervals. Default 150 ms. */
   readonly minMs: number;
-  /** The longest timeout, greater than `minMs`. Default: twice `minMs`. */
+  /** The longest election timeout in ms, greater than `minMs`. Default: twice `minMs`. */
   readonly maxMs: number;
 }
 
-/** How often a node's thread may die before it is no longer restarted, as in OTP. */
+/** Limits how often a node is restarted automatically after its thread crashes. */
 export interface RestartOptions {
-  /** How many deaths within `periodMs` still lead to a restart. An integer >= 0, default 100. */
+  /**
+   * The maximum number of automatic restarts within `periodMs`. A node that crashes more often
+   * stays down. An integer >= 0, default 100.
+   */
   readonly intensity?: number;
-  /** The time window in which deaths are counted. An integer > 0, default 10,000. */
+  /**
+   * The time window in which a node's crashes are counted, in ms. An integer > 0, default 10,000.
+   */
   readonly periodMs?: number;
 }
 
@@ -31,13 +36,13 @@ export interface RestartOptions {
  */
 export interface ClusterOptions {
   /**
-   * The name by which other threads find the cluster: `connect({ name })`. Default: none. A process
-   * with one cluster needs no name.
+   * The cluster's name, by which other threads find it with `connect({ name })`. Default: none. A
+   * process with one cluster needs no name.
    */
   readonly name?: string;
   /**
-   * Number of nodes. An even size is allowed, but tolerates no more failures than the odd size
-   * below it. 1 to 9, default 3.
+   * The number of nodes in the cluster. An even size is allowed, but tolerates no more failures
+   * than the odd size below it. 1 to 9, default 3.
    */
   readonly size?: number;
   /**
@@ -51,13 +56,13 @@ export interface ClusterOptions {
    */
   readonly autostart?: boolean;
   /**
-   * How long a follower waits for a leader before it campaigns. Each timeout is picked at random
-   * from this range (§5.2). Default: 150 to 300 ms.
+   * How long a follower waits to hear from a leader before it starts an election. Each timeout is
+   * picked at random from this range (Raft paper §5.2). Default: 150 to 300 ms.
    */
   readonly electionTimeout?: Partial<TimeoutRange>;
-  /** Time between heartbeats of an idle leader. An integer >= 10, default 50. */
+  /** The time between an idle leader's heartbeats, in ms. An integer >= 10, default 50. */
   readonly heartbeatMs?: number;
-  /** The resolution of all timers of a node. An integer >= 1, default 10. */
+  /** The resolution of a node's timers, in ms. An integer >= 1, default 10. */
   readonly tickMs?: number;
   /**
    * Whether a node checks that it could win an election before it raises its term. This is the
@@ -74,12 +79,12 @@ export interface ClusterOptions {
    * serving reads is shortened by this much. An integer >= 0, default 20.
    */
   readonly leaseDriftMs?: number;
-  /** The timeout for calls that do not set `timeoutMs`. An integer > 0, default 5,000. */
+  /** The timeout in ms for calls that do not set `timeoutMs`. An integer > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
-   * Whether to retry calls through transient faults, such as an election or a host failover. Each
-   * call takes effect exactly once, and only its own `signal` or `timeoutMs` stops the retries.
-   * Calls beyond `outstandingMax` wait. Default false.
+   * Whether calls are retried automatically after transient failures, such as an election. Each
+   * call takes effect exactly once, and only its own `signal` or `timeoutMs` stops the retries. If
+   * more than `outstandingMax` calls are in flight, further calls wait. Default false.
    */
   readonly retry?: boolean;
   /**
@@ -97,7 +102,10 @@ export interface ClusterOptions {
    * The maximum number of watches that one client may have open. 1 to 8,388,608, default 250,000.
    */
   readonly watchesMax?: number;
-  /** The maximum number of client sessions that the nodes keep. 1 to 1,000,000, default 10,000. */
+  /**
+   * The maximum number of client sessions, which the nodes keep to detect duplicate writes. 1 to
+   * 1,000,000, default 10,000.
+   */
   readonly sessionsMax?: number;
   /** The maximum encoded size of a value. 64 bytes to half of `entryBytesMax`; default 512 KiB. */
   readonly valueBytesMax?: number;
@@ -122,10 +130,10 @@ export interface ClusterOptions {
    */
   readonly logBytesMax?: number;
   /**
-   * How many bytes of log trigger a snapshot, after which the node trims its log. Default 16 MiB. A
-   * large state is saved less often on disk, and more often in memory. If you do not set this
-   * option, a small state is saved sooner so that a start has little to replay, and a high write
-   * rate postpones snapshots.
+   * How many bytes of log trigger a snapshot, after which the node trims its log. Default 16 MiB.
+   * For a large state, snapshots are taken less often on disk and more often in memory. If you do
+   * not set this option, a small state gets its snapshots sooner, so that a restart has little to
+   * replay, and a high write rate postpones them.
    */
   readonly checkpointBytes?: number;
   /**
@@ -176,21 +184,21 @@ export interface ClusterOptions {
    */
   readonly syncPolicy?: SyncPolicy;
   /**
-   * The time between two fsyncs when `syncPolicy` is `interval`. An integer from 1 to 60,000,
+   * The time between fsyncs when `syncPolicy` is `interval`, in ms. An integer from 1 to 60,000,
    * default 100.
    */
   readonly syncIntervalMs?: number;
-  /** Seeds election timeouts, backoff and random network faults. Default: a random one. */
+  /** The random seed for election timeouts, backoff and network faults. Default: a random one. */
   readonly seed?: number;
   /** Limits how often a node is restarted after its thread dies. */
   readonly restart?: RestartOptions;
   /**
-   * A directory in which each node records all of its input, in one log per start. The command
-   * `balsa sim playback` replays such a log. Recording costs one write per loop iteration of a
-   * node, and works only for in-memory key-value stores. Default: no input logs.
+   * A directory in which each node records all of its input, in one input log per start. The
+   * command `balsa sim playback` replays such a log. Recording costs one file write per event-loop
+   * iteration of a node, and works only for in-memory key-value stores. Default: no input logs.
    */
   readonly recordTo?: string;
-  /** The startup timeout of a node's thread. An integer > 0, default 30,000. */
+  /** How long a node's thread may take to start, in ms. An integer > 0, default 30,000. */
   readonly startTimeoutMs?: number;
   /**
    * Custom state machines that run alongside the store and share its log. Each entry maps a name to
@@ -198,7 +206,10 @@ export interface ClusterOptions {
    * module in its own thread. Use `cluster.machine(name)` to access a state machine. Default: none.
    */
   readonly machines?: Readonly<Record<string, URL>>;
-  /** One unnamed custom state machine, accessed through `cluster.submit` and `query`. */
+  /**
+   * The module URL of a single, unnamed custom state machine. The module must export
+   * `createStateMachine`. Use it through `cluster.submit` and `cluster.query`.
+   */
   readonly stateMachine?: URL;
   /**
    * How values are encoded. `balsa` (default) accepts whatever `structuredClone` does, while `json`
@@ -206,7 +217,10 @@ export interface ClusterOptions {
    * their codec, which then becomes the default; any other codec is rejected.
    */
   readonly codec?: CodecName;
-  /** A client session expires after this time without a write. Default: a day. */
+  /**
+   * How long a client's session lasts without a write, in ms. The nodes use sessions to detect
+   * duplicate writes. Default: a day.
+   */
   readonly sessionTtlMs?: number;
   /**
    * How often the nodes compare their states while clients write, in ms. A node that differs from
@@ -222,8 +236,8 @@ export interface ClusterOptions {
    */
   readonly threads?: number;
   /**
-   * A copy of the file `balsa/worker` for the nodes' threads to run. Default: they run the same
-   * code from this package.
+   * The URL of a copy of `balsa/worker`, the script that the nodes' threads run. Default: the
+   * script in this package.
    */
   readonly worker?: URL;
 }

@@ -28,15 +28,15 @@ import type { Inspection, NodeStatus } from '../status/status.js';
 import type { Assembly } from './assembly.js';
 import type { ClusterObserver } from './observer.js';
 
-/** Which leader to wait for, and how long. */
+/** The options of `waitForLeader`: which leader to wait for, and for how long. */
 export interface LeaderOptions extends WaitOptions {
-  /** Accept only a leader whose term is higher than this. Default 0. */
+  /** Wait for a leader whose term is higher than this one. Default 0. */
   readonly afterTerm?: number;
-  /** Accept only one of these nodes as the leader. Default: all. */
+  /** Wait until one of these nodes is the leader. Default: all. */
   readonly among?: readonly NodeId[];
 }
 
-const nodeList = optional(listOf(text('the name of a node'), 'names of nodes'));
+const nodeList = optional(listOf(text('a node name'), 'node names'));
 
 export const leaderOptions: OptionTable<
   WaitLimit & { readonly afterTerm: number; readonly among: readonly NodeId[] | undefined }
@@ -82,7 +82,7 @@ export class Waits {
     checkOption(logIndex, 'index', index);
     const { nodes: ids, ...limit } = checkOptions(appliedOptions, options);
     for (const id of ids ?? []) this.#assembly.members.node(id);
-    await this.until(`index ${index} to be applied`, limit, () => {
+    await this.until(`log index ${index} to be applied`, limit, () => {
       const { nodes } = this.#observer.status();
       const wanted = ids ? nodes.filter(({ id }) => ids.includes(id)) : running(nodes);
       const isDone = wanted.every(({ lastApplied }) => lastApplied >= index);
@@ -115,7 +115,11 @@ export class Waits {
       }
       if (seen.every((one) => one?.digest === first.digest)) return first;
       const found = ids.map((id, at) => `${id} has ${seen[at]?.digest}`).join(', ');
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `at index ${first.lastApplied} ${found}`);
+      throw new RaftError(
+        'RAFT_BROKEN_INVARIANT',
+        `The nodes have different states after applying log index ${first.lastApplied}. Their ` +
+          `state hashes differ: ${found}.`,
+      );
     }
   }
 

@@ -6,7 +6,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { identityPath } from '../../storage/directory/identity.js';
 
 const nodeFile = /^(?:identity\.json|members\.json|[\d-]+\.(?:wal|snapshot))(?:\.staged)?$/;
@@ -20,9 +20,17 @@ export function checkBackupPath(option: string, path: string): void {
   // Standard output may be redirected to a regular file, but such a path is only a link to it.
   const isStream = /^\/dev\/(?:std(?:in|out|err)|fd\/\d+)$/.test(path);
   if (isStream || (found !== undefined && !found.isFile() && !found.isDirectory())) {
-    throw invalidOption(option, `names ${path}, which is no regular file`, 'one, or a new name');
+    throw optionError(
+      option,
+      `Cannot write the backup to ${path}, because it is not a regular file. Use the path of a ` +
+        'regular file or a new one.',
+    );
   }
   if (nodeFile.test(basename(path)) && existsSync(identityPath(dirname(path)))) {
-    throw invalidOption(option, `names ${path}, which is a file of a node`, 'another name');
+    throw optionError(
+      option,
+      `Cannot write the backup to ${path}, because a node uses that name for its own data. ` +
+        'Choose a different path.',
+    );
   }
 }

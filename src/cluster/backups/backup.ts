@@ -25,11 +25,14 @@ import { type ExportedSnapshot, writeExport } from './export-file.js';
 
 export type { ExportedSnapshot };
 
-/** How long an export or an import may take. */
+/** The timeout and abort signal of a snapshot export or import. */
 export interface BackupOptions {
-  /** An integer > 0, default 60,000. The timeout of the call. */
+  /** The timeout of the export or import, in ms. An integer > 0, default 60,000. */
   readonly timeoutMs?: number;
-  /** Aborts the call with the signal's reason. A file that is already complete is kept. */
+  /**
+   * A signal that aborts the export or import, which then rejects with the signal's reason. A
+   * backup file that is already complete is kept.
+   */
   readonly signal?: AbortSignal;
 }
 
@@ -40,7 +43,7 @@ export interface BackupParts {
   readonly waitForLeader: (options: WaitOptions) => Promise<NodeId>;
 }
 
-const path = text('the path of a file');
+const path = text('a file path');
 export const exportOptions: typeof waitOptions = {
   ...waitOptions,
   timeoutMs: integer({ min: 1, default: 60_000 }),
@@ -69,7 +72,7 @@ export async function exportSnapshot(
   const target = resolve(checkOption(path, 'path', file));
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
   checkBackupPath('path', target);
-  const late = (): Error => timedOut('the export', timeoutMs);
+  const late = (): Error => timedOut('the snapshot export to finish', timeoutMs);
   using deadline = new CallDeadline({ clock: timeoutClock, signals: [signal], timeoutMs, late });
   const endMs = timeoutClock.nowMs() + timeoutMs;
   // These waits get the remaining time instead of the deadline's signal, so that their own timeout

@@ -20,7 +20,7 @@ import { attempt, storageFailure } from '../../storage/storage-error.js';
 
 /** Describes the backup file that was written. */
 export interface ExportedSnapshot {
-  /** The index of the last log entry that the file contains. */
+  /** The index of the last log entry that the backup file includes. */
   readonly index: number;
   /** The size of the exported state, in bytes. */
   readonly byteLength: number;

@@ -28,7 +28,7 @@ export async function importSnapshot(
   file: string,
   options: BackupOptions,
 ): Promise<ImportedSnapshot> {
-  const path = resolve(checkOption(text('the path of a file'), 'path', file));
+  const path = resolve(checkOption(text('a file path'), 'path', file));
   const { timeoutMs, signal } = checkOptions(importOptions, options);
   using backup = await openBackup(path, 'path').catch((error: unknown) => {
     // This method reports an unreadable file as `RAFT_STORAGE_FAILED`, not as an invalid option.
@@ -52,8 +52,11 @@ export async function importSnapshot(
 }
 
 function lacksMachine(path: string, slot: string): RaftError {
-  const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
-  return new RaftError('RAFT_WRONG_MACHINE', `${path} has no state for ${which} of this cluster`, {
+  const which = slot === '' ? "'stateMachine'" : `state machine '${slot}'`;
+  const message =
+    `Cannot import ${path}: it contains no state for this cluster's ${which}. Import it into a ` +
+    'cluster with the same state machines as the one that exported it.';
+  return new RaftError('RAFT_WRONG_MACHINE', message, {
     details: { outcome: 'rejected' },
   });
 }

@@ -11,7 +11,7 @@
  */
 
 import { isRaftError, RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import {
@@ -81,8 +81,11 @@ export async function restoreCluster(
   const keysBytes = reserveStart === undefined ? storeBytesMax : withReserve(storeBytesMax);
   const availableBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
   if (backup.byteLength > snapshotBytesFor(availableBytes, { sessionBytes })) {
-    const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
-    throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);
+    throw optionError(
+      'storeBytesMax',
+      `The backup does not fit into the store: 'storeBytesMax' is ${storeBytesMax}. Set it to ` +
+        `at least ${backup.byteLength}, the size of the backup's data.`,
+    );
   }
   const state = { ...backup, description: { ...backup.description, codec: statedCodec } };
   if (dataDir) await bootstrapFromBackup(state, { clusterId: newClusterId, directories: dataDir });
@@ -205,7 +208,7 @@ function openFile(file: string, option: string): BackupReader {
   } catch (error) {
     if (!isRaftError(error, 'RAFT_STORAGE_FAILED')) throw error;
     const { message } = error.cause as Error;
-    throw new RaftError('RAFT_INVALID_OPTION', `${file} cannot be read: ${message}`, {
+    throw new RaftError('RAFT_INVALID_OPTION', `Cannot read the backup ${file}: ${message}`, {
       cause: error,
       details: { outcome: 'rejected', option },
     });

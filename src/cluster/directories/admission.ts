@@ -292,7 +292,7 @@ export class Admission {
       if (failure === undefined) continue;
       this.#failures.set(
         nodeId,
-        storageFailure(withRepairAdvice(failure, directory), 'opening it', directory),
+        storageFailure(withRepairAdvice(failure, directory), 'opening the directory', directory),
       );
     }
     return hasWritten ? this.#survey(fs) : survey;
@@ -314,11 +314,11 @@ export class Admission {
     const { codec } = this;
     if (refusal === undefined && identity !== undefined) {
       // The node continues with its old files, so any staged replacements would become outdated.
-      yield* untilDurable(directory, discardStaged(fs, directory));
+      yield* untilDurable('removing temporary files', directory, discardStaged(fs, directory));
       // A bootstrap may have stopped in its second pass, with all directories complete.
       if (identity.state !== 'founded' || identity.codec !== codec) {
         writeIdentity(fs, directory, { ...identity, state: 'founded', codec });
-        yield* untilDurable(directory);
+        yield* untilDurable('writing identity.json', directory);
       }
     }
     this.register(nodeId, directory, refusal);
@@ -329,5 +329,9 @@ export class Admission {
 function verdictsOf(decision: Decision): Decision & Verdicts {
   if ('nodes' in decision) return decision;
   if (decision.kind === 'refuse') throw decision.error;
-  throw new RaftError('RAFT_STORAGE_LOST', 'the directories were emptied while the cluster opened');
+  throw new RaftError(
+    'RAFT_STORAGE_LOST',
+    "The nodes' data directories were emptied while the cluster was opening. Check whether " +
+      'another process deleted or moved their files.',
+  );
 }

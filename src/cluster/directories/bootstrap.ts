@@ -36,31 +36,32 @@ export function* bootstrap(
     return { format: dataFormat, clusterId, nodeId, nodes: Object.keys(directories), state, codec };
   };
   for (const [nodeId, directory] of Object.entries(directories)) {
-    attempt('opening it', directory, () => fs.makeDirectory(directory));
+    attempt('opening the directory', directory, () => fs.makeDirectory(directory));
     writeIdentity(fs, directory, identityOf(nodeId, 'founding'));
     const directoryId = directoryIdOf(clusterId, nodeId);
     const options = { directory, directoryId, logBytesMax: 2 ** 22 };
     openFileStorage({ ...options, ...storage, fileSystem: fs }).close();
-    yield* untilDurable(directory);
+    yield* untilDurable('creating the cluster', directory);
     onCreated(nodeId, directory);
   }
   for (const [nodeId, directory] of Object.entries(directories)) {
     writeIdentity(fs, directory, identityOf(nodeId, 'founded'));
-    yield* untilDurable(directory);
+    yield* untilDurable('creating the cluster', directory);
   }
 }
 
 /**
  * Yields until the queued writes are durable, and converts a failure into a storage error. Yields
- * once for each of `steps`, and once by default.
+ * once for each of `steps`, and once by default. `what` describes the writes, as for `attempt`.
  */
 export function* untilDurable(
+  what: string,
   directory: string,
   steps: Iterable<void> = [undefined],
 ): Generator<void> {
   try {
     for (const _ of steps) yield;
   } catch (error) {
-    throw storageFailure(error, 'founding its cluster', directory);
+    throw storageFailure(error, what, directory);
   }
 }

@@ -22,8 +22,8 @@ export function warnOfBuildOutput(directories: readonly string[]): void {
     const output = buildOutputAround(resolve(directory));
     if (output === undefined) continue;
     const message =
-      `the data directory ${directory} is inside ${output}, which the next build deletes. ` +
-      'Move it out, and give dataDir an absolute path';
+      `The data directory ${directory} is inside the build output ${output}, which the next ` +
+      "build will delete. Move the data elsewhere, and set 'dataDir' to an absolute path.";
     process.emitWarning(message, { code: 'BALSA_DATA_IN_BUILD_OUTPUT' });
     return;
   }

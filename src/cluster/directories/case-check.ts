@@ -3,7 +3,7 @@
  * case. On the default file systems of Windows and macOS, nodes such as `a` and `A` would share one
  * directory.
  */
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { differOnlyInCase } from '../../storage/directory/path-checks.js';
 
 /**
@@ -14,7 +14,10 @@ export function checkCase(nodes: readonly (readonly [node: string, path: string]
   for (const [at, [node, path]] of nodes.entries()) {
     const [twin] = nodes.slice(0, at).find(([, other]) => differOnlyInCase(path, other)) ?? [];
     if (twin === undefined) continue;
-    const found = `gives ${twin} and ${node} the same directory, ${path}`;
-    throw invalidOption('dataDir', found, 'names and paths that differ in more than case');
+    throw optionError(
+      'dataDir',
+      `${twin} and ${node} would share the directory ${path}, because their paths differ only ` +
+        'in case. Use node names and paths that differ in more than case.',
+    );
   }
 }

@@ -81,7 +81,7 @@ export class DirectoryClaims {
     try {
       await this.lock(nodeId, directory);
     } catch (error) {
-      const failure = storageFailure(error, 'taking it', directory);
+      const failure = storageFailure(error, 'locking the directory', directory);
       this.#failures.set(nodeId, failure);
       if (state === 'void') this.#onLost(nodeId, failure);
     }

@@ -19,6 +19,7 @@ import { hasQuorum } from '../../raft/quorum.js';
 import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
 import {
+  appendAdvice,
   isDataLoss,
   repairAdviceFor,
   withRecoveryAdvice,
@@ -170,7 +171,7 @@ export function evaluateNodes(
   });
 }
 
-const wrongDirectoryAdvice = 'Put the right directory there, or replace the node';
+const wrongDirectoryAdvice = 'Put the correct directory there, or replace the node.';
 
 /** Returns the reason why a directory cannot serve as this node of the expected cluster, if any. */
 function directoryErrorOf(
@@ -183,10 +184,12 @@ function directoryErrorOf(
     const moved = foldersOf(survey).find(({ identity: other }) => {
       return other?.clusterId === clusterId && other.nodeId === nodeId;
     });
-    const hint = moved ? `${moved.directory} has this node; if that is no old copy, move it. ` : '';
+    const hint = moved
+      ? `${moved.directory} contains this node: move it back unless it is an outdated copy. `
+      : '';
     const message =
-      `${directory} is empty, or has no identity.json; expected ${nodeId} of cluster ` +
-      `${clusterId}, which has run: what it voted for and stored is gone. ${hint}`;
+      `The log and votes of ${nodeId} (cluster ${clusterId}) are missing: ${directory} is ` +
+      `empty or has no identity.json. ${hint}`;
     return new RaftError('RAFT_STORAGE_LOST', message + repairAdviceFor(directory), { details });
   }
   const name = (id: string, cluster: string, nodes: readonly NodeId[]): string =>
@@ -194,7 +197,9 @@ function directoryErrorOf(
   const expected = name(nodeId, clusterId, initialMembers);
   const other = name(identity.nodeId, identity.clusterId, identity.nodes);
   if (other !== expected) {
-    const message = `${directory} belongs to ${other}; expected ${expected}. ${wrongDirectoryAdvice}`;
+    const message =
+      `${directory} should contain ${expected}, but it belongs to ${other}. ` +
+      `${wrongDirectoryAdvice}`;
     return new RaftError('RAFT_STORAGE_CORRUPT', message, { details });
   }
   if (identity.format1Log !== undefined) return notUpgraded(directory);
@@ -234,7 +239,7 @@ function findEarlierCluster(
 ): RaftError | undefined {
   for (const { directory, identity, names } of found) {
     const name = identity ? undefined : names.find(isOfNode);
-    if (name !== undefined) return earlierClusterError(directory, `${name}, but no identity.json`);
+    if (name !== undefined) return earlierClusterError(directory, `${name} but no identity.json`);
   }
   const root = commonParentOf(initialMembers);
   if (root === undefined) return undefined;
@@ -253,13 +258,16 @@ function findEarlierCluster(
     return !isNamed && folder.names.some((name) => dataFile.test(name));
   });
   if (nameless)
-    return earlierClusterError(root, `a log without a sound identity in ${nameless.directory}`);
+    return earlierClusterError(
+      root,
+      `a log without a valid identity.json in ${nameless.directory}`,
+    );
   // Clusters whose nodes have different names can share a directory.
   const stray = nodesOfMainCluster(foldersOf(survey).filter(hasIdentity).filter(hasOneOf(ids)))[0];
   if (stray === undefined) return undefined;
   const { nodeId, nodes } = stray.identity;
   if (basename(stray.directory) === nodeId) return nodeMismatchError(ids, root, nodes);
-  return earlierClusterError(root, `${nodeId} in ${stray.directory}`);
+  return earlierClusterError(root, `the files of ${nodeId} in ${stray.directory}`);
 }
 
 function isOfNode(name: string): boolean {
@@ -283,9 +291,9 @@ function reject(error: RaftError): Decision {
 
 function earlierClusterError(directory: string, found: string): RaftError {
   const message =
-    `${directory} has ${found}, so a cluster has run there; expected each of its nodes under ` +
-    'its name. Bring them back, or restore a backup into a new directory. For an empty store, ' +
-    'name a new directory';
+    `${directory} contains ${found}, so a cluster has run there, but its nodes cannot be ` +
+    "found. Put each node's files back in a subdirectory named after the node, or restore a " +
+    'backup into a new directory. To start with an empty store, use a new directory.';
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
 }
 
@@ -293,9 +301,11 @@ function earlierClusterError(directory: string, found: string): RaftError {
  * Adds advice for the case that no other node is left from which to replace or rebuild this one.
  */
 function withoutOthers(error: RaftError): RaftError {
-  const message =
-    `${error.message}. No node has its files. If a cluster has run there, bring its disks back, ` +
-    'or restore a backup into a new directory';
+  const message = appendAdvice(
+    error.message,
+    'No other node has usable data either. If a cluster has run here, bring its disks back, ' +
+      'or restore a backup into a new directory.',
+  );
   return new RaftError(error.code, message, { cause: error, details: error.details });
 }
 
@@ -307,8 +317,8 @@ export function allNodesLostError({
   const directory = homeOf(initialMembers);
   const places = Object.entries(directories).map(([id, path]) => `${id} in ${path}`);
   const message =
-    `the cluster in ${directory} has ${places.join(', ')}, and none of them has its files. ` +
-    'Bring their disks back, or restore a backup into a new directory';
+    `The data of every node of the cluster in ${directory} is missing ` +
+    `(${places.join(', ')}). Bring the disks back, or restore a backup into a new directory.`;
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
 }
 
@@ -319,9 +329,10 @@ function recordMismatchError(
 ): RaftError {
   const logged = formatNodeList(votersOf(log?.configuration ?? membershipRecord.configuration));
   const message =
-    `the newest log, in ${directory}, has the voters ${logged}, but members.json has the nodes ` +
-    `${formatNodeList(membershipRecord.nodes)}; one of the two is an old copy. Bring the newer directories back. ` +
-    'If they are lost for good, run `balsa member recover`';
+    `The newest log, in ${directory}, lists the voters ${logged}, but members.json lists the ` +
+    `nodes ${formatNodeList(membershipRecord.nodes)}, so one of the two is an outdated copy. ` +
+    'Put the up-to-date directories back. If they are permanently lost, run "balsa member ' +
+    'recover".';
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { directory } });
 }
 
@@ -331,16 +342,17 @@ function staleCopyError({
   configuration,
 }: DirectoryWithLog): RaftError {
   const message =
-    `${directory} is an old copy: its log still has the voters ` +
-    `${formatNodeList(votersOf(configuration))}, who have agreed to a change since. ${repairAdviceFor(directory)}`;
+    `${directory} is an outdated copy: its log still lists the voters ` +
+    `${formatNodeList(votersOf(configuration))}, but the membership has changed since then. ` +
+    `${repairAdviceFor(directory)}`;
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, directory } });
 }
 
 function interruptedRestore(directory: string): RaftError {
   return new RaftError(
     'RAFT_INVALID_OPTION',
-    `${directory} has a part of a backup: its restore was interrupted; expected \`restoreFrom\` ` +
-      'once more, or other directories',
+    `${directory} contains an incomplete backup, because a restore was interrupted. Restore ` +
+      "it again with 'restoreFrom', or use a different 'dataDir'.",
     { details: { option: 'dataDir', directory } },
   );
 }
@@ -348,8 +360,8 @@ function interruptedRestore(directory: string): RaftError {
 function notUpgraded(directory: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_FAILED',
-    `${directory} has a log of data format 1. Open the cluster again, with the directories of a ` +
-      'majority of its nodes, to upgrade it',
+    `The log in ${directory} is still in the old data format 1. To upgrade it, open the ` +
+      'cluster again with the directories of a majority of its nodes available.',
     { details: { directory } },
   );
 }
@@ -362,9 +374,9 @@ export function nodeMismatchError(
 ): RaftError {
   return new RaftError(
     'RAFT_INVALID_OPTION',
-    `nodes is ${named.join(', ')}; the cluster in ${where} has ${formatNodeList(present)}. ` +
-      'Leave `size` and `nodes` out to open it. ' +
-      `Then \`cluster.resize(${named.length})\` changes its size, and \`replaceNode\` a node`,
+    `The options specify the nodes ${named.join(', ')}, but the existing cluster in ${where} ` +
+      `has ${formatNodeList(present)}. Omit 'size' and 'nodes' to open it. You can then call ` +
+      `cluster.resize(${named.length}) to change its size, or replaceNode() to replace a node.`,
     { details: { option: 'nodes' } },
   );
 }

@@ -57,6 +57,8 @@ export function assertUnchanged(survey: Survey, layout: Layout): void {
   });
   if ((found?.version ?? 0) <= version) return;
   const directory = homeOf(initialMembers);
-  const message = `${directory} was in use by a process that has changed its members; open it again`;
+  const message =
+    `Another process changed the members of the cluster in ${directory} while this process was ` +
+    'opening it. Open it again.';
   throw new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }

@@ -10,7 +10,7 @@
 
 import { basename, dirname, join, resolve } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
-import { checkOption, invalidOption, text } from '../../base/options/options.js';
+import { checkOption, optionError, text } from '../../base/options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity } from '../../storage/descriptions.js';
 import {
@@ -56,8 +56,11 @@ export function newDirectoryOf(
 ): string {
   const home = homeOf(initialMembers);
   if (dataDir === undefined && isPerNode) {
-    const expected = 'a path for addNode or replaceNode, because each node has one of its own';
-    throw invalidOption('dataDir', 'is missing', expected);
+    throw optionError(
+      'dataDir',
+      "The new node needs a 'dataDir', because this cluster was opened with a separate path " +
+        'for each node. Pass one to addNode() or replaceNode().',
+    );
   }
   // Check the name even if a path is given, because the directory may later be moved into the
   // `dataDir`.
@@ -65,15 +68,15 @@ export function newDirectoryOf(
   const directory = resolve(checkOption(text('a path'), 'dataDir', dataDir ?? join(home, nodeId)));
   const taken = Object.entries({ ...initialMembers, ...nodes });
   const [owner] = taken.find(([, path]) => isSameDirectory(path, directory)) ?? [];
-  if (owner !== undefined) throw invalidDirectory(directory, `is the directory of ${owner}`);
+  if (owner !== undefined) throw invalidDirectory(directory, `is already used by ${owner}`);
   if (isSameDirectory(directory, home))
-    throw invalidDirectory(directory, 'is that of the whole cluster');
+    throw invalidDirectory(directory, "is the whole cluster's directory");
   const name = basename(directory);
   if (
     isSameDirectory(dirname(directory), home) &&
     (isSignpostName(name) || /^\.sockets/.test(name))
   ) {
-    throw invalidDirectory(directory, 'balsa needs for itself');
+    throw invalidDirectory(directory, 'has a name that balsa reserves');
   }
   assertUnused(directory);
   return directory;
@@ -83,11 +86,14 @@ export function newDirectoryOf(
 export function assertUnused(directory: string): void {
   if (isNonDirectory(directory)) throw invalidDirectory(directory, 'is a file');
   const names = tryOrUndefined(() => readOnlyFileSystem.list(directory)) ?? [];
-  if (names.some(isNodeFile)) throw invalidDirectory(directory, 'has data');
+  if (names.some(isNodeFile)) throw invalidDirectory(directory, 'already contains node data');
 }
 
 function invalidDirectory(directory: string, why: string): Error {
-  return invalidOption('dataDir', `names ${directory}, which ${why}`, 'a new directory');
+  return optionError(
+    'dataDir',
+    `Cannot use ${directory} for a new node, because it ${why}. Choose a new directory.`,
+  );
 }
 
 /**

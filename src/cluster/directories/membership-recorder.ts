@@ -166,7 +166,7 @@ export class MembershipRecorder {
         tentative: others(membershipRecord.tentative),
       };
       yield* catchError(this.remove(fs, nodeId, before));
-      throw storageFailure(error, 'founding its node', directory);
+      throw storageFailure(error, 'creating the files of a new node', directory);
     }
   }
 
@@ -200,7 +200,7 @@ export class MembershipRecorder {
 
   *#writeTo(fs: FileSystem, node: Place, record: StoredMembership): Generator<void> {
     if (this.#identityAt(fs, node) === undefined) {
-      throw new Error(`it does not have the identity of ${node.nodeId}`);
+      throw new Error(`identity.json is missing or does not belong to ${node.nodeId}.`);
     }
     yield* update(fs, membersFilePath(node.directory), record);
   }
@@ -221,7 +221,7 @@ interface Place {
   readonly directory: string;
 }
 
-const writing = 'recording the members';
+const writing = 'writing the member list';
 
 /**
  * Writes a signpost, creating its directory if necessary. A node of another cluster keeps its own
@@ -258,7 +258,7 @@ function isEqual(one: StoredMembership | undefined, other: StoredMembership | un
 }
 
 function withoutMajority(failures: readonly unknown[]): RaftError {
-  const reasons = failures.map((failure) => `: ${(failure as Error).message}`);
-  const message = `no majority of the nodes could record the members${reasons[0] ?? ''}`;
+  const reasons = failures.map((failure) => ` ${(failure as Error).message}`);
+  const message = `Could not save the member list on a majority of the nodes.${reasons[0] ?? ''}`;
   return new RaftError('RAFT_STORAGE_FAILED', message, { cause: failures[0] });
 }

@@ -330,5 +330,5 @@ export class NodeDirectories {
 }
 
 function closed(): RaftError {
-  return new RaftError('RAFT_STOPPED', 'the cluster is closed; create another one');
+  return new RaftError('RAFT_STOPPED', 'The cluster is closed. Create a new one.');
 }

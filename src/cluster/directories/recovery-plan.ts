@@ -5,12 +5,14 @@
  * `remainsIn` reads what is left of the cluster, including the logs. `planRecovery` then picks the
  * most up-to-date log as the source for all survivors, and determines the new membership.
  */
+
 import { RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { rejectNewerFiles } from '../../storage/directory/newer-files.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
+import { withoutRepairAdvice } from '../../storage/storage-error.js';
 import type { MembershipRecord } from '../membership/membership-record.js';
 import { votersMax } from '../membership/plan.js';
 import { decide } from './decision.js';
@@ -71,8 +73,11 @@ export function remainsIn(
   const { names, founders: initialMembers, directories } = cluster;
   const pathless = names.find((id) => pathIn(initialMembers, id) === undefined);
   if (pathless !== undefined) {
-    const expected = `a path for each of ${names.join(', ')}, also for the lost ones`;
-    throw invalidOption('dataDir', `has no path for ${pathless}`, expected);
+    throw optionError(
+      'dataDir',
+      `No path was given for ${pathless}. Pass a path for each of ${names.join(', ')}, ` +
+        'including the lost nodes.',
+    );
   }
   const nodes = Object.values(directories).map((path) => findingIn(survey, path));
   return { ...cluster, survey, isUnfinished: nodes.some((node) => isInterrupted(node, nodes)) };
@@ -135,23 +140,25 @@ function membersOf(
 
 /** Describes why a directory has no usable node. */
 function describeLoss({ directory, identity, error, logError = error }: Finding): string {
-  // Keep only the first sentence. The rest is advice on repairing a single node, which does not
-  // help here.
-  if (logError !== undefined) return logError.message.split('. ')[0] ?? '';
+  // Advice on repairing a single node does not help here.
+  if (logError !== undefined) return withoutRepairAdvice(logError.message).replace(/\.$/, '');
   if (identity === undefined) return `${directory} is missing or empty`;
   return `${directory} belongs to ${identity.nodeId} of cluster ${identity.clusterId}`;
 }
 
 function notOneCluster(dataDir: string | Directories, count: number): RaftError {
   const where = typeof dataDir === 'string' ? dataDir : Object.values(dataDir).join(', ');
-  const found = count === 0 ? 'no node has its files' : `${count} clusters have their nodes`;
-  return invalidOption('dataDir', `names ${where}, where ${found}`, 'the nodes of one cluster');
+  const found = count === 0 ? 'no node data' : `the nodes of ${count} different clusters`;
+  return optionError(
+    'dataDir',
+    `Found ${found} in ${where}. Pass the directories of exactly one cluster.`,
+  );
 }
 
 function noSurvivor(directories: Directories): RaftError {
   const message =
-    `no node in ${Object.values(directories).join(', ')} has a log that can be read; ` +
-    'expected at least one. Restore a backup: balsa snapshot import';
+    'Cannot recover the cluster: there is no readable log in ' +
+    `${Object.values(directories).join(', ')}. Restore a backup with "balsa snapshot import".`;
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { outcome: 'rejected' } });
 }
 
@@ -164,13 +171,17 @@ function misplaced(
   expected: string,
 ): RaftError {
   const message =
-    `the only log that can be read is in ${directory}, where no start looks for ${nodeId}. ` +
-    `Move that folder to ${expected}, in place of what is there, and run this again`;
+    `The only readable log is in ${directory}, but the cluster looks for ${nodeId} in ` +
+    `${expected}. Move the directory there, replacing any existing one, and run this command ` +
+    'again.';
   const details = { outcome: 'rejected', directory, expected } as const;
   return new RaftError('RAFT_STORAGE_LOST', message, { details });
 }
 
 function notUpgraded(directory: string): RaftError {
-  const found = `has ${directory}, whose log is of data format 1`;
-  return invalidOption('dataDir', found, 'a cluster that was upgraded while it had its majority');
+  return optionError(
+    'dataDir',
+    `Cannot recover the cluster: the log in ${directory} is still in the old data format 1. ` +
+      'The cluster must be upgraded first, which needs a majority of its nodes.',
+  );
 }

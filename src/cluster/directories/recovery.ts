@@ -23,7 +23,7 @@ export async function assertClosed({ folders }: Remains): Promise<void> {
     if (locked === undefined) continue;
     // `isUnproven` means that it is unknown whether the lock's holder is still alive.
     if (locked.details['isUnproven']) throw locked;
-    const message = `${directory} is in use; expected a closed cluster. Stop its program first`;
+    const message = `${directory} is in use. Stop the application that runs the cluster first.`;
     throw new RaftError('RAFT_STORAGE_LOCKED', message, {
       details: { outcome: 'rejected', directory },
     });

@@ -40,7 +40,8 @@ export function rivalRecoveries(
   const places = Object.entries(rivals).map(([id, paths]) => `${id} in ${paths.join(', ')}`);
   if (places.length === 0) return undefined;
   const message =
-    `the cluster was recovered more than once: ${places.join('; ')}. Each may have writes that ` +
-    'the other lacks. Keep one, and move the paths of the other away';
+    'The cluster was recovered more than once, which created separate clusters: ' +
+    `${places.join(' and ')}. Each may contain writes that are missing elsewhere. Keep the ` +
+    'directories of one cluster, and move the rest away.';
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { rivals } });
 }

@@ -9,7 +9,7 @@
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import type { CodecName } from '../../api/codec.js';
 import { RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { absentMachineUrl } from '../../replica/node/absent-machine.js';
 import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
@@ -71,7 +71,7 @@ export function lookUpForCommand(path: string): Lookup & { dataDir: string | Dir
 export function storedClusterIn(path: string): StoredCluster {
   const cluster = clusterIn(path);
   if (cluster !== undefined) return cluster;
-  throw noCluster(path, fs.exists(path) ? 'holds no cluster' : 'does not exist');
+  throw noCluster(path, fs.exists(path) ? 'does not contain a cluster' : 'does not exist');
 }
 
 /** Like `storedClusterIn`, but returns `undefined` if there is no trace of a cluster. */
@@ -84,7 +84,7 @@ export function clusterIn(path: string): StoredCluster | undefined {
   if (cluster === undefined) return assertEmpty(path, survey);
   if (bootstrapped.length > 1) {
     const found = bootstrapped.map(({ names, clusterId }) => `${names.join(' ')} of ${clusterId}`);
-    throw noCluster(path, `holds the nodes of several clusters (${found.join(', ')})`);
+    throw noCluster(path, `contains the nodes of several clusters (${found.join(', ')})`);
   }
   rejectNewerFiles(fs, Object.values(cluster.directories));
   const found = Object.entries(cluster.directories).flatMap(([id, directory]) => {
@@ -133,7 +133,7 @@ function joinedAt(path: string, node: Finding): StoredCluster {
       return { options: { dataDir, nodes }, ...facts, isPartial: true };
     }
   }
-  throw noCluster(path, 'is the directory of one node');
+  throw noCluster(path, 'is the directory of a single node');
 }
 
 /** Returns options with a placeholder for each state machine. The key `''` is `stateMachine`. */
@@ -159,9 +159,12 @@ function assertEmpty(path: string, survey: Survey): undefined {
   const strays = nodesOfMainCluster(foldersOf(survey).filter(hasIdentity));
   if (strays.length === 0) return undefined;
   const found = strays.map(({ identity, directory }) => `${identity.nodeId} in ${directory}`);
-  const expected =
-    'each node under its name. If each has a path of its own, give the directory of one of them';
-  throw invalidOption('dataDir', `names ${path}, which has ${found.join(', ')}`, expected);
+  throw optionError(
+    'dataDir',
+    `The node directories in ${path} are not named after their nodes (found ` +
+      `${found.join(', ')}). Rename them, or, if the cluster uses a separate path for each node, ` +
+      'pass the directory of one node.',
+  );
 }
 
 function damageIn(survey: Survey): RaftError | undefined {
@@ -173,7 +176,9 @@ function damageIn(survey: Survey): RaftError | undefined {
 }
 
 function denied(directory: string, cause: unknown): RaftError {
-  const message = `this user may not read ${directory}; expected its owner, or root`;
+  const message =
+    `Permission denied: cannot read ${directory}. Run the command as the directory's owner or ` +
+    'as root.';
   return new RaftError('RAFT_ACCESS_DENIED', message, {
     cause,
     details: { outcome: 'rejected', directory },
@@ -181,6 +186,9 @@ function denied(directory: string, cause: unknown): RaftError {
 }
 
 function noCluster(dataDir: string, found: string): RaftError {
-  const expected = 'the dataDir of one cluster, with a directory for each node';
-  return invalidOption('dataDir', `names ${dataDir}, which ${found}`, expected);
+  return optionError(
+    'dataDir',
+    `${dataDir} ${found}. Pass the data directory of one cluster, which has a subdirectory for ` +
+      'each node.',
+  );
 }

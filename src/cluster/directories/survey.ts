@@ -130,7 +130,7 @@ export function* readLogs(
       const configuration = configurationOf(contents, identity);
       findings.set(directory, { ...finding, log: { contents, configuration } });
     } catch (error) {
-      const logError = storageFailure(error, 'reading it', directory);
+      const logError = storageFailure(error, 'reading data', directory);
       findings.set(directory, { ...finding, logError });
     }
     yield;
@@ -167,7 +167,7 @@ function findingAt(fs: FileSystem, directory: string): Finding {
     if (listError || names.includes(basename(identityPath(directory))))
       identity = readIdentity(fs, directory);
   } catch (cause) {
-    error = storageFailure(cause, 'opening it', directory);
+    error = storageFailure(cause, 'opening the directory', directory);
   }
   const isStaging = names.some((name) => name.endsWith('.staged'));
   const staged = isStaging ? tryOrUndefined(() => stagedIdentity(fs, directory)) : undefined;
@@ -183,7 +183,7 @@ function membershipRecordAt(fs: FileSystem, path: string): MembersFile {
   try {
     return { path, record: readMembersFile(fs, path) };
   } catch (error) {
-    return { path, error: storageFailure(error, 'reading its members', path) };
+    return { path, error: storageFailure(error, 'reading the member list', path) };
   }
 }
 

@@ -204,6 +204,6 @@ function* at<Y, T>(directory: string, steps: Generator<Y, T>): Generator<Y, T> {
   try {
     return yield* steps;
   } catch (error) {
-    throw storageFailure(error, 'replacing its files', directory);
+    throw storageFailure(error, 'upgrading the files', directory);
   }
 }

@@ -5,15 +5,15 @@
  */
 
 import { copyFields, fieldNames, isRecord } from '../../base/options/fields.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 
-/** `T`, but a client object is accepted in place of its id. */
+/** The fault options `T`, with a `Client` object allowed wherever a client id is. */
 export type WithClients<T> = {
   [Key in keyof T]: Key extends ClientField ? OrClient<T[Key]> : T[Key];
 };
 
-/** A name, or a structure of names, in which each name may also be a client object. */
+/** A selection of nodes or clients in which a `Client` object can be used in place of its id. */
 export type OrClient<T> = T extends string
   ? string extends T
     ? T | Client
@@ -61,8 +61,11 @@ export function withIds(given: unknown, ownerOf: OwnerOf, depth = 0): unknown {
   const { id, owner } = given as { readonly id?: unknown; readonly owner?: unknown };
   if (typeof id === 'string' && typeof owner === 'string') {
     if (ownerOf(id) === owner) return id;
-    const found = `is ${id}, which is closed or belongs to another cluster`;
-    throw invalidOption('client', found, 'an open client of this cluster');
+    throw optionError(
+      'client',
+      `The client ${id} is closed or belongs to another cluster. Pass an open client of this ` +
+        'cluster.',
+    );
   }
   const names = [...fields, 'bothWays', 'kinds', 'content'];
   if (!isRecord(given, names) || !names.some((name) => name in given)) return given;

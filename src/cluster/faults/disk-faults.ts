@@ -7,9 +7,9 @@ import {
   checkOptions,
   decimal,
   integer,
-  invalidOption,
   type OptionTable,
   optional,
+  optionError,
 } from '../../base/options/options.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 
@@ -46,11 +46,19 @@ export function checkFaults(faults: DiskFaults): DiskFaults {
   const { seed: _, ...effects } = checked;
   const [named] = Object.keys(faults).filter((name) => name !== 'seed');
   if (named !== undefined && Object.values(effects).every((value) => value === undefined)) {
-    throw invalidOption(`faults.${named}`, 'is undefined', 'a number, or {} to repair the disk');
+    throw optionError(
+      `faults.${named}`,
+      `'faults.${named}' is undefined, so no fault would be injected. Set it to a number, or ` +
+        'pass {} to repair the disk.',
+    );
   }
   for (const [name, partners] of companions) {
     if (!checked[name] || partners.some((partner) => checked[partner] !== undefined)) continue;
-    throw invalidOption(`faults.${name}`, 'does nothing alone', `also ${partners.join(' or ')}`);
+    const needed = partners.map((partner) => `'${partner}'`).join(' or ');
+    throw optionError(
+      `faults.${name}`,
+      `The disk fault '${name}' has no effect unless you also set ${needed}.`,
+    );
   }
   return checked;
 }

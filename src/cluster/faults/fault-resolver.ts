@@ -54,7 +54,7 @@ export class FaultResolver {
     const shape = this.#withIds<PartitionShape>('partition', given);
     const accept = (): Link[] =>
       cutLinks(shape, { ...this.#context, clients: this.#parts.clients() });
-    const links = checkOption({ expected: 'an object with a kind', accept }, 'partition', shape);
+    const links = checkOption({ expected: "an object with a 'kind'", accept }, 'partition', shape);
     checkCut(shape, links, this.#parts.nodes().length);
     return { shape, links };
   }
@@ -84,13 +84,13 @@ export class FaultResolver {
     const accept = (): { readonly value: T } => ({
       value: withIds(given, this.#parts.ownerOf) as T,
     });
-    return checkOption({ expected: 'an object with options', accept }, name, given).value;
+    return checkOption({ expected: 'an options object', accept }, name, given).value;
   }
 
   /** Replaces the roles in a rule with the nodes that currently have them. */
   #withoutRoles<T extends Pick<Rule, 'between' | 'kinds'>>(name: string, given: T): T {
     const accept = (rule: unknown): T => withCurrentKinds(this.#resolveRoles(rule as T));
-    return checkOption({ expected: 'an object with options', accept }, name, given);
+    return checkOption({ expected: 'an options object', accept }, name, given);
   }
 
   #resolveRoles<T extends Pick<Rule, 'between'>>(rule: T): T {

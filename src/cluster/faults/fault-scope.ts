@@ -9,9 +9,11 @@
 
 import {
   checkOption,
-  invalidOption,
+  describe,
   invalidValue,
+  nameAdvice,
   oneOf,
+  optionError,
   unknownNode,
 } from '../../base/options/options.js';
 import { covers, type Participants } from '../../network/coverage.js';
@@ -45,14 +47,15 @@ export function withCurrentKinds<T extends Pick<Rule, 'kinds'>>(rule: T): T {
 
 /** Throws `RAFT_INVALID_OPTION` for an empty list of nodes. */
 export function rejectEmptyList(name: string, who: unknown): void {
-  if (Array.isArray(who) && who.length === 0) throw invalidValue(name, who, 'at least one name');
+  if (Array.isArray(who) && who.length === 0)
+    throw invalidValue(name, who, 'a list with at least one name');
 }
 
 /** Checks that each of these optional fields, if present, names at least one node or client. */
 function checkNames(name: string, options: object, fields: readonly string[]): void {
   for (const [field, who] of Object.entries(options).filter(([key]) => fields.includes(key))) {
     if (who === undefined || who === null) {
-      throw invalidValue(`${name}.${field}`, who, `a name or a list of names, or no ${field}`);
+      throw invalidValue(`${name}.${field}`, who, 'a name or a list of names');
     }
     rejectEmptyList(`${name}.${field}`, who);
   }
@@ -72,7 +75,10 @@ export function checkCut(shape: PartitionShape, links: readonly Link[], size: nu
   // for it.
   const sizeMin = shape.kind === 'bridge' || shape.kind === 'majorities-ring' ? 4 : 2;
   if (links.length > 0 || size < sizeMin) return;
-  throw invalidOption('partition', 'cuts no link', 'different nodes on its two sides');
+  throw optionError(
+    'partition',
+    'The partition would not cut any link. Put different nodes on its two sides.',
+  );
 }
 
 /** Validates a rule and its scope. Throws `RAFT_INVALID_OPTION` or `RAFT_UNKNOWN_NODE`. */
@@ -84,8 +90,11 @@ export function checkRuleScope(rule: Rule, ends: Participants): void {
 export function checkLinkScope(options: LinkOptions, ends: Participants): void {
   const [first] = checkLink(options, ends);
   if (first === undefined) {
-    const effects = 'lossRate, delayMs, duplicateRate, reorderRate, corruptRate or bytesPerSecond';
-    throw invalidOption('link', 'has no effect', effects);
+    throw optionError(
+      'link',
+      "The link fault has no effect. Set at least one of 'lossRate', 'delayMs', " +
+        "'duplicateRate', 'reorderRate', 'corruptRate' or 'bytesPerSecond'.",
+    );
   }
   checkScope('link', options, first, ends);
 }
@@ -116,7 +125,10 @@ function checkScope(
   const expected = isOfRaft
     ? 'a link between two nodes, because only nodes exchange these messages'
     : `a link between a node and ${isOfClients ? '' : 'another node or '}a client`;
-  throw invalidOption(`${name}.between`, 'has no link that the fault can act on', expected);
+  throw optionError(
+    `${name}.between`,
+    `'${name}.between' selects no link that this fault can affect. Include ${expected}.`,
+  );
 }
 
 /**
@@ -130,15 +142,21 @@ function checkContent(
   nodes: ReadonlySet<string>,
 ): void {
   const fields = Object.entries(content);
-  if (fields.length === 0) throw invalidValue(name, content, 'at least one field');
+  if (fields.length === 0) throw invalidValue(name, content, 'an object with at least one field');
   const meant = raftKinds.filter((kind) => kinds?.includes(kind) ?? true);
-  if (meant.length === 0) throw invalidOption(name, 'is for messages of Raft', 'one in kinds');
+  if (meant.length === 0)
+    throw optionError(
+      name,
+      `'${name}' can only match Raft messages, but 'kinds' lists none. Add a Raft message kind ` +
+        "such as 'append-entries', or remove the filter.",
+    );
   const types = typesOf(meant);
   for (const [field, value] of fields) {
     const type = types.get(field);
     const option = `${name}.${field}`;
     if (type === undefined) {
-      throw invalidOption(option, 'does not exist', `one of ${[...types.keys()].join(', ')}`);
+      const advice = nameAdvice(field, [...types.keys()]);
+      throw optionError(option, `Unknown message field ${describe(field)} in '${name}'. ${advice}`);
     }
     if (typeof value !== type) throw invalidValue(option, value, `a ${type}`);
     if (field === 'kind') checkOption(oneOf(meant), option, value);

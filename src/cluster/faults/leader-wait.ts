@@ -31,11 +31,14 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
       const { leaderId, nodes, configuration } = observer.status();
       if (leaderId !== undefined) return leaderId;
       if (electable(connectivityOf(assembly, nodes), configuration).length > 0) return undefined;
-      throw noLeader('no majority of the nodes runs and is connected; resume, restart or heal');
+      throw noLeader(
+        'no majority of the nodes is running and connected. Call resume(), restart() or heal() ' +
+          'first.',
+      );
     });
   } catch (error) {
     if (!isRaftError(error, 'RAFT_TIMEOUT')) throw error;
-    throw noLeader(`none was elected within ${timeoutMs} ms (requestTimeoutMs)`);
+    throw noLeader(`none was elected within ${timeoutMs} ms ('requestTimeoutMs').`);
   }
 }
 
@@ -56,5 +59,8 @@ export function connectivityOf(
 }
 
 function noLeader(why: string): RaftError {
-  return new RaftError('RAFT_NO_LEADER', `the fault needs a leader, but ${why}`);
+  return new RaftError(
+    'RAFT_NO_LEADER',
+    `The fault targets nodes by reference to the leader, but ${why}`,
+  );
 }

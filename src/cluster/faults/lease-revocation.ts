@@ -18,7 +18,7 @@ type Parts = Pick<LeaderWaitParts, 'assembly' | 'observer'>;
 const pollIntervalMs = 2;
 /** The timeout for one query. A leader that takes longer may be paused or deposed. */
 const responseMsMax = 500;
-const clientOption = text('a client, or its id');
+const clientOption = text('a client or a client id');
 
 export async function endLeases(parts: Parts, who: unknown, options: WaitOptions): Promise<void> {
   const { assembly } = parts;
@@ -39,7 +39,7 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
   const endMs = clock.nowMs() + timeoutMs;
   const logEnds = new Map<number, number>();
   while (!(await areLeasesRevoked(parts, queryArgs, logEnds))) {
-    if (clock.nowMs() >= endMs) throw timedOut(`the leases of ${id} to end`, timeoutMs);
+    if (clock.nowMs() >= endMs) throw timedOut(`the leases of ${id} to be revoked`, timeoutMs);
     await sleep(clock, pollIntervalMs);
     signal?.throwIfAborted();
     closing.throwIfAborted();

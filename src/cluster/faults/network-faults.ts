@@ -51,19 +51,22 @@ import { FaultResolver } from './fault-resolver.js';
 import { SilentClients } from './silent-clients.js';
 import { SlowMotion, type SlowMotionOptions, slowMotionOptions } from './slow-motion.js';
 
-/** An installed network fault. Disposing it heals it and delivers the messages that it held. */
+/**
+ * A handle to an active network fault, such as a partition. Disposing the handle removes the fault
+ * and delivers any messages that it held back.
+ */
 export interface Fault extends Disposable {
   /** The name under which the fault appears in events and lists. */
   readonly name: string;
-  /** What the fault does. */
+  /** A description of the fault: its kind, and the links or rule that it was installed with. */
   readonly effect: FaultEffect;
-  /** False once the fault is healed. */
+  /** Whether the fault is still active. False once it is healed. */
   readonly isInstalled: boolean;
-  /** Heals the fault. With `deliver: false`, the messages that it held are dropped. */
+  /** Removes the fault. Messages that it held back are delivered, unless `deliver` is false. */
   release(options?: ReleaseOptions): void;
 }
 
-/** A handcrafted message. */
+/** A handcrafted Raft message for `cluster.inject`. */
 export interface InjectedMessage extends MessageRecord {
   /** The node that the message claims to come from. */
   readonly source: NodeId;
@@ -72,9 +75,9 @@ export interface InjectedMessage extends MessageRecord {
 }
 
 export const messageOptions: OptionTable<InjectedMessage> = {
-  source: text('the name of a node'),
-  destination: text('the name of a node'),
-  type: text('the type of a message'),
+  source: text('a node name'),
+  destination: text('a node name'),
+  type: text('a message type'),
   fields: {
     expected: 'an object with the fields of the message',
     accept: (fields) =>
@@ -337,9 +340,14 @@ export class NetworkFaults {
     bytes.set(bare.body, envelopeBytes);
     const frame = { bytes, lane: bare.lane, source: from, destination: to };
     if (this.#network.router.call('inject', frame)) return true;
-    throw new RaftError('RAFT_OVERLOADED', `the mailbox of ${destination} is full`, {
-      details: { outcome: 'rejected', nodeId: destination },
-    });
+    throw new RaftError(
+      'RAFT_OVERLOADED',
+      `Cannot inject the message: the incoming queue of ${destination} is full. Try again ` +
+        'later.',
+      {
+        details: { outcome: 'rejected', nodeId: destination },
+      },
+    );
   }
 
   /** The counters of what the router did with frames, summed over all links. */

@@ -17,14 +17,14 @@ import { checkFaults, type DiskFaults } from './disk-faults.js';
 import { rejectEmptyList } from './fault-scope.js';
 import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
 
-/** What happens after a crash. */
+/** The options of `cluster.crash`. */
 export interface CrashOptions {
-  /** Whether the nodes restart automatically. Default true. */
+  /** Whether the crashed nodes restart automatically. Default true. */
   readonly restart?: boolean;
   /**
-   * Whether the other nodes are notified immediately. Default true. If false, they detect a dead
-   * leader through their election timeout, as on a real network. Clients and the `node-down` event
-   * still see the crash.
+   * Whether the other nodes are notified of the crash immediately. Default true. If false, they
+   * detect a dead leader through their election timeout, as on a real network. Clients and the
+   * `node-down` event still see the crash.
    */
   readonly announce?: boolean;
 }
@@ -86,9 +86,14 @@ export class NodeFaults {
         // With the same seed, all disks would fail at the same moment.
         const own = { ...checked, seed: seed + at };
         if (await this.#assembly.failures.failDisk(nodeId, own)) continue;
-        throw new RaftError('RAFT_INVALID_OPTION', `${nodeId} has no disk; expected a dataDir`, {
-          details: { option: 'dataDir', nodeId },
-        });
+        throw new RaftError(
+          'RAFT_INVALID_OPTION',
+          `Cannot inject disk faults into ${nodeId}, because it keeps its data in memory. ` +
+            "Create the cluster with a 'dataDir'.",
+          {
+            details: { option: 'dataDir', nodeId },
+          },
+        );
       }
     });
   }

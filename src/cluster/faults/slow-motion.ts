@@ -11,7 +11,7 @@ import type { Installed } from '../../network/installed.js';
 import type { Installer } from '../../network/installer.js';
 import type { ResolvedOptions } from '../options.js';
 
-/** How slowly the cluster runs. */
+/** The options of `cluster.slowMotion`. */
 export interface SlowMotionOptions {
   /** How long a message takes from node to node. Ms from 0 to 60,000. */
   readonly hopMs: number;

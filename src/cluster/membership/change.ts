@@ -15,7 +15,7 @@
  */
 
 import { RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
 import { isMember } from '../../raft/configuration.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
@@ -96,7 +96,7 @@ export class RunningChange {
       await createNode(this.#host, node, leaderId);
     }
     await untilAborted(this.#host.start(ids), signal);
-    this.awaited = `a leader to add ${ids.join(', ')}`;
+    this.awaited = `a leader to add ${ids.join(', ')} to the cluster`;
     const steps = ids.map((id) => ({ kind: 'add-learner', id }) as const);
     for (;;) {
       const view = await this.#connection.stableView(signal);
@@ -124,7 +124,7 @@ export class RunningChange {
       signal.throwIfAborted();
       this.isInDoubt = true;
       this.#wasProposed = true;
-      this.awaited = 'the change to be committed';
+      this.awaited = 'the membership change to be committed';
       await this.#propose(view, stepsOf(plan), signal);
     }
   }
@@ -136,7 +136,7 @@ export class RunningChange {
   async #mayRemove({ configuration }: LeaderView, signal: AbortSignal): Promise<boolean> {
     const staying = votersAfter(configuration, stepsOf(this.#plan));
     if (await this.#copies.allows({ staying, removed: this.#plan.remove }, signal)) return true;
-    this.awaited = `a majority of ${staying.join(', ')} to run`;
+    this.awaited = `a majority of ${staying.join(', ')} to be running`;
     await this.#connection.pause(retryMs, signal);
     return false;
   }
@@ -179,14 +179,16 @@ export class RunningChange {
     if (response === undefined || response.accepted) return;
     this.isInDoubt = false;
     if (response.reason === 'too-long') {
-      throw invalidOption(
+      throw optionError(
         'name',
-        'makes the list of members longer than an entry',
-        'a shorter one',
+        'With this node name, the member list would not fit into one log entry. Use a shorter ' +
+          "name, or raise 'entryBytesMax'.",
       );
     }
     if (!temporaryReasons.includes(response.reason)) {
-      const message = `${view.leaderId} has refused a change of members: ${response.reason}`;
+      const message =
+        `The leader ${view.leaderId} unexpectedly rejected the membership change ` +
+        `(${response.reason}).`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', message);
     }
     await this.#connection.pause(retryMs, signal);

@@ -101,7 +101,8 @@ export class Coordinator {
   async run(limit: WaitLimit, makePlan: Planner): Promise<Plan> {
     this.#host.closing.throwIfAborted();
     this.#host.checkCapacity(0);
-    if (this.#call !== undefined) throw inProgress('another change of members is under way');
+    if (this.#call !== undefined)
+      throw inProgress('Another membership change is in progress. Try again when it has finished.');
     const call = this.#run(limit, makePlan);
     this.#call = call;
     try {
@@ -117,7 +118,8 @@ export class Coordinator {
     let change: RunningChange | undefined;
     let plan: Plan | undefined;
     using limit = this.#deadlineOf(given, () => {
-      const checks = copies.awaited.length > 0 && `${copies.awaited.join(', ')} to check the files`;
+      const checks =
+        copies.awaited.length > 0 && `${copies.awaited.join(', ')} to verify the data on disk`;
       return timedOut(checks || (change?.awaited ?? 'a leader'), given.timeoutMs);
     });
     const { signal } = limit;
@@ -155,7 +157,10 @@ export class Coordinator {
    */
   async #waitForLast(settling: Promise<void>, signal: AbortSignal): Promise<void> {
     const unsettledError = (): RaftError =>
-      inProgress('the last change of members is not complete; it needs a majority of its voters');
+      inProgress(
+        'The previous membership change has not finished. It needs a majority of its voters to ' +
+          'be running and connected.',
+      );
     if (!this.#canElect()) throw unsettledError();
     const timeoutMs = this.#host.options.requestTimeoutMs;
     using limit = this.#deadlineOf({ timeoutMs, signal }, unsettledError);
@@ -177,7 +182,7 @@ export class Coordinator {
       const early = await Promise.race([known, undefined]);
       if (early !== undefined) return early;
       const { requestTimeoutMs: timeoutMs } = host.options;
-      const stays = (): RaftError => timedOut('the outcome of the change', timeoutMs);
+      const stays = (): RaftError => timedOut('the outcome of the membership change', timeoutMs);
       using limit = this.#deadlineOf({ timeoutMs, signal: undefined }, stays);
       const found = await limit.race(known).catch((error: unknown) => {
         throw failureOf(error, 'unknown', undefined, 'change');

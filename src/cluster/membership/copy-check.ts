@@ -106,9 +106,9 @@ function damagedCopyError(
   removed: readonly NodeId[],
 ): RaftError {
   const message =
-    `${removed.join(', ')} cannot be removed, because the copy of ${nodeId} would stay, and ` +
-    `is not sound: ${damage.message}. Replace ${nodeId} first. If that is refused, too, add a ` +
-    'node, and then remove all damaged nodes in one call';
+    `Cannot remove ${removed.join(', ')}, because the data of the remaining node ${nodeId} ` +
+    `is damaged. Replace ${nodeId} first. If that is rejected too, add a node and then ` +
+    `remove all damaged nodes in one call. ${nodeId} reported: ${damage.message}`;
   const details = { ...damage.details, nodeId, outcome: 'rejected' } as const;
   return new RaftError(damage.code, message, { cause: damage, details });
 }

@@ -8,7 +8,7 @@
  * processes).
  */
 
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
@@ -57,7 +57,11 @@ export class LiveHost implements ChangeHost {
   checkCapacity(count: number): void {
     const { options } = this.#assembly;
     if (options.recordTo !== undefined) {
-      throw invalidOption('recordTo', 'is set', 'a cluster without input logs for a change');
+      throw optionError(
+        'recordTo',
+        'Membership changes are not supported while the cluster records input logs. Create the ' +
+          "cluster without 'recordTo'.",
+      );
     }
     if (count === 0) return;
     assertSpaceForNodes(options, count);

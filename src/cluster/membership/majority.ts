@@ -32,7 +32,7 @@ export function electable(
 }
 
 /**
- * Describes what keeps these voters from forming a majority, such as `n2 is down, links are cut`.
+ * Describes what keeps these voters from forming a majority, such as `n2 is down and n3 is paused`.
  */
 export function obstaclesOf(
   { nodes, isCut }: Connectivity,
@@ -42,9 +42,10 @@ export function obstaclesOf(
   const voters = votersOf(configuration).filter((id) => !coming.includes(id));
   const away = voters.flatMap((id) => {
     const node = nodes.find((one) => one.id === id);
-    if (node === undefined) return `${id} is a voter without a node (remove or replace it)`;
+    if (node === undefined)
+      return `${id} is a voter whose data was not found (remove or replace it)`;
     return isAwake(node) ? [] : `${id} is ${node.state}`;
   });
   const hasCuts = voters.some((source) => voters.some((other) => isCut(source, other)));
-  return [...away, ...(hasCuts ? ['links are cut'] : [])].join(', ');
+  return [...away, ...(hasCuts ? ['the network is partitioned'] : [])].join(' and ');
 }

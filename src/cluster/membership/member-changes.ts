@@ -10,12 +10,14 @@
  *
  * `ChangeHost` is the cluster being changed, and its `list` is the current membership.
  */
-import { RaftError } from '../../base/errors.js';
+import { RaftError, tryOrUndefined } from '../../base/errors.js';
+import { isRecord } from '../../base/options/fields.js';
 import {
   checkOption,
   checkOptions,
+  describe,
   integer,
-  invalidValue,
+  optionError,
   text,
   unknownNode,
 } from '../../base/options/options.js';
@@ -48,9 +50,22 @@ export class MemberChanges {
     this.coordinator = new Coordinator(host);
   }
 
-  async addNode(name?: string, options: AddNodeOptions = {}): Promise<NodeId> {
+  async addNode(
+    nameOrOptions?: string | AddNodeOptions,
+    options?: AddNodeOptions,
+  ): Promise<NodeId> {
+    // Anything that cannot be read as options is validated, and rejected, as a name.
+    const isOptions = tryOrUndefined(() => isRecord(nameOrOptions, Object.keys(addNodeOptions)));
+    if (isOptions && options !== undefined) {
+      throw optionError(
+        'name',
+        'addNode() was given two options objects. Call it as addNode(options) or addNode(name, ' +
+          'options).',
+      );
+    }
+    const [name, settings = {}] = isOptions ? [undefined, nameOrOptions] : [nameOrOptions, options];
     const given = checkOption(newNodeName, 'name', name);
-    const { learner, dataDir, ...limit } = checkOptions(addNodeOptions, options);
+    const { learner, dataDir, ...limit } = checkOptions(addNodeOptions, settings);
     let id = '';
     await this.coordinator.run(limit, () => {
       id = given ?? this.#nextName(dataDir);
@@ -66,12 +81,16 @@ export class MemberChanges {
       const node = this.#host.status().nodes.find((one) => one.id === id);
       if (node === undefined) throw unknownNode(id, list.ids);
       if (!list.configuration.learners.includes(id)) {
-        throw invalidValue('name', id, 'a learner, but it votes already');
+        throw optionError('name', `Cannot promote ${describe(id)}, because it is already a voter.`);
       }
       if (node.state !== 'down') return { ...emptyPlan, promote: [id] };
-      throw new RaftError('RAFT_NODE_DOWN', `${id} is down, so it cannot catch up; restart it`, {
-        details: { outcome: 'rejected', nodeId: id },
-      });
+      throw new RaftError(
+        'RAFT_NODE_DOWN',
+        `Cannot promote ${id}, because it is down and cannot catch up. Restart it first.`,
+        {
+          details: { outcome: 'rejected', nodeId: id },
+        },
+      );
     });
   }
 
@@ -89,7 +108,12 @@ export class MemberChanges {
     let id = '';
     await this.coordinator.run(limit, async (signal) => {
       const remove = await this.#select(who, signal);
-      if (remove.length !== 1) throw invalidValue('who', who, 'exactly one node');
+      if (remove.length !== 1)
+        throw optionError(
+          'who',
+          `replaceNode() replaces exactly one node, but ${describe(who)} selects ` +
+            `${remove.length}.`,
+        );
       id = name ?? this.#nextName(dataDir);
       const isVoter = remove.some((old) => list.configuration.voters.includes(old));
       return { add: [{ id, dataDir }], promote: isVoter ? [id] : [], remove };

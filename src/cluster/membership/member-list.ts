@@ -8,7 +8,7 @@
  * `membershipRecord` returns the state in the form that is stored on disk.
  */
 
-import { invalidValue } from '../../base/options/options.js';
+import { describe, optionError } from '../../base/options/options.js';
 import { isRole } from '../../network/selector.js';
 import { isVoter } from '../../raft/configuration.js';
 import type { Configuration, NodeId, RaftMembership } from '../../raft/index.js';
@@ -106,7 +106,11 @@ export class MemberList {
   /** Throws `RAFT_INVALID_OPTION` unless a new node may have this name. */
   checkName(id: NodeId): void {
     const conflict = this.#nameConflictOf(id);
-    if (conflict !== undefined) throw invalidValue('name', id, `a name that is not ${conflict}`);
+    if (conflict === undefined) return;
+    throw optionError(
+      'name',
+      `Cannot name the new node ${describe(id)}, because ${conflict}. Choose a different name.`,
+    );
   }
 
   /** Adds a node as tentative. */
@@ -149,9 +153,10 @@ export class MemberList {
   }
 
   #nameConflictOf(id: NodeId): string | undefined {
-    if (this.has(id)) return 'that of a node';
-    if (this.#former.has(id)) return 'that of a removed node, whose old votes must not count again';
-    if (isRoleOrGroup(id)) return 'that of a role or a group';
-    return this.#isClient(id) ? 'that of a client' : undefined;
+    if (this.has(id)) return 'another node has that name';
+    if (this.#former.has(id))
+      return 'a removed node had that name, and its old votes must not count again';
+    if (isRoleOrGroup(id)) return 'that name is reserved for selecting nodes or clients';
+    return this.#isClient(id) ? 'a client has that name' : undefined;
   }
 }

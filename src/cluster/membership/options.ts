@@ -15,15 +15,19 @@ import { nodeIdLengthMax } from '../../storage/memory/layout.js';
 
 /** The timeout and abort signal of a membership change. */
 export interface ChangeLimit {
-  /** The call rejects with `RAFT_TIMEOUT` after this time. Ms > 0, default 60,000. */
+  /**
+   * The timeout after which the change rejects with `RAFT_TIMEOUT`. Ms > 0, default 60,000.
+   */
   readonly timeoutMs?: number;
-  /** Aborts the call, which then rejects with the signal's reason. */
+  /** A signal that aborts the membership change, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
 /** The options of `addNode`. */
 export interface AddNodeOptions extends ChangeLimit {
-  /** Whether the node stays a learner until `promoteNode`. Default false. */
+  /**
+   * Whether the new node stays a non-voting learner until you call `promoteNode`. Default false.
+   */
   readonly learner?: boolean;
   /**
    * The directory of the new node, in a cluster with a `dataDir`. Default: a subdirectory of that
@@ -34,7 +38,7 @@ export interface AddNodeOptions extends ChangeLimit {
 
 /** The options of `replaceNode`. */
 export interface ReplaceNodeOptions extends Omit<AddNodeOptions, 'learner'> {
-  /** The name of the new node. Default: `n` and the next number. */
+  /** The name of the new node. Default: `n` followed by the next number, such as `n4`. */
   readonly name?: string;
 }
 
@@ -43,7 +47,7 @@ export interface ReplaceNodeOptions extends Omit<AddNodeOptions, 'learner'> {
  * vote for it. Control characters are not allowed because the name is shown in terminals.
  */
 export const newNodeName: Option<string | undefined> = optional({
-  expected: `a name of 1 to ${nodeIdLengthMax} characters, none of them a control character`,
+  expected: `a name of 1 to ${nodeIdLengthMax} characters without control characters`,
   accept: (name) => {
     const fits = typeof name === 'string' && name.length <= nodeIdLengthMax;
     return fits && /^\P{C}+$/u.test(name) ? name : undefined;
@@ -55,7 +59,7 @@ export const changeLimit: OptionTable<WaitLimit> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 60_000 }),
 };
 
-const dataDir = optional(text('the path of a directory'));
+const dataDir = optional(text('a directory path'));
 
 export const addNodeOptions: OptionTable<
   WaitLimit & { readonly learner: boolean; readonly dataDir: string | undefined }

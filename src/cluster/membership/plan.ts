@@ -5,7 +5,7 @@
  * majority.
  */
 import { RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { isMember } from '../../raft/configuration.js';
 import type { Configuration, MemberChange, NodeId } from '../../raft/index.js';
 import { slotsMax } from '../../state-machine/memory/published.js';
@@ -67,16 +67,23 @@ export function checkPlan(plan: Plan, host: ChangeHost): void {
   const { configuration } = list;
   const voters = votersAfter(configuration, stepsOf(plan));
   if (voters.length === 0) {
-    throw invalidOption('who', 'names every voter', 'that one stays; `close` ends a cluster');
+    throw optionError(
+      'who',
+      'Cannot remove every voter: at least one must remain. To stop the cluster, call close().',
+    );
   }
   if (voters.length > votersMax) throw tooMany(voters.length, votersMax, 'voters');
   const count = list.ids.length + plan.add.length;
   // Each node, voter or learner, needs one of a fixed number of slots in shared memory.
-  if (count > slotsMax) throw tooMany(count, slotsMax, 'nodes, with its learners');
+  if (count > slotsMax) throw tooMany(count, slotsMax, 'nodes including learners');
   for (const { id, dataDir } of plan.add) {
     list.checkName(id);
     if (directories === undefined && dataDir !== undefined) {
-      throw invalidOption('dataDir', 'is given', 'none, because this cluster is in memory');
+      throw optionError(
+        'dataDir',
+        "A new node cannot have a 'dataDir', because this cluster keeps its data in memory. " +
+          'Omit the option.',
+      );
     }
     directories?.checkNew(id, dataDir);
   }
@@ -89,11 +96,13 @@ export function checkPlan(plan: Plan, host: ChangeHost): void {
   const why = obstaclesOf(status, joint, coming);
   const message =
     electable(status, configuration).length > 0
-      ? `the voters ${voters.join(', ')} would have no majority, because ${why}`
-      : `a change needs a majority of ${configuration.voters.join(', ')}, but ${why}`;
+      ? `After this membership change, the voters ${voters.join(', ')} could not form a ` +
+        `majority, because ${why}.`
+      : 'A membership change needs a majority of the voters ' +
+        `${configuration.voters.join(', ')}, but ${why}.`;
   throw new RaftError('RAFT_NO_QUORUM', message, { details: { outcome: 'rejected' } });
 }
 
 function tooMany(count: number, most: number, what: string): RaftError {
-  return invalidOption('size', `would be ${count}`, `at most ${most} ${what}`);
+  return optionError('size', `The cluster would have ${count} ${what}, but the limit is ${most}.`);
 }

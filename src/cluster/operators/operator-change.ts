@@ -46,9 +46,14 @@ export async function carryOutChange(
 
 /** The error for a request that expired before the application's thread could read it. */
 export function busyTooLong(): RaftError {
-  return new RaftError('RAFT_TIMEOUT', 'the program was busy for too long', {
-    details: { outcome: 'rejected' },
-  });
+  return new RaftError(
+    'RAFT_TIMEOUT',
+    'The request timed out and was not carried out, because the application that runs the ' +
+      'cluster was too busy to read it. Try again.',
+    {
+      details: { outcome: 'rejected' },
+    },
+  );
 }
 
 async function change(
@@ -75,6 +80,10 @@ async function change(
       return { added, removed: before.filter((id) => members.table.withId(id) === undefined) };
     }
     default:
-      throw invalidValue('order', order, 'add, promote, remove or replace');
+      throw invalidValue(
+        'order',
+        order,
+        "a membership change of the kind 'add', 'promote', 'remove' or 'replace'",
+      );
   }
 }

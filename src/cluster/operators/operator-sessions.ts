@@ -92,7 +92,11 @@ export class OperatorSessions {
 
   #begin(id: string): Session {
     if (this.#sessions.size >= sessionsMax) {
-      throw new RaftError('RAFT_OVERLOADED', `${sessionsMax} operators are attached already`);
+      throw new RaftError(
+        'RAFT_OVERLOADED',
+        `The cluster already has ${sessionsMax} CLI or dashboard sessions attached, which is ` +
+          'the limit. Close one and try again.',
+      );
     }
     const assembly = this.#assembly;
     const faultOf = (number: number): Fault | undefined =>

@@ -42,10 +42,12 @@ export async function checkHostEligibility(
   }
   try {
     assertSyncAllowed(home);
-    if (!directory.mayHold(clusterId)) throw new Error('it sees the directory of no node');
+    if (!directory.mayHold(clusterId)) throw new Error("It cannot see any node's data directory.");
   } catch (error) {
-    const message = `this process can use the store in ${home}, but cannot take it over`;
-    process.emitWarning(`${message}: ${(error as Error).message}`, { code: 'BALSA_CANNOT_HOST' });
+    const message =
+      `This process can use the shared store in ${home}, but cannot take over if the process ` +
+      'that hosts it exits';
+    process.emitWarning(`${message}. ${(error as Error).message}`, { code: 'BALSA_CANNOT_HOST' });
   }
 }
 
@@ -101,7 +103,7 @@ async function loadMachineStub(url: string, options: ResolvedOptions): Promise<M
     return { name: made?.name, version: made?.version, replays: made?.replays, methods };`;
   const trial = { inheritance: await inheritanceOf(options), timeoutMs: options.startTimeoutMs };
   const found = await runTrial(body, trial).catch((cause: unknown) => {
-    const message = `${url} gives no state machine: ${messageWithFlag(cause)}`;
+    const message = `Cannot load a state machine from ${url}: ${messageWithFlag(cause)}`;
     throw new RaftError('RAFT_MACHINE_FAILED', message, { cause });
   });
   const { methods, ...fields } = found as { readonly methods: readonly [string, boolean][] };
@@ -111,12 +113,13 @@ async function loadMachineStub(url: string, options: ResolvedOptions): Promise<M
 }
 
 function otherVersion(slot: string, own: MachineHost, version: string): RaftError {
-  const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
+  const which = slot === '' ? "the 'stateMachine'" : `the state machine '${slot}'`;
   return new RaftError(
     'RAFT_WRONG_MACHINE',
-    `the host runs version ${describe(version)} of ${which}, and this process, which has ` +
-      `${own.version ? describe(own.version) : 'none'}, could not take over from it. Add that ` +
-      'version to `replays` if this code applies its commands alike, or stop all processes first',
+    `The process that hosts the shared store runs version ${describe(version)} of ${which}. ` +
+      `This process has ${own.version ? describe(own.version) : 'no version'}, so it could not ` +
+      "take over in a host failover. If this code applies that version's commands in the same " +
+      "way, add the version to 'replays'. Otherwise stop all processes first.",
     { details: { outcome: 'rejected' } },
   );
 }

@@ -10,7 +10,7 @@
 
 import type { CodecName } from '../../api/codec.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { EventSource } from '../../base/runtime/events.js';
 import type { WaitOptions } from '../../base/time/waiting.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
@@ -143,7 +143,11 @@ async function open(
     if (operator !== undefined && present.format < dataFormat && !options.mayUpgrade) {
       // The application that this operator had joined may only be restarting, and an upgrade would
       // lock it out.
-      throw new RaftError('RAFT_NODE_DOWN', `no program runs ${dataDir}`);
+      throw new RaftError(
+        'RAFT_NODE_DOWN',
+        `The application that was running the cluster in ${dataDir} has stopped. Start it ` +
+          'again.',
+      );
     }
     return present;
   };
@@ -228,14 +232,18 @@ export function checkUpgrade(
   if (format >= sharedFormat) return;
   if (hasMachines) {
     const message =
-      `${dataDir} is of an earlier release, and has a custom state machine; ` +
-      'expected that its program upgrades it first';
+      `${dataDir} was written by an earlier version of balsa and uses a custom state ` +
+      'machine, so this command cannot upgrade it. Open it with your application and this ' +
+      'version of balsa first.';
     throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { outcome: 'rejected' } });
   }
   if (mayUpgrade) return;
-  const found = `names ${dataDir}, which an earlier release has written`;
-  const expected = 'that its program upgrades it first, or --upgrade for set, delete and lock';
-  throw invalidOption('dataDir', found, expected);
+  throw optionError(
+    'dataDir',
+    `${dataDir} was written by an earlier version of balsa and must be upgraded first. Open it ` +
+      'with your application and this version of balsa, or pass --upgrade to "balsa set", "balsa ' +
+      'delete" or "balsa lock".',
+  );
 }
 
 /**

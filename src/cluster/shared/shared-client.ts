@@ -32,26 +32,33 @@ import { socketClock } from './socket-clock.js';
 
 /** The state of a shared store at one moment. */
 export interface SharedStatus extends ClusterStatus {
-  /** The pid of the process that runs the nodes, or `undefined` if it runs an earlier release. */
+  /**
+   * The id of the process that runs the nodes, or `undefined` if its version of balsa is too old to
+   * report it.
+   */
   readonly hostPid: number | undefined;
 }
 
 /**
- * A store that local processes share, opened with `openStore({ shared: true })`. It emits
- * `SharedEvent`.
+ * A store that several processes on one machine share, opened with `openStore({ dataDir, shared:
+ * true })`. One of them, the host, runs the nodes, and another takes over if it exits. The store
+ * emits `SharedEvent`.
  */
 export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEvent> {
-  /** Whether this store is currently hosting the nodes. This changes at a host failover. */
+  /** Whether this process is the host, which runs the nodes. This changes at a host failover. */
   readonly isHost: boolean;
   /**
-   * Returns the state of all nodes, whichever process runs them. The call puts no load on the
-   * nodes, and works even if the host's application thread is busy. During a host failover, it
-   * waits for the next host, as described in `WaitOptions`.
+   * Returns the state of all nodes, whichever process runs them.
+   *
+   * The call puts no load on the nodes, and works even if the host process is busy. During a host
+   * failover, it waits for the next host, and rejects with `RAFT_TIMEOUT` after `timeoutMs`.
    */
   status(options?: WaitOptions): Promise<SharedStatus>;
   /**
-   * Returns the host's counters since it opened the directory. Rejects as `status` does, and with
-   * `RAFT_INVALID_OPTION` if the host runs a release of balsa that cannot send them.
+   * Returns the cluster's metrics, counted since the current host process opened the directory.
+   *
+   * Rejects with `RAFT_TIMEOUT` if no host responds within `timeoutMs`, and with
+   * `RAFT_INVALID_OPTION` if the host's version of balsa is too old to send metrics.
    */
   metrics(options?: WaitOptions): Promise<ClusterMetrics>;
   /**
@@ -59,9 +66,11 @@ export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEve
    */
   prometheus(options?: WaitOptions): Promise<string>;
   /**
-   * Replaces one node with a new one without downtime, and resolves to the new name. Rejects as
-   * `Cluster.replaceNode` does, and with `RAFT_NODE_DOWN` if the host exits first. A `signal`
-   * aborts the wait, but not the change.
+   * Replaces one node with a new one without downtime, and resolves to the new node's name.
+   *
+   * Rejects with `RAFT_UNKNOWN_NODE`, `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
+   * `RAFT_TIMEOUT`, and with `RAFT_NODE_DOWN` if the host process exits first. A `signal` aborts
+   * the wait, but not the change.
    */
   replaceNode(node: NodeId, options?: ReplaceNodeOptions): Promise<NodeId>;
 }
@@ -102,7 +111,7 @@ export class SharedClient extends EmbeddedClient implements SharedStore {
     const { name, dataDir, timeoutMs, signal } = checkOptions(replaceNodeOptions, options);
     const order: ChangeOrder = {
       kind: 'replace',
-      node: checkOption(text('the name of a node'), 'node', node),
+      node: checkOption(text('a node name'), 'node', node),
       name,
       dataDir: dataDir && resolve(dataDir),
     };

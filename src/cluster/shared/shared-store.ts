@@ -9,7 +9,7 @@
  * host's, and the client that the application gets (`shared-client.ts`).
  */
 import { resolve } from 'node:path';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { Hosted } from '../../sharing/peer/hosted.js';
 import { Peer } from '../../sharing/peer/peer.js';
 import { Cluster } from '../cluster.js';
@@ -29,7 +29,10 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const options = resolveStored(given);
   const { dataDir, layout, statedCodec, requestTimeoutMs, startTimeoutMs, seed } = options;
   if (layout === undefined) {
-    throw invalidOption('shared', 'is given without dataDir', 'the directory that all share');
+    throw optionError(
+      'shared',
+      "A shared store needs a 'dataDir'. Set it to the same directory in every process.",
+    );
   }
   checkSharedOptions(options);
   // Pin the paths and the initial members now, because the working directory and the membership may
@@ -84,8 +87,16 @@ async function host(given: ClusterOptions): Promise<Hosted> {
  */
 function checkSharedOptions({ restoreFrom, autostart }: ResolvedOptions): void {
   if (restoreFrom !== undefined) {
-    const expected = 'a restore before the first process starts: balsa snapshot import';
-    throw invalidOption('restoreFrom', 'is given beside shared', expected);
+    throw optionError(
+      'restoreFrom',
+      `'restoreFrom' cannot be combined with 'shared'. Restore the backup with "balsa snapshot ` +
+        'import" before you start the first process.',
+    );
   }
-  if (!autostart) throw invalidOption('autostart', 'is false beside shared', 'nodes that start');
+  if (!autostart)
+    throw optionError(
+      'autostart',
+      "'autostart' cannot be false for a shared store, because its nodes must start in whichever " +
+        'process hosts them. Omit the option.',
+    );
 }

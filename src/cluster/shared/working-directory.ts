@@ -21,7 +21,8 @@ export function ensureWorkingDirectory(): void {
   process.chdir(empty);
   atExit('last', () => rmdirSync(empty));
   process.emitWarning(
-    `the working directory was removed, so balsa has moved this process to ${empty} to start threads`,
+    'The working directory of this process was deleted. Worker threads cannot start without ' +
+      `one, so balsa changed it to the empty directory ${empty}.`,
     { code: 'BALSA_NO_WORKING_DIRECTORY' },
   );
 }
