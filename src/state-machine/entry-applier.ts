@@ -116,8 +116,8 @@ export class EntryApplier {
     onResponse?: (response: Uint8Array) => void,
   ): number {
     if (!(index > this.#lastApplied && Number.isSafeInteger(index))) {
-      const expected = `a log index after ${this.#lastApplied}`;
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `apply expects ${expected}, not ${index}`);
+      const message = `Cannot apply log entry ${index}: its index must be an integer greater than the last applied index, ${this.#lastApplied}.`;
+      throw new RaftError('RAFT_BROKEN_INVARIANT', message);
     }
     this.#reader.reset(payload);
     // Prefetching parses every command, so a malformed payload throws before it has any effect.

@@ -156,7 +156,7 @@ export class MachineHost {
   read(query: BatchReader, response: ResponseWriter): void {
     try {
       const result = this.#machine.query(valueAt(query));
-      const bytes = resultToBytes(requireSynchronous('query', result));
+      const bytes = resultToBytes(requireSynchronous('query', result), queryTooLargeText);
       response.push(outcome.done, bytes, 0, bytes.length);
     } catch (error) {
       response.addCause(error);
@@ -253,7 +253,7 @@ export class MachineHost {
       this.restoredVersion = version;
       this.measuredBytes = snapshot.length;
     } catch (cause) {
-      throw machineFailed('restore', cause);
+      throw machineFailed("The state machine's restore() failed", cause);
     }
   }
 
@@ -284,7 +284,7 @@ export class MachineHost {
       }
       this.measuredBytes = byteLength;
     } catch (cause) {
-      throw machineFailed('snapshot', cause);
+      throw machineFailed("The state machine's snapshot() failed", cause);
     }
   }
 }
@@ -326,7 +326,7 @@ function commandAt(reader: BatchReader, index: number): Value {
   try {
     return valueAt(reader);
   } catch (cause) {
-    throw machineFailed(`command at index ${index}`, cause);
+    throw machineFailed(`The state machine command in log entry ${index} cannot be decoded`, cause);
   }
 }
 
@@ -354,22 +354,28 @@ export function messageToBytes(error: unknown): Buffer {
 function longResult(value: Value, valueBytesMax: number): Buffer {
   const bytesMax = Math.max(valueBytesMax, resultBytesMax);
   const limit = `at most ${bytesMax} are sent; ask for more by a query`;
-  const bytes = resultToBytes(value, limit);
+  const bytes = resultToBytes(value, (size) => `it has at least ${size} encoded bytes; ${limit}`);
   if (bytes.length <= bytesMax) return bytes;
   throw new Error(`it has ${bytes.length} encoded bytes; ${limit}`);
 }
 
-function machineFailed(method: string, cause: unknown): RaftError {
-  const message = `the ${method} of the state machine failed: ${messageOf(cause)}`;
-  return new RaftError('RAFT_MACHINE_FAILED', message, { cause });
+function machineFailed(problem: string, cause: unknown): RaftError {
+  return new RaftError('RAFT_MACHINE_FAILED', `${problem}: ${messageOf(cause)}`, { cause });
 }
 
-function resultToBytes(value: Value, limit = `at most ${queryResultBytesMax} are sent`): Buffer {
+function queryTooLargeText(size: unknown): string {
+  return (
+    `The result of query() is at least ${size} bytes when encoded, but the limit is ` +
+    `${queryResultBytesMax}. Return less data per query.`
+  );
+}
+
+/** Encodes a result. `tooLargeText` builds the error message for one that exceeds the limit. */
+function resultToBytes(value: Value, tooLargeText: (size: unknown) => string): Buffer {
   try {
     return valueToBytes(value, queryResultBytesMax);
   } catch (error) {
     if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
-    const found = `it has at least ${error.details['byteLength']} encoded bytes`;
-    throw new Error(`${found}; ${limit}`);
+    throw new Error(tooLargeText(error.details['byteLength']));
   }
 }

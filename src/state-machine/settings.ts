@@ -81,8 +81,8 @@ export function settingsIn(command: BatchReader): StoreSettings | undefined {
   if (settings === undefined || settings.rules <= currentRules) return settings;
   throw new RaftError(
     'RAFT_STORAGE_NEWER',
-    `the log has entries of data format ${settings.rules}; this release of balsa applies formats ` +
-      `up to ${currentRules}. Use the release that wrote them, or a later one`,
+    `The log contains entries in data format ${settings.rules}, but this release of balsa supports ` +
+      `formats only up to ${currentRules}. Use the release that wrote them, or a later one.`,
     { details: { version: settings.rules } },
   );
 }

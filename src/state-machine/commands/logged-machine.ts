@@ -32,13 +32,16 @@ export function loggedMachine(
   if (stamp === undefined) return undefined;
   const { 1: name, 2: version } = stamp;
   if (host?.canReplay(version)) return { host, name, version };
-  const which = slot === '' ? 'the stateMachine' : `the state machine ${describe(slot)}`;
-  const [wanted, own] = [describe(version), host?.version ? describe(host.version) : 'none'];
+  const which = slot === '' ? 'the custom state machine' : `the state machine ${describe(slot)}`;
+  const wanted = describe(version);
+  const own = host?.version ? `is version ${describe(host.version)}` : 'has no version';
   const message =
     host === undefined
-      ? `entry ${index} of the log is for ${which}; this cluster has none`
-      : `entry ${index} of the log is for version ${wanted} of ${which}; this code has ${own}. ` +
-        `Open and close the store once with version ${wanted}, or add that to \`replays\` if ` +
-        'this code gives its commands the same results. If the other nodes run, replace this one';
+      ? `Log entry ${index} contains a command for ${which}, but the store was opened without ` +
+        `it. Pass it in the '${slot === '' ? 'stateMachine' : 'machines'}' option.`
+      : `Log entry ${index} contains a command for version ${wanted} of ${which}, but the loaded ` +
+        `code ${own}. Open and close the store once with version ${wanted}, or add ${wanted} to ` +
+        "the state machine's 'replays' list if the loaded code gives the same results for those " +
+        'commands. If the other nodes are running, replace this node instead.';
   throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { index, machine: slot } });
 }

@@ -103,8 +103,8 @@ export class Pages extends MemoryView {
     if (end > this.shared.maxByteLength) {
       throw new RaftError(
         'RAFT_OVERLOADED',
-        `the store needs more than its ${this.shared.maxByteLength} bytes of memory; ` +
-          'if the process has a limit on its address space (ulimit -v), raise it',
+        `The store has used up the ${this.shared.maxByteLength} bytes of memory reserved for it. ` +
+          'If the process has an address space limit ("ulimit -v"), raise it.',
       );
     }
     if (end > this.shared.byteLength) {

@@ -65,7 +65,8 @@ export class Queries {
   ): ByteRange {
     const reader = this.#queries;
     reader.reset(request);
-    if (!reader.nextBatch()) throw new RaftError('RAFT_BROKEN_INVARIANT', 'an empty request');
+    if (!reader.nextBatch())
+      throw new RaftError('RAFT_BROKEN_INVARIANT', 'A node received an empty read request.');
     this.#serve.begin();
     let isAtomic = false;
     while ((isAtomic || this.#serve.byteLength < bytesWanted) && reader.nextCommand()) {

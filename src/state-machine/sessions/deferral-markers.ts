@@ -92,8 +92,10 @@ export function assertNeedsNoMarker(batch: BatchReader, index: number): void {
     if (batch.op === op.command) hasResults = true;
     else if (hasResults && batch.op !== op.once) {
       const message =
-        `the program has ended in a burst of long results, and only its state machine can tell which writes of entry ${index} ` +
-        'take effect; start the program, and repeat the command while it runs';
+        `Log entry ${index} cannot be replayed without the application's custom state machine. ` +
+        'The application exited while that state machine was returning many large results, so ' +
+        "only its code can determine which of the entry's writes take effect. Start the " +
+        'application, and repeat this command while it is running.';
       throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { index } });
     }
   }

@@ -299,7 +299,8 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
 
 function checkCount(found: number, { view, valueStart }: EntryReader): void {
   const written = view.getFloat64(valueStart, true);
-  if (found !== written) throw corruptSnapshot(`it has ${found} entries; expected ${written}`);
+  if (found !== written)
+    throw corruptSnapshot(`it contains ${found} entries, but ${written} were written`);
 }
 
 /**
@@ -309,7 +310,8 @@ function checkCount(found: number, { view, valueStart }: EntryReader): void {
 function machineNamed(name: string, machines: Machines): MachineHost {
   const machine = machines.get(name);
   if (machine !== undefined) return machine;
+  const configured = [...machines.keys()].map((one) => `'${one}'`).join(', ') || 'none';
   throw corruptSnapshot(
-    `it has the state machine '${name}'; this cluster has [${[...machines.keys()]}]`,
+    `it contains the state machine '${name}', which this cluster does not have (configured: ${configured})`,
   );
 }

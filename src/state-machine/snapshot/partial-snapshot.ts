@@ -130,7 +130,8 @@ export function* wholeSnapshotOf(
     entries += 1;
     if (piece.at >= pieceBytes) yield piece.take();
   }
-  if (found !== size) throw corruptSnapshot(`its memory has ${found} keys; expected ${size}`);
+  if (found !== size)
+    throw corruptSnapshot(`the memory that it refers to contains ${found} keys instead of ${size}`);
   for (let at = start; at < end; at += changeBytes) {
     addEntry(piece, view, partial.readUInt32LE(at), partial.readUInt32LE(at + 4));
     if (piece.at >= pieceBytes) yield piece.take();

@@ -122,7 +122,7 @@ export function snapshotReaderOf(
     write: (bytes) => cursor.feed(bytes, read),
     finish: () => {
       if (header === undefined || sessionsLeft + shardsLeft > 0 || cursor.left > 0) {
-        throw corruptSnapshot(`it ends ${cursor.left} bytes into a part`);
+        throw corruptSnapshot(`it is truncated (it ends ${cursor.left} bytes into a section)`);
       }
       contents.finish();
       const { term, membership } = header;
@@ -141,5 +141,7 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   if (value === undefined) return undefined;
   const header = Object(value) as Header;
   if (header.version >= versionMin && header.version <= version) return header;
-  throw corruptSnapshot(`it has version ${header.version}; ${versionMin} to ${version} are known`);
+  throw corruptSnapshot(
+    `it has format version ${header.version}, but this release of balsa supports only versions ${versionMin} to ${version}`,
+  );
 }

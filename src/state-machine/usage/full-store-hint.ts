@@ -25,25 +25,32 @@ const jobAdvice: Record<StoredJobState, readonly [string, (queue: string) => str
   failed: [
     'failed jobs',
     (queue) =>
-      `remove them with "balsa queue remove ${queue} --all-failed", and keep fewer with the ` +
-      'options failedMax, failedBytesMax or failedKeepMs of openQueue',
+      `Remove them with "balsa queue remove ${queue} --all-failed", and keep fewer by passing ` +
+      "'failedMax', 'failedBytesMax' or 'failedKeepMs' to openQueue()",
   ],
   completed: [
     'completed jobs',
     (queue) =>
-      `remove them with "balsa queue remove ${queue} --all-completed", and add jobs with a shorter keepMs`,
+      `Remove them with "balsa queue remove ${queue} --all-completed", and add jobs with a shorter 'keepMs'`,
   ],
-  waiting: ['waiting jobs', () => 'start workers, or resume a queue that is paused'],
-  blocked: ['jobs that wait in groups', () => 'start workers; a group runs one job at a time'],
+  waiting: ['waiting jobs', () => 'Start workers, or resume the queue if it is paused'],
+  blocked: [
+    'jobs waiting for earlier jobs in their group',
+    () => 'Start workers, but note that each group runs only one job at a time',
+  ],
   delayed: [
     'delayed jobs',
-    (queue) => `they stay until they have run, or until "balsa queue remove ${queue} ID"`,
+    (queue) =>
+      `They stay until they have run, unless you remove them with "balsa queue remove ${queue} ID"`,
   ],
-  active: ['active jobs', () => 'let them end, or start a worker if theirs has died'],
+  active: [
+    'active jobs',
+    () => 'Wait for them to finish, or start a new worker if theirs has died',
+  ],
 };
 
 const cacheAdvice =
-  ': "balsa cache list" shows the caches, and "balsa cache clear NAME" frees the room of one';
+  '. List the caches with "balsa cache list", and empty one with "balsa cache clear NAME"';
 
 export class FullStoreHint {
   #kept: { changes: number; atMs: number; text: Buffer } | undefined;
@@ -60,28 +67,28 @@ export class FullStoreHint {
       if (changes <= keptShareOfKeys * records.size) return kept.text;
     }
     const occupants = occupantsOf(contents, byteLength - contents.exemptBytes);
-    const text = Buffer.from(occupants.flatMap(sentenceOf).join('. '));
+    const text = Buffer.from(occupants.flatMap(sentenceOf).join(' '));
     this.#kept = { changes: records.history.end, atMs: time.nowMs, text };
     return text;
   }
 }
 
 function sentenceOf(occupant: Occupant): string[] {
-  const taken = `About ${Math.min(100, Math.round(100 * occupant.share))} % of its room is taken by`;
+  const taken = `About ${Math.min(100, Math.round(100 * occupant.share))}% of the store's space is used by`;
   if (occupant.kind === 'prefix') {
     const prefix = textOf(occupant.prefix);
     const advice = prefix === 'balsa-cache/' ? cacheAdvice : '';
-    return prefix === undefined ? [] : [`${taken} keys that begin with '${prefix}'${advice}`];
+    return prefix === undefined ? [] : [`${taken} keys that begin with '${prefix}'${advice}.`];
   }
   const [jobs, advice] = jobAdvice[occupant.state];
   const names = occupant.queues.slice(0, namedQueuesMax).flatMap((name) => nameOf(name) ?? []);
   const isOne = occupant.queues.length === 1;
   const others = occupant.queues.length > names.length ? ' and others' : '';
   const list = `${names.map((name) => `'${name}'`).join(', ')}${others}`;
-  const queues = names.length === 0 ? '' : ` of the ${isOne ? 'queue' : 'queues'} ${list}`;
+  const queues = names.length === 0 ? '' : ` in the ${isOne ? 'queue' : 'queues'} ${list}`;
   // Put the queue's name into the suggested command only if it needs no shell quoting.
   const word = isOne && /^\w[\w./:-]*$/.test(names[0] ?? '') ? (names[0] as string) : 'NAME';
-  return [`${taken} ${jobs}${queues}: ${advice(word)}`];
+  return [`${taken} ${jobs}${queues}. ${advice(word)}.`];
 }
 
 function nameOf(escaped: string): string | undefined {
