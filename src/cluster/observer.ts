@@ -124,8 +124,9 @@ export class ClusterObserver {
     const name = options.name === undefined ? '' : ` ${options.name}`;
     if (assembly.closing.aborted) return `Cluster${name} (closed)`;
     const faults = assembly.networkFaults.all.map((fault) => fault.name);
+    const leader = leaderId === undefined ? 'no leader' : `leader ${leaderId}`;
     return [
-      `Cluster${name}: ${leaderId === undefined ? 'no leader' : `leader ${leaderId}`}, term ${currentTerm}`,
+      `Cluster${name}: ${leader}, term ${currentTerm}`,
       ...nodes.map(({ id, state, isLearner, lastApplied, failure, ...node }) => {
         const role = isLearner ? 'learner' : node.role;
         const what = state === 'running' ? `${role}, applied index ${lastApplied}` : state;

@@ -14,7 +14,7 @@ export function logLostError(directory: string): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
     `The log in ${directory} is missing, and with it the node's record of its votes. ` +
-      `${repairAdviceFor(directory)}`,
+      repairAdviceFor(directory),
     { details: { directory } },
   );
 }
@@ -83,7 +83,7 @@ export function withRecoveryAdvice(error: unknown): unknown {
   if (!isRaftError(error) || !isDataLoss(error)) return error;
   const { code, message, details } = error;
   const advice =
-    'Too few nodes can start to form a majority. If their data is permanently lost, run ' +
+    'A majority of the nodes cannot start. If their data is permanently lost, run ' +
     '"balsa member recover".';
   const text = message.includes(replacing)
     ? message.replace(replacing, `${advice} If only this node is lost,`)

@@ -199,7 +199,7 @@ function directoryErrorOf(
   if (other !== expected) {
     const message =
       `${directory} should contain ${expected}, but it belongs to ${other}. ` +
-      `${wrongDirectoryAdvice}`;
+      wrongDirectoryAdvice;
     return new RaftError('RAFT_STORAGE_CORRUPT', message, { details });
   }
   if (identity.format1Log !== undefined) return notUpgraded(directory);
@@ -344,7 +344,7 @@ function staleCopyError({
   const message =
     `${directory} is an outdated copy: its log still lists the voters ` +
     `${formatNodeList(votersOf(configuration))}, but the membership has changed since then. ` +
-    `${repairAdviceFor(directory)}`;
+    repairAdviceFor(directory);
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, directory } });
 }
 

@@ -59,8 +59,5 @@ export function connectivityOf(
 }
 
 function noLeader(why: string): RaftError {
-  return new RaftError(
-    'RAFT_NO_LEADER',
-    `The fault targets nodes by reference to the leader, but ${why}`,
-  );
+  return new RaftError('RAFT_NO_LEADER', `The fault's selector needs a leader, but ${why}`);
 }

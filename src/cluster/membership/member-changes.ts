@@ -59,8 +59,8 @@ export class MemberChanges {
     if (isOptions && options !== undefined) {
       throw optionError(
         'name',
-        'addNode() was given two options objects. Call it as addNode(options) or addNode(name, ' +
-          'options).',
+        'addNode() was given two options objects. Call it as addNode(options) or ' +
+          'addNode(name, options).',
       );
     }
     const [name, settings = {}] = isOptions ? [undefined, nameOrOptions] : [nameOrOptions, options];
@@ -108,12 +108,10 @@ export class MemberChanges {
     let id = '';
     await this.coordinator.run(limit, async (signal) => {
       const remove = await this.#select(who, signal);
-      if (remove.length !== 1)
-        throw optionError(
-          'who',
-          `replaceNode() replaces exactly one node, but ${describe(who)} selects ` +
-            `${remove.length}.`,
-        );
+      if (remove.length !== 1) {
+        const found = `${describe(who)} selects ${remove.length}`;
+        throw optionError('who', `replaceNode() replaces exactly one node, but ${found}.`);
+      }
       id = name ?? this.#nextName(dataDir);
       const isVoter = remove.some((old) => list.configuration.voters.includes(old));
       return { add: [{ id, dataDir }], promote: isVoter ? [id] : [], remove };

@@ -79,10 +79,8 @@ async function factoryOf(url: string): Promise<MachineFactory> {
     const { code, url: missing = url } = Object(cause);
     const isMissing = code === 'ERR_MODULE_NOT_FOUND' && missing === url;
     const reason = messageWithFlag(cause);
-    throw failed(
-      `Cannot load the state machine module ${url}: ${isMissing ? appendAdvice(reason, bundleAdvice) : reason}`,
-      cause,
-    );
+    const advised = isMissing ? appendAdvice(reason, bundleAdvice) : reason;
+    throw failed(`Cannot load the state machine module ${url}: ${advised}`, cause);
   }
   // Node.js cannot always detect the named exports of CommonJS that was compiled from TypeScript.
   const createStateMachine = module.createStateMachine ?? module.default?.createStateMachine;
