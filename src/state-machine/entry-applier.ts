@@ -116,7 +116,9 @@ export class EntryApplier {
     onResponse?: (response: Uint8Array) => void,
   ): number {
     if (!(index > this.#lastApplied && Number.isSafeInteger(index))) {
-      const message = `Cannot apply log entry ${index}: its index must be an integer greater than the last applied index, ${this.#lastApplied}.`;
+      const message =
+        `Cannot apply log entry ${index}: its index must be an integer ` +
+        `greater than the last applied index, ${this.#lastApplied}.`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', message);
     }
     this.#reader.reset(payload);

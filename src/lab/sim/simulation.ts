@@ -244,7 +244,9 @@ class Simulation {
       this.#agreedAfterMs = Math.max(this.#agreedAfterMs, passedMs);
       if (missing === undefined) return;
       if (passedMs > this.#scenario.livenessMs) {
-        const text = `The cluster had not converged ${Math.round(passedMs)} ms after the last fault: ${missing}.`;
+        const text =
+          `The cluster had not converged ${Math.round(passedMs)} ` +
+          `ms after the last fault: ${missing}.`;
         world.report('the cluster comes to rest after the faults', text);
         return;
       }
@@ -273,7 +275,8 @@ class Simulation {
       if (!attempt.isDone)
         world.report(
           'the size can be restored',
-          `The cluster could not be resized after the faults healed. The goal was ${JSON.stringify(attempt.goal)}.`,
+          'The cluster could not be resized after the faults ' +
+            `healed. The goal was ${JSON.stringify(attempt.goal)}.`,
         );
       await this.#awaitConvergence([]);
     }
@@ -322,7 +325,8 @@ class Simulation {
     if (open === undefined) return;
     world.report(
       'a cluster at rest settles every call',
-      `settle() could not determine the outcome of a call after the faults healed: ${open.outcome.lastError?.message ?? 'no response'}`,
+      'settle() could not determine the outcome of a call after the ' +
+        `faults healed: ${open.outcome.lastError?.message ?? 'no response'}`,
     );
   }
 
@@ -368,7 +372,8 @@ class Simulation {
       if (taker.heldLock !== undefined) continue;
       world.report(
         'a lock that nobody holds is free',
-        `The lock ${key} could not be acquired although nobody holds it (${taker.lastError ?? 'no response'}).`,
+        `The lock ${key} could not be acquired although ` +
+          `nobody holds it (${taker.lastError ?? 'no response'}).`,
       );
     }
   }

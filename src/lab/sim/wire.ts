@@ -187,7 +187,8 @@ export class Wiring {
     this.#countedMs = nowMs;
     if (this.#framesNow > framesPerInstantMax)
       throw new Error(
-        `More than ${framesPerInstantMax} messages were sent without virtual time advancing, which indicates an endless loop.`,
+        `More than ${framesPerInstantMax} messages were sent without ` +
+          'virtual time advancing, which indicates an endless loop.',
       );
   }
 

@@ -45,7 +45,9 @@ export function differenceOf(first: SeedResult, second: SeedResult): Difference 
   const ofCalls = firstChange(first, second, shapeOf);
   const found = ofCalls ?? firstChange(first, second, (call) => call.text);
   if (found === undefined) return undefined;
-  const text = `made different store calls or got different results in two runs. The first difference was:\n${found}\n${cause}`;
+  const text =
+    'made different store calls or got different results in ' +
+    `two runs. The first difference was:\n${found}\n${cause}`;
   return { isOnlyInValues: ofCalls === undefined, text };
 }
 

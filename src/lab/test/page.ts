@@ -45,7 +45,9 @@ export function recordingOf(bed: TestBed, failure: string): Recording | undefine
   probe.add({ at, kind: 'failure', text: [failure, ...bed.features.warnings].join('\n') });
   const recording = probe.finish(`Seed ${seed} failed`);
   if (calls.length <= callsMax) return recording;
-  const early = `Only the last ${callsMax.toLocaleString('en')} of ${calls.length.toLocaleString('en')} calls are shown.`;
+  const early =
+    `Only the last ${callsMax.toLocaleString('en')} of ` +
+    `${calls.length.toLocaleString('en')} calls are shown.`;
   return { ...recording, leftOut: `${early} ${recording.leftOut ?? ''}`.trim() };
 }
 

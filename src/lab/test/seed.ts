@@ -232,7 +232,9 @@ class SeedRun {
     const { violation } = bed.world;
     if (violation?.error instanceof RaftError) return violation.error;
     if (violation !== undefined) {
-      const text = `The simulated cluster violated the invariant '${violation.invariant}': ${violation.text}`;
+      const text =
+        'The simulated cluster violated the invariant ' +
+        `'${violation.invariant}': ${violation.text}`;
       return new RaftError('RAFT_BROKEN_INVARIANT', text, { cause: violation.error });
     }
     const isEndless = this.#ownSteps > bed.setup.stepsMax;

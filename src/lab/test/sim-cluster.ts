@@ -22,8 +22,9 @@ import { openSimulated } from './open-simulated.js';
 import type { TestBed } from './test-bed.js';
 
 /**
- * The simulated cluster in a `simulate` test (`sim.cluster`). It is a store for the test's own reads
- * and writes, and has methods to inject faults and change the membership, like a live `Cluster`.
+ * The simulated cluster in a `simulate` test (`sim.cluster`). It is a store for the test's own
+ * reads and writes, and has methods to inject faults and change the membership, like a live
+ * `Cluster`.
  */
 export interface SimCluster extends Client {
   /** The names of the nodes that are currently in the simulated cluster, such as `n1`. */
@@ -85,8 +86,8 @@ export interface SimCluster extends Client {
    */
   link(options: WithClients<LinkOptions>): Fault;
   /**
-   * Installs a network rule, which applies an effect such as a drop or a delay to matching messages.
-   * The rule stays until you release the returned fault or call `heal()`.
+   * Installs a network rule, which applies an effect such as a drop or a delay to matching
+   * messages. The rule stays until you release the returned fault or call `heal()`.
    */
   rule(rule: WithClients<Rule>): Fault;
   /**

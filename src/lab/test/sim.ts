@@ -46,15 +46,15 @@ export interface Sim {
    */
   run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
   /**
-   * Drops all messages between the client `name` and the nodes. The fault lasts for `forMs` or until
-   * it is released, and meanwhile the client's leases expire after their `ttlMs`. Throws
+   * Drops all messages between the client `name` and the nodes. The fault lasts for `forMs` or
+   * until it is released, and meanwhile the client's leases expire after their `ttlMs`. Throws
    * `RAFT_UNKNOWN_NODE` if `name` was never passed to `sim.run()`.
    */
   cutOff(this: void, name: string, options?: ClientFaultOptions): ClientFault;
   /**
-   * Pauses the client `name` and its timers, as a long garbage collection would. The fault lasts for
-   * `forMs` or until it is released, and meanwhile the client's leases expire after their `ttlMs`.
-   * Throws `RAFT_UNKNOWN_NODE` if `name` was never passed to `sim.run()`.
+   * Pauses the client `name` and its timers, as a long garbage collection would. The fault lasts
+   * for `forMs` or until it is released, and meanwhile the client's leases expire after their
+   * `ttlMs`. Throws `RAFT_UNKNOWN_NODE` if `name` was never passed to `sim.run()`.
    */
   pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
   /**
@@ -79,8 +79,8 @@ export interface Sim {
    */
   crash(this: void, name: string): void;
   /**
-   * Sets the wall clock (`Date`) of the client `name` ahead by `byMs` milliseconds. A negative value
-   * sets it behind. The offset replaces any earlier one.
+   * Sets the wall clock (`Date`) of the client `name` ahead by `byMs` milliseconds. A negative
+   * value sets it behind. The offset replaces any earlier one.
    */
   skewClock(this: void, name: string, byMs: number): void;
   /**

@@ -182,7 +182,9 @@ function compareRuns(seed: number, first: SeedResult, second: SeedResult): void 
  * Reports a failed seed as a warning, so that it is not lost when the signal aborts the shrinking.
  */
 function warnOfFailure(seed: number, { failure, call }: SeedResult): void {
-  const text = `simulate() was aborted before it could report that seed ${seed} failed: ${failureText(failure?.error, call)}`;
+  const text =
+    'simulate() was aborted before it could report that seed ' +
+    `${seed} failed: ${failureText(failure?.error, call)}`;
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_FAILED' });
 }
 

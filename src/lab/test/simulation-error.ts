@@ -90,7 +90,8 @@ export function simulationError(failure: SeedFailure, call?: BegunCall): Simulat
     ...faults.map((sentence) => `  ${sentence}`),
     ...notes,
     ...(page === undefined ? [] : [`To watch a replay of the run, open ${page}`]),
-    `To reproduce the failure, set BALSA_SEED=${seed} in the environment or pass { seed: ${seed} } to simulate().`,
+    `To reproduce the failure, set BALSA_SEED=${seed} in ` +
+      `the environment or pass { seed: ${seed} } to simulate().`,
   ];
   return errorOf(lines.join('\n'), failure, call?.site.frames);
 }

@@ -78,7 +78,9 @@ export function stuckError(bed: TestBed, { isEndless, activeFaults }: StuckDetai
     'The test cannot finish, because it is waiting and nothing is left that could wake it.';
   if (isEndless) {
     const passed = roundedText(world.time.nowMs());
-    head = `The test did not finish within ${setup.stepsMax} simulation steps (${passed} of virtual time).`;
+    head =
+      `The test did not finish within ${setup.stepsMax} ` +
+      `simulation steps (${passed} of virtual time).`;
     lines.push("Look for an endless loop, or raise 'stepsMax' if the test needs more steps.");
   }
   if (outside.length > 0) {

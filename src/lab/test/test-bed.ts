@@ -291,7 +291,9 @@ export class TestBed implements ThreadHost {
     if (thread !== undefined) return thread;
     const known = [...this.named.keys()];
     const advice = known.length === 0 ? '' : ` ${nameAdvice(name, known)}`;
-    const text = `Unknown client ${describe(name)}.${advice} A client exists only after its name is passed to sim.run().`;
+    const text =
+      `Unknown client ${describe(name)}.${advice} A client ` +
+      'exists only after its name is passed to sim.run().';
     throw new RaftError('RAFT_UNKNOWN_NODE', text, { details: { outcome: 'rejected' } });
   }
 

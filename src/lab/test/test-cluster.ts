@@ -33,8 +33,8 @@ export interface TestClusterOptions extends ClusterOptions {
 }
 
 /**
- * A live cluster for a single test, created by `createTestCluster`. Other tests cannot connect to it
- * by accident, because `connect()` finds it only by its `port()` or its full `options.name`.
+ * A live cluster for a single test, created by `createTestCluster`. Other tests cannot connect to
+ * it by accident, because `connect()` finds it only by its `port()` or its full `options.name`.
  */
 export interface TestCluster extends Cluster {
   /**
@@ -63,8 +63,8 @@ const teardownOption: Option<Teardown> = {
  * Starts a live cluster for a single test, with a unique name so that other tests cannot connect to
  * it by accident. Pass `teardown` to close it automatically when the test finishes.
  *
- * Rejects with `RAFT_INVALID_OPTION` for an invalid option, `RAFT_MACHINE_FAILED` if a state machine
- * cannot be loaded, and otherwise with the same errors as `createCluster`.
+ * Rejects with `RAFT_INVALID_OPTION` for an invalid option, `RAFT_MACHINE_FAILED` if a state
+ * machine cannot be loaded, and otherwise with the same errors as `createCluster`.
  *
  * @example
  * const cluster = await createTestCluster({ teardown: t });

@@ -312,6 +312,7 @@ function machineNamed(name: string, machines: Machines): MachineHost {
   if (machine !== undefined) return machine;
   const configured = [...machines.keys()].map((one) => `'${one}'`).join(', ') || 'none';
   throw corruptSnapshot(
-    `it contains the state machine '${name}', which this cluster does not have (configured: ${configured})`,
+    `it contains the state machine '${name}', which this ` +
+      `cluster does not have (configured: ${configured})`,
   );
 }

@@ -142,6 +142,7 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   const header = Object(value) as Header;
   if (header.version >= versionMin && header.version <= version) return header;
   throw corruptSnapshot(
-    `it has format version ${header.version}, but this release of balsa supports only versions ${versionMin} to ${version}`,
+    `it has format version ${header.version}, but this release ` +
+      `of balsa supports only versions ${versionMin} to ${version}`,
   );
 }

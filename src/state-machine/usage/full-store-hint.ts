@@ -74,7 +74,9 @@ export class FullStoreHint {
 }
 
 function sentenceOf(occupant: Occupant): string[] {
-  const taken = `About ${Math.min(100, Math.round(100 * occupant.share))}% of the store's space is used by`;
+  const taken =
+    `About ${Math.min(100, Math.round(100 * occupant.share))}% ` +
+    "of the store's space is used by";
   if (occupant.kind === 'prefix') {
     const prefix = textOf(occupant.prefix);
     const advice = prefix === 'balsa-cache/' ? cacheAdvice : '';

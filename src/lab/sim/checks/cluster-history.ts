@@ -95,7 +95,9 @@ export class ClusterHistory {
       const known = this.#written.get(keyOf(index, term));
       const { bytes, start, end } = log.payload(index);
       if (known !== undefined && digestOf(bytes.subarray(start, end)) === known.digest) continue;
-      const text = `${nodeId} recovered entry ${index} of term ${term} from its disk, but no node ever wrote that entry.`;
+      const text =
+        `${nodeId} recovered entry ${index} of term ${term} ` +
+        'from its disk, but no node ever wrote that entry.';
       this.#report('what is found again is what was written', text);
     }
   }
@@ -119,7 +121,9 @@ export class ClusterHistory {
       // Entries before the start of the node's log were committed and applied there.
       if (earlier >= term || index < log.firstIndex - 1) continue;
       if (log.termAt(index) !== this.committedTerm(index)) {
-        const text = `${nodeId} became the leader in term ${term} without entry ${index}, which was committed in term ${earlier}.`;
+        const text =
+          `${nodeId} became the leader in term ${term} without ` +
+          `entry ${index}, which was committed in term ${earlier}.`;
         this.#report('leader completeness', text);
       }
     }
@@ -137,7 +141,9 @@ export class ClusterHistory {
       const through = this.#committedThrough.get(inTerm) ?? 0;
       if (index > through) this.#committedThrough.set(inTerm, index);
     } else if (known.term !== term || known.digest !== digest) {
-      const text = `Entry ${index} was committed with term ${known.term}, but ${nodeId} committed a different entry with term ${term} at that index.`;
+      const text =
+        `Entry ${index} was committed with term ${known.term}, but ${nodeId} ` +
+        `committed a different entry with term ${term} at that index.`;
       this.#report('a committed entry never changes', text);
     }
   }
@@ -168,7 +174,9 @@ export class ClusterHistory {
     const known = this.#states.get(index) ?? digest;
     this.#states.set(index, known);
     if (known !== digest) {
-      const text = `After applying entry ${index}, ${nodeId} had the state digest ${digest}, but other nodes had ${known}.`;
+      const text =
+        `After applying entry ${index}, ${nodeId} had the ` +
+        `state digest ${digest}, but other nodes had ${known}.`;
       this.#report('state machine safety', text);
     }
   }
@@ -213,7 +221,9 @@ export class ClusterHistory {
         known.digest === digest
           ? `follows an entry of term ${prevTerm}`
           : 'has a different payload';
-      const text = `Entry ${index} of term ${term} on ${nodeId} does not match an earlier copy: it ${what}.`;
+      const text =
+        `Entry ${index} of term ${term} on ${nodeId} ` +
+        `does not match an earlier copy: it ${what}.`;
       this.#report('log matching', text);
     }
   }

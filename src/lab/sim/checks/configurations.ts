@@ -83,7 +83,9 @@ export class Configurations {
     this.#options.countCoverage('change begun');
     this.#add(node, { ...raft.membership, term: raft.currentTerm, isProposed: true });
     if (sorted(raft.configuration.voters) === sorted(voters)) return;
-    const text = `${node.id} appended ${textOf(raft.membership)}, but the requested voters were ${sorted(voters)}.`;
+    const text =
+      `${node.id} appended ${textOf(raft.membership)}, ` +
+      `but the requested voters were ${sorted(voters)}.`;
     this.#options.report('a change does what was asked', text);
   }
 
@@ -128,13 +130,17 @@ export class Configurations {
     const { report } = this.#options;
     const newest = this.#newestAt(node);
     if (!isSame(raft.membership, newest)) {
-      const text = `${id} uses ${textOf(raft.membership)}, but the newest one in its log is ${textOf(newest)}.`;
+      const text =
+        `${id} uses ${textOf(raft.membership)}, but ` +
+        `the newest one in its log is ${textOf(newest)}.`;
       report('a node counts with the newest configuration in its log', text);
     }
     const applied = this.#newestAt(node, replica.lastApplied);
     const saved = machine.membership ?? this.#initial;
     if (!isSame(saved, applied)) {
-      const where = `After applying entry ${replica.lastApplied}, the state machine of ${id} had ${textOf(saved)}`;
+      const where =
+        `After applying entry ${replica.lastApplied}, ` +
+        `the state machine of ${id} had ${textOf(saved)}`;
       report('a state has the members of its index', `${where} instead of ${textOf(applied)}.`);
     }
     if (raft.role === 'follower' || votes(newest, id)) return;
@@ -156,7 +162,9 @@ export class Configurations {
       id === node.id || clusterHistory.voteOf(id, term) === node.id;
     if (isQuorum(entry.configuration, hasVoted)) return;
     const voters = idsOf(entry.configuration).filter(hasVoted).join(', ') || 'nobody';
-    const text = `${node.id} became the leader in term ${term} with votes from ${voters}, which is not a quorum of ${textOf(entry)}.`;
+    const text =
+      `${node.id} became the leader in term ${term} with votes ` +
+      `from ${voters}, which is not a quorum of ${textOf(entry)}.`;
     report('a leader has the votes of a quorum', text);
   }
 
@@ -238,7 +246,9 @@ export class Configurations {
     if (counted.some(({ configuration }) => isQuorum(configuration, holds))) return;
     const held = holders.map(({ id }) => id).join(', ') || 'nobody';
     const among = counted.map(textOf).join(' or ');
-    const text = `${node.id} committed entry ${index} when it was stored by ${held}, which is not a quorum of ${among}.`;
+    const text =
+      `${node.id} committed entry ${index} when it was ` +
+      `stored by ${held}, which is not a quorum of ${among}.`;
     report('committed is on a quorum', text);
   }
 

@@ -115,7 +115,9 @@ export class Invariants {
       last.frames = node.frames;
       const isCommit = last.ledTerm === currentTerm && commitIndex > last.commitIndex;
       if (isCommit && raft.termAt(commitIndex) !== currentTerm) {
-        const text = `${node.id} committed entry ${commitIndex} by counting replicas, although the entry is from an earlier term.`;
+        const text =
+          `${node.id} committed entry ${commitIndex} by counting ` +
+          'replicas, although the entry is from an earlier term.';
         this.#report('entries of older terms are not committed by counting', text);
       }
       last.ledTerm = currentTerm;
@@ -134,7 +136,9 @@ export class Invariants {
     const { firstIndex, snapshotIndex } = storage.log;
     const order = [firstIndex - 1, snapshotIndex, lastApplied, commitIndex, raft.lastLogIndex];
     if (order.every((index, at) => at === 0 || index >= (order[at - 1] ?? 0))) return;
-    const text = `The purged, snapshot, applied, commit and last log indexes of ${node.id} are out of order: ${order.join(', ')}.`;
+    const text =
+      'The purged, snapshot, applied, commit and last log indexes ' +
+      `of ${node.id} are out of order: ${order.join(', ')}.`;
     this.#report('purged <= snapshot <= applied <= commit <= last', text);
   }
 
@@ -160,7 +164,9 @@ export class Invariants {
     const { oldest, end } = records.history;
     if (records !== last.records) last.restoredFrom = oldest;
     else if (end - last.changes > this.#stepsMax) {
-      const text = `${node.id} changed ${end - last.changes} keys in one loop iteration, but the limit is ${this.#stepsMax}.`;
+      const text =
+        `${node.id} changed ${end - last.changes} keys in one ` +
+        `loop iteration, but the limit is ${this.#stepsMax}.`;
       this.#report('no turn grows with the data', text);
     }
     last.records = records;
@@ -229,7 +235,9 @@ export class Invariants {
         this.#checkMonotonic(node, `match index of ${id}`, before, matchIndex);
       last.matches.set(id, matchIndex);
       if (nextIndex <= matchIndex) {
-        const text = `The leader ${node.id} has matchIndex ${matchIndex} and nextIndex ${nextIndex} for ${id}, but nextIndex must be greater.`;
+        const text =
+          `The leader ${node.id} has matchIndex ${matchIndex} and ` +
+          `nextIndex ${nextIndex} for ${id}, but nextIndex must be greater.`;
         this.#report('match index < next index', text);
       }
     }

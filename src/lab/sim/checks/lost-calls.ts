@@ -39,7 +39,9 @@ export function lostCalls(
 ): readonly [invariant: string, text: string] | undefined {
   if (scenario.options.bounds === undefined || !hasCapacity(scenario)) return undefined;
   if (forgottenAfterMs < silenceMsOf(scenario)) {
-    const text = `A call failed with RAFT_SESSION_EXPIRED after only ${Math.round(forgottenAfterMs)} ms, while its client was still waiting.`;
+    const text =
+      'A call failed with RAFT_SESSION_EXPIRED after only ' +
+      `${Math.round(forgottenAfterMs)} ms, while its client was still waiting.`;
     return ['a client that waits is not forgotten', text];
   }
   if (unknown > 0 && isUndisturbed(scenario)) {

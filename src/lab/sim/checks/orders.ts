@@ -62,7 +62,9 @@ export class OrderChecks {
     for (const id of world.invariants.configurations.possible.flatMap(votersOf)) {
       for (const [where, nodes] of Object.entries(membershipRecords)) {
         if (nodes.includes(id)) continue;
-        const text = `${id} may be a voter, but the member list ${where === 'disk' ? 'on disk' : 'in memory'} contains only ${nodes.join(', ')}.`;
+        const text =
+          `${id} may be a voter, but the member list ` +
+          `${where === 'disk' ? 'on disk' : 'in memory'} contains only ${nodes.join(', ')}.`;
         world.report('every voter is a node of the roster', text);
       }
     }
@@ -80,7 +82,9 @@ export class OrderChecks {
   checkReportedOutcomes(): void {
     for (const { order, claim, hasHappened } of this.#records) {
       if (claim === undefined || claim.isDone === hasHappened) continue;
-      const text = `${claim.by} wrongly reported that the membership change ${JSON.stringify(order)} was ${claim.isDone ? '' : 'not '}applied.`;
+      const text =
+        `${claim.by} wrongly reported that the membership change ` +
+        `${JSON.stringify(order)} was ${claim.isDone ? '' : 'not '}applied.`;
       this.#world.report('the outcome of a change is true', text);
     }
   }
@@ -94,12 +98,16 @@ export class OrderChecks {
       textOf(list.configuration) !== textOf(after) ||
       list.ids.length !== membersOf(after).length
     ) {
-      const text = `The member list (${list.ids.join(' ')}) does not match the final configuration in the logs (${textOf(after)}).`;
+      const text =
+        `The member list (${list.ids.join(' ')}) does not match ` +
+        `the final configuration in the logs (${textOf(after)}).`;
       world.report('a settled roster has the members of the logs', text);
     }
     const hasHappened = textOf(before) !== textOf(after);
     if (hasHappened && !(open && leadsTo(open.order, before, after))) {
-      const text = `The configuration changed from (${textOf(before)}) to (${textOf(after)}), but the requested change was ${JSON.stringify(open?.order) ?? 'none'}.`;
+      const text =
+        `The configuration changed from (${textOf(before)}) to (${textOf(after)}), ` +
+        `but the requested change was ${JSON.stringify(open?.order) ?? 'none'}.`;
       world.report('a change is made whole or not at all', text);
     }
     if (open !== undefined) open.hasHappened = hasHappened;

@@ -157,7 +157,9 @@ export class CoordinatedProcess {
       return !(disk instanceof FileDisk) || disk.isReadable;
     };
     if (!isRemoval || hasQuorum({ voters, learners: [] }, isReadable)) return;
-    const text = `The voters were changed from ${configuration.voters.join(', ')} to ${voters.join(', ')}, which leaves no quorum with readable data.`;
+    const text =
+      `The voters were changed from ${configuration.voters.join(', ')} ` +
+      `to ${voters.join(', ')}, which leaves no quorum with readable data.`;
     world.report(
       'the copies that stay can be read',
       `${text} Damaged nodes: ${[...this.damaged].join(', ')}.`,

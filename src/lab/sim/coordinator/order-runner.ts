@@ -102,7 +102,8 @@ export class OrderRunner {
     if (isOpen())
       world.report(
         'every change is settled',
-        `A membership change was still unfinished after the faults healed: ${JSON.stringify(run?.list.membershipRecord)}`,
+        'A membership change was still unfinished after the faults ' +
+          `healed: ${JSON.stringify(run?.list.membershipRecord)}`,
       );
     if (run === undefined || !canGoOn()) return;
     this.#settleOutcomes();
@@ -117,7 +118,8 @@ export class OrderRunner {
         if (tries === triesMax) {
           world.report(
             'a healed cluster can change',
-            `The membership change '${order.kind}' kept failing after the faults healed: ${this.#lastError}`,
+            `The membership change '${order.kind}' kept ` +
+              `failing after the faults healed: ${this.#lastError}`,
           );
           return;
         }

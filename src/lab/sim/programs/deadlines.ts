@@ -156,7 +156,9 @@ class DeadlineChecker {
       this.#program.world.countCoverage('key expired');
       const livedMs = nowMs - write.calledMs;
       if (livedMs + this.#movedMs(write, 'ahead') >= write.ttlMs) continue;
-      const text = `The key ${key} had a TTL of ${write.ttlMs} ms, but expired after only ${livedMs.toFixed(3)} ms.`;
+      const text =
+        `The key ${key} had a TTL of ${write.ttlMs} ms, ` +
+        `but expired after only ${livedMs.toFixed(3)} ms.`;
       this.#program.report(notEarly, text);
     }
   }
@@ -167,7 +169,9 @@ class DeadlineChecker {
       const write = this.#done(value);
       const livedMs = atMs - write.doneMs;
       if (livedMs <= write.ttlMs + slackMs + this.#movedMs(write, 'back')) continue;
-      const text = `The key ${key} had a TTL of ${write.ttlMs} ms, but still existed after ${livedMs.toFixed(3)} ms.`;
+      const text =
+        `The key ${key} had a TTL of ${write.ttlMs} ms, ` +
+        `but still existed after ${livedMs.toFixed(3)} ms.`;
       this.#program.report(notLate, text);
     }
   }

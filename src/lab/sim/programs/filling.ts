@@ -110,7 +110,9 @@ class Files {
     if (storeBytesMax === undefined) return;
     const isAbove = keys.length * valueBytes > storeBytesMax;
     if (!isAbove && (keys.length + 3) * (valueBytes + keyBytes) >= storeBytesMax) return;
-    const text = `The full store holds ${keys.length} values of ${valueBytes} bytes, which does not match its limit of ${storeBytesMax} bytes.`;
+    const text =
+      `The full store holds ${keys.length} values of ${valueBytes} ` +
+      `bytes, which does not match its limit of ${storeBytesMax} bytes.`;
     program.report('the limit of a store is the stated one', text);
   }
 }

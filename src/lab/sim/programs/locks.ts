@@ -147,14 +147,17 @@ class LockChecker {
     const { name, token } = holder.lock;
     const other = this.#holders.get(name);
     if (other !== undefined && this.#holds(other)) {
-      const text = `The lock ${name} has two holders, with the fencing tokens ${other.lock.token} and ${token}.`;
+      const text =
+        `The lock ${name} has two holders, with the ` +
+        `fencing tokens ${other.lock.token} and ${token}.`;
       this.#program.report('a lock has one holder', text);
     }
     const before = this.#tokens.get(name) ?? 0;
     if (token <= before)
       this.#program.report(
         'tokens rise',
-        `The lock ${name} was granted with fencing token ${token} after token ${before}, but tokens must increase.`,
+        `The lock ${name} was granted with fencing token ` +
+          `${token} after token ${before}, but tokens must increase.`,
       );
     this.#holders.set(name, holder);
     this.#tokens.set(name, token);

@@ -135,7 +135,8 @@ async function read(program: Program, group: Group): Promise<void> {
     if (count === 0 || isRaftError(count)) return;
     program.report(
       atomic,
-      `A read found only ${count} of the ${group.keys.length} keys with the prefix ${group.prefix}, which must change atomically.`,
+      `A read found only ${count} of the ${group.keys.length} keys ` +
+        `with the prefix ${group.prefix}, which must change atomically.`,
     );
   }
 }

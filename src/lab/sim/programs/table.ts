@@ -89,7 +89,8 @@ function checkScan(program: Program, { rows, after }: Scan, writes: readonly Ack
     const found = row ? `value ${row.mark} from revision ${row.revision}` : 'nothing';
     program.report(
       oneState,
-      `A scan at revision ${upTo} or later returned ${found} for ${key}, but revision ${revision} set it to value ${mark}.`,
+      `A scan at revision ${upTo} or later returned ${found} for ` +
+        `${key}, but revision ${revision} set it to value ${mark}.`,
     );
   }
 }

@@ -127,7 +127,9 @@ export class Watcher {
     if (change.type === 'set') this.#delivered.add(`${revision} ${key} ${markOf(change.value)}`);
     const isNext = change.type === 'set' ? version === before + 1 : before > 0;
     if (isNext && key.startsWith(this.#options.prefix)) return;
-    const text = `At revision ${revision}, a watch unexpectedly delivered version ${version} of ${key} after version ${before}.`;
+    const text =
+      `At revision ${revision}, a watch unexpectedly delivered ` +
+      `version ${version} of ${key} after version ${before}.`;
     this.#program.report(everyChange, text);
   }
 }

@@ -75,7 +75,9 @@ export function clientSubject(id: string): string {
   return clientText(id).replace(/^./, (letter) => letter.toUpperCase());
 }
 
-/** Formats a call, as in `lock('cron', { ttlMs: 500 })` or `commit() [set('a', 1); delete('b')]`. */
+/**
+ * Formats a call, as in `lock('cron', { ttlMs: 500 })` or `commit() [set('a', 1); delete('b')]`.
+ */
 export function callText(call: Call): string {
   const { method, args } = call;
   const feature = featureOf(call);

@@ -95,7 +95,7 @@ export function copyArguments({ method, args }: Step, codec: Codec): unknown[] |
       if (role === 'value' || role === 'expected') return copyValue(arg);
       if (role !== 'keys' && role !== 'pairs') return copy(arg);
       const items = itemsOf(arg) as unknown[][] | undefined;
-      if (items === undefined) throw new TypeError('not a list');
+      if (items === undefined) throw new TypeError('An iterator cannot be copied.');
       return items.map(role === 'pairs' ? copyPair : copy);
     });
   } catch {

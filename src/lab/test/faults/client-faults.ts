@@ -106,7 +106,9 @@ export class ClientFaults {
     this.#log.recordInstant(`${clientText(thread.id)} crashes`, thread.id);
     thread.pause();
     thread.hasCrashed = true;
-    const text = `${clientSubject(thread.id)} was crashed by a simulated fault before its sim.run() finished.`;
+    const text =
+      `${clientSubject(thread.id)} was crashed by a ` +
+      'simulated fault before its sim.run() finished.';
     const error = new RaftError('RAFT_STOPPED', text, {
       details: { outcome: 'unknown', client: thread.id },
     });

@@ -53,7 +53,9 @@ export async function blame(failed: FailedTrial): Promise<Diagnosis> {
     'One possible cause is the random number generated',
     libraryDraw.frames,
   );
-  const mistake = `${libraryDraw.caller}() uses random numbers from a library, or the state depends on a module-level variable`;
+  const mistake =
+    `${libraryDraw.caller}() uses random numbers from a ` +
+    'library, or the state depends on a module-level variable';
   return { mistake, location, advice: plainReplay.advice };
 }
 

@@ -231,7 +231,9 @@ export class MachineCheck {
         }
         if (!isRaftError(error, 'RAFT_MACHINE_FAILED')) throw error;
         if (replay === undefined) return error;
-        const text = `${this.#title} failed: ${error.message}\n  This happened ${replay.position}, while simulate() was replaying the test's commands.`;
+        const text =
+          `${this.#title} failed: ${error.message}\n  This happened ` +
+          `${replay.position}, while simulate() was replaying the test's commands.`;
         return new RaftError(error.code, text, { cause: error.cause });
       }
       reordering ??= replay.reordering;
@@ -272,7 +274,9 @@ export class MachineCheck {
   #warn(finding: string, remedy: string): void {
     if (this.#warnedRemedies.has(remedy)) return;
     this.#warnedRemedies.add(remedy);
-    const advice = `${remedy}, because a real cluster detects corruption by comparing the bytes of its nodes' snapshots.`;
+    const advice =
+      `${remedy}, because a real cluster detects corruption ` +
+      "by comparing the bytes of its nodes' snapshots.";
     const text = `${this.#title} ${finding}\n${advice}`;
     mainProcess.emitWarning(text, { code: 'BALSA_MACHINE_ORDER' });
   }
