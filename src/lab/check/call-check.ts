@@ -28,16 +28,20 @@ import type { Call, Model } from './model.js';
 import { compareTimes } from './operation.js';
 import { type Exhausted, type SearchSpace, search, type Verdict } from './search.js';
 
-/** Limits on the time and memory that a check may use. */
+/** Limits on the time and memory that a linearizability check may use. */
 export interface CheckOptions {
-  /** How long to search before giving up with the verdict `unknown`. ms > 0, default 60,000. */
+  /**
+   * The time limit of the linearizability check, in milliseconds. When it expires, the verdict is
+   * `unknown`. Must be greater than 0. Default: 60,000.
+   */
   readonly timeoutMs?: number;
   /**
-   * The maximum number of search states to cache, at about 100 bytes each. When the cache is full,
-   * the verdict is `unknown`. >= 0, default 4,000,000.
+   * The maximum number of search states that the checker caches, at about 100 bytes each. When the
+   * cache is full, the check gives up with the verdict `unknown`. Must not be negative.
+   * Default: 4,000,000.
    */
   readonly cacheMax?: number;
-  /** The clock that measures `timeoutMs`. Default: the clock of the machine. */
+  /** The clock that measures `timeoutMs`. Default: the system clock. */
   readonly clock?: Pick<Clock, 'nowMs'> & Partial<Clock>;
 }
 
@@ -50,25 +54,28 @@ export const checkLimitOptions: OptionTable<CheckLimits> = {
 };
 
 const clockOption: Option<Pick<Clock, 'nowMs'>> = {
-  expected: 'an object with the function nowMs',
+  expected: 'an object with a nowMs() method',
   default: systemClock,
   accept: (clock) => (typeof Object(clock).nowMs === 'function' ? (clock as Clock) : undefined),
 };
 
 /** The result of `checkCalls`. Calls are identified by their index in the input. */
 export interface CallsResult {
-  /** Whether the calls are linearizable. */
+  /** Whether the calls are linearizable: `illegal` if not, and `unknown` if undecided. */
   readonly verdict: Verdict;
   /**
-   * The limit that was reached, if the verdict is `unknown`. Absent if the verdict is `unknown`
-   * because no call is `ok`.
+   * The limit (time or memory) that made the check give up with the verdict `unknown`. The value is
+   * `undefined` if no limit was reached, which includes the case that no call succeeded.
    */
   readonly exhausted: Exhausted | undefined;
-  /** A linearization, or the longest partial one that was found. */
+  /**
+   * The indexes of the calls, in a sequential order that explains their outputs. If the check found
+   * no complete order, this is the longest partial one.
+   */
   readonly order: readonly number[];
   /**
-   * The calls that could not be appended to `order`. The first one is the call that returned
-   * earliest.
+   * The indexes of the calls that could not be appended to the partial linearization in `order`.
+   * The call that returned earliest comes first. Empty if the calls are linearizable.
    */
   readonly stuck: readonly number[];
 }
@@ -76,7 +83,7 @@ export interface CallsResult {
 /**
  * Checks whether the calls of one object are linearizable with respect to a model.
  *
- * If no call is `ok`, there is nothing to check, and the verdict is `unknown`.
+ * If no call has the outcome `ok`, there is nothing to check, and the verdict is `unknown`.
  *
  * Throws `RAFT_INVALID_HISTORY` if a call lacks an outcome or a time, or returned before it was
  * invoked. Throws `RAFT_INVALID_OPTION` if an option is out of range.
@@ -125,12 +132,18 @@ function checkCall(call: Partial<Call<unknown, unknown>>, at: number): void {
   const invalid = (problem: string): RaftError =>
     new RaftError('RAFT_INVALID_HISTORY', `calls[${at}] ${problem}`);
   if (outcome !== 'ok' && outcome !== 'fail' && outcome !== 'info') {
-    throw invalid(`has the outcome ${describe(outcome)}; expected ok, fail or info`);
+    throw invalid(`has an invalid 'outcome' (${describe(outcome)}). Expected ok, fail or info.`);
   }
-  if (!isTime(invokedAt)) throw invalid(`has invokedAt ${describe(invokedAt)}; expected a time`);
+  if (!isTime(invokedAt)) {
+    const found = `has an invalid 'invokedAt' (${describe(invokedAt)}).`;
+    throw invalid(`${found} Expected a timestamp as a finite number or a bigint.`);
+  }
   if (outcome !== 'ok') return;
   if (isTime(completedAt) && completedAt >= invokedAt) return;
-  throw invalid(`is ok with completedAt ${describe(completedAt)}; expected a time >= ${invokedAt}`);
+  throw invalid(
+    `has an invalid 'completedAt' (${describe(completedAt)}). A successful call needs a ` +
+      `timestamp that is not earlier than its 'invokedAt' (${invokedAt}).`,
+  );
 }
 
 function isTime(time: unknown): time is Nanoseconds {

@@ -17,7 +17,7 @@
  */
 
 import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
+import { describe, nameAdvice } from '../../base/options/options.js';
 import { jsonText } from '../../base/print/json-text.js';
 import { withoutStrings } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
@@ -26,7 +26,7 @@ import { formatJson, type Json, parseJson } from './json.js';
 
 export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
 /**
- * The type of an event: the start of an operation, or one of three outcomes.
+ * The type of a history event: the start of an operation, or one of three outcomes.
  *
  * An operation starts with `invoke`. It completes with `ok` if it took effect, with `fail` if it
  * did not, and with `info` if the outcome is unknown.
@@ -50,13 +50,16 @@ export const operationNames = [
   'persist',
   'ttl',
 ] as const;
-/** The operations that a history can contain. */
+/** The name of a store operation in a history, such as `get`, `set` or `cas` (compare-and-set). */
 export type OperationName = (typeof operationNames)[number];
 
-/** The operations that treat a key as a plain register. Some histories contain only these. */
+/** The name of an operation that only reads or writes the value of a single key. */
 export type RegisterName = 'get' | 'set' | 'cas' | 'delete';
 
-/** A time in integer nanoseconds from any origin. A `bigint` if a number would not be exact. */
+/**
+ * A timestamp in integer nanoseconds, measured from any fixed origin. Use a `bigint` for values
+ * above `Number.MAX_SAFE_INTEGER`.
+ */
 export type Nanoseconds = number | bigint;
 
 /** The error of an operation that did nothing because its condition did not hold. */
@@ -65,32 +68,49 @@ export const precondition = 'precondition';
 /** The error of a write that was rejected because a different write used its `onceKey`. */
 export const keyUsed = 'key used';
 
-/** One event (line) of a history. Fields described as "For …" belong in the invocation. */
+/**
+ * One event in a history of client operations: the start (`invoke`) or the completion of a call.
+ *
+ * The `invoke` event carries the operation's arguments, and the completion carries its results. In
+ * a history file, each event is one line of JSON.
+ */
 export interface HistoryEvent extends StoreFields {
-  /** The logical process, a safe integer. A process has at most one operation in progress. */
+  /**
+   * The integer id of the logical process that makes the call. As in Jepsen, a process has at most
+   * one operation in progress.
+   */
   readonly process: number;
   /**
-   * For any call: the client that makes it. After a call of unknown outcome, a client continues
-   * under a new process number. Default: `process N`.
+   * The display name of the client that makes the call, set in the `invoke` event. One client can
+   * span several `process` ids, because it continues under a new id after a call whose outcome is
+   * unknown. Default: `process N`.
    */
   readonly client?: string;
-  /** Whether the operation starts, or with which outcome it completes. */
+  /**
+   * Whether this event starts the operation (`invoke`) or completes it. A completion is `ok` if the
+   * operation took effect, `fail` if it did not, and `info` if the outcome is unknown.
+   */
   readonly type: EventType;
-  /** The operation. */
+  /** The name of the operation, such as `get`, `set` or `cas` (compare-and-set). */
   readonly op: OperationName;
-  /** The key, lease or lock; empty for an operation that has none. */
+  /** The key, lease id or lock name that the operation acts on, or `''` if it has none. */
   readonly key: string;
   /**
-   * The argument or result. An `invoke` has it for set (not null), cas and increment. An `ok` has
-   * it for get (null = absent), increment, count, lock and ttl (null = absent, -1 = the key has no
-   * TTL).
+   * The operation's argument in an `invoke` event, or its result in an `ok` event.
+   *
+   * The argument is required for `set` (where it must not be `null`), `cas` and `increment`. A
+   * result is reported by `get`, `increment`, `count`, `lock` and `ttl`. For `get` and `ttl`, a
+   * result of `null` means that the key does not exist. For `ttl`, -1 means that it has no TTL.
    */
   readonly value?: Json;
-  /** For cas: the expected value; null = absent. */
+  /** The value that a `cas` (compare-and-set) expects, or `null` if the key must not exist. */
   readonly expected?: Json;
-  /** The reason for the outcome `fail` or `info`. */
+  /**
+   * Why the operation failed (`fail`) or has an unknown outcome (`info`). Use `precondition` for a
+   * write whose condition did not hold.
+   */
   readonly error?: string;
-  /** When the event happened. */
+  /** When the event happened, in integer nanoseconds from any fixed origin. */
   readonly time: Nanoseconds;
 }
 
@@ -100,7 +120,7 @@ export interface HistoryEvent extends StoreFields {
  */
 export function validateEvent(event: Json, line: number): HistoryEvent {
   if (typeof event !== 'object' || event === null || Array.isArray(event)) {
-    throw invalidHistory(line, `is ${formatValue(event)}; expected an object`);
+    throw invalidHistory(line, `is not an event: expected an object, found ${formatValue(event)}.`);
   }
   const fields = event as { readonly [name: string]: Json };
   const { process, client, type, op, key, time, error } = fields;
@@ -110,11 +130,11 @@ export function validateEvent(event: Json, line: number): HistoryEvent {
   if (client !== undefined && client !== null && typeof client !== 'string') {
     throw invalidField(line, 'client', client, 'a string');
   }
-  if (!isOneOf(eventTypes, type)) throw invalidField(line, 'type', type, eventTypes.join(', '));
-  if (!isOneOf(operationNames, op)) throw invalidField(line, 'op', op, operationNames.join(', '));
+  if (!isOneOf(eventTypes, type)) throw unknownName(line, 'type', type, eventTypes);
+  if (!isOneOf(operationNames, op)) throw unknownName(line, 'op', op, operationNames);
   if (typeof key !== 'string') throw invalidField(line, 'key', key, 'a string');
   if (!Number.isInteger(time) && typeof time !== 'bigint') {
-    throw invalidField(line, 'time', time, 'an integer of nanoseconds');
+    throw invalidField(line, 'time', time, 'an integer number of nanoseconds');
   }
   if (error !== undefined && error !== null && typeof error !== 'string') {
     throw invalidField(line, 'error', error, 'a string');
@@ -123,19 +143,25 @@ export function validateEvent(event: Json, line: number): HistoryEvent {
   const needed = type === 'invoke' || type === 'ok' ? (requiredFields[`${op} ${type}`] ?? []) : [];
   const found = findInvalidField(fields, needed);
   if (found !== undefined) {
-    throw invalidField(line, `${found.name} of a ${op}`, fields[found.name], found.expected);
+    throw invalidOperationField(line, fields, found.name, found.expected);
   }
   return fields as unknown as HistoryEvent;
 }
 
-/** Formats an event as one line of JSON, without the newline. */
+/**
+ * Formats a history event as one line of JSON, without a trailing newline. Unlike `JSON.stringify`,
+ * it supports `bigint` values. `readHistory` and `balsa check` read files of such lines.
+ */
 export function formatEvent(event: HistoryEvent): string {
   return formatJson(event as unknown as Json);
 }
 
-/** Creates the error for a malformed history. `line` counts from 1. */
+/**
+ * Creates the error for a malformed history. `line` counts from 1. `problem` follows "Line 7" in
+ * the message, and includes the final punctuation.
+ */
 export function invalidHistory(line: number, problem: string): RaftError {
-  return new RaftError('RAFT_INVALID_HISTORY', `line ${line} ${problem}`, { details: { line } });
+  return new RaftError('RAFT_INVALID_HISTORY', `Line ${line} ${problem}`, { details: { line } });
 }
 
 /** Formats a value for a message, truncated if it is long. */
@@ -158,7 +184,7 @@ export function parseLine(text: string, line: number): Json {
   } catch (error) {
     const lookalike = lookalikeIn(withoutStrings(text));
     const why = lookalike ? `it has ${lookalike}` : (error as Error).message;
-    throw invalidHistory(line, `cannot be read as JSON: ${why}`);
+    throw invalidHistory(line, `is not valid JSON: ${why}.`);
   }
 }
 
@@ -196,39 +222,33 @@ function checkValues(fields: { readonly [name: string]: Json }, line: number): v
   const { type, op, value, expected } = fields;
   if (type === 'invoke') {
     if ((op === 'set' || op === 'cas') && value === undefined) {
-      throw invalidField(line, `value of a ${op}`, value, 'a value');
+      throw invalidOperationField(line, fields, 'value', 'the value to write');
     }
     if (op === 'set' && value === null) {
-      throw invalidField(line, 'value of a set', value, 'one that is not null: null means absent');
+      const problem = 'sets a key to null, which in a history means that the key does not exist.';
+      throw invalidHistory(line, `${problem} Record a delete operation instead.`);
     }
     if (op === 'cas' && expected === undefined) {
-      throw invalidField(line, 'expected of a cas', expected, 'a value, or null for absent');
+      const wanted = 'the value to compare with, or null if the key must not exist';
+      throw invalidOperationField(line, fields, 'expected', wanted);
     }
     if (op === 'increment' && typeof value !== 'number') {
-      throw invalidField(line, 'value of an increment', value, 'the number that is added');
+      throw invalidOperationField(line, fields, 'value', 'the number to add');
     }
   } else if (type === 'ok') {
     if ((op === 'count' || op === 'lock') && !Number.isSafeInteger(value)) {
-      throw invalidField(line, `value of a ${op}`, value, 'an integer');
+      throw invalidOperationField(line, fields, 'value', 'an integer');
     }
     if (op === 'ttl' && value !== null && typeof value !== 'number') {
-      throw invalidField(
-        line,
-        'value of a ttl',
-        value,
-        'the ms that are left, -1 for none, or null',
-      );
+      const wanted = 'the remaining milliseconds, -1 for no TTL, or null if the key did not exist';
+      throw invalidOperationField(line, fields, 'value', wanted);
     }
     if (op === 'get' && value === undefined) {
-      throw invalidField(line, 'value of a get', value, 'what was read, or null for absent');
+      const wanted = 'the value that was read, or null if the key did not exist';
+      throw invalidOperationField(line, fields, 'value', wanted);
     }
     if (op === 'delete' && value !== undefined && value !== null && typeof value !== 'boolean') {
-      throw invalidField(
-        line,
-        'value of a delete',
-        value,
-        'true or false: whether the key was there',
-      );
+      throw invalidOperationField(line, fields, 'value', 'true if the key existed, or false');
     }
   }
 }
@@ -239,8 +259,36 @@ function invalidField(
   found: Json | undefined,
   expected: string,
 ): RaftError {
-  const what = found === undefined ? `has no ${field}` : `has ${field} ${formatValue(found)}`;
-  return invalidHistory(line, `${what}; expected ${expected}`);
+  return invalidHistory(line, `has ${fieldText(field, found)}. Expected ${expected}.`);
+}
+
+/** Like `invalidField`, for a field whose rules depend on the event's operation. */
+function invalidOperationField(
+  line: number,
+  event: { readonly [name: string]: Json },
+  field: string,
+  expected: string,
+): RaftError {
+  const found = fieldText(field, event[field]);
+  return invalidHistory(line, `has ${found} in its ${event['op']} event. Expected ${expected}.`);
+}
+
+function fieldText(field: string, found: Json | undefined): string {
+  if (found === undefined) return `no '${field}' field`;
+  return `an invalid '${field}' field (${formatValue(found)})`;
+}
+
+/** Creates the error for a field that must hold one of a fixed set of names. */
+function unknownName(
+  line: number,
+  field: string,
+  found: Json | undefined,
+  names: readonly string[],
+): RaftError {
+  if (typeof found !== 'string') {
+    return invalidField(line, field, found, `one of ${names.join(', ')}`);
+  }
+  return invalidHistory(line, `has ${fieldText(field, found)}. ${nameAdvice(found, names)}`);
 }
 
 function isOneOf<T extends string>(list: readonly T[], word: unknown): word is T {

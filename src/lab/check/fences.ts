@@ -58,7 +58,8 @@ export function findLateWrite(operations: readonly Operation[]): Contradiction |
     const end = call.outcome === 'ok' ? lockLossOf(call) : undefined;
     if (end === undefined || compareTimes(end.completedAt as Nanoseconds, call.invokedAt) >= 0)
       continue;
-    return { call, reason: `its lock was gone since '${fullLabelOf(end)}' ${locationOf(end)}` };
+    const proof = `'${fullLabelOf(end)}' ${locationOf(end)}`;
+    return { call, reason: `the lock that guards it had already been lost, as ${proof} shows` };
   }
   return undefined;
 }

@@ -8,42 +8,45 @@
  */
 import type { Json } from './json.js';
 
-/** A key range: a prefix, bounds, or both. `{}` matches all keys. */
+/** A key range in a history event, given by a prefix, bounds, or both. `{}` matches all keys. */
 export interface SeenRange {
-  /** Keys that start with this prefix. */
+  /** Limits the range to keys that start with this prefix. */
   readonly prefix?: string;
-  /** Keys greater than this one. */
+  /** Limits the range to keys greater than this key. */
   readonly gt?: string;
-  /** Keys greater than or equal to this one. */
+  /** Limits the range to keys greater than or equal to this key. */
   readonly gte?: string;
-  /** Keys less than this one. */
+  /** Limits the range to keys less than this key. */
   readonly lt?: string;
-  /** Keys less than or equal to this one. */
+  /** Limits the range to keys less than or equal to this key. */
   readonly lte?: string;
 }
 
-/** An entry as reported in a response. Fields that were not reported are omitted. */
+/**
+ * A key-value entry that a client saw in a response, as recorded in a history event. Omit any
+ * field that the response did not include.
+ */
 export interface SeenEntry {
-  /** The key. */
+  /** The entry's key. */
   readonly key: string;
-  /** The value, or `null` if the key is absent or was deleted. */
+  /** The entry's value, or `null` if the key does not exist or was deleted. */
   readonly value?: Json;
   /** How many times the key has been set since it was created. */
   readonly version?: number;
-  /** The revision that created the key. */
+  /** The store revision at which the key was created. */
   readonly createRevision?: number;
-  /** The revision of the last change. */
+  /** The store revision at which the key was last changed. */
   readonly revision?: number;
-  /** The key's lease, or `null` if it has none. */
+  /** The id of the lease that the key is attached to, or `null` if it has none. */
   readonly leaseId?: string | null;
 }
 
 /**
- * One step of a transaction. All checks are evaluated first. Each other step sees the effects of
- * the steps before it.
+ * One step of a transaction in a history event: a revision check, a read or a write. All `check`
+ * steps are evaluated first. Every other step sees the effects of the steps before it.
  */
 export type SeenStep =
-  /** Requires the key to have this revision. 0 means that the key must be absent. */
+  /** A step that fails the transaction unless `key` has this `revision` (0: does not exist). */
   | { readonly op: 'check'; readonly key: string; readonly revision: number }
   | { readonly op: 'get'; readonly key: string }
   | {
@@ -72,54 +75,86 @@ export function isRead({ op }: SeenStep): boolean {
 /** The fields of an event that apply only to certain operations. */
 export interface StoreFields {
   /**
-   * A revision of the store. In an invocation, the revision to read at. In a completion, the
-   * store's revision after the operation, or for a watch the revision of the changes.
+   * The store revision that the operation read at or produced. In an `invoke` event, this is the
+   * revision to read at. In a completion, it is the store's revision after the operation, or for a
+   * `watch` the revision of the reported changes.
    */
   readonly revision?: number;
-  /** For set and delete: the revision that the key must have; 0 = absent. */
+  /**
+   * The revision that the key must have for a `set` or `delete` to apply. 0 means that the key must
+   * not exist.
+   */
   readonly ifRevision?: number;
-  /** For set: the key is deleted when this lease expires or is revoked. */
+  /**
+   * The lease that a `set` attaches the key to. The key is deleted when the lease expires or is
+   * revoked.
+   */
   readonly leaseId?: string | null;
-  /** For set, cas and expire: the key may be deleted after this time. */
+  /** The time to live, in milliseconds, that a `set`, `cas` or `expire` gives the key. */
   readonly ttlMs?: number;
-  /** For set and cas: the key keeps its TTL or lease. */
+  /** Whether a `set` or `cas` keeps the key's existing TTL or lease. */
   readonly keepTtl?: boolean;
-  /** For set: the key must already exist. */
+  /** Whether a `set` applies only if the key already exists. */
   readonly ifPresent?: boolean;
-  /** For entries, count and watch: the range. */
+  /** The key range that an `entries`, `count` or `watch` operation covers. */
   readonly range?: SeenRange;
-  /** For a range read: the maximum number of entries. */
+  /** The maximum number of entries that a range read may return. */
   readonly limit?: number;
-  /** For a range read: in descending key order. */
+  /** Whether a range read returns its entries in descending key order. */
   readonly reverse?: boolean;
-  /** For watch: reports changes after this revision. If omitted, the watch starts now. */
+  /**
+   * The revision after which a `watch` reports changes. If omitted, the watch starts at the current
+   * revision.
+   */
   readonly since?: number;
-  /** For transaction: its steps. */
+  /** The checks, reads and writes of a `transaction` operation, in order. */
   readonly steps?: readonly SeenStep[];
-  /** For transaction: whether all its writes to one key count as a single change. */
+  /**
+   * Whether a `transaction` operation ran as a callback, as with `store.transaction()`. If so, all
+   * its writes to one key count as a single change.
+   */
   readonly isInteractive?: boolean;
-  /** In the `ok` of a transaction: what each step returned, or null. */
+  /** The result of each step in a transaction's `ok` event, or `null` for a step without one. */
   readonly results?: readonly Json[];
   /**
-   * The entries in a response. In the `ok` of entries, all that were read. In the `ok` of watch,
-   * the changes. After a failed precondition, the entries that were found instead.
+   * The key-value entries that the response contained. For an `entries` operation these are all
+   * the entries that were read, and for a `watch` the changes. For a write whose condition did not
+   * hold, they are the entries that the store found instead.
    */
   readonly entries?: readonly SeenEntry[];
-  /** For get: whether it was a synchronous read from shared memory. */
+  /** Whether a `get` was a synchronous read from shared memory, as with `store.peek()`. */
   readonly peek?: boolean;
-  /** For a write: calls with the same name are one write and its retries. */
+  /**
+   * A name that links a write with its retries. The checker treats all calls with the same name as
+   * one write, which must take effect at most once.
+   */
   readonly writeName?: string;
-  /** For a write: its idempotency key. At most one write with this key takes effect. */
+  /** The idempotency key of a write. At most one write with this key may take effect. */
   readonly onceKey?: string;
-  /** With `onceKey`: calls with different fingerprints are different writes. */
+  /**
+   * The fingerprint sent with a write's idempotency key (`onceKey`). Calls with the same key but
+   * different fingerprints count as different writes, not as retries.
+   */
   readonly onceFingerprint?: string;
-  /** In the completion of a call with `onceKey`: whether the store reported a duplicate. */
+  /**
+   * Whether the store reported the write as a duplicate of an earlier one. Set in the completion of
+   * a call that has an idempotency key (`onceKey`).
+   */
   readonly isRepeat?: boolean;
-  /** For a write: it takes effect only while this token holds this lock. */
+  /**
+   * The lock name and fencing token that guard a write. The write may take effect only while the
+   * lock is held with this token.
+   */
   readonly fencedBy?: { readonly name: string; readonly token: number };
-  /** For unlock: whether it breaks the lock by force. The holder may also release it. */
+  /**
+   * Whether an `unlock` forcibly releases a lock that another client holds. The holder may still
+   * record its own `unlock` for the same token.
+   */
   readonly isForced?: boolean;
-  /** In `ok` and `fail`: the outcome was unknown at first, and `settle()` determined it. */
+  /**
+   * Whether this `ok` or `fail` outcome was unknown at first. If so, the client determined it later
+   * by calling `settle()` on the error.
+   */
   readonly isSettled?: boolean;
 }
 
@@ -129,7 +164,7 @@ interface Field {
 }
 
 const whole: Field = {
-  expected: 'an integer >= 0',
+  expected: 'a non-negative integer',
   accepts: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
 };
 const text: Field = { expected: 'a string', accepts: (value) => typeof value === 'string' };
@@ -139,19 +174,22 @@ const flag: Field = {
 };
 
 const range: Field = {
-  expected: 'an object with any of prefix, gt, gte, lt and lte, all strings',
+  expected: 'an object with any of the string fields prefix, gt, gte, lt and lte',
   accepts: (value) => isRecord(value) && ends.every((end) => isMissingOr(text, value[end])),
 };
 const ends = ['prefix', 'gt', 'gte', 'lt', 'lte'];
 
 const entries: Field = {
-  expected: 'a list of objects with a key and what is known of it',
+  expected:
+    'a list of objects with a key, and optionally a value, version, createRevision, revision ' +
+    'and leaseId',
   accepts: (value) => Array.isArray(value) && value.every(isEntry),
 };
 
 const steps: Field = {
   expected:
-    'a list of check, get, entries, keys, count, set, delete and increment with what they need',
+    'a list of steps, each with an op (check, get, entries, keys, count, set, delete or ' +
+    'increment) and the arguments of that op',
   accepts: (value) => Array.isArray(value) && value.every(isStep),
 };
 
@@ -160,7 +198,7 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
   ifRevision: whole,
   leaseId: text,
   ttlMs: {
-    expected: 'a number of ms > 0',
+    expected: 'a positive number of milliseconds',
     accepts: (value) => typeof value === 'number' && value > 0,
   },
   keepTtl: flag,
@@ -179,7 +217,7 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
   onceFingerprint: text,
   isRepeat: flag,
   fencedBy: {
-    expected: 'an object with the name and the token of a lock',
+    expected: "an object with a lock's name and token",
     accepts: (value) =>
       isRecord(value) && typeof value['name'] === 'string' && whole.accepts(value['token'] ?? null),
   },

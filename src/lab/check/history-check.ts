@@ -33,11 +33,11 @@ import { hasKnownOutcome, type Operation } from './operation.js';
 import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
 import type { Exhausted, Verdict } from './search.js';
 
-/** Options for `checkHistory`. */
+/** Options for `checkHistory`, which limit the time, memory and threads that it may use. */
 export interface HistoryCheckOptions extends Partial<CheckLimits> {
   /**
-   * The maximum number of worker threads for slow parts. An integer from 1; default: 1.5 for
-   * each core.
+   * The maximum number of worker threads for keys that take long to check. An integer from 1.
+   * Default: 1.5 per CPU core.
    */
   readonly threads?: number;
   /** Aborts the check, which then rejects with the signal's reason. */
@@ -50,41 +50,46 @@ export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
   signal: optional(abortSignal),
 };
 
-/** The result for one key, or for the whole store. */
+/**
+ * The result of the linearizability check for one key, or for the whole store if its keys could not
+ * be checked independently.
+ */
 export interface KeyResult {
-  /** The key, or `undefined` if the whole store had to be checked as one unit. */
+  /** The key that was checked, or `undefined` if the whole store was checked as one unit. */
   readonly key: string | undefined;
-  /** Whether these operations are linearizable. */
+  /** Whether the key's operations are linearizable: `illegal` if not, `unknown` if undecided. */
   readonly verdict: Verdict;
-  /** The limit that was reached, if the verdict is `unknown`. */
+  /** The limit (time or memory) that made the check give up, if the verdict is `unknown`. */
   readonly exhausted: Exhausted | undefined;
   /** All operations that were checked, including failed ones, in invocation order. */
   readonly operations: readonly Operation[];
   /**
-   * A linearization of the operations, or of a prefix of them. For an illegal key, it covers the
-   * longest linearizable prefix. If the verdict is `unknown`, it is the longest partial one that
-   * the search found.
+   * The operations in a sequential order that explains their results. If the verdict is `illegal`,
+   * the order covers the longest prefix of the history that is linearizable. If the verdict is
+   * `unknown`, it is the longest partial order that the search found.
    */
   readonly linearization: readonly Operation[];
   /**
-   * The operations that cannot be appended to `linearization`; empty if linearizable. The first one
-   * is where the history goes wrong: everything could be explained until it returned.
+   * The operations that cannot be appended to the partial order in `linearization`. The first one
+   * is where the history goes wrong: every result could be explained until it returned. Empty if
+   * the history is linearizable.
    */
   readonly stuck: readonly Operation[];
-  /** Why the first operation in `stuck` is impossible, if known. */
+  /** An explanation of why the first operation in `stuck` cannot be linearized, if known. */
   readonly reason: string | undefined;
 }
 
-/** The result of `checkHistory`. */
+/** The result of `checkHistory`: an overall linearizability verdict, and details for each key. */
 export interface HistoryResult {
   /**
-   * The overall verdict. It is `illegal` if any key is illegal. Otherwise it is `unknown` if any
-   * key is unknown, or if there was nothing to check.
+   * Whether the whole history is linearizable. The verdict is `illegal` if any key's operations are
+   * not linearizable. Otherwise it is `unknown` if the check gave up on a key or had nothing to
+   * check, and `linearizable` if all keys passed.
    */
   readonly verdict: Verdict;
-  /** The result for each key, in the order of the keys' first invocations. */
+  /** The check result for each key, in the order in which the keys were first used. */
   readonly keys: readonly KeyResult[];
-  /** Present if there was nothing to check: no operation is known to have had an effect. */
+  /** Why there was nothing to check. Present only if the history is empty or no call succeeded. */
   readonly reason?: string;
 }
 
@@ -95,13 +100,18 @@ export interface HistoryResult {
 const inlineStepsMax = 20_000;
 
 /**
- * Checks whether the history of an initially empty store is linearizable.
+ * Checks whether a history of calls to an initially empty key-value store is linearizable.
  *
- * If the history uses only plain get, set, cas and delete, without revisions, each key is checked
- * independently.
+ * Get the operations from `readHistory` or `operationsOf`. If the history uses only plain `get`,
+ * `set`, `cas` and `delete`, without revisions, each key is checked independently. The verdict is
+ * `linearizable`, `illegal`, or `unknown` if the check reached a limit or had nothing to check.
  *
  * Rejects with `RAFT_INVALID_HISTORY` if a value is nested too deeply, and with
  * `RAFT_INVALID_OPTION` if an option is out of range.
+ *
+ * @example
+ * const operations = await readHistory(createReadStream('history.jsonl'));
+ * const { verdict } = await checkHistory(operations, { timeoutMs: 10_000 });
  */
 export async function checkHistory(
   operations: readonly Operation[],
@@ -133,7 +143,7 @@ export async function checkHistory(
   const results = keys as KeyResult[];
   const verdict = worstVerdict(results.map(({ verdict }) => verdict));
   if (verdict !== 'linearizable' || list.some(hasKnownOutcome)) return { verdict, keys: results };
-  const why = list.length === 0 ? 'it has no operations' : 'no operation has succeeded';
+  const why = list.length === 0 ? 'the history is empty' : 'no operation succeeded';
   return { verdict: 'unknown', keys: results, reason: `nothing to check: ${why}` };
 }
 

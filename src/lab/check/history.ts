@@ -10,18 +10,24 @@ import { EventReader } from './formats/event-reader.js';
 import { type Operation, pairEvents } from './operation.js';
 
 /**
- * Reads a history and resolves to its operations, in invocation order.
+ * Parses a recorded history of client calls into the operations that `checkHistory` takes.
+ *
+ * `chunks` supplies the bytes, for example as a file stream. The operations are returned in
+ * invocation order.
  *
  * The input is either JSON events, one per line or all in an array, or a Jepsen register history in
  * EDN, JSON or log form. The encoding can be UTF-8, UTF-16 or Windows-1252.
  *
- * Rejects with `RAFT_INVALID_HISTORY`, with `RAFT_INVALID_OPTION`, or with whatever `chunks`
- * throws.
+ * Rejects with `RAFT_INVALID_HISTORY` if the history is malformed, with `RAFT_INVALID_OPTION` if
+ * `chunks` does not yield bytes, or with any error that `chunks` throws.
+ *
+ * @example
+ * const operations = await readHistory(createReadStream('history.jsonl'));
  */
 export async function readHistory(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<Operation[]> {
-  const expected = 'the bytes of a history, in any pieces';
+  const expected = 'a stream or an iterable of Uint8Array chunks';
   const isRead = Symbol.asyncIterator in Object(chunks) || Symbol.iterator in Object(chunks);
   if (!isRead) throw invalidValue('chunks', chunks, expected);
   const events = new EventReader();
@@ -30,7 +36,7 @@ export async function readHistory(
     for await (const chunk of chunks) {
       if (ArrayBuffer.isView(chunk)) lines.add(bytesOf(chunk));
       else if (isBuffer(chunk)) lines.add(new Uint8Array(chunk));
-      else throw invalidValue('a chunk', chunk, expected);
+      else throw invalidValue('a chunk', chunk, 'a Uint8Array or an ArrayBuffer');
     }
     lines.end();
   } catch (error) {

@@ -8,7 +8,7 @@
  */
 import { mapOutsideStrings, withoutStrings } from '../text/scanning.js';
 
-/** Any JSON value. An integer that a double cannot hold exactly is a `bigint`. */
+/** A JSON value in a history. Integers outside the safe range of `number` are `bigint`s. */
 export type Json =
   | null
   | boolean

@@ -29,7 +29,7 @@ export function locationOf({ process, line }: Operation): string {
 function describeOperation(operation: Operation, key: string): string {
   const { completion, outcome } = operation;
   if (!completion?.isSettled) return callText(operation, key);
-  return `${callText(operation, key)}, settled as ${outcome === 'ok' ? 'done' : 'not done'}`;
+  return `${callText(operation, key)}, settled as ${outcome === 'ok' ? 'applied' : 'not applied'}`;
 }
 
 function callText(operation: Operation, key: string): string {

@@ -12,58 +12,64 @@ import type { Nanoseconds, RegisterName } from './event.js';
 import { canonicalJson, type Json } from './json.js';
 
 /**
- * The sequential specification of an object. Its functions must be pure and must not mutate states.
+ * The sequential specification of an object, against which `checkCalls` checks concurrent calls.
+ * The model's functions must be pure and must not mutate states.
  */
 export interface Model<State, Input, Output> {
   /** The model's name, such as `register`. */
   readonly name: string;
-  /** The state before the first call. */
+  /** The state of the modelled object before the first call. */
   readonly initial: State;
   /**
-   * Returns the state after an operation, or `undefined` if the output is impossible. An `output`
-   * of `undefined` means that the operation took effect but its output is unknown.
+   * Applies one call to a state of the model, and returns the next state. Returns `undefined` if
+   * the call could not have produced `output` in that state. An `output` of `undefined` means that
+   * the call took effect but its output is unknown.
    */
   readonly step: (state: State, input: Input, output: Output | undefined) => State | undefined;
   /** Returns a string that identifies a state. Different states must have different strings. */
   readonly keyOf: (state: State) => string;
 }
 
-/** One call of an object, for `checkCalls`. */
+/** One recorded call to the object under test, with its result and timing, for `checkCalls`. */
 export interface Call<Input, Output> {
-  /** The operation and its arguments. */
+  /** The operation that was called and its arguments, in the form that the model expects. */
   readonly input: Input;
-  /** The result, or `undefined` if it is unknown. */
+  /** The value that the call returned, or `undefined` if it is unknown. */
   readonly output?: Output;
   /**
    * Whether the call succeeded, failed, or has an unknown outcome (`info`). A failed call had no
    * effect and is ignored.
    */
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** When the call was invoked. */
+  /** When the call was invoked, in nanoseconds from any fixed origin. */
   readonly invokedAt: Nanoseconds;
-  /** When the call returned. Optional unless the outcome is `ok`. */
+  /** When the call returned, in nanoseconds. Required if the outcome is `ok`. */
   readonly completedAt?: Nanoseconds | undefined;
 }
 
-/** The input of `registerModel`, with the same operations as in a history. */
+/** A call to `registerModel`: a `get`, `set`, `cas` or `delete` of one key, with its arguments. */
 export interface RegisterInput {
-  /** The operation. */
+  /** The operation to perform: `get`, `set`, `cas` (compare-and-set) or `delete`. */
   readonly op: RegisterName;
-  /** The new value of set and cas. */
+  /** The value that a `set` or `cas` (compare-and-set) writes. */
   readonly value?: Json;
-  /** The expected value of cas. */
+  /** The value that a `cas` (compare-and-set) expects, or `null` if the key must not exist. */
   readonly expected?: Json;
 }
 
 /**
- * The output of `registerModel`.
+ * The result of a call to `registerModel`.
  *
- * For get, it is the value, or null if absent. For delete, it is whether the key existed, or null
- * if that is unknown. For cas, it is whether the value matched. For set, it is ignored.
+ * A `get` returns the value, or `null` if the key does not exist. A `delete` returns whether the
+ * key existed, or `null` if that is unknown. A `cas` returns whether the value matched. The result
+ * of a `set` is ignored.
  */
 export type RegisterOutput = Json;
 
-/** Models one key of the store, with get, set, cas and delete. Null means absent. */
+/**
+ * A model for `checkCalls` of a single key that supports `get`, `set`, `cas` (compare-and-set) and
+ * `delete`. The key does not exist at first, which the model represents as `null`.
+ */
 export const registerModel: Model<Json, RegisterInput, RegisterOutput> = {
   name: 'register',
   initial: null,
@@ -85,7 +91,7 @@ export const registerModel: Model<Json, RegisterInput, RegisterOutput> = {
   keyOf: canonicalJson,
 };
 
-/** The input of `casModel`, a register that always has a value, initially 0. */
+/** A call to `casModel`: a read, a write or a compare-and-set of the register. */
 export type CasInput =
   | { readonly kind: 'read' }
   | { readonly kind: 'write'; readonly value: Json }
@@ -94,8 +100,8 @@ export type CasInput =
 const casOperations = { read: 'get', write: 'set', cas: 'cas' } as const;
 
 /**
- * Models a compare-and-set register. `read` outputs the value, and `cas` whether it matched. The
- * output of `write` is ignored.
+ * A model for `checkCalls` of a compare-and-set register whose initial value is 0. A `read` returns
+ * the value, and a `cas` returns whether it matched. The result of a `write` is ignored.
  */
 export const casModel: Model<Json, CasInput, Json> = {
   name: 'cas',
@@ -106,12 +112,15 @@ export const casModel: Model<Json, CasInput, Json> = {
   keyOf: canonicalJson,
 };
 
-/** The input of `appendModel`, an append-only list. */
+/** A call to `appendModel`: appending a value to the list, or reading the whole list. */
 export type AppendInput =
   | { readonly kind: 'append'; readonly value: Json }
   | { readonly kind: 'read' };
 
-/** Models an append-only list. `read` outputs the whole list. The output of `append` is ignored. */
+/**
+ * A model for `checkCalls` of an append-only list that is empty at first. A `read` returns the
+ * whole list. The result of an `append` is ignored.
+ */
 export const appendModel: Model<readonly Json[], AppendInput, Json> = {
   name: 'append',
   initial: [],
@@ -122,10 +131,10 @@ export const appendModel: Model<readonly Json[], AppendInput, Json> = {
   keyOf: canonicalJson,
 };
 
-/** Balances by account name. An account that is not listed has a balance of 0. */
+/** The balances in `bankModel`, by account name. An unlisted account has a balance of 0. */
 export type Accounts = Readonly<Record<string, number>>;
 
-/** The input of `bankModel`. */
+/** A call to `bankModel`: a transfer between two accounts, or a read of all balances. */
 export type BankInput =
   | {
       readonly kind: 'transfer';
@@ -136,8 +145,10 @@ export type BankInput =
   | { readonly kind: 'read' };
 
 /**
- * Models a bank in which no balance may fall below 0. `transfer` outputs whether it succeeded, and
- * `read` outputs all balances.
+ * Creates a model for `checkCalls` of a bank in which no balance may fall below 0.
+ *
+ * `initial` holds the opening balances. A `transfer` returns whether it succeeded, and a `read`
+ * returns all balances.
  */
 export function bankModel(initial: Accounts): Model<Accounts, BankInput, boolean | Accounts> {
   return {

@@ -80,29 +80,34 @@ function violationOf(
     const isValid = users.some(
       (other) => writeIdentityOf(other) !== writeIdentityOf(call) && !leavesKeyFree(other),
     );
-    return isValid ? undefined : 'it was refused, but no other write has used its key';
+    if (isValid) return undefined;
+    return 'it was rejected for reusing an idempotency key, but no other write had used that key';
   }
   if (!wasEvaluated(call)) return undefined;
   if (leavesKeyFree(call)) {
-    if (call.completion?.isRepeat) return 'it is called a repeat, but a failed check takes no key';
+    if (call.completion?.isRepeat) {
+      return 'it was reported as a duplicate, but a failed check consumes no idempotency key';
+    }
     return first && endsBefore(first, call)
-      ? `its key was used by ${describeCall(first)}`
+      ? `its idempotency key had already been used by ${describeCall(first)}`
       : undefined;
   }
   if (first && writeIdentityOf(first) !== writeIdentityOf(call)) {
-    return `its key was used by another write, ${describeCall(first)}`;
+    return `its idempotency key was used by a different write, ${describeCall(first)}`;
   }
   const other = responses.find((response) => contradicts(call, response));
-  if (other) return `it repeats ${describeCall(other)}, and has another answer`;
+  if (other) return `it is a retry of ${describeCall(other)}, but got a different response`;
   if (call.completion?.isRepeat) {
     const isValid = earlier.some((one) => mayBeOriginal(one, call));
-    return isValid ? undefined : 'it is called a repeat, but no call has done the write';
+    return isValid
+      ? undefined
+      : 'it was reported as a duplicate, but no call had applied the write';
   }
   const original = responses.find((response) => response.completion?.isRepeat === false);
   if (call.completion?.isRepeat !== false) return undefined;
   const before =
     original === call ? responses.find((response) => endsBefore(response, call)) : original;
-  return before && `it repeats ${describeCall(before)}, but is called the first`;
+  return before && `it is a retry of ${describeCall(before)}, but was not reported as a duplicate`;
 }
 
 function byKey(operations: Iterable<Operation>): Iterable<Operation[]> {

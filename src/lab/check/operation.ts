@@ -19,36 +19,39 @@ import {
 } from './event.js';
 import type { Json } from './json.js';
 
-/** One operation of a history: an invocation and its completion, if any. */
+/** One client call in a history: its `invoke` event paired with its completion, if any. */
 export interface Operation {
-  /** The process that invoked the operation. */
+  /** The id of the logical process (a client with one call at a time) that made the call. */
   readonly process: number;
-  /** The kind of operation. */
+  /** The name of the operation, such as `get`, `set` or `cas` (compare-and-set). */
   readonly op: OperationName;
-  /** The key, lease or lock; empty for an operation that has none. */
+  /** The key, lease id or lock name that the operation acts on, or `''` if it has none. */
   readonly key: string;
-  /** The argument of set, cas and increment. */
+  /** The value that a `set` or `cas` writes, or the amount that an `increment` adds. */
   readonly value: Json | undefined;
-  /** The expected value of cas; null = absent. */
+  /** The value that a `cas` (compare-and-set) expects, or `null` if the key must not exist. */
   readonly expected: Json | undefined;
-  /** The type of the completion, or `info` if there is no completion. */
+  /**
+   * Whether the operation took effect (`ok`), did not (`fail`), or may have (`info`). An operation
+   * that never completed counts as `info`.
+   */
   readonly outcome: 'ok' | 'fail' | 'info';
   /**
-   * The result if the outcome is `ok`, such as the value that get read. For delete, it is whether
-   * the key existed.
+   * The result of a successful operation, such as the value that a `get` read. For a `delete`, the
+   * result is whether the key existed.
    */
   readonly result: Json | undefined;
-  /** The reason for the outcome `fail` or `info`. */
+  /** Why the operation failed (`fail`) or has an unknown outcome (`info`). */
   readonly error: string | undefined;
-  /** The `invoke` event, which has the operation's other arguments. */
+  /** The `invoke` event that started the operation, with all of its arguments. */
   readonly invocation: HistoryEvent;
-  /** The completion event, if there is one. */
+  /** The event that completed the operation, or `undefined` if it never completed. */
   readonly completion: HistoryEvent | undefined;
-  /** When the operation was invoked. */
+  /** When the operation was invoked, in nanoseconds. */
   readonly invokedAt: Nanoseconds;
-  /** When the operation completed, even with `info`; `undefined` if it never did. */
+  /** When the operation completed with any outcome, in nanoseconds, or `undefined` if never. */
   readonly completedAt: Nanoseconds | undefined;
-  /** The line number of the invocation, from 1. */
+  /** The line number of the operation's `invoke` event in the history, starting at 1. */
   readonly line: number;
 }
 
@@ -99,11 +102,20 @@ export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
 }
 
 /**
- * Validates events and pairs them into operations. The events are given line numbers from 1, in
- * input order.
+ * Converts history events into the operations that `checkHistory` takes.
+ *
+ * Each `invoke` event is paired with the next completion of the same process. The events may be in
+ * any order, and the operations are returned in invocation order. In errors and in
+ * `Operation.line`, an event's line number is its position in `events`, starting at 1.
  *
  * Throws `RAFT_INVALID_HISTORY` if an event is malformed, or does not match the operation that its
  * process has in progress.
+ *
+ * @example
+ * const operations = operationsOf([
+ *   { process: 0, type: 'invoke', op: 'set', key: 'x', value: 1, time: 1_000 },
+ *   { process: 0, type: 'ok', op: 'set', key: 'x', time: 2_000 },
+ * ]);
  */
 export function operationsOf(events: Iterable<HistoryEvent>): Operation[] {
   return pairEvents(
@@ -156,8 +168,9 @@ function checkCompletion(event: HistoryEvent, line: number, invocation: Numbered
   const difference = isPlain ? undefined : firstDifference(event.key, key);
   throw invalidHistory(
     line,
-    `completes ${event.op} ${formatValue(event.key)}, but process ${event.process} has invoked ` +
-      `${op} ${formatValue(key)} (line ${invocation.line})${difference ? `; the keys ${difference}` : ''}`,
+    `completes ${event.op} ${formatValue(event.key)}, but process ${event.process} invoked ` +
+      `${op} ${formatValue(key)} on line ${invocation.line}. ` +
+      (difference ? `The keys ${difference}.` : "Both events must have the same 'op' and 'key'."),
   );
 }
 
@@ -169,15 +182,16 @@ function overlappingInvocationError(
   const { op, key } = invocation.event;
   return invalidHistory(
     line,
-    `is a second open operation of process ${event.process}: ${op} ${formatValue(key)} ` +
-      `(line ${invocation.line}) is not completed at ${event.time}`,
+    `invokes an operation at time ${event.time}, while process ${event.process} is still running ` +
+      `${op} ${formatValue(key)} (line ${invocation.line}). A process can have only one ` +
+      'operation in progress.',
   );
 }
 
 function unmatchedCompletionError(event: HistoryEvent, line: number): Error {
   return invalidHistory(
     line,
-    `completes ${event.op} ${formatValue(event.key)}, but process ${event.process} has no open ` +
-      `operation at ${event.time}`,
+    `completes ${event.op} ${formatValue(event.key)}, but process ${event.process} has no ` +
+      `operation in progress at time ${event.time}. Each completion needs an earlier invoke event.`,
   );
 }

@@ -65,8 +65,8 @@ export function findInconsistentRetry(operations: readonly Operation[]): Contrad
       if (other === undefined) continue;
       const description = `'${fullLabelOf(other)}' ${locationOf(other)}`;
       const reason = wasEvaluated(call)
-        ? `it is the same named write as ${description}, and has another answer`
-        : `settle() says that it is not done, but it is the same named write as ${description}`;
+        ? `it is an attempt of the same write as ${description}, but got a different response`
+        : `settle() reported it as not applied, but the same write succeeded as ${description}`;
       return { call, reason };
     }
   }

@@ -58,7 +58,10 @@ export interface SearchLimits {
  */
 export type Verdict = 'linearizable' | 'illegal' | 'unknown';
 
-/** The limit that made a check give up with the verdict `unknown`. */
+/**
+ * The limit that made a linearizability check give up with the verdict `unknown`: `time` for
+ * `timeoutMs`, `memory` for `cacheMax`, or `steps` for an internal limit on search steps.
+ */
 export type Exhausted = 'time' | 'memory' | 'steps';
 
 export interface SearchResult {

@@ -42,7 +42,8 @@ export class ValueTable {
     try {
       return translate();
     } catch (error) {
-      if (error instanceof RangeError) throw invalidHistory(line, 'has a value nested too deeply');
+      if (error instanceof RangeError)
+        throw invalidHistory(line, 'has a value that is nested too deeply to check.');
       throw error;
     }
   }

@@ -26,8 +26,11 @@ export function parseDocument(text: string): unknown {
   } catch (error) {
     const position = /position (\d+)/.exec(String(error))?.[1];
     const { at, cause } = syntaxErrorIn(text) ?? { at: Number(position ?? text.trimEnd().length) };
-    const guess = position === undefined ? 'it ends too early' : 'a comma or a bracket is wrong';
-    throw new TextError(lineAt(text, at), `is not valid JSON: ${cause ?? guess}`);
+    const guess =
+      position === undefined
+        ? 'the text ends unexpectedly'
+        : 'a comma or a bracket is missing or misplaced';
+    throw new TextError(lineAt(text, at), `is not valid JSON: ${cause ?? guess}.`);
   }
   rejectDuplicateKeys(text);
   return document;
@@ -60,7 +63,10 @@ function rejectDuplicateKeys(text: string): void {
     if (word === '}') open.pop();
     if (word === ':') {
       const name: string = JSON.parse(previous);
-      if (open.at(-1)?.has(name)) throw new TextError(lineAt(text, at), `repeats ${previous}`);
+      if (open.at(-1)?.has(name)) {
+        const problem = `repeats the key ${previous}. A key may appear only once in an object.`;
+        throw new TextError(lineAt(text, at), problem);
+      }
       open.at(-1)?.add(name);
     }
     previous = word;
@@ -73,7 +79,7 @@ function syntaxErrorIn(text: string): { readonly at: number; readonly cause?: st
   for (const token of tokensOf(text)) {
     const { at, word, isStray } = token;
     if (previous?.word === ',' && (word === '}' || word === ']')) {
-      return { at: previous.at, cause: 'it has a comma after the last item' };
+      return { at: previous.at, cause: 'it has a trailing comma' };
     }
     if (isStray) return { at, cause: causeOf(word) };
     previous = token;
@@ -84,7 +90,7 @@ function syntaxErrorIn(text: string): { readonly at: number; readonly cause?: st
 function causeOf(stray: string): string {
   const lookalike = lookalikeIn(stray);
   if (lookalike !== undefined) return `it has ${lookalike}`;
-  if (stray === '/' || stray === '#') return 'JSON has no comments';
-  if (stray === '"') return 'a string is not closed, or has a single backslash';
-  return 'names and strings need double quotes';
+  if (stray === '/' || stray === '#') return 'comments are not allowed';
+  if (stray === '"') return 'a string is not closed, or contains an unescaped backslash';
+  return 'keys and strings must be in double quotes';
 }

@@ -15,11 +15,11 @@ import { isUtf8 } from 'node:buffer';
 export class TextError extends Error {
   /** The line number, starting at 1. */
   readonly line: number;
-  /** The part of the message that follows "line 7". */
+  /** The part of the message that follows "Line 7", including the final punctuation. */
   readonly problem: string;
 
   constructor(line: number, problem: string) {
-    super(`line ${line} ${problem}`);
+    super(`Line ${line} ${problem}`);
     this.line = line;
     this.problem = problem;
   }
@@ -34,7 +34,7 @@ const lineLengthMax = 2 ** 26;
  */
 const windowsCharacters = '€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ';
 
-const advice = 'save the file as UTF-8';
+const advice = 'Save the file as UTF-8.';
 
 /**
  * A streaming decoder. Feed it chunks with `add` and then call `end`. It calls `onLine` for each
@@ -83,7 +83,9 @@ export class LineReader {
   end(): void {
     this.#units ??= 'bytes';
     if (this.#units === 'bytes') this.#splitLines(this.#held.toString('latin1'));
-    else if (this.#held.length > 0) throw this.#error('ends in half a character of UTF-16');
+    else if (this.#held.length > 0) {
+      throw this.#error('ends in the middle of a UTF-16 character. The file may be truncated.');
+    }
     // Some DOS and Windows tools mark the end of a file with Ctrl-Z.
     if (this.#rest.endsWith('\x1a')) this.#rest = this.#rest.slice(0, -1);
     this.#emitLine();
@@ -97,7 +99,7 @@ export class LineReader {
       if (at > 0) this.#emitLine();
       this.#rest += part;
       if (this.#rest.length <= lineLengthMax) continue;
-      throw this.#error(`has more than ${lineLengthMax} characters`);
+      throw this.#error(`is longer than the limit of ${lineLengthMax} characters.`);
     }
   }
 
@@ -105,10 +107,10 @@ export class LineReader {
     const raw = this.#rest;
     const text = this.#units === 'bytes' && /[\x80-\xff]/.test(raw) ? this.#decode(raw) : raw;
     if (text.includes('\0')) {
-      throw this.#error(`is not text in UTF-8, UTF-16 or Windows-1252; ${advice}`);
+      throw this.#error(`is not valid UTF-8, UTF-16 or Windows-1252 text. ${advice}`);
     }
     if (this.#units !== 'bytes' && /\p{Surrogate}/u.test(text)) {
-      throw this.#error('has half a character of UTF-16');
+      throw this.#error('is not valid UTF-16: it contains an unpaired surrogate.');
     }
     // Check every line for a byte order mark, because concatenated files have one at the start of
     // each part.
@@ -123,10 +125,12 @@ export class LineReader {
     this.#seen ??= own;
     if (this.#seen.isUtf8 !== own.isUtf8) {
       const [is, other] = own.isUtf8 ? ['is', 'is not'] : ['is not', 'is'];
-      throw this.#error(`${is} UTF-8, but line ${this.#seen.line} ${other}; ${advice}`);
+      throw this.#error(`${is} encoded as UTF-8, but line ${this.#seen.line} ${other}. ${advice}`);
     }
     if (own.isUtf8) return bytes.toString();
-    if (raw.startsWith('\xef\xbb\xbf')) throw this.#error('is not UTF-8, but has its mark');
+    if (raw.startsWith('\xef\xbb\xbf')) {
+      throw this.#error(`starts with a UTF-8 byte order mark, but is not valid UTF-8. ${advice}`);
+    }
     return raw.replace(/[\x80-\x9f]/g, (byte) =>
       windowsCharacters.charAt(byte.charCodeAt(0) - 128),
     );

@@ -6,28 +6,28 @@
 
 /** The characters that word processors and web pages substitute for quotes, hyphens and spaces. */
 const lookalikes: readonly (readonly [pattern: RegExp, name: string, plain: string])[] = [
-  [/[“”„«»]/, 'the curly quote', '"'],
-  [/(?<!\p{L})[‘’‚]/u, 'the curly quote', "'"],
-  [/(?<!\S)[–—−](?=\w)/, 'the dash', '-'],
-  [/[\u00a0\u2007\u202f\u200b]/, 'the special space', 'a plain space'],
+  [/[“”„«»]/, 'a curly quote', 'a straight quote (")'],
+  [/(?<!\p{L})[‘’‚]/u, 'a curly quote', "a straight quote (')"],
+  [/(?<!\S)[–—−](?=\w)/, 'a typographic dash', 'a hyphen (-)'],
+  [/[\u00a0\u2007\u202f\u200b]/, 'a special space', 'a plain space'],
 ];
 
 /**
- * Describes a look-alike character in the text and what to write instead. Returns `undefined` if
- * there is none.
+ * Returns a noun phrase that names a look-alike character in the text and its plain form, or
+ * `undefined` if there is none.
  */
 export function lookalikeIn(text: string): string | undefined {
   for (const [pattern, name, plain] of lookalikes) {
     const [found] = pattern.exec(text) ?? [];
     if (found === undefined) continue;
-    return `${name} ${name.endsWith('space') ? codeOf(found) : found}; write ${plain} instead`;
+    return `${name} (${name.endsWith('space') ? codeOf(found) : found}) instead of ${plain}`;
   }
   return undefined;
 }
 
 /**
- * Describes where two texts first differ, as in `differ at character 4: U+00E9 and U+0065`. Returns
- * `undefined` if they are equal.
+ * Describes where two texts first differ, as in `differ at character 4 (U+00E9 vs. U+0065)`.
+ * Returns `undefined` if they are equal.
  */
 export function firstDifference(one: string, other: string): string | undefined {
   if (one === other) return undefined;
@@ -35,10 +35,11 @@ export function firstDifference(one: string, other: string): string | undefined 
   let at = 0;
   while (ones[at] === others[at]) at += 1;
   const both = [ones[at], others[at]].map((character) =>
-    character ? codeOf(character) : 'the end',
+    character ? codeOf(character) : 'end of text',
   );
-  const cause = one.normalize() === other.normalize() ? ', in two forms of Unicode' : '';
-  return `differ at character ${at + 1}: ${both.join(' and ')}${cause}`;
+  const isEquivalent = one.normalize() === other.normalize();
+  const cause = isEquivalent ? ' because they use different Unicode normalization forms' : '';
+  return `differ at character ${at + 1} (${both.join(' vs. ')})${cause}`;
 }
 
 function codeOf(character: string): string {

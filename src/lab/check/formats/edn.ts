@@ -55,7 +55,7 @@ class EdnReader {
   }
 
   value(word: string, depth: number): Json {
-    if (depth > depthMax) throw new SyntaxError(`it is nested more than ${depthMax} times`);
+    if (depth > depthMax) throw new SyntaxError(`it is nested more than ${depthMax} levels deep`);
     const closer = Object.hasOwn(closers, word) ? closers[word] : undefined;
     if (closer !== undefined) {
       const items = this.#items(closer, depth + 1);
@@ -71,7 +71,7 @@ class EdnReader {
   readonly #quote = (item: Json): string => {
     const text = canonicalJson(item);
     this.#quotedLeft -= text.length;
-    if (this.#quotedLeft < 0) throw new SyntaxError('its sets or keys are nested too deeply');
+    if (this.#quotedLeft < 0) throw new SyntaxError('its sets or map keys are nested too deeply');
     return text;
   };
 
@@ -94,14 +94,14 @@ function mapOf(items: readonly Json[], quote: (key: Json) => string): Json {
     entries.push([isKeyword ? key.slice(1) : quote(key), items[at + 1] as Json]);
   }
   const map = Object.fromEntries(entries);
-  if (Object.keys(map).length < entries.length) throw new SyntaxError('a map has a key twice');
+  if (Object.keys(map).length < entries.length) throw new SyntaxError('a map has a duplicate key');
   return map;
 }
 
 function atomOf(word: string): Json {
-  if (word === '') throw new SyntaxError('it ends too early');
+  if (word === '') throw new SyntaxError('it ends unexpectedly');
   if (word === '"') throw new SyntaxError('a string is not closed');
-  if (')]}'.includes(word)) throw new SyntaxError(`${word} closes nothing`);
+  if (')]}'.includes(word)) throw new SyntaxError(`${word} has no matching opening bracket`);
   if (word.startsWith('"')) return unescaped(word.slice(1, -1));
   if (word === 'nil') return null;
   if (word === 'true' || word === 'false') return word === 'true';

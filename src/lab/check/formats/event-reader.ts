@@ -43,11 +43,9 @@ export class EventReader {
   end(): NumberedEvent[] {
     this.#splitter.end();
     if (this.#stray !== undefined && !this.#hasLogger) {
-      const expected = 'an event in JSON or EDN, or an operation as Jepsen prints it';
-      throw invalidHistory(
-        this.#stray.line,
-        `is ${formatValue(this.#stray.text)}; expected ${expected}`,
-      );
+      const { text, line } = this.#stray;
+      const expected = 'Expected a JSON or EDN event, or an operation from a Jepsen log.';
+      throw invalidHistory(line, `is not in a known format: ${formatValue(text)}. ${expected}`);
     }
     return this.#isJepsen ? eventsOfJepsen(this.#entries) : this.#events;
   }
@@ -93,6 +91,6 @@ function parseMap(text: string, line: number): Json {
     return parseEdn(text).value;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    throw invalidHistory(line, `cannot be read as EDN: ${error.message}`);
+    throw invalidHistory(line, `is not valid EDN: ${error.message}.`);
   }
 }

@@ -26,7 +26,8 @@ export function parseLogLine(text: string, line: number): Json | undefined {
   if (type === undefined || f === undefined || tail === undefined) {
     throw invalidHistory(
       line,
-      `is ${formatValue(text)}; expected a process, :type, :f and a value`,
+      `is not a complete Jepsen operation: ${formatValue(text)}. Expected a process, a type, a ` +
+        'function and a value, as in "3 :ok :read 1".',
     );
   }
   try {
@@ -37,6 +38,6 @@ export function parseLogLine(text: string, line: number): Json | undefined {
     return { process: Number(process), type, f, value, error };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    throw invalidHistory(line, `has a value that cannot be read as EDN: ${error.message}`);
+    throw invalidHistory(line, `has a value that is not valid EDN: ${error.message}.`);
   }
 }

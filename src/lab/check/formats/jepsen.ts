@@ -47,13 +47,16 @@ export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined 
   if (nameOf(process) === 'nemesis') return undefined;
   const f = nameOf(given);
   if (f !== 'read' && f !== 'write' && f !== 'cas') {
-    const found = given === undefined ? 'no f' : `f ${formatValue(given)}`;
-    throw invalidHistory(line, `has ${found}; expected read, write or cas of a register`);
+    const found =
+      given === undefined ? "no 'f' field" : `an unsupported 'f' field (${formatValue(given)})`;
+    const supported = "Only Jepsen's register operations are supported: read, write and cas.";
+    throw invalidHistory(line, `has ${found}. ${supported}`);
   }
   // If the value field were misspelled, every write would look like a delete and every read would
   // pass.
   if (f === 'write' && nameOf(type) === 'invoke' && value === undefined) {
-    throw invalidHistory(line, 'has a write without a value; expected one, or nil for a delete');
+    const advice = 'Add the value that was written, or nil for a delete.';
+    throw invalidHistory(line, `has a write without a 'value' field. ${advice}`);
   }
   return {
     process,
@@ -123,7 +126,8 @@ function valuesOf(entry: JepsenEntry, value: Json): Fields {
 
 function pairOf({ f, line }: JepsenEntry, value: Json, form: string): readonly [Json, Json] {
   if (isPair(value)) return value;
-  throw invalidHistory(line, `has the value ${formatValue(value)} in a ${f}; expected ${form}`);
+  const problem = `has a ${f} with an invalid value (${formatValue(value)}).`;
+  throw invalidHistory(line, `${problem} Expected a pair of the form ${form}.`);
 }
 
 function isPair(value: Json): value is readonly [Json, Json] {

@@ -45,19 +45,20 @@ export class MapSplitter {
     if (this.#text.length <= mapLengthMax) return;
     throw invalidHistory(
       this.#firstLine,
-      `begins an event of more than ${mapLengthMax} characters`,
+      `starts an event that is longer than the limit of ${mapLengthMax} characters.`,
     );
   }
 
   /** Signals the end of the input. Throws `RAFT_INVALID_HISTORY` if a map or list is still open. */
   end(): void {
     if (this.#depth > 0) {
-      const lacking = this.#isInString ? 'a closing quote' : 'its closing }';
-      throw invalidHistory(this.#firstLine, `begins an event that lacks ${lacking}`);
+      const lacking = this.#isInString ? 'a closing quote' : 'its closing brace';
+      throw invalidHistory(this.#firstLine, `starts an event that is missing ${lacking}.`);
     }
     if (this.#list === undefined) return;
     const { closer, line } = this.#list;
-    throw invalidHistory(line, `begins a list that lacks its closing ${closer}: it is cut off`);
+    const problem = `starts a list that is missing its closing '${closer}'.`;
+    throw invalidHistory(line, `${problem} The file may be truncated.`);
   }
 
   #readBetween(text: string, from: number, line: number): number {
@@ -70,7 +71,8 @@ export class MapSplitter {
     } else if (found === this.#list?.closer) {
       this.#list = undefined;
     } else if (found !== '') {
-      throw invalidHistory(line, `has ${formatValue(text.slice(at))}; expected an event in { }`);
+      const problem = `has unexpected text outside an event: ${formatValue(text.slice(at))}.`;
+      throw invalidHistory(line, `${problem} Each event must be enclosed in braces.`);
     }
     return at + 1;
   }

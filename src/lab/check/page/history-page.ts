@@ -17,42 +17,42 @@ import { compareTimes, type Operation } from '../operation.js';
 import type { PageKey } from './page-key.js';
 import { webPage } from './web-page.js';
 
-/** A labelled period on the time axis, such as a fault. */
+/** A labelled period, such as a fault, that `historyPage` draws along its time axis. */
 export interface Band {
-  /** The label to show. */
+  /** The label that the page shows for the period, such as `n1 crashed`. */
   readonly name: string;
-  /** When the period began. */
+  /** When the period began, in nanoseconds on the same clock as the history's events. */
   readonly at: Nanoseconds;
-  /** When the period ended, or `undefined` if it lasts to the end of the history. */
+  /** When the period ended, in nanoseconds. Omit it if the period lasts until the history ends. */
   readonly until?: Nanoseconds | undefined;
 }
 
-/** The period during which one node was the leader. */
+/** A period during which one node was the Raft leader, for the time axis of `historyPage`. */
 export interface PageLeader {
-  /** The name of the node. */
+  /** The id of the node that was the leader, such as `n1`. */
   readonly leader: string;
-  /** The term in which it led. */
+  /** The Raft term in which the node was the leader. */
   readonly term: number;
-  /** When the node became leader. */
+  /** When the node became leader, in nanoseconds on the same clock as the history's events. */
   readonly at: Nanoseconds;
-  /** When its leadership ended, or `undefined` if it lasts to the end of the history. */
+  /** When the node stopped leading, in nanoseconds. Omit it if it leads until the history ends. */
   readonly until?: Nanoseconds | undefined;
 }
 
-/** One history on the page. */
+/** A checked history for `historyPage` to draw, optionally with its faults and leaders. */
 export interface PageHistory {
-  /** The name to show, such as the file name. */
+  /** The name that the page shows for the history, such as its file name. */
   readonly name: string;
-  /** The result of `checkHistory`. */
+  /** The result that `checkHistory` returned for this history. */
   readonly result: HistoryResult;
-  /** Faults to draw along the time axis. */
+  /** Labelled periods, such as injected faults, to draw along the page's time axis. */
   readonly bands?: readonly Band[];
-  /** Leaders to draw along the time axis. */
+  /** The periods in which each node was the leader, to draw along the page's time axis. */
   readonly leaders?: readonly PageLeader[];
 }
 
 const historyOption: Option<PageHistory> = {
-  expected: 'a history with the result of checkHistory',
+  expected: "an object with a 'name' and the 'result' of checkHistory()",
   accept: (history) => {
     const { result } = history as PageHistory;
     return Array.isArray(result.keys) ? (history as PageHistory) : undefined;
@@ -60,8 +60,13 @@ const historyOption: Option<PageHistory> = {
 };
 
 /**
- * Renders checked histories as a self-contained HTML page. Throws `RAFT_INVALID_OPTION` if
- * `histories` is invalid.
+ * Renders the results of `checkHistory` as a self-contained HTML page with a timeline of the calls.
+ *
+ * Returns the HTML. Throws `RAFT_INVALID_OPTION` if `histories` is invalid.
+ *
+ * @example
+ * const result = await checkHistory(operations);
+ * await writeFile('history.html', historyPage([{ name: 'run 1', result }]));
  */
 export function historyPage(histories: readonly PageHistory[]): string {
   const list = checkOption(listOf(historyOption, 'histories'), 'histories', histories);

@@ -77,7 +77,7 @@ function blame(
   if (earlier === undefined) {
     const [observation] = mark.observations.filter(({ revision }) => revision === mark.revision);
     const keys = observation?.entries.map(({ seen }) => seen.key).join(', ');
-    const reason = `no operation can have changed ${keys} at revision ${mark.revision}`;
+    const reason = `no operation could have changed ${keys} at revision ${mark.revision}`;
     return {
       act: acts.find(({ operation }) => operation === observation?.operation) ?? act,
       reason,
@@ -86,6 +86,6 @@ function blame(
   const isOpen = (problem.calls[mark.act] as number) < (problem.returns[urgent] as number);
   if (isOpen) return { act: earlier, reason: space.explainMismatch(state, mark.act) };
   const other = `'${fullLabelOf(earlier.operation)}' ${locationOf(earlier.operation)}`;
-  const times = `it has revision ${act.revision}, but ended before ${other} began`;
+  const times = `it has revision ${act.revision}, but completed before the start of ${other}`;
   return { act, reason: `${times}, which has revision ${earlier.revision}` };
 }

@@ -11,6 +11,7 @@
  * step.
  */
 
+import { counted } from '../../../base/format/figures.js';
 import { formatValue } from '../event.js';
 import type { SeenEntry } from '../fields.js';
 import { absent, type ValueTable } from '../values.js';
@@ -392,9 +393,9 @@ export class StoreModel {
         return { text: `its condition did not hold: ${this.#keys[key]} was ${found}`, key };
       }
       case 'refuse':
-        return { text: 'its condition held', key: step.conditions[0]?.key };
+        return { text: 'it failed although its condition held', key: step.conditions[0]?.key };
       case 'get':
-        return { text: `it had to return ${textAt(step.key)}`, key: step.key };
+        return { text: `the key's value at that point was ${textAt(step.key)}`, key: step.key };
       case 'entries': {
         const listed = this.#listed(contents, step);
         const entries = listed.map((key) => `${this.#keys[key]}: ${textAt(key)}`).join(', ');
@@ -402,14 +403,16 @@ export class StoreModel {
           const seen = step.seen[at];
           return seen?.key !== key || !this.matches(contents, seen);
         };
-        return { text: `it had to return {${entries}}`, key: listed.find(isOff) };
+        return { text: `it should have returned {${entries}}`, key: listed.find(isOff) };
       }
       case 'count':
-        return { text: `it had to return ${this.#present(contents, step.span).length}` };
-      case 'delete':
-        return { text: `it had to delete ${this.#present(contents, step.span).length}` };
+        return { text: `it should have returned ${this.#present(contents, step.span).length}` };
+      case 'delete': {
+        const { length } = this.#present(contents, step.span);
+        return { text: `it should have deleted ${counted(length, 'key')}` };
+      }
       case 'increment':
-        return { text: `the value before was ${textAt(step.key)}`, key: step.key };
+        return { text: `the value before the increment was ${textAt(step.key)}`, key: step.key };
       case 'ttl': {
         const entry = this.#at(contents, step.key);
         const [ttlMs] = timesOf(entry?.leaseId);
@@ -417,9 +420,9 @@ export class StoreModel {
         return { text: entry ? `the key had ${end}` : 'the key was absent', key: step.key };
       }
       case 'watch':
-        return { text: `it had to return changes after revision ${step.since}` };
+        return { text: `it should have returned changes after revision ${step.since}` };
       default:
-        return { text: 'it is impossible' };
+        return { text: 'its result is impossible at that point' };
     }
   }
 }

@@ -233,7 +233,7 @@ export class StoreSpace implements SearchSpace {
     }
     if (revision !== undefined && revision === taken) {
       const owner = marks.find((mark) => mark.revision === revision)?.act ?? impossible;
-      return `revision ${revision} belongs to ${words(acts[owner])}`;
+      return `revision ${revision} was already produced by ${words(acts[owner])}`;
     }
     const moment =
       revision === undefined ? this.#unusedRevisionsBefore(next) : { from: revision, to: revision };
@@ -244,9 +244,9 @@ export class StoreSpace implements SearchSpace {
         !this.#matchesWatches({ ...(marks[next] as Mark), observations: [observation] }, effect)
       );
     });
-    if (witness === undefined) return 'no order explains it';
+    if (witness === undefined) return 'no order of the operations explains its result';
     const { operation } = witness;
-    return `'${fullLabelOf(operation)}' ${locationOf(operation)} saw something else`;
+    return `'${fullLabelOf(operation)}' ${locationOf(operation)} observed a different change`;
   }
 
   /** Rule 1: finds an act that can be placed immediately, because it does not affect other acts. */
