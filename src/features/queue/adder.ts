@@ -376,7 +376,9 @@ export function newerFeatureOf({ body }: Pick<NewJob, 'body'>): string | undefin
 }
 
 function overloaded(waitingBytesMax: number): RaftError {
-  const message = `more than ${waitingBytesMax} bytes of jobs wait to be added; await some first`;
+  const message =
+    `More than ${waitingBytesMax} bytes of jobs are waiting to be added to the queue. ` +
+    'Await earlier add() or addMany() calls before adding more.';
   return new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
 }
 
@@ -401,7 +403,8 @@ function withAddedCount(error: unknown, addedCount: number): unknown {
     const settle = (): ReturnType<RaftError['settle']> => error.settle();
     return new RaftError(code, message, { details: { ...details, addedCount }, settle });
   }
-  return new RaftError(code, `the first ${addedCount} jobs were added, but then: ${message}`, {
+  const added = addedCount === 1 ? 'the first job' : `the first ${addedCount} jobs`;
+  return new RaftError(code, `addMany() failed after adding ${added}. ${message}`, {
     cause: error,
     details: { ...details, outcome: 'unknown', addedCount },
   });

@@ -21,7 +21,10 @@ import type {
   WorkOptions,
 } from './types.js';
 
-/** The `job` argument of a handler. */
+/**
+ * One attempt at a job, as passed to a worker's handler. Extends `Job` with `group`, `progress` and
+ * `snooze`.
+ */
 export interface BalsaJob<T = Value> extends WithExtras<Job<T>> {}
 
 /**
@@ -37,16 +40,16 @@ type FittingExtras = {
 };
 
 interface JobExtras {
-  /** The job's group, if it has one. */
+  /** The `group` that the job was added with, if any. Jobs in the same group run one at a time. */
   readonly group: string | undefined;
 
   /**
-   * Stores a progress value of up to 16 KiB, which `queue.job(id)` returns as `progress`. Rejects
-   * with the reason of `signal` if the worker no longer owns the job. You don't need to await the
-   * call.
+   * Reports the job's progress, which `queue.job(id)` then returns as `progress`. The value can be
+   * up to 16 KiB. You don't need to await the call.
    *
-   * The promise resolves when the value is stored. After 10 calls in quick succession it resolves
-   * immediately instead, and the latest value is stored about ten times per second.
+   * Resolves when the value is stored. After 10 calls in quick succession, it resolves immediately
+   * instead, and the latest value is stored about ten times per second. Rejects with the reason of
+   * `job.signal` if this worker no longer owns the job.
    */
   progress(value: Value): Promise<void>;
 
@@ -60,39 +63,45 @@ interface JobExtras {
   snooze(ms: number): undefined;
 }
 
-/** A function that processes a job. Its return value is the job's result. */
+/**
+ * A function that processes a job. Its return value is the job's result. If it throws, the attempt
+ * fails.
+ */
 export type BalsaJobHandler<T = Value, R = unknown> = (
   job: BalsaJob<T>,
 ) => Promise<R | undefined> | R | undefined;
 
 /** The events of a `BalsaWorker`, with the arguments that their listeners receive. */
 export interface BalsaWorkerEvents<T = Value> extends WorkerEvents<T> {
-  /** The job's completion was committed to the store. `result` is the handler's return value. */
+  /** Emitted after a job's completion is committed. `result` is the handler's return value. */
   completed: [job: Job<T>, result: unknown];
 }
 
-/** A worker, as returned by `work`. */
+/**
+ * A worker that runs a queue's jobs until it is closed, as returned by `queue.work`. Extends
+ * `Worker` with the `completed` event.
+ */
 export interface BalsaWorker<T = Value> extends Worker<T> {
   /**
    * @hidden TypeScript compares overloaded signatures without their type parameter `E`, so this
    * extra overload keeps a mock of `Worker` assignable.
    */
   on<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
-  /** Adds a listener. */
+  /** Adds a listener for the worker's `completed`, `failed`, `error` or `close` event. */
   on<E extends keyof BalsaWorkerEvents>(
     event: E,
     listener: (...args: BalsaWorkerEvents<T>[E]) => void,
   ): this;
   /** @hidden Exists for the same reason as the hidden overload of `on`. */
   once<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
-  /** Adds a listener that is called only the next time the event is emitted. */
+  /** Adds a listener that is called only the next time the worker emits the event. */
   once<E extends keyof BalsaWorkerEvents>(
     event: E,
     listener: (...args: BalsaWorkerEvents<T>[E]) => void,
   ): this;
   /** @hidden Exists for the same reason as the hidden overload of `on`. */
   off<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
-  /** Removes a listener. */
+  /** Removes an event listener that was added with `on` or `once`. */
   off<E extends keyof BalsaWorkerEvents>(
     event: E,
     listener: (...args: BalsaWorkerEvents<T>[E]) => void,
@@ -101,35 +110,52 @@ export interface BalsaWorker<T = Value> extends Worker<T> {
 
 /** The options of `BalsaQueue.remove`. */
 export interface BalsaRemoveOptions extends JobChangeOptions {
-  /** Removes the job only if it is still in this state. */
+  /** Removes the job only if it is still in this state. Default: any state. */
   readonly state?: JobState | 'completed';
 }
 
 /** The concurrency and rate limits of a queue. They apply to all its workers combined. */
 export interface WorkLimits {
-  /** How many jobs may run at the same time. */
+  /** The maximum number of jobs that run concurrently, across all workers. Default: no limit. */
   readonly activeMax?: number | undefined;
-  /** How many attempts may start within any span of `windowMs`. */
+  /**
+   * The rate limit: the maximum number of job attempts that start within any `windowMs`. Applies
+   * across all workers, and requires `windowMs`. Default: no limit.
+   */
   readonly startsMax?: number | undefined;
-  /** The window of `startsMax`, in milliseconds. Set both options or neither. */
+  /** The length of the rate limit's sliding window, in milliseconds. Requires `startsMax`. */
   readonly windowMs?: number | undefined;
 }
 
-/** A queue's metrics, including its cumulative counters. `clear` resets the counters to 0. */
+/** A queue's job counts and cumulative totals. `queue.clear` resets the totals to 0. */
 export interface BalsaQueueMetrics extends QueueMetrics {
-  /** How many jobs were completed. */
+  /** The total number of jobs completed since the queue was created or last cleared. */
   readonly completedTotal: number;
-  /** How many times a job failed permanently. */
+  /** The total number of permanent job failures since the queue was created or last cleared. */
   readonly failedTotal: number;
 }
 
-/** A job queue, as returned by `openQueue`. */
+/**
+ * A job queue, as returned by `openQueue`. Extends `Queue` with job results, cancellation, pausing,
+ * and concurrency and rate limits. `T` is the type of the jobs' data, and `R` is the type of their
+ * results.
+ */
 export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /**
-   * Starts a worker, like `Queue.work`. The handler can also report progress and snooze its job.
+   * Starts a worker that runs `handler` for each job, until the worker is closed.
+   *
+   * The job is completed if the handler returns, and the attempt fails if it throws. The worker
+   * also adds the jobs of the queue's cron schedules when they are due. Throws
+   * `RAFT_INVALID_OPTION` if an argument is invalid.
+   *
+   * @example
+   * const worker = mails.work((job) => send(job.data), { concurrency: 8 });
    */
   work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): BalsaWorker<T>;
-  /** Accepts a handler whose job type declares its own `progress`, `snooze` or `group`. */
+  /**
+   * Starts a worker that runs `handler` for each job. This overload accepts a handler whose job
+   * type declares its own `progress`, `snooze` or `group`.
+   */
   work(
     handler: (job: Job<T>) => ReturnType<BalsaJobHandler<T, R>>,
     options?: WorkOptions,
@@ -137,24 +163,34 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   // The first signature is repeated because `Parameters` and `call` use the last overload.
   work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): BalsaWorker<T>;
 
-  /** Like `Queue.jobs`, but can also list the completed jobs that `keepMs` retains. */
+  /**
+   * Reads one page of the jobs in the given state. Completed jobs are listed only if they were
+   * added with `keepMs`, and only for that long.
+   */
   jobs(state: JobState | 'completed', options?: PageOptions): Promise<JobPage<T, R>>;
 
-  /** Like `Queue.remove`, but the `state` option may also be `completed`. */
+  /**
+   * Removes a job, including a completed one that `keepMs` retains. Resolves to false if there is
+   * no such job, or if a live worker is running it. To stop a running job, use `cancel`.
+   */
   remove(id: string, options?: BalsaRemoveOptions): Promise<boolean>;
 
-  /** Like `Queue.metrics`, but includes the totals of completed and failed jobs. */
+  /**
+   * Reads the queue's metrics: the number of jobs in each state, how long the oldest due job has
+   * been waiting, and the totals of completed and failed jobs.
+   */
   metrics(options?: QueueCallOptions): Promise<BalsaQueueMetrics>;
 
   /** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
   result(id: never, options?: PassedOn): Promise<R>;
   /**
-   * Waits until a job with `keepMs` completes, and resolves to its handler's return value. Rejects
-   * with the job's error if the job fails permanently, and with `RAFT_NO_JOB` if it does not exist
-   * or no longer exists.
+   * Waits for a job to complete, and resolves to its handler's return value. The job must have been
+   * added with `keepMs`.
    *
-   * The queue's `callTimeoutMs` does not limit the wait. A `RAFT_TIMEOUT` error has `details.jobId`
-   * if the job timed out, but not if the wait did.
+   * Rejects with the job's error if the job fails permanently, and with `RAFT_NO_JOB` if the job
+   * does not exist. Pass `timeoutMs` to limit the wait, because the queue's `callTimeoutMs` does
+   * not apply. A `RAFT_TIMEOUT` error has `details.jobId` if the job itself timed out, but not if
+   * the wait did.
    *
    * @example
    * const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
@@ -166,15 +202,17 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
   cancel(id: never, options?: PassedOn): Promise<boolean>;
   /**
-   * Removes a waiting, delayed or running job. If the job is running, its signal aborts with
-   * `RAFT_JOB_CANCELLED` and its `finish` rejects. Resolves to false for any other job.
+   * Cancels and removes a waiting, delayed or running job. Resolves to true if the job was
+   * cancelled, and to false if it does not exist or has already completed or failed.
+   *
+   * If the job is running, `job.signal` aborts with `RAFT_JOB_CANCELLED` and `job.finish` rejects.
    */
   cancel(id: string, options?: JobChangeOptions): Promise<boolean>;
   cancel(id: string): Promise<boolean>;
 
   /**
-   * Stops all workers from claiming jobs until `resume` is called. Running jobs continue, and jobs
-   * can still be added.
+   * Pauses the queue, so that no worker starts a job until `resume` is called. Running jobs
+   * continue, and jobs can still be added.
    */
   pause(options?: QueueCallOptions): Promise<void>;
 
@@ -184,9 +222,12 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /** Resolves to whether the queue is paused. */
   isPaused(options?: QueueCallOptions): Promise<boolean>;
 
-  /** Replaces all limits of the queue. Pass `{}` to remove them. Running jobs continue. */
+  /**
+   * Sets the queue's concurrency and rate limits, which apply to all its workers combined. The call
+   * replaces all previous limits, so pass `{}` to remove them. Running jobs continue.
+   */
   setLimits(limits: WorkLimits, options?: QueueCallOptions): Promise<void>;
 
-  /** Reads the limits that are currently set. */
+  /** Reads the queue's concurrency and rate limits, as last set with `setLimits`. */
   limits(options?: QueueCallOptions): Promise<WorkLimits>;
 }

@@ -64,7 +64,7 @@ const staggerMs = { gap: 1_000, all: 10_000 } as const;
 export const workerLostError: JobError = {
   name: 'RaftError',
   code: 'RAFT_LEASE_ENDED',
-  message: 'the worker of this attempt has died, or has lost its lease',
+  message: 'The worker that was running the job died or lost its lease.',
 };
 
 /** Tracks how many more operations and bytes fit into one commit. The first job always fits. */

@@ -46,10 +46,13 @@ export { PermanentError } from './permanent-error.js';
 export type * from './types.js';
 
 /**
- * Opens a named job queue in `store`. The name can be up to 128 bytes long. Opening a queue does
- * not read or write anything, and you don't need to close it. All threads and processes that use
- * the store see the same jobs. `T` is the type of the jobs' data, and `R` is the type of their
- * results.
+ * Opens a named job queue in `store`.
+ *
+ * The name can be up to 128 bytes long. Opening a queue does not read or write anything, and you
+ * don't need to close it. All threads and processes that use the store see the same jobs.
+ *
+ * `T` is the type of the jobs' data, and `R` is the type of their results. Throws
+ * `RAFT_INVALID_OPTION` if an argument is invalid.
  *
  * @example
  * const mails = openQueue<Mail>(store, 'mails');
@@ -71,7 +74,10 @@ export function listQueues(store: never, options?: PassedOn): Promise<string[]>;
  * worker since its last `clear`.
  */
 export function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]>;
-/** Lets you pass the function as a callback, as in `stores.map(listQueues)`. */
+/**
+ * Lists the names of the queues in `store`. This overload takes no options, so that it can be used
+ * as a callback, as in `stores.map(listQueues)`.
+ */
 export function listQueues(store: BalsaStore): Promise<string[]>;
 export async function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]> {
   checkStore(store);
@@ -83,11 +89,14 @@ export async function listQueues(store: BalsaStore, options?: QueueCallOptions):
 /** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
 export function queuePrometheus(store: never, options?: PassedOn): Promise<string>;
 /**
- * Returns the metrics of all queues in the Prometheus text format. You can append the text to the
- * store's own metrics.
+ * Returns the metrics of all queues in `store` in the Prometheus text format. You can append the
+ * text to the store's own metrics.
  */
 export function queuePrometheus(store: BalsaStore, options?: QueueCallOptions): Promise<string>;
-/** Lets you pass the function as a callback, as in `stores.map(queuePrometheus)`. */
+/**
+ * Returns the metrics of all queues in `store` in the Prometheus text format. This overload takes
+ * no options, so that it can be used as a callback, as in `stores.map(queuePrometheus)`.
+ */
 export function queuePrometheus(store: BalsaStore): Promise<string>;
 export async function queuePrometheus(
   store: BalsaStore,

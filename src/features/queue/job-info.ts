@@ -38,7 +38,7 @@ export async function jobInfo<T, R>(
 
 export function checkCursor(state: string, after: string | undefined): void {
   if (after === undefined || after.startsWith(`${state}/`)) return;
-  throw invalidValue('after', after, `the next of a page of ${state} jobs`);
+  throw invalidValue('after', after, `the 'next' cursor from a page of ${state} jobs`);
 }
 
 /**

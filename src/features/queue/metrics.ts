@@ -69,17 +69,21 @@ export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: strin
       return { labels: [...labels, `state="${state}"`], subject: subject[state] };
     }),
   );
-  const age = 'For how long the oldest due job has waited.';
+  const age = 'How long the oldest due job has been waiting for a worker.';
   return [
-    formatMetricFamily('balsa_queue_', ['jobs', 'Jobs in each state.', (count) => count], jobs),
     formatMetricFamily(
       'balsa_queue_',
-      ['completed_total', 'Jobs that were completed.', (one) => one.completedTotal],
+      ['jobs', 'Number of jobs in each state.', (count) => count],
+      jobs,
+    ),
+    formatMetricFamily(
+      'balsa_queue_',
+      ['completed_total', 'Total number of completed jobs.', (one) => one.completedTotal],
       measured,
     ),
     formatMetricFamily(
       'balsa_queue_',
-      ['failed_total', 'Jobs that have failed for good.', (one) => one.failedTotal],
+      ['failed_total', 'Total number of jobs that failed permanently.', (one) => one.failedTotal],
       measured,
     ),
     formatMetricFamily(

@@ -14,11 +14,11 @@ import {
   flag,
   group,
   integer,
-  invalidOption,
   type Option,
   type OptionTable,
   oneOf,
   optional,
+  optionError,
   text,
 } from '../../base/options/options.js';
 import {
@@ -105,7 +105,10 @@ export function limitsOf(limits: unknown): WorkLimits {
   const { activeMax, startsMax, windowMs } = checkOption(limitsOption, 'limits', limits);
   if ((startsMax === undefined) !== (windowMs === undefined)) {
     const name = startsMax === undefined ? 'limits.startsMax' : 'limits.windowMs';
-    throw invalidOption(name, 'is missing', 'startsMax and windowMs together');
+    throw optionError(
+      name,
+      `'${name}' is missing. A rate limit needs both 'startsMax' and 'windowMs'.`,
+    );
   }
   return { ...(activeMax && { activeMax }), ...(startsMax && { startsMax, windowMs }) };
 }
@@ -158,7 +161,7 @@ export const pageOptions: OptionTable<
   { limit: number; after: string | undefined; reverse: boolean } & Required<CallLimitOptions>
 > = {
   limit: integer({ min: 1, max: 1_000, default: 100 }),
-  after: optional(text('the `next` of a page')),
+  after: optional(text("the 'next' cursor from the previous page")),
   reverse: flag(false),
   ...callOptions,
 };

@@ -3,13 +3,13 @@
 const brand: unique symbol = Symbol.for('balsa.permanent-error');
 
 /**
- * Throw this from a handler to fail the job immediately, even if it has attempts left.
+ * An error that a job handler throws to fail its job immediately, without further retries.
  *
  * @example
  * if (!(await store.has(job.data.user))) throw new PermanentError('no such user');
  */
 export class PermanentError extends Error {
-  /** Takes the same arguments as `new Error`. */
+  /** Creates an error that fails a job without retries. Takes the same arguments as `new Error`. */
   constructor(message?: string, options?: { readonly cause?: unknown }) {
     super(message, options);
     this.name = 'PermanentError';

@@ -18,9 +18,9 @@ import {
   anyList,
   callback,
   checkOption,
+  describe,
   group,
-  invalidOption,
-  invalidValue,
+  optionError,
 } from '../../base/options/options.js';
 import { nowMs } from '../shared/ambient.js';
 import {
@@ -96,12 +96,22 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
     // Other queue libraries use `add(name, data, options)`. Reject such a call, so that its options
     // are not silently ignored.
-    if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
+    if (extra !== undefined) {
+      throw optionError(
+        'the third argument',
+        `add() received a third argument, ${describe(extra)}. Call it as add(data, options): ` +
+          'jobs do not have names.',
+      );
+    }
     const call = checkOption(optionsOf.add, '', options);
     const { id, replace, tx } = call;
     if (!replace) return this.#add(this.#newJobs([data], call, id), call).then(first);
-    if (id === undefined)
-      throw invalidOption('id', 'is missing beside replace', 'the id to replace');
+    if (id === undefined) {
+      throw optionError(
+        'id',
+        "The 'replace' option requires 'id'. Pass the id of the job to replace.",
+      );
+    }
     const job = this.#newJobs([data], call, id)[0] as NewJob;
     await this.#callLimit.run(
       (one) => this.#replacer.replace(id, job, tx, one),
@@ -111,7 +121,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
-    const all = checkOption(anyList<T>('the data of each job'), 'list', list);
+    const all = checkOption(anyList<T>('job data values, one per job'), 'list', list);
     const call = checkOption(optionsOf.addMany, '', options);
     return (await this.#add(this.#newJobs(all, call), call)).map(({ id }) => id);
   }
@@ -289,7 +299,9 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       } catch (error) {
         if (list.length === 1 || !isRaftError(error)) throw error;
         const details = { ...error.details, index: at };
-        throw new RaftError(error.code, `list[${at}]: ${error.message}`, { details });
+        throw new RaftError(error.code, `Cannot add the job at list[${at}]. ${error.message}`, {
+          details,
+        });
       }
     });
   }

@@ -161,8 +161,8 @@ export class RecordCodec {
       return { packed, bytes: jsonToBytes(packed, bytesMax).length };
     } catch (error) {
       if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
-      const advice = 'keep large data elsewhere, and give the job its name';
-      const message = `the ${what} of this job may take ${bytesMax} bytes, and takes more; ${advice}`;
+      const advice = 'Store large data elsewhere, and keep only a reference in the job.';
+      const message = `The job's ${what} exceeds the limit of ${bytesMax} bytes. ${advice}`;
       throw new RaftError(error.code, message, { details: error.details });
     }
   }
@@ -237,7 +237,8 @@ function messageOf(thrown: unknown, causes: number): string {
   const { message, errors, cause = errors?.[0] } = Object(thrown);
   if (typeof message !== 'string') return inspectText(thrown, thrownLimits);
   const why = cause === undefined || causes === 0 ? '' : messageOf(cause, causes - 1);
-  return message.includes(why) ? message : [message, why].filter(Boolean).join(': ');
+  const separator = message.endsWith('.') ? ' Cause: ' : ': ';
+  return message.includes(why) ? message : [message, why].filter(Boolean).join(separator);
 }
 
 /**

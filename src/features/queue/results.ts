@@ -123,8 +123,10 @@ async function firstChange(
 }
 
 function noJobError(id: string): RaftError {
-  const why = 'it was cancelled or removed, it was completed without keepMs, or its keepMs is over';
-  const message = `there is no job ${JSON.stringify(id)}: ${why}`;
+  const why =
+    'It may have been cancelled or removed. ' +
+    "A completed job is kept only if it was added with 'keepMs', and only for that long.";
+  const message = `Job ${JSON.stringify(id)} does not exist. ${why}`;
   return new RaftError('RAFT_NO_JOB', message, { details: { outcome: 'rejected' } });
 }
 
@@ -133,7 +135,10 @@ function noJobError(id: string): RaftError {
  * a `valueBytesMax` that was lowered after the job was added.
  */
 function errorOf(jobId: string, stored: JobError | undefined): Error {
-  const { name, message, code, stack } = stored ?? { name: 'Error', message: 'the job has failed' };
+  const { name, message, code, stack } = stored ?? {
+    name: 'Error',
+    message: 'The job failed, but its error could not be stored.',
+  };
   const plain = Object.assign(new Error(message), code && { code });
   const error =
     name === 'RaftError' && isRaftError(plain)

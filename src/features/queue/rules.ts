@@ -88,8 +88,11 @@ export function legacyWorkerError(
   { pid }: WorkerRecord,
   feature: string,
 ): RaftError {
-  const worker = `a worker of balsa 0.4.0 (process ${pid}) runs the queue ${JSON.stringify(name)}`;
-  const message = `${worker}, and would ignore ${feature}; close or upgrade all such workers first`;
+  const worker =
+    `Queue ${JSON.stringify(name)} has a worker that runs ` + `balsa 0.4.0 (process ${pid})`;
+  const message =
+    `${worker}, which does not support '${feature}'. ` +
+    'Close or upgrade all 0.4.0 workers first.';
   return new RaftError('RAFT_OLD_WORKER', message, { details: { outcome: 'rejected' } });
 }
 

@@ -13,8 +13,8 @@ import { tryOrUndefined } from '../../base/errors.js';
 import {
   checkOption,
   describe,
-  invalidOption,
   invalidValue,
+  optionError,
   text,
 } from '../../base/options/options.js';
 import { nowMs } from '../shared/ambient.js';
@@ -51,7 +51,7 @@ export interface StoredSchedule extends Pick<StoreEntry, 'key' | 'revision'> {
 
 const patternLengthMax = 512;
 const cronOption = text(
-  "a cron pattern of five fields, or of six with seconds first, such as '0 3 * * *'",
+  "a cron pattern with five fields (or six, with seconds first), such as '0 3 * * *'",
 );
 
 /** Due times that are overdue by more than this are merged into one job. */
@@ -235,7 +235,7 @@ function nextAfter({ cron, timeZone }: Pattern, afterMs: number): number {
     fixedTimeRule: 'no-wildcard',
   } as const;
   const next = new Cron(cron, options).nextRun(new Date(afterMs));
-  if (next === null) throw new Error('no date fits it');
+  if (next === null) throw new Error('The pattern does not match any future date.');
   return next.getTime();
 }
 
@@ -252,7 +252,8 @@ function checkPattern(pattern: Pattern): void {
     nextAfter(pattern, nowMs());
   } catch (cause) {
     const reason = `${Object(cause).message}`.replace(/^Cron\w*: /, '');
-    const why = reason.includes('seven') ? 'another number of fields' : reason;
-    throw invalidOption('cron', `is ${describe(cron)} (${why})`, cronOption.expected, cause);
+    const why = reason.includes('seven') ? 'wrong number of fields' : reason.replace(/\.$/, '');
+    const message = `Invalid cron pattern ${describe(cron)}: ${why}. Use ${cronOption.expected}.`;
+    throw optionError('cron', message, cause);
   }
 }

@@ -63,12 +63,12 @@ export function recordAttemptStart(jobStore: JobStore, job: StoredJob): void {
 
 /** The ways in which an attempt can finish, with the wording for the simulation's report. */
 const endingTexts = {
-  completed: 'ends',
+  completed: 'completes',
   snoozed: 'snoozes',
   failed: 'fails',
-  lost: 'is aborted, its worker has lost the job',
-  cancelled: 'is aborted, the job is cancelled',
-  withdrawn: 'is aborted, the job goes back to the queue',
+  lost: 'is aborted because its worker lost the job',
+  cancelled: 'is aborted because the job was cancelled',
+  withdrawn: 'is aborted, and the job returns to the queue',
 } as const;
 
 export type AttemptEnding = keyof typeof endingTexts;
@@ -128,10 +128,10 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
 function recordMove(simulation: FeatureObserver, jobStore: JobStore, { job, to }: Move): void {
   const emit = (text: string): void => simulation.event(text, valuesOf(jobStore, job), 'fail');
   if ((to?.record.losses ?? 0) > (job.record.losses ?? 0)) {
-    const how = to?.record.isSpared && to.state === 'waiting' ? 'is repeated, it was' : 'counts as';
-    emit(`${attemptText(jobStore, job)} ${how} lost with its worker`);
+    const how = to?.record.isSpared && to.state === 'waiting' ? 'is repeated' : 'counts as failed';
+    emit(`${attemptText(jobStore, job)} ${how} because its worker was lost`);
   }
-  if (to?.state === 'failed') emit(`${jobStore.name}: a job is failed, it has no attempt left`);
+  if (to?.state === 'failed') emit(`${jobStore.name}: a job fails permanently`);
   if (to === undefined || to.state === 'failed' || to.state === 'completed')
     simulation.release(idOf(jobStore, job));
 }
@@ -142,14 +142,14 @@ function recordMove(simulation: FeatureObserver, jobStore: JobStore, { job, to }
  */
 function warningOf({ name }: JobStore, record: JobRecord): string | undefined {
   const { losses, attemptsMax, error } = record;
-  const advice = 'If the test needs it done, raise attemptsMax. The job';
+  const advice = "If the test needs the job to complete, raise 'attemptsMax'. Affected job";
   if (losses) {
-    const why = `${losses} of ${attemptsMax} were lost with their worker`;
-    return `Faults have used up the attempts of a job of ${name}: ${why}. ${advice}`;
+    const why = `its worker was lost in ${losses} of ${attemptsMax} attempts`;
+    return `Injected faults used up the attempts of a job in queue ${name}: ${why}. ${advice}`;
   }
   if (!faultCodes.includes(error?.code ?? '')) return undefined;
-  const why = `${error?.code}, which faults can cause`;
-  return `The last attempt of a job of ${name} has failed with ${why}. ${advice}`;
+  const why = `${error?.code}, which injected faults can cause`;
+  return `The last attempt of a job in queue ${name} failed with ${why}. ${advice}`;
 }
 
 /**

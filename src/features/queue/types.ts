@@ -9,19 +9,24 @@ import type { PassedOn } from './passed-on.js';
 
 /** The options of `openQueue`. */
 export interface QueueOptions {
-  /** How many failed jobs to keep. Workers remove the oldest ones above this limit. */
+  /**
+   * The maximum number of failed jobs to keep. Workers remove the oldest ones above this limit.
+   * Default: 10,000.
+   */
   readonly failedMax?: number;
   /**
    * The maximum total size of the failed jobs, in bytes. Workers remove the oldest ones above this
-   * limit.
+   * limit. Default: no limit.
    */
   readonly failedBytesMax?: number | undefined;
-  /** How long to keep a failed job before the workers remove it, in milliseconds. */
+  /**
+   * How long to keep a failed job before the workers remove it, in milliseconds. Default: no limit.
+   */
   readonly failedKeepMs?: number | undefined;
   /**
-   * The timeout of queue calls and of `job.finish`, unless a call sets its own. Without this option
-   * only the store's request timeout applies, so if the store uses `retry`, a call can wait
-   * indefinitely.
+   * The default timeout for queue calls and `job.finish`, in milliseconds. A call that times out
+   * rejects with `RAFT_TIMEOUT`. Without this option only the store's request timeout applies, so
+   * if the store was opened with `retry`, a call can wait indefinitely.
    */
   readonly callTimeoutMs?: number | undefined;
 }
@@ -29,8 +34,8 @@ export interface QueueOptions {
 /** The timeout and abort signal of a queue call. */
 export interface QueueCallOptions {
   /**
-   * The timeout of the whole call, which then rejects with `RAFT_TIMEOUT`. Overrides the queue's
-   * `callTimeoutMs`.
+   * The timeout for the whole call, in milliseconds. When it expires, the call rejects with
+   * `RAFT_TIMEOUT`. Overrides the queue's `callTimeoutMs`.
    */
   readonly timeoutMs?: number | undefined;
   /** Aborts the call, which then rejects with the signal's reason. */
@@ -43,8 +48,8 @@ export interface QueueCallOptions {
  */
 export interface AddCallOptions {
   /**
-   * The timeout of the whole call, which then rejects with `RAFT_TIMEOUT`. Overrides the queue's
-   * `callTimeoutMs`.
+   * The timeout for the whole call, in milliseconds. When it expires, the call rejects with
+   * `RAFT_TIMEOUT`. Overrides the queue's `callTimeoutMs`.
    */
   readonly callTimeoutMs?: number | undefined;
   /**
@@ -55,94 +60,113 @@ export interface AddCallOptions {
 
 /** Options that control how a job is run. */
 export interface JobOptions {
-  /** Among the jobs that are due, those with a higher priority start first. May be negative. */
+  /**
+   * The job's priority, an integer that may be negative. Among the jobs that are due, those with a
+   * higher priority start first. Default: 0.
+   */
   readonly priority?: number;
-  /** The job fails permanently after this many attempts. */
+  /** The maximum number of attempts, after which the job fails permanently. Default: 3. */
   readonly attemptsMax?: number;
   /**
-   * The delay before the first retry. The delay doubles with each further retry, up to one day, and
-   * up to 50 % of jitter is added.
+   * The delay before a failed job's first retry, in milliseconds. The delay doubles with each
+   * further retry, up to one day, and up to 50% of jitter is added. Default: 1,000.
    */
   readonly backoffMs?: number;
-  /** How long an attempt may run before it fails with `RAFT_TIMEOUT`. */
+  /**
+   * The timeout for each attempt at the job, in milliseconds. An attempt that runs longer fails
+   * with `RAFT_TIMEOUT`. Default: no timeout.
+   */
   readonly timeoutMs?: number;
   /**
-   * How long to keep the job and its result after it completes. Without this option, a completed
-   * job is removed.
+   * How long to keep the job and its result after it completes, in milliseconds. Without this
+   * option, a job is removed as soon as it completes.
    */
   readonly keepMs?: number | undefined;
   /**
-   * Jobs with the same group run one at a time, in the order in which they were added. The name can
-   * be up to 256 bytes long.
+   * The name of the job's group, up to 256 bytes long. Jobs in the same group run one at a time, in
+   * the order in which they were added.
    */
   readonly group?: string | undefined;
 }
 
-/** The options of `addMany`. They apply to each job. */
+/** The options of `queue.addMany`. They apply to every job in the list. */
 export interface AddManyOptions extends JobOptions, AddCallOptions {
   /**
    * An open transaction on the queue's store. The job is added if and when that transaction
    * commits.
    */
   readonly tx?: BalsaTransaction<never>;
-  /** How long to wait before the job becomes due. */
+  /** How long to wait before the job can start, in milliseconds. Default: 0. */
   readonly delayMs?: number;
 }
 
-/** The options of `add`. */
+/** The options of `queue.add`. */
 export interface AddOptions extends AddManyOptions {
   /**
-   * An id for deduplication: nothing is added while a job with this id exists, in any state. The id
-   * can be up to 256 bytes long.
+   * A custom job id for deduplication, up to 256 bytes long. Nothing is added while a job with this
+   * id exists, in any state. Default: a generated id.
    */
   readonly id?: string;
   /**
-   * Replaces the existing job with the same `id`, which is useful for debouncing. If that job is
-   * running, the new job runs after it.
+   * Whether to replace an existing job with the same `id`, which is useful for debouncing. If that
+   * job is running, the new job runs after it. Requires `id`. Default: false.
    */
   readonly replace?: boolean;
 }
 
-/** The result of `add`. */
+/** The result of `queue.add`: the job's id, and whether the job was added. */
 export interface AddResult {
   /** The job's id: the one that you passed, or a generated one. */
   readonly id: string;
-  /** False if a job with this id already exists. The existing job is left unchanged. */
+  /**
+   * Whether the job was added. False if a job with this id already exists, in which case the
+   * existing job is left unchanged.
+   */
   readonly added: boolean;
 }
 
-/** The options of `work`. */
+/** The options of `queue.work`, which starts a worker. */
 export interface WorkOptions {
-  /** How many jobs the worker runs at the same time. */
+  /**
+   * The maximum number of jobs that the worker runs concurrently. An integer from 1 to 10,000.
+   * Default: 1.
+   */
   readonly concurrency?: number;
   /**
-   * The TTL of the worker's lease. A worker that is cut off from the store for this long loses its
-   * jobs.
+   * The TTL of the worker's lease, in milliseconds. If the worker dies or is cut off from the store
+   * for this long, other workers take over its jobs. Default: 1,000, or 10,000 on etcd.
    */
   readonly leaseTtlMs?: number;
 }
 
-/** The options of `schedule`, and of the jobs that it adds. */
+/** The options of `queue.schedule`, including the options of the jobs that the schedule adds. */
 export interface ScheduleOptions<T = Value> extends JobOptions, AddCallOptions {
-  /** An IANA time zone, such as `Europe/Berlin`. */
+  /** The IANA time zone of the cron pattern, such as `Europe/Berlin`. Default: `UTC`. */
   readonly timeZone?: string;
-  /** The data of each job. Without this option, `job.data` is `undefined`. */
+  /**
+   * The data of each job that the schedule adds. Without this option, `job.data` is `undefined`.
+   */
   readonly data?: T;
-  /** With `skip`, no job is added while the schedule's previous job is waiting or running. */
+  /**
+   * Whether to add a job while the schedule's previous job is still waiting or running. `allow`
+   * adds the job anyway, and `skip` omits it. Default: `allow`.
+   */
   readonly overlap?: 'allow' | 'skip';
 }
 
-/** Options that select a page of jobs. */
+/** The pagination options of `queue.jobs`. */
 export interface PageOptions extends QueueCallOptions {
-  /** The page size. */
+  /** The maximum number of jobs per page. An integer from 1 to 1,000. Default: 100. */
   readonly limit?: number;
   /** The cursor to continue from, which is the `next` field of the previous page. */
   readonly after?: string | undefined;
-  /** Lists the jobs in reverse order, for example to get the newest failure first. */
+  /**
+   * Lists the jobs in reverse order, for example to get the newest failure first. Default: false.
+   */
   readonly reverse?: boolean;
 }
 
-/** The options of `retry` and `cancel`. */
+/** The options of `queue.retry` and `queue.cancel`. */
 export interface JobChangeOptions extends QueueCallOptions {
   /**
    * An open transaction on the queue's store. The job changes if and when that transaction commits.
@@ -150,21 +174,27 @@ export interface JobChangeOptions extends QueueCallOptions {
   readonly tx?: BalsaTransaction<never>;
 }
 
-/** The options of `remove`. */
+/** The options of `queue.remove`. */
 export interface RemoveOptions extends JobChangeOptions {
-  /** Removes the job only if it is still in this state. */
+  /** Removes the job only if it is still in this state. Default: any state. */
   readonly state?: JobState;
 }
 
 /** The options of `Worker.close`. */
 export interface CloseOptions {
-  /** Stops the wait for running jobs. They are aborted, and their attempts count as failed. */
+  /**
+   * A signal that makes `close` stop waiting for running jobs. Those jobs are then aborted, and
+   * their attempts count as failed.
+   */
   readonly signal?: AbortSignal;
-  /** Stops the wait for running jobs after this time, with the same effect as `signal`. */
+  /**
+   * How long `close` waits for running jobs, in milliseconds. After that they are aborted, and
+   * their attempts count as failed. Default: no timeout.
+   */
   readonly timeoutMs?: number;
 }
 
-/** One attempt at a job, as its handler sees it. */
+/** One attempt at a job, as passed to a worker's handler. */
 export interface Job<T = Value> {
   /**
    * The job's id, which is the same in every attempt. Use it as the idempotency key for side
@@ -173,20 +203,28 @@ export interface Job<T = Value> {
   readonly id: string;
   /** A copy of the data that the job was added with. */
   readonly data: T;
-  /** The number of this attempt, starting at 1. */
+  /** The number of the current attempt at this job, starting at 1. */
   readonly attempt: number;
-  /** The maximum number of attempts. */
+  /** The maximum number of attempts, after which the job fails permanently. */
   readonly attemptsMax: number;
-  /** When the job was added, in ms since 1970. For a scheduled job, this is its due time. */
+  /**
+   * When the job was added, in milliseconds since the Unix epoch. For a job that a cron schedule
+   * added, this is the scheduled time.
+   */
   readonly addedAt: number;
   /** The name of the schedule that added the job, if any. */
   readonly schedule: string | undefined;
-  /** Aborted when the job is lost, is cancelled or times out, or when `close` stops waiting. */
+  /**
+   * A signal that tells the handler to stop. It aborts when the job times out or is cancelled, when
+   * the worker loses its lease or the job, or when `worker.close` stops waiting.
+   */
   readonly signal: AbortSignal;
   /**
-   * Runs `code` in a transaction that also completes the job, and resolves to its result. The
-   * transaction commits at most once across all attempts of the job. Rejects with the reason of
-   * `signal` if the worker no longer owns the job.
+   * Completes the job atomically with your own writes to the store.
+   *
+   * Runs `code` in a transaction that also marks the job as completed, and resolves to the result
+   * of `code`. The transaction commits at most once across all attempts at the job. Rejects with
+   * the reason of `job.signal` if this worker no longer owns the job.
    */
   finish<R, V = Value>(
     code: (tx: BalsaTransaction<V>) => Promise<R> | R,
@@ -203,16 +241,16 @@ export type JobHandler<T = Value> = (job: Job<T>) => unknown;
 /** The events of a worker, with the arguments that their listeners receive. */
 export interface WorkerEvents<T = Value> {
   /**
-   * A call to the store failed, or the worker lost its jobs. Without a listener, the error becomes
-   * a process warning.
+   * Emitted when one of the worker's store requests fails, or when the worker loses its jobs.
+   * Without a listener, the error becomes a process warning.
    */
   error: [error: Error & { readonly code?: string }];
   /**
-   * An attempt was recorded as failed: its handler threw or timed out, or its worker died. `state`
-   * is the job's new state, which is `failed` if the job failed permanently.
+   * Emitted after an attempt is recorded as failed, because its handler threw or timed out, or its
+   * worker died. `state` is the job's new state, which is `failed` if the job will not be retried.
    */
   failed: [job: Job<T>, error: unknown, state?: Exclude<JobState, 'active'>];
-  /** The worker stopped, because `close` was called or its store was closed. */
+  /** Emitted when the worker has stopped, because `close` was called or its store was closed. */
   close: [];
 }
 
@@ -221,26 +259,30 @@ export interface WorkerEvents<T = Value> {
  * event.
  */
 export interface Worker<T = Value> extends AsyncDisposable {
-  /** Adds a listener. */
+  /** Adds a listener for the worker's `failed`, `error` or `close` event. */
   on<E extends keyof WorkerEvents>(event: E, listener: (...args: WorkerEvents<T>[E]) => void): this;
-  /** Adds a listener that is called only the next time the event is emitted. */
+  /** Adds a listener that is called only the next time the worker emits the event. */
   once<E extends keyof WorkerEvents>(
     event: E,
     listener: (...args: WorkerEvents<T>[E]) => void,
   ): this;
-  /** Removes a listener. */
+  /** Removes an event listener that was added with `on` or `once`. */
   off<E extends keyof WorkerEvents>(
     event: E,
     listener: (...args: WorkerEvents<T>[E]) => void,
   ): this;
   /**
-   * Stops starting jobs, and waits for the running ones to finish. The promise also resolves if the
-   * signal or the timeout cuts that wait short. It is safe to call `close` more than once.
+   * Closes the worker: stops starting new jobs, and waits for the running ones to finish. The
+   * promise also resolves if `signal` or `timeoutMs` cuts that wait short. It is safe to call
+   * `close` more than once.
    */
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** The states of a job before it completes. A completed job is removed, unless it has `keepMs`. */
+/**
+ * The state of a job that has not completed: `waiting` for a worker, `delayed` until a later time,
+ * `active` in a worker, or `failed` permanently.
+ */
 export type JobState = 'waiting' | 'delayed' | 'active' | 'failed';
 
 /** How many jobs a queue has in each state. */
@@ -248,7 +290,10 @@ export type JobCounts = Readonly<Record<JobState, number>>;
 
 /** The metrics of a queue, including the fields of `JobCounts`. */
 export interface QueueMetrics extends JobCounts {
-  /** How long the oldest due job has been waiting for a worker, in ms. 0 if no job is waiting. */
+  /**
+   * How long the oldest due job has been waiting for a worker, in milliseconds. 0 if no job is
+   * waiting.
+   */
   readonly oldestDueMs: number;
 }
 
@@ -265,72 +310,82 @@ export interface JobError {
    * The error's code, if it had one. The code is `RAFT_LEASE_ENDED` if the job's worker was lost.
    */
   readonly code?: string;
-  /** The stack trace, which is stored only for a job's last attempt. */
+  /** The error's stack trace, which is stored only for a job's last attempt. */
   readonly stack?: string;
 }
 
 /**
- * A stored job, as returned by `job` and `jobs`. `R` is the type of its result. Times are in ms
- * since 1970.
+ * A stored job, as returned by `queue.job` and `queue.jobs`. `T` is the type of its data, and `R`
+ * is the type of its result. Times are in milliseconds since the Unix epoch.
  */
 export interface JobInfo<T = Value, R = unknown> {
   /** The job's id, which you can pass to `job`, `retry` and `remove`. */
   readonly id: string;
-  /** The job's state. The type includes `completed` if you pass a result type to `openQueue`. */
+  /**
+   * The job's current state. Its TypeScript type includes `completed` only if you pass a result
+   * type to `openQueue`.
+   */
   readonly state: unknown extends R ? JobState : JobState | 'completed';
-  /** The data that was passed to `add`. */
+  /** The data that the job was added with. */
   readonly data: T;
   /** The job's priority. Jobs with a higher priority start first. */
   readonly priority: number;
-  /** How many attempts have failed. */
+  /** The number of attempts at this job that have failed so far. */
   readonly attempts: number;
-  /** The job fails permanently after this many attempts. */
+  /** The maximum number of attempts, after which the job fails permanently. */
   readonly attemptsMax: number;
-  /** When the job was added. */
+  /** When the job was added, in milliseconds since the Unix epoch. */
   readonly addedAt: number;
-  /** When the job's latest attempt became due, or will become due. */
+  /** When the job's latest attempt became or will become due, in milliseconds since the epoch. */
   readonly dueAt: number;
-  /** When the last attempt failed, if the job is in the `failed` state. */
+  /**
+   * When the job failed permanently, in milliseconds since the Unix epoch. Set only in the `failed`
+   * state.
+   */
   readonly failedAt: number | undefined;
   /** The error of the most recent failed attempt. */
   readonly error: JobError | undefined;
   /** The name of the schedule that added the job, if any. */
   readonly schedule: string | undefined;
-  /** The job's group, if it has one. */
+  /** The `group` that the job was added with, if any. Jobs in the same group run one at a time. */
   readonly group?: string;
   /** The last value that the latest attempt passed to `job.progress`. */
   readonly progress?: Value;
-  /** When the job was completed, if it is in the `completed` state. */
+  /**
+   * When the job was completed, in milliseconds since the Unix epoch. Set only in the `completed`
+   * state.
+   */
   readonly completedAt?: number;
   /** The handler's return value, if the job is in the `completed` state. */
   readonly result?: R;
 }
 
-/** A page of jobs. */
+/** One page of jobs, as returned by `queue.jobs`. */
 export interface JobPage<T = Value, R = unknown> {
   /**
    * The jobs on this page. Waiting jobs are listed in the order in which they will start, followed
-   * by those that are blocked by another job. Delayed, failed and completed jobs are sorted by
-   * time.
+   * by those that are held back by another job, such as an earlier one in their group. Delayed,
+   * failed and completed jobs are sorted by time.
    */
   readonly jobs: readonly JobInfo<T, R>[];
   /** The cursor to pass as `after` for the next page. `undefined` on the last page. */
   readonly next: string | undefined;
 }
 
-/** A stored schedule, as returned by `schedules`. */
+/** A stored cron schedule, as returned by `queue.schedules`. */
 export interface ScheduleInfo {
   /** The name of the schedule. */
   readonly name: string;
   /** The schedule's cron pattern. */
   readonly cron: string;
-  /** The time zone of the pattern. */
+  /** The IANA time zone of the schedule's cron pattern. */
   readonly timeZone: string;
   /**
-   * The next due time, in ms since 1970. This time is in the past if no worker has run since then.
+   * When the schedule next adds a job, in milliseconds since the Unix epoch. The time is in the
+   * past if the queue has had no worker since then.
    */
   readonly nextAt: number;
-  /** Present if the schedule skips due times while its previous job is unfinished. */
+  /** Set to `skip` if the schedule adds no job while its previous one is unfinished. */
   readonly overlap?: 'skip';
 }
 
@@ -344,8 +399,12 @@ export interface Queue<T = Value, R = unknown> {
   readonly name: string;
 
   /**
-   * Adds a job. The data is copied during the call. Rejects with the same errors as any write to
-   * the store.
+   * Adds a job to the queue, and resolves to its id and whether it was added. The data is copied
+   * during the call.
+   *
+   * Rejects with `RAFT_INVALID_OPTION` if an option is invalid, and with `RAFT_VALUE_TOO_LARGE` or
+   * `RAFT_VALUE_NOT_CLONEABLE` if the data cannot be stored. Like any write to the store, it can
+   * also reject with errors such as `RAFT_TIMEOUT` and `RAFT_OVERLOADED`.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -356,9 +415,11 @@ export interface Queue<T = Value, R = unknown> {
   add(data: T, options?: AddOptions): Promise<AddResult>;
 
   /**
-   * Adds jobs in the order of the list, and resolves to their ids. If the data of any job is
-   * invalid, no job is added. A long list takes several commits. If one of them fails, the error's
-   * `details.addedCount` is the number of jobs that were added before it.
+   * Adds one job for each element of `list`, in order, and resolves to their ids.
+   *
+   * If the data of any job is invalid, no job is added. A long list is written in several commits.
+   * If one of them fails, the error's `details.addedCount` is the number of jobs that were added
+   * before it.
    */
   addMany(list: Iterable<T>, options?: AddManyOptions): Promise<string[]>;
 
@@ -369,8 +430,14 @@ export interface Queue<T = Value, R = unknown> {
   work(handler: JobHandler<T>, options?: WorkOptions): Worker<T>;
 
   /**
-   * Creates a cron schedule, or replaces the one with this name. Each due time adds one job, as
-   * long as the queue has a worker. The cron pattern has five fields, or six with seconds first.
+   * Creates a cron schedule that adds jobs, or replaces the schedule with this name. One job is
+   * added each time the pattern matches, as long as the queue has a worker.
+   *
+   * The pattern has five fields, or six with seconds first. Rejects with `RAFT_INVALID_OPTION` if
+   * the pattern or an option is invalid.
+   *
+   * @example
+   * await reports.schedule('nightly', '0 3 * * *', { timeZone: 'Europe/Berlin' });
    */
   schedule(name: string, cron: string, options?: ScheduleOptions<T>): Promise<void>;
 
@@ -383,32 +450,32 @@ export interface Queue<T = Value, R = unknown> {
   unschedule(name: string, options?: QueueCallOptions): Promise<boolean>;
   unschedule(name: string): Promise<boolean>;
 
-  /** Lists the schedules, sorted by name. */
+  /** Lists the queue's cron schedules, sorted by name. */
   schedules(options?: QueueCallOptions): Promise<ScheduleInfo[]>;
 
   /** Counts the jobs in each state. The cost does not grow with the number of waiting jobs. */
   counts(options?: QueueCallOptions): Promise<JobCounts>;
 
-  /** Reads the job counts and the age of the oldest due job. */
+  /** Reads the number of jobs in each state, and how long the oldest due job has been waiting. */
   metrics(options?: QueueCallOptions): Promise<QueueMetrics>;
 
   /** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
   job(id: never, options?: PassedOn): Promise<JobInfo<T, R> | undefined>;
   /**
-   * Reads a job. Resolves to `undefined` if the id is unknown, or if the job was removed, or
-   * completed and not kept.
+   * Reads a job by its id. Resolves to `undefined` if the id is unknown, if the job was removed, or
+   * if it completed and is not retained by `keepMs`.
    */
   job(id: string, options?: QueueCallOptions): Promise<JobInfo<T, R> | undefined>;
   job(id: string): Promise<JobInfo<T, R> | undefined>;
 
-  /** Reads a page of the jobs in one state. */
+  /** Reads one page of the jobs in the given state. */
   jobs(state: JobState, options?: PageOptions): Promise<JobPage<T, R>>;
 
   /** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
   retry(id: never, options?: PassedOn): Promise<boolean>;
   /**
-   * Makes a failed or delayed job due immediately. A failed job gets all its attempts back.
-   * Resolves to false for any other job.
+   * Makes a failed or delayed job ready to run immediately. A failed job's attempt count is reset.
+   * Resolves to false if the job does not exist or is in another state.
    */
   retry(id: string, options?: JobChangeOptions): Promise<boolean>;
   retry(id: string): Promise<boolean>;
@@ -419,8 +486,8 @@ export interface Queue<T = Value, R = unknown> {
   remove(id: string, options?: RemoveOptions): Promise<boolean>;
 
   /**
-   * Deletes all jobs and schedules. Workers lose the jobs that they are running, but keep working.
-   * The paused state and the limits are preserved.
+   * Deletes all jobs and schedules of the queue. Workers lose the jobs that they are running, but
+   * stay open. The queue keeps its limits, and a paused queue stays paused.
    */
   clear(options?: QueueCallOptions): Promise<void>;
 }

@@ -10,11 +10,11 @@ import {
   abortSignal,
   checkOption,
   group,
-  invalidOption,
   invalidValue,
   type Option,
   type OptionTable,
   optional,
+  optionError,
 } from '../../base/options/options.js';
 import { type StoreTraits, traitsOf } from './traits.js';
 
@@ -27,7 +27,7 @@ export function shortText(bytesMax: number): Option<string> {
   const fits = (value: string): boolean =>
     value !== '' && Buffer.byteLength(value) <= bytesMax && !/\p{Surrogate}/u.test(value);
   return {
-    expected: `a well-formed string of 1 to ${bytesMax} bytes`,
+    expected: `a well-formed Unicode string of 1 to ${bytesMax} bytes`,
     accept: (value) => (typeof value === 'string' && fits(value) ? value : undefined),
   };
 }
@@ -44,7 +44,7 @@ export function escapedName(name: string): string {
 }
 
 export const transaction: Option<BalsaTransaction> = {
-  expected: 'the tx of store.transaction or of job.finish',
+  expected: 'the transaction that store.transaction() or job.finish() passes to its callback',
   accept: (tx) =>
     hasMethod(tx, 'get') && hasMethod(tx, 'increment') && !hasMethod(tx, 'atomic')
       ? (tx as BalsaTransaction)
@@ -90,10 +90,13 @@ export function checkStore(store: BalsaStore): StoreTraits {
   ) {
     return traitsOf(store);
   }
-  const expected = hasMethod(store, 'then')
-    ? 'a store of balsa; await the result of openStore'
-    : 'a store of balsa, or a wrapper that passes on all its methods';
-  throw invalidValue('store', store, expected);
+  if (hasMethod(store, 'then')) {
+    throw optionError(
+      'store',
+      "'store' is a promise, not a store. Await the result of openStore() first.",
+    );
+  }
+  throw invalidValue('store', store, 'a balsa store, or a wrapper that forwards all its methods');
 }
 
 /**
@@ -106,8 +109,8 @@ export function checkSameStore(traits: StoreTraits, tx: BalsaTransaction, opener
   // If a wrapper hides `info`, `traits.client` is the wrapper itself, and the stores cannot be
   // compared.
   if (client === undefined || client === traits.client || 'atomic' in traits.client) return;
-  const expected = `a transaction of the store that was given to ${opener}`;
-  throw invalidOption('tx', 'belongs to another store', expected);
+  const advice = `Use a transaction of the store that you passed to ${opener}().`;
+  throw optionError('tx', `The transaction in 'tx' belongs to a different store. ${advice}`);
 }
 
 function hasMethod(object: unknown, method: string): boolean {

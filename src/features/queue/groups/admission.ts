@@ -161,7 +161,10 @@ export class Admission {
       ...first.map((job) => movedAsIs(job, 'waiting')),
       ...(await this.#fairness.place(followers)),
     ];
-    assert(admissions.length === heads.length, 'each free group with a first job gets one offer');
+    assert(
+      admissions.length === heads.length,
+      'Each idle job group must release exactly one job to workers.',
+    );
     return admissions;
   }
 

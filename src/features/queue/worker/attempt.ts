@@ -18,7 +18,7 @@
 
 import type { Value } from '../../../api/store.js';
 import { RaftError } from '../../../base/errors.js';
-import { callback, checkOption, invalidOption } from '../../../base/options/options.js';
+import { callback, checkOption, optionError } from '../../../base/options/options.js';
 import { assert } from '../../../raft/assert.js';
 import { type Cancel, startRealTimer, startTimer } from '../../shared/ambient.js';
 import { checkCallOptions } from '../../shared/arguments.js';
@@ -137,7 +137,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   }
 
   begin(): void {
-    assert(this.#state === 'claimed', 'an attempt begins once');
+    assert(this.#state === 'claimed', 'A job attempt must not start twice.');
     this.#state = 'running';
     void this.#run();
   }
@@ -210,7 +210,11 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
     const { timeoutMs, signal } = checkCallOptions(options);
     const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
     if (this.#finish?.running || this.#finish?.isDone) {
-      throw invalidOption('finish', 'is called twice', 'one call with all the writes of the job');
+      throw optionError(
+        'finish',
+        'job.finish() was already called in this attempt. ' +
+          "Make all of the job's writes in a single call.",
+      );
     }
     this.checkOwned();
     if (this.#snoozeMs !== undefined) throw finishAndSnoozeError('finish');
@@ -255,7 +259,12 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   checkOwned(method = 'finish'): void {
     if (!this.#isOver) return;
     this.signal.throwIfAborted();
-    throw invalidOption(method, 'is called after its handler', 'a call that the handler awaits');
+    const advice = method === 'finish' ? 'Await' : 'Call';
+    throw optionError(
+      method,
+      `job.${method}() was used after the job's handler had exited. ` +
+        `${advice} it inside the handler.`,
+    );
   }
 
   async withoutTimeout(wait: Promise<void>): Promise<void> {
@@ -307,7 +316,8 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   }
 
   #timeOut(timeoutMs: number): void {
-    const message = `the job ${this.stored.id} has not ended within ${timeoutMs} ms`;
+    const message =
+      `Job ${this.stored.id} did not finish within its ` + `'timeoutMs' of ${timeoutMs} ms.`;
     const reason = new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
     this.#fail(reason, { hasGrace: true });
     this.#abort(reason);
@@ -434,7 +444,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   }
 
   #stop(how: AttemptEnding, outcome?: Outcome): void {
-    assert(!this.#isOver, 'an attempt ends once');
+    assert(!this.#isOver, 'A job attempt must not finish twice.');
     if (this.hasBegun) recordAttemptEnd(this.#parts.jobStore, this.stored, how, outcome);
     this.#state = 'over';
     this.#cancelTimeout?.();
@@ -449,5 +459,8 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
 
 function finishAndSnoozeError(method: string): RaftError {
   const other = method === 'finish' ? 'snooze' : 'finish';
-  return invalidOption(method, `is called after ${other}`, 'only one of the two in an attempt');
+  return optionError(
+    method,
+    `job.${method}() cannot be called after job.${other}(). Use only one of the two in an attempt.`,
+  );
 }

@@ -248,7 +248,7 @@ export class FinishTransaction {
         value,
         provisional.resultBytes,
       );
-      const why = 'the worker has died after finish, before it had stored the result';
+      const why = 'The worker died after job.finish(), before storing the result.';
       const first = rejection
         ? { ...record, error: shortenError(jobErrorOf(jobLostError(why))) }
         : record;

@@ -33,14 +33,13 @@ export type Detail = 'whole' | 'short' | 'bare';
 const storeFullError: JobError = {
   name: 'RaftError',
   code: 'RAFT_OVERLOADED',
-  message: 'the store was full',
+  message: 'The store was full.',
 };
 
 /** The consequences of a full store for a queue's jobs, as worded in the error message. */
 const consequences = {
-  attempts: 'cannot record how an attempt ended, so the job stays active until there is space',
-  takeover:
-    'cannot take over the jobs of a stopped worker, so they stay active until there is space',
+  attempts: 'cannot record the outcome of a job, which stays active until there is space',
+  takeover: 'cannot take over the jobs of a stopped worker, which stay active until there is space',
   result: 'completed a job without storing its result',
 } as const;
 
@@ -64,8 +63,8 @@ export function fullStoreError(
   consequence: keyof typeof consequences,
   rejection: unknown,
 ): RaftError {
-  const what = `the store is full: the queue ${JSON.stringify(name)} ${consequences[consequence]}`;
-  return new RaftError('RAFT_OVERLOADED', `${what}; delete keys or remove jobs`, {
+  const what = `The store is full, so queue ${JSON.stringify(name)} ${consequences[consequence]}`;
+  return new RaftError('RAFT_OVERLOADED', `${what}. Delete keys or remove jobs to free space.`, {
     cause: rejection,
     details: { ...Object(rejection).details },
   });

@@ -94,14 +94,17 @@ export class Presence implements TaskScope {
       .commit()
       .catch(() => {});
     const details = { outcome: 'rejected' } as const;
-    return new RaftError('RAFT_JOB_CANCELLED', `the job ${job.id} is cancelled`, { details });
+    return new RaftError('RAFT_JOB_CANCELLED', `Job ${job.id} was cancelled.`, { details });
   }
 
   /** Ends the registration because the lease expired or the key was deleted. */
   lose(): void {
     const queue = JSON.stringify(this.#jobStore.name);
     this.end(
-      jobLostError(`a worker of the queue ${queue} has lost its lease, and with it its jobs`),
+      jobLostError(
+        `A worker of queue ${queue} lost its lease, so it no longer ` +
+          'owns the jobs that it was running.',
+      ),
     );
   }
 
@@ -115,12 +118,14 @@ export class Presence implements TaskScope {
    * dropped as soon as the store is reachable.
    */
   async close(): Promise<void> {
-    this.end(jobLostError('the worker is closed'));
+    this.end(jobLostError('The queue worker was closed.'));
     await this.#lease.close().catch(() => {});
   }
 }
 
 /** Creates the error for a job that this worker no longer owns. */
 export function takenOverError({ id }: StoredJob): RaftError {
-  return jobLostError(`this worker no longer has the job ${id}`);
+  return jobLostError(
+    `This worker no longer owns job ${id}. The job was removed, or another worker took it over.`,
+  );
 }

@@ -125,7 +125,10 @@ export class Tickets {
    * its place, so it soon becomes the oldest one and no longer has to guess.
    */
   readAgainAt(readAt: number): void {
-    assert(this.#state.kind === 'drawn', 'only a claim with a ticket checks waiting jobs');
+    assert(
+      this.#state.kind === 'drawn',
+      'A worker must hold a place among the competing workers before it retries claiming jobs.',
+    );
     this.#state = { ...this.#state, readAt };
   }
 
@@ -140,7 +143,10 @@ export class Tickets {
 
   /** Works out which waiting jobs this worker's ticket gets. */
   async #share(limit: number): Promise<Share> {
-    assert(this.#state.kind === 'drawn', 'a share belongs to a ticket');
+    assert(
+      this.#state.kind === 'drawn',
+      'A worker must hold a place among the competing workers before it picks its share of jobs.',
+    );
     const { ticket, readAt } = this.#state;
     const view = this.#jobStore.asOf(readAt);
     const earlier = (await this.#others(view)).filter((one) => one.revision < ticket.revision);

@@ -20,7 +20,8 @@ const warningsPerInterval = 10;
 const variablePart =
   /\b[\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12}(?:_[\da-f]{16})?(?:-[\da-z]{9})?|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b[\da-f]{12,}|\d+/gi;
 
-const advice = "Listen to the worker's event 'error' to get each one.";
+const advice =
+  "To receive every error instead of this warning, listen for the worker's 'error' event.";
 
 export class Warnings {
   readonly #queueName: string;
@@ -48,7 +49,7 @@ export class Warnings {
     emitted.add(key);
     const { cause } = Object(error);
     const detail = cause instanceof Error ? `Caused by: ${cause.message}\n${advice}` : advice;
-    const summary = `A worker of the queue ${JSON.stringify(this.#queueName)} has met ${code}`;
+    const summary = `A worker of queue ${JSON.stringify(this.#queueName)} encountered ${code}`;
     process.emitWarning(`${summary}: ${message}`, { code: 'BALSA_WORKER_ERROR', detail });
   }
 }

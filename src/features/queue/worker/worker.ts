@@ -84,12 +84,12 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   async close(options: CloseOptions = {}): Promise<void> {
     const { signal, timeoutMs } = checkOptions(callOptions, options);
-    this.#closing.abort(new RaftError('RAFT_STOPPED', 'the worker is closed'));
+    this.#closing.abort(new RaftError('RAFT_STOPPED', 'The queue worker was closed.'));
     using _ = new CallDeadline({
       clock: callClock,
       signals: [signal],
       timeoutMs,
-      late: () => timedOut('the running jobs', timeoutMs ?? 0),
+      late: () => timedOut('the running jobs to finish', timeoutMs ?? 0),
       onReach: (reason) => this.#stopWaiting.abort(reason),
     });
     await this.#ended;
@@ -174,7 +174,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
    */
   #interrupt(written: Promise<void>): Promise<void> {
     this.#hasInterrupted = true;
-    const why = 'the worker was closed before the job had ended';
+    const why = 'The worker was closed before the job finished.';
     const reason = new RaftError('RAFT_STOPPED', why, { cause: this.#stopWaiting.signal.reason });
     for (const attempt of this.#slots.attempts) attempt.interrupt(reason);
     return waitBriefly(written);
@@ -193,7 +193,9 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   #stop(cause: unknown): void {
     this.#isStoreClosed = true;
     const queue = JSON.stringify(this.#parts.jobStore.name);
-    const why = `the store of a worker of the queue ${queue} is closed; close the worker first`;
+    const why =
+      `A worker of queue ${queue} stopped because its store was closed. ` +
+      'Close the worker before you close the store.';
     const reason = new RaftError('RAFT_STOPPED', why, { cause });
     this.#closing.abort(reason);
     this.#presence?.end(reason);

@@ -206,7 +206,10 @@ export class Limiter {
     const isAdding = count > ended || this.#parked.isAnnounced;
     if (this.isAmple && isAdding) write.check(this.#joined as Check);
     if (!rate && !(this.isScarce && isAdding)) return { isPrepaid };
-    assert(reading !== undefined, 'a guarded claim has read its key');
+    assert(
+      reading !== undefined,
+      "A worker must read the queue's limit usage before it claims jobs under a limit.",
+    );
     const { key, revision, starts } = reading;
     const logged = rate && ([nowMs() + slackMsOf(rate), count] as const);
     this.#log.set(write, reading, logged ? [...starts, logged] : starts, {

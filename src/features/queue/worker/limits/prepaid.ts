@@ -84,7 +84,7 @@ export class PrepaidStarts {
 
   /** Charges the grant for `count` jobs that have just started, or may have. */
   use(count: number): void {
-    assert(this.#grant !== undefined, 'a prepaid claim has a grant');
+    assert(this.#grant !== undefined, 'A worker must reserve rate-limit quota before using it.');
     const { used, rate } = this.#grant;
     const atMs = Math.ceil(nowMs() / slackMsOf(rate)) * slackMsOf(rate);
     used.set(atMs, (used.get(atMs) ?? 0) + count);
