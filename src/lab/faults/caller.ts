@@ -230,7 +230,7 @@ export class Caller {
       : undefined;
     try {
       const { done, value } = await watch.changes.next();
-      if (done) throw new RaftError('RAFT_TIMEOUT', 'nothing has changed');
+      if (done) throw new RaftError('RAFT_TIMEOUT', 'The watch timed out before any key changed.');
       watch.seen = value.revision;
       return { type: 'ok', revision: value.revision, entries: value.changes.map(seenChange) };
     } catch (error) {

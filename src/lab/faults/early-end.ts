@@ -36,11 +36,15 @@ export class Interrupted extends Error {}
 
 /** Creates the error that the workload throws or aborts with. */
 export function errorFor(reason: Reason): Error {
-  if (reason === 'plain') return new Interrupted('the program has ended the call');
-  return new RaftError('RAFT_TIMEOUT', 'another request has failed', {
-    details: { outcome: reason === 'done' ? 'unknown' : 'rejected' },
-    settle: async () => ({ done: true, revision: 1 }),
-  });
+  if (reason === 'plain') return new Interrupted('The test workload interrupted this call.');
+  return new RaftError(
+    'RAFT_TIMEOUT',
+    'The test workload simulated a timeout of another request.',
+    {
+      details: { outcome: reason === 'done' ? 'unknown' : 'rejected' },
+      settle: async () => ({ done: true, revision: 1 }),
+    },
+  );
 }
 
 const reasons: readonly Reason[] = ['plain', 'rejected', 'done'];

@@ -7,7 +7,7 @@
  * `drawNamedFault` to generate single faults.
  */
 
-import { invalidOption } from '../../base/options/options.js';
+import { describe, nameAdvice, optionError } from '../../base/options/options.js';
 import { Prng } from '../../base/prng.js';
 import { votersMax } from '../../cluster/membership/plan.js';
 import { cutLinks } from '../../network/partition.js';
@@ -79,8 +79,11 @@ export function parseNemesis(option: string, text: string): readonly NemesisName
     if (word.trim() === 'member') return memberNames;
     const name = nemesisNames.find((known) => known === word.trim());
     if (name !== undefined) return name;
-    const expected = `all, none, or a list of ${nemesisNames.join(', ')}, disk, member`;
-    throw invalidOption(option, `has '${word}'`, expected);
+    if (word.trim() === 'all' || word.trim() === 'none') {
+      throw optionError(option, `${describe(word)} must be the only value of ${option}.`);
+    }
+    const advice = nameAdvice(word.trim(), [...nemesisNames, 'disk', 'member', 'all', 'none']);
+    throw optionError(option, `Unknown fault ${describe(word)} in ${option}. ${advice}`);
   });
 }
 

@@ -24,11 +24,11 @@ import type { ChangeFault } from './change.js';
 import { needsSimulator, type PlannedFault, type SimulatedFault } from './fault.js';
 import { faultSentence, linksOf, type Victims } from './sentence.js';
 
-/** The state of one node. */
+/** The status of one Raft node: whether it is running, its role and its progress in the log. */
 export interface NodeReport {
   /** The node's name, such as `n1`. */
   readonly id: string;
-  /** `running`, `paused`, `starting` or `down`. */
+  /** The node's lifecycle state: `running`, `paused`, `starting` or `down`. */
   readonly state: string;
   /** The node's Raft role, such as `leader` or `follower`. */
   readonly role: string;
@@ -201,7 +201,7 @@ export class Nemesis {
       return needsSimulator(fault) && target.simulate === undefined;
     });
     if (unsupported !== undefined) {
-      const text = `'${unsupported.fault.kind}' can only be done to a simulated cluster`;
+      const text = `The fault '${unsupported.fault.kind}' works only in a simulated cluster.`;
       throw new RaftError('RAFT_INVALID_OPTION', text);
     }
     return plan.flatMap((planned) => [

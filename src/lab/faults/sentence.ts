@@ -38,43 +38,43 @@ export function faultSentence(fault: FaultSpec, { nodes, links, leaderId }: Vict
   };
   const either: Either = (one, several) => (nodes.length === 1 ? one : several);
   const who = named(nodes);
-  const [has, is] = [either('has', 'have'), either('is', 'are')];
+  const is = either('is', 'are');
   const disk = either('disk', 'disks');
   switch (fault.kind) {
     case 'partition':
-      return `${cutText(links, named)}${fault.mode === 'hold' ? ', and messages wait' : ''}`;
+      return `${cutText(links, named)}${fault.mode === 'hold' ? ', and messages are held' : ''}`;
     case 'link':
       return linkText(fault.options, links);
     case 'pause':
-      return `${who} ${either('stands', 'stand')} still`;
+      return `${who} ${is} paused`;
     case 'crash':
-      return `${who} ${has} crashed`;
+      return `${who} crashed`;
     case 'disk':
       return `the ${disk} of ${who} ${diskText(fault.faults, either)}`;
     case 'transfer':
-      return `the leader is asked to hand over to ${who}`;
+      return `the leader is asked to transfer leadership to ${who}`;
     case 'change':
       return `an operator tries to ${list(stepTexts(fault, who))}`;
     case 'stall':
-      return `thread ${fault.client + 1} of the clients stands still`;
+      return `client thread ${fault.client + 1} is stalled`;
     case 'clock-jump':
-      return `the ${either('clock', 'clocks')} of ${who} ${has} jumped ${jumpText(fault.byMs)}`;
+      return `the ${either('clock', 'clocks')} of ${who} jumped ${jumpText(fault.byMs)}`;
     case 'calendar-jump':
-      return `the calendar has jumped ${jumpText(fault.byMs)}`;
+      return `the wall clock jumped ${jumpText(fault.byMs)}`;
     case 'thread-exit':
-      return `thread ${fault.client + 1} of the clients has ended`;
+      return `client thread ${fault.client + 1} exited`;
     case 'process-exit':
-      return fault.isReboot ? 'the machine reboots' : 'the process has ended';
+      return fault.isReboot ? 'the machine rebooted' : 'the process exited';
     case 'slow-disk':
       return `the ${disk} of ${who} ${is} slow`;
     case 'power-loss':
-      return `the power of ${who} fails`;
+      return `${who} lost power`;
     case 'rot': {
-      const lost = fault.loses === 'bit' ? 'a bit' : 'everything';
-      return `${who} ${has} crashed, and the ${disk} ${has} lost ${lost}`;
+      const damage = fault.loses === 'bit' ? 'had a bit flipped' : 'lost all data';
+      return `${who} crashed, and ${either('its', 'their')} ${disk} ${damage}`;
     }
     case 'campaign':
-      return `${who} ${is} told to campaign`;
+      return `${who} ${is} told to start an election`;
     default:
       return assertNever(fault);
   }
@@ -102,7 +102,7 @@ function list(names: readonly string[]): string {
 
 /**
  * Describes cut links: `n1 is cut off from n2 and n3` if they are cut in both directions, and
- * `n1 hears nothing from n2` if only in one.
+ * `n1 receives nothing from n2` if only in one.
  */
 function cutText(links: readonly Link[], named: Named): string {
   const cut = new Set(links.map(({ source, destination }) => `${source} ${destination}`));
@@ -117,7 +117,7 @@ function cutText(links: readonly Link[], named: Named): string {
     return undescribed.length === 0 ? [] : `${named(ends)} ${verb} ${named(undescribed)}`;
   });
   const oneWay = groupsOf(links.filter((link) => !isMutual(link))).map(({ ends, others }) => {
-    const verb = ends.length === 1 ? 'hears' : 'hear';
+    const verb = ends.length === 1 ? 'receives' : 'receive';
     return `${named(ends)} ${verb} nothing from ${named(others)}`;
   });
   return [...apart, ...oneWay].join('; ') || 'no link is cut';
@@ -156,10 +156,10 @@ function linkText(options: LinkOptions, links: readonly Link[]): string {
   const effects: readonly (readonly [rate: number | undefined, what: string])[] = [
     [lossRate, 'are lost'],
     [duplicateRate, 'arrive twice'],
-    [corruptRate, 'are damaged'],
-    [reorderRate, 'lose their order'],
-    [delayMs ? 1 : 0, `take ${delayText(delayMs ?? 0)} longer`],
-    [bytesPerSecond ? 1 : 0, `share ${bytesPerSecond} bytes a second`],
+    [corruptRate, 'are corrupted'],
+    [reorderRate, 'are reordered'],
+    [delayMs ? 1 : 0, `are delayed by ${delayText(delayMs ?? 0)}`],
+    [bytesPerSecond ? 1 : 0, `are throttled to ${bytesPerSecond} bytes per second`],
   ];
   const parts = effects.flatMap(([rate = 0, what]) => (rate > 0 ? [{ rate, what }] : []));
   const where = placeText(options, links);
@@ -168,7 +168,7 @@ function linkText(options: LinkOptions, links: readonly Link[]): string {
     if (position > 0) return `${share} ${what}`;
     return `${share}${rate === 1 ? '' : ' of'} messages${where} ${what}`;
   });
-  return texts.length === 0 ? `messages${where} arrive as always` : list(texts);
+  return texts.length === 0 ? `messages${where} arrive normally` : list(texts);
 }
 
 /**
@@ -209,8 +209,9 @@ function diskText(faults: DiskFaults, either: Either): string {
   const is = either('is', 'are');
   if (fullChance > 0) return fullChance < 1 ? `${is} nearly full` : `${is} full`;
   if (faults.freeBytes !== undefined) return `${is} ${faults.freeBytes > 0 ? 'nearly ' : ''}full`;
-  if (errorChance > 0) return `${either('fails', 'fail')}${errorChance < 1 ? ' at times' : ''}`;
-  if (flipChance) return either('changes what it writes', 'change what they write');
-  if (misdirectChance) return `${either('writes', 'write')} to wrong places`;
-  return stallChance ? `${is} slow` : `${is} sound`;
+  if (errorChance > 0)
+    return `${either('fails', 'fail')}${errorChance < 1 ? ' intermittently' : ''}`;
+  if (flipChance) return `silently ${either('corrupts', 'corrupt')} writes`;
+  if (misdirectChance) return `${either('writes', 'write')} to the wrong offsets`;
+  return stallChance ? `${is} slow` : `${is} healthy`;
 }

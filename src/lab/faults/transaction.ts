@@ -109,7 +109,7 @@ async function commit(
     else if (step.op === 'set') write.set(step.key, step.value, expiryOf(step));
     else if (step.op === 'increment') write.increment(step.key, step.value);
     else if (step.op === 'delete' && 'key' in step) write.delete(step.key);
-    else throw new RangeError(`a transaction with checks cannot '${step.op}'`);
+    else throw new RangeError(`A transaction with checks does not support this '${step.op}' step.`);
   }
   return writeResultOf(await write.commit(options));
 }
@@ -124,7 +124,7 @@ function performStep(tx: Tx, step: SeenStep): Promise<unknown> | undefined {
   if (step.op === 'set') tx.set(step.key, step.value, expiryOf(step));
   else if (step.op === 'increment') tx.increment(step.key, step.value);
   else if (step.op === 'delete' && 'key' in step) tx.delete(step.key);
-  else throw new RangeError(`the code of a transaction cannot '${step.op}'`);
+  else throw new RangeError(`An interactive transaction does not support this '${step.op}' step.`);
   return undefined;
 }
 

@@ -48,7 +48,7 @@ export async function importWorkload(url: string): Promise<CustomWorkload> {
   // CommonJS compiled from TypeScript nests the default export one level deeper.
   const workload = exported?.default ?? exported;
   if (typeof workload === 'function') return workload;
-  throw new Error('its default export is no function');
+  throw new Error("The workload module's default export is not a function.");
 }
 
 export function customCallOf(
@@ -71,7 +71,7 @@ export function customCallOf(
     serial += 1;
     const id = `${loadId}-${serial}`;
     const call = workload(store, { key, value, isRead, readOptions, id, random });
-    if (!isThenable(call)) throw new Error('the workload returned no promise');
+    if (!isThenable(call)) throw new Error('The workload function must return a promise.');
     await call;
   };
 }

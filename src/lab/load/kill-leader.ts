@@ -94,5 +94,5 @@ export async function leaderOf(
 export function statusOf(cluster: Cluster, id: NodeId): NodeStatus {
   const status = cluster.status().nodes.find((node) => node.id === id);
   if (status !== undefined) return status;
-  throw new RaftError('RAFT_UNKNOWN_NODE', `${id} is no node of this cluster`);
+  throw new RaftError('RAFT_UNKNOWN_NODE', `${id} is not a node of this cluster.`);
 }

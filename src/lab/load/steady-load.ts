@@ -106,7 +106,7 @@ export class SteadyLoad implements Disposable {
 
   /** Stops issuing calls without waiting for those in flight. Closing the cluster settles them. */
   [Symbol.dispose](): void {
-    this.#end.abort(new Error('the load has ended'));
+    this.#end.abort(new Error('The load generator was stopped.'));
   }
 
   #onDone(startMs: number, endMs: number): void {

@@ -35,10 +35,10 @@ export async function verifyRun(
   const disagreement = await findDisagreement(cluster, signal);
   const isVoid = found.acknowledged === 0 && found.rejected + found.unknown > 0;
   const problem = [
-    ...(isVoid ? ['no write was acknowledged, so nothing was verified'] : []),
-    ...(samples.length > 0 ? [`wrong values at ${samples.join(', ')}`] : []),
+    ...(isVoid ? ['No write was acknowledged, so nothing could be verified.'] : []),
+    ...(samples.length > 0 ? [`Wrong values were read back from: ${samples.join(', ')}.`] : []),
     ...(disagreement === undefined ? [] : [disagreement]),
-  ].join('; ');
+  ].join(' ');
   return {
     ...found,
     digestsEqual: disagreement === undefined,

@@ -36,7 +36,8 @@ export class ScratchDirectory implements Disposable {
     } catch (error) {
       const option = parent === undefined ? 'TMPDIR' : '--data-dir';
       const why = error instanceof Error ? error.message : String(error);
-      throw new RaftError('RAFT_INVALID_OPTION', `${option} cannot be used: ${why}`, {
+      const message = `Cannot create a temporary directory in ${option}: ${why}`;
+      throw new RaftError('RAFT_INVALID_OPTION', message, {
         cause: error,
         details: { option },
       });
