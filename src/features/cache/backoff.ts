@@ -15,7 +15,8 @@ export function pause(ms: number): Promise<undefined> {
 export function checkConflicts({ limits }: CacheSpace, conflicts: number): void {
   if (conflicts > limits.conflictsMax) {
     throw overloadedError(
-      'other writers have kept this one from finding room in the cache; try again',
+      'The cache could not reserve space for this write because of repeated ' +
+        'conflicts with other writers. Try again.',
     );
   }
 }

@@ -20,7 +20,13 @@ import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
 import { tryOrUndefined } from '../../base/errors.js';
-import { callback, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
+import {
+  callback,
+  checkOption,
+  checkOptions,
+  invalidValue,
+  optionError,
+} from '../../base/options/options.js';
 import {
   checkCallOptions,
   checkChangeOptions,
@@ -144,7 +150,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const { bytesMax } = this.#parts.sizeLimit;
     const storeKey = space.keys.entry(checkKey(key));
     const checked = checkSet(options);
-    if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
+    if (value === undefined) {
+      throw optionError('value', 'Cannot cache undefined. To remove an entry, use delete().');
+    }
     const packed = this.#pack(value);
     const tags = tagSteps(space, checked.tags.map(tagPath));
     const target = { key: storeKey, ttlMs: this.#ttlOf(checked), tags: tags.links };
@@ -274,7 +282,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const problem =
       className === 'Buffer'
         ? 'returns a Buffer inside a value as a Uint8Array, which has a different JSON form. Cache the bytes as a Uint8Array or as a Base64 string'
-        : `cannot store all of an instance of ${JSON.stringify(className)}. Methods, private fields and the properties added to an error are lost. Cache plain data, or give the class a toJSON method that returns plain data`;
+        : `cannot fully store an instance of the class ${JSON.stringify(className)}. Methods, private fields and the properties added to an error are lost. Cache plain data, or give the class a toJSON() method that returns plain data`;
     process.emitWarning(`The cache ${JSON.stringify(this.name)} ${problem}.`, {
       code: 'BALSA_CACHE_CLASS_LOST',
     });

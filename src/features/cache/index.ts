@@ -25,7 +25,7 @@ export type * from './types.js';
 /**
  * Opens a named cache in `store`.
  *
- * The name can be up to 128 bytes long. You don't need to close the cache. Once it is open, every
+ * The name can be up to 128 bytes long. You don't need to close the cache. While it is open, every
  * cache in the store evicts entries automatically when the store runs low on space.
  *
  * `T` is the type of the cached values, and is checked only at compile time. Throws

@@ -9,12 +9,12 @@ import {
   checkOption,
   group,
   integer,
-  invalidOption,
   invalidValue,
   listOf,
   type Option,
   type OptionTable,
   optional,
+  optionError,
 } from '../../base/options/options.js';
 import { callOptions } from '../shared/arguments.js';
 
@@ -61,7 +61,10 @@ const tagsOption: Option<readonly string[]> = {
     if (tags === undefined || tags.length <= 1) return tags;
     const distinct = [...new Set(tags)];
     if (distinct.length <= tagsMax) return distinct;
-    throw invalidOption(name, `has ${distinct.length} strings`, `at most ${tagsMax}`);
+    throw optionError(
+      name,
+      `A cache entry can have at most ${tagsMax} tags, but '${name}' contains ${distinct.length}.`,
+    );
   },
 };
 

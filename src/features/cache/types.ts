@@ -8,62 +8,74 @@ import type { Transaction, Value } from '../../api/store.js';
 /** The options of `openCache`. */
 export interface CacheOptions {
   /**
-   * The size limit: the most bytes that the cache may use in the store. An integer from 1,024.
+   * The cache's size limit: the maximum number of bytes that it may use in the store. At least
+   * 1,024.
    */
   readonly bytesMax: number;
-  /** The TTL for entries that are stored without their own. An integer > 0. Default: no TTL. */
+  /** The default time to live of the cache's entries, in milliseconds. Default: no TTL. */
   readonly ttlMs?: number | undefined;
-  /** The timeout for every call except `getOrLoad`. An integer > 0. Default: that of the store. */
+  /**
+   * The timeout for every cache call except `getOrLoad`, in milliseconds. Default: the store's
+   * request timeout.
+   */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long `getOrLoad` waits for the store to respond. After that, it continues without the
-   * cache. An integer > 0. Default: 1,000, or `timeoutMs` if that is given.
+   * How long `getOrLoad` waits for the store to respond, in milliseconds. After that, it continues
+   * without the cache. Default: 1,000, or `timeoutMs` if that is given.
    */
   readonly storeWaitMs?: number | undefined;
   /**
-   * How long `getOrLoad` waits for another caller's load. After that, it loads the value itself.
-   * An integer > 0, default 30,000.
+   * How long `getOrLoad` waits for another caller that is loading the key, in milliseconds. After
+   * that, it loads the value itself. Default: 30,000.
    */
   readonly loadWaitMs?: number | undefined;
   /**
-   * Called with store errors that do not fail a call, such as those in `getOrLoad`. Default: none.
+   * A callback for store errors that the cache tolerates, such as those during `getOrLoad`.
+   * Default: none.
    */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 /** The timeout and abort signal of a cache call. */
 export interface CacheCallOptions {
-  /** The timeout for this call. An integer > 0. Default: `timeoutMs` of the cache. */
+  /** The timeout for this call, in milliseconds. Default: `timeoutMs` of the cache. */
   readonly timeoutMs?: number | undefined;
-  /** Rejects the call with the signal's reason when aborted. */
+  /** Aborts the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Options that control when an entry expires or is invalidated. */
 export interface CacheEntryOptions {
   /**
-   * The entry's time to live. An integer > 0, or `Infinity` for none. Default: `ttlMs` of the
+   * The entry's time to live in milliseconds, or `Infinity` for no expiry. Default: `ttlMs` of the
    * cache.
    */
   readonly ttlMs?: number | undefined;
-  /** Up to 128 tags. Passing any of them to `invalidate` invalidates the entry. Default: none. */
+  /**
+   * Up to 128 tags for the entry. Passing any of them to `cache.invalidate` invalidates the entry.
+   * Default: none.
+   */
   readonly tags?: readonly string[] | undefined;
 }
 
-/** The options of `set`. */
+/** The options of `cache.set`. */
 export interface CacheSetOptions extends CacheEntryOptions, CacheCallOptions {}
 
-/** The options of `getOrLoad`. */
+/** The options of `cache.getOrLoad`. */
 export interface CacheLoadOptions extends CacheEntryOptions {
   /**
-   * Rejects the call with the signal's reason when aborted. The load continues for other callers.
+   * Aborts the call, which then rejects with the signal's reason. A load that has started continues
+   * for other callers.
    */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The options of `delete` and `invalidate`. */
+/** The options of `cache.delete` and `cache.invalidate`. */
 export interface CacheChangeOptions extends CacheCallOptions {
-  /** A transaction of the same store. The change takes effect when it commits. Default: none. */
+  /**
+   * An open transaction on the cache's store. The change takes effect if and when that transaction
+   * commits. Default: none.
+   */
   readonly tx?: Transaction | undefined;
 }
 
@@ -72,14 +84,14 @@ export interface CacheChangeOptions extends CacheCallOptions {
  * the last `clear`.
  */
 export interface CacheStats {
-  /** The number of entries in the store, including invalidated ones and loads in progress. */
+  /** The number of entries in the cache, including invalidated ones and loads in progress. */
   readonly entries: number;
   /**
    * The bytes that the cache uses in the store, including keys and bookkeeping. Above 64 MiB, this
    * is an upper bound.
    */
   readonly bytes: number;
-  /** The size limit in effect for this handle. */
+  /** The cache's size limit in bytes, as it currently applies to this `Cache` object. */
   readonly bytesMax: number;
   /** The number of `get` and `getOrLoad` calls that found a value. */
   readonly hits: number;
@@ -94,21 +106,22 @@ export interface CacheStats {
 }
 
 /**
- * A handle to a size-limited cache in a store.
+ * A size-limited cache in a store, as returned by `openCache`.
  *
  * All threads and processes that open the cache share its entries and its size limit. Keys and tags
  * can be any string. Values can be anything that `structuredClone` can copy, whichever codec the
  * store uses. An object with a custom `toJSON` method, at any depth, is replaced by the result of
  * that method.
  *
- * Writes through one handle are applied in the order of the calls. An invalid argument rejects with
- * `RAFT_INVALID_OPTION`. All methods except `getOrLoad` also reject with the store's errors.
+ * Writes through one `Cache` object are applied in the order of the calls. An invalid argument
+ * rejects with `RAFT_INVALID_OPTION`. All methods except `getOrLoad` also reject with the store's
+ * errors.
  */
 export interface Cache<T = Value> {
   /** The name that was passed to `openCache`. */
   readonly name: string;
 
-  /** Reads an entry. Resolves to `undefined` if it is missing, expired or invalidated. */
+  /** Reads a cached value. Resolves to `undefined` if it is missing, expired or invalidated. */
   get<V extends T = T>(key: string, options?: CacheCallOptions): Promise<V | undefined>;
 
   /**
@@ -127,8 +140,8 @@ export interface Cache<T = Value> {
    * `undefined` is not cached. Rejects with the error from `load`, or with
    * `RAFT_VALUE_NOT_CLONEABLE` if the result cannot be serialized.
    *
-   * An entry that lacks one of `tags` is a miss, and the reloaded entry gets both its old tags and
-   * the new ones, up to 128. `load` must not read through a transaction.
+   * A cached entry that lacks one of the given `tags` is loaded again, and then gets both its old
+   * tags and the new ones, up to 128. `load` must not read through a transaction.
    *
    * @example
    * const html = await pages.getOrLoad(url, render, { tags: ['product/7'] });
@@ -150,8 +163,8 @@ export interface Cache<T = Value> {
   /**
    * Invalidates all entries that have the given tag, or any tag in a list.
    *
-   * The guarantees are the same as for `delete`. The call costs one write per tag, however many
-   * entries have it.
+   * No later call gets an invalidated value, even from a load that is still running. The call costs
+   * one write per tag, however many entries have it.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -162,16 +175,16 @@ export interface Cache<T = Value> {
   invalidate(tags: string | readonly string[], options?: CacheChangeOptions): Promise<void>;
 
   /**
-   * Atomically removes all entries and resets the counters. The guarantees are the same as for
-   * `delete`.
+   * Atomically removes all entries of the cache and resets its counters. No later call gets a
+   * removed value, even from a load that is still running.
    */
   clear(options?: CacheCallOptions): Promise<void>;
 
   /**
-   * Reads the size and the counters of the cache.
+   * Reads the cache's size and its counters, such as hits and misses.
    *
-   * Other handles report their counts within a second. On etcd, a handle with few calls may take 30
-   * s.
+   * The counts of other threads and processes can lag by up to a second. On etcd, those of a
+   * process that makes few calls can lag by up to 30 seconds.
    */
   stats(options?: CacheCallOptions): Promise<CacheStats>;
 }

@@ -210,7 +210,10 @@ export class Loader {
     // A full store rejects the lock immediately. Without this wait, each caller would start its own
     // load.
     if (lock === 'none' && running) await this.#storeWaits.until(running);
-    assert(this.#attempts.delete(key), 'nobody joins an attempt after its load has begun');
+    assert(
+      this.#attempts.delete(key),
+      'A pending cache load must still be registered when it starts.',
+    );
     if (lock === 'taken') return undefined;
     if (typeof lock === 'object') return await this.#run(request, lock);
     const loading = this.#callLoad(request);
@@ -307,7 +310,10 @@ function canWaitFor(run: Run, { state, serial }: Waiter): boolean {
 }
 
 function advance(waiter: Waiter, state: Waiter['state']): void {
-  assert(states.indexOf(state) > states.indexOf(waiter.state), 'a call never regains its patience');
+  assert(
+    states.indexOf(state) > states.indexOf(waiter.state),
+    'A getOrLoad() call must not return to an earlier stage of waiting.',
+  );
   waiter.state = state;
 }
 

@@ -74,7 +74,9 @@ export class StoreWaits {
   /** `outcome` is `unknown` if the request may still take effect, and `rejected` if it will not. */
   #timeoutError(outcome: FailedOutcome): RaftError {
     const { timeoutMs } = this.#timeouts;
-    const message = `the cache has had no answer within storeWaitMs (${timeoutMs} ms); getOrLoad goes on without it`;
+    const message =
+      `The store did not respond within 'storeWaitMs' (${timeoutMs} ms), so ` +
+      'getOrLoad() continues without the cache.';
     return new RaftError('RAFT_TIMEOUT', message, { details: { outcome, timeoutMs } });
   }
 }

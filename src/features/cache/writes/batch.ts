@@ -119,7 +119,10 @@ export class Batch<T extends Task> {
         this.#apply(task, task.steps[at] as Step);
       }
     }
-    assert(this.spentBytes <= this.neededBytes, 'a batch spends only the room that it has taken');
+    assert(
+      this.spentBytes <= this.neededBytes,
+      'A batch of cache writes must not use more space than it reserved.',
+    );
     let write: Atomic | undefined;
     for (const [key, { record, revision = 0, write: how, isChecked }] of this.#slots) {
       if (how === undefined) continue;

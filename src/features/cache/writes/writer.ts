@@ -85,8 +85,8 @@ export class Writer {
       // Removals have a higher limit, so a burst of writes cannot block an invalidation.
       const bytesMax = (bytes > 0 ? 1 : 2) * this.#space.limits.waitingBytesMax;
       if (this.#waiting.bytes + callOverheadBytes + bytes > bytesMax) {
-        const advice = 'await some of them before you make more';
-        throw overloadedError(`too many writes wait in this handle of a cache; ${advice}`);
+        const advice = 'Await some of them before starting more.';
+        throw overloadedError(`Too many writes to this cache are pending. ${advice}`);
       }
       this.#waiting.bytes += callOverheadBytes + bytes;
       const results = {
@@ -112,7 +112,7 @@ export class Writer {
   #enter(state: keyof typeof transitions): void {
     assert(
       transitions[this.#state].includes(state),
-      `a writer goes from ${this.#state} to ${state}`,
+      `The cache writer must not change state from '${this.#state}' to '${state}'.`,
     );
     this.#state = state;
   }
@@ -154,7 +154,7 @@ export class Writer {
   async #commit(batch: Batch<Call>): Promise<'done' | 'conflict' | 'no room'> {
     const [allocator, { neededBytes, tasks }] = [this.#allocator, batch];
     const [first] = tasks.keys();
-    assert(first, 'a batch takes at least one step');
+    assert(first, 'A batch of cache writes must not be empty.');
     const [entryBytes, hasCapacity] = [
       first.isTooLarge ? 0 : first.bytes,
       allocator.hasReserved(neededBytes),
@@ -276,7 +276,7 @@ export class Writer {
   }
 
   #dequeue(call: Call): Call {
-    assert(this.#calls.delete(call), 'a call ends once');
+    assert(this.#calls.delete(call), 'A cache write must not finish twice.');
     this.#removals.delete(call);
     this.#waiting.bytes -= callOverheadBytes + call.bytes;
     return call;
