@@ -49,7 +49,7 @@ function rangeOf(values: readonly number[]) {
 export function batchText(runs: readonly CheckedRun[]): string {
   const head = ['script', 'runs', 'passed', 'transcripts', 'errors', 'elections', 'median', 'max'];
   const rows = outcomesOf(runs).map((outcome) => [
-    outcome.hasExpectation ? outcome.name : `${outcome.name} (no expectation)`,
+    outcome.hasExpectation ? outcome.name : `${outcome.name} (no .expected file)`,
     String(outcome.runs),
     String(outcome.passed),
     String(outcome.transcripts),

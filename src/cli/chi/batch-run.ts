@@ -76,11 +76,11 @@ const graceMs = 60_000;
 export async function findScripts(folder: string): Promise<BatchScript[]> {
   const files = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
     const why = cause.code === 'ENOENT' ? 'does not exist' : `cannot be read (${cause.code})`;
-    throw new RaftError('RAFT_INVALID_SCRIPT', `the folder ${folder} ${why}`, { cause });
+    throw new RaftError('RAFT_INVALID_SCRIPT', `The directory ${folder} ${why}.`, { cause });
   });
   const names = files.filter((file) => file.endsWith('.chi')).map((file) => file.slice(0, -4));
   if (names.length === 0) {
-    throw new RaftError('RAFT_INVALID_SCRIPT', `there are no scripts (*.chi) in ${folder}`);
+    throw new RaftError('RAFT_INVALID_SCRIPT', `There are no scripts (*.chi) in ${folder}.`);
   }
   // Detect a misnamed `.expected` file, whose script would otherwise pass whatever it prints.
   const orphan = files.find((file) => {
@@ -89,8 +89,11 @@ export async function findScripts(folder: string): Promise<BatchScript[]> {
   });
   const bare = names.find((name) => !files.includes(`${name}.expected`));
   if (orphan !== undefined && bare !== undefined) {
-    const text = `${join(folder, orphan)} belongs to no script, and ${bare}.chi has no expectation`;
-    throw new RaftError('RAFT_INVALID_SCRIPT', `${text}; expected the name ${bare}.expected`);
+    throw new RaftError(
+      'RAFT_INVALID_SCRIPT',
+      `${join(folder, orphan)} does not match the name of any script, and ${bare}.chi has no ` +
+        `expected output. If they belong together, rename the file to ${bare}.expected.`,
+    );
   }
   return Promise.all(names.sort().map((name) => findScript(folder, name)));
 }
@@ -111,7 +114,7 @@ async function findScript(folder: string, name: string): Promise<BatchScript> {
 
 async function readExpectation(path: string): Promise<Expectation> {
   const text = await readInput(path).catch((cause: Error) => {
-    throw new RaftError('RAFT_INVALID_SCRIPT', `${path}: ${cause.message}`, { cause });
+    throw new RaftError('RAFT_INVALID_SCRIPT', `Cannot read ${path}: ${cause.message}`, { cause });
   });
   return new Expectation(text, path);
 }
@@ -218,7 +221,7 @@ async function runOnce(
   } catch (error) {
     const durationMs = systemClock.nowMs() - beganMs;
     const reason = error instanceof Error ? error.message : String(error);
-    const failure = outer.aborted ? timeoutText(limitMs) : `the thread of the run ended: ${reason}`;
+    const failure = outer.aborted ? timeoutText(limitMs) : `The run's thread failed: ${reason}`;
     return { script, number, durationMs, run: undefined, failure };
   }
 }
@@ -226,8 +229,10 @@ async function runOnce(
 /** Returns why a run failed, or `undefined` if it passed. */
 function failureOf(run: BatchRun, script: BatchScript, limitMs: number): string | undefined {
   if (run.ended === 'interrupted') return timeoutText(limitMs);
-  if (run.ended === 'node-crashed') return 'a node crashed while it started';
-  if (run.exitCode !== 0) return `exit code ${run.exitCode}: ${(run.stdout + run.stderr).trim()}`;
+  if (run.ended === 'node-crashed') return 'A node crashed on startup.';
+  if (run.exitCode !== 0) {
+    return `The script exited with code ${run.exitCode}: ${(run.stdout + run.stderr).trim()}`;
+  }
   const departure = script.expectation?.firstMismatch(run.stdout);
   if (departure !== undefined) return mismatchText(departure);
   const mistake = run.mistakes.find(({ isInOutput }) => !(isInOutput && script.expectation));
@@ -236,28 +241,31 @@ function failureOf(run: BatchRun, script: BatchScript, limitMs: number): string 
 
 function mismatchText({ line, expected, found }: Mismatch): string {
   const quoted = (text: string): string => `'${text}'`;
-  const wanted = expected.length === 0 ? 'the end' : expected.map(quoted).join(' or ');
-  const seen = found === undefined ? 'the end' : quoted(found);
+  const wanted = expected.length === 0 ? 'no more output' : expected.map(quoted).join(' or ');
+  const seen =
+    found === undefined
+      ? `The output ended before line ${line}`
+      : `Line ${line} of the output is ${quoted(found)}`;
   const cause = found && causeOf(expected, found);
-  return `line ${line} is ${seen}; expected ${wanted}${cause ? ` (${cause})` : ''}`;
+  return `${seen}, but ${wanted} was expected.${cause ? ` ${cause}` : ''}`;
 }
 
 /** Explains why an output line differs from an expected line that looks the same. */
 function causeOf(expected: readonly string[], found: string): string | undefined {
   const isAlike = (bare: (text: string) => string): boolean =>
     expected.map(bare).includes(bare(found));
-  if (isAlike((text) => text.replace(/\s/g, ''))) return 'only the white space differs';
-  if (isAlike((text) => text.normalize())) return 'accents are stored in another form of Unicode';
-  if (isAlike(stripVTControlCharacters)) return 'only codes for colours differ';
+  if (isAlike((text) => text.replace(/\s/g, ''))) return 'Only the whitespace differs.';
+  if (isAlike((text) => text.normalize())) return 'Only the Unicode normalization form differs.';
+  if (isAlike(stripVTControlCharacters)) return 'Only the terminal colour codes differ.';
   const lookalike = lookalikeIn(expected.join(' '));
-  if (lookalike) return `that has ${lookalike}`;
+  if (lookalike) return `The expected line has ${lookalike}.`;
   const visible = (text: string): string => text.replace(/\p{Default_Ignorable_Code_Point}/gu, '');
   const alike = expected.find((text) => visible(text) === visible(found));
-  return alike && `they ${firstDifference(found, alike)}`;
+  return alike && `The lines ${firstDifference(found, alike)}.`;
 }
 
 function timeoutText(limitMs: number): string {
-  return `did not finish within ${limitMs / 1_000} s`;
+  return `The script did not finish within ${limitMs / 1_000} s.`;
 }
 
 /**

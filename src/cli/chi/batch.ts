@@ -6,14 +6,7 @@
  */
 
 import { availableParallelism } from 'node:os';
-import {
-  decimal,
-  flag,
-  integer,
-  invalidOption,
-  optional,
-  text,
-} from '../../base/options/options.js';
+import { decimal, flag, integer, optional, optionError, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { clusterSeed } from '../../cluster/options.js';
 import { type CommandMaker, exitCode } from '../command.js';
@@ -24,33 +17,46 @@ import type { Terminal } from '../terminal/terminal.js';
 import { batchJson, batchJunit, batchTap, batchText } from './batch-report.js';
 
 const options = {
-  repeat: setting('runs of each script', integer({ min: 1, max: 1_000_000, default: 1 })),
+  repeat: setting(
+    'how many times to run each script',
+    integer({ min: 1, max: 1_000_000, default: 1 }),
+  ),
   parallel: setting(
-    'runs at the same time',
+    'the number of concurrent runs',
     integer({
       min: 1,
       max: 64,
       default: Math.min(64, availableParallelism()),
-      defaultInWords: 'one for each core',
+      defaultInWords: 'one per CPU core',
     }),
   ),
-  timeout: setting('seconds for one run', decimal({ min: 0.1, max: 86_400, default: 120 })),
-  seed: setting('the seed of run 1 of each script; run n adds n - 1', optional(clusterSeed)),
-  virtualTime: setting('simulate the nodes on one thread; a run takes milliseconds', flag(false)),
-  transcripts: setting('store the output of every run', optional(text('a folder'))),
-  junit: setting("write a report in JUnit's XML", optional(text('a file'))),
+  timeout: setting(
+    'the time limit for each run, in seconds',
+    decimal({ min: 0.1, max: 86_400, default: 120 }),
+  ),
+  seed: setting(
+    "the seed of each script's first run, incremented for each later run",
+    optional(clusterSeed),
+  ),
+  virtualTime: setting(
+    'simulate the nodes in virtual time, so that a run takes milliseconds',
+    flag(false),
+  ),
+  transcripts: setting('where to save the output of every run', optional(text('a directory'))),
+  junit: setting('where to write a JUnit XML report', optional(text('a file'))),
   tap: setting('print TAP instead of a table', flag(false)),
   json: setting('print one JSON object instead of a table', flag(false)),
 };
 
 export const batchCommand: CommandMaker = define({
   name: 'batch',
-  summary: 'run the scripts of a folder many times',
+  summary: 'run all .chi scripts in a directory and check their output',
   description:
-    'Runs every script of a folder. If there is a NAME.expected, the output of NAME.chi must ' +
-    'match it. The nodes come from NAME.conf; if that is missing, from chistributed.conf in ' +
-    'the folder, or else from the start commands of the script.',
-  words: { '<dir>': 'the folder with the scripts' },
+    'Runs every .chi script in a directory, once or repeatedly. If NAME.expected exists, the ' +
+    'output of NAME.chi must match it. The node names come from the first of these that exists: ' +
+    "NAME.conf, chistributed.conf in the directory, or the script's start commands. Use " +
+    '"balsa run" instead to run one script and see its output.',
+  words: { '<dir>': 'the directory that contains the scripts' },
   options,
   // The original chistributed has no `batch` command, so use balsa's error format rather than the
   // one that `balsa chi` imitates.
@@ -62,9 +68,9 @@ Examples:
   balsa chi batch scripts --repeat 10 --parallel 4 --transcripts out --junit report.xml
 
 Exit codes:
-  0    every run passed: it finished, each line could be run, and its output was as expected
+  0    every run passed: it finished, every line could be run, and its output was as expected
   1    a run failed
-  2    nothing could be run
+  2    the command line is invalid, or the scripts cannot be loaded
   130  interrupted by Ctrl-C`,
   run,
 });
@@ -76,7 +82,8 @@ async function run(
 ): Promise<number> {
   const { stdout, stderr, signal } = terminal;
   if (flags.tap && flags.json) {
-    throw invalidOption('--tap', 'and --json both write to standard output', 'one of them');
+    const message = '--tap cannot be combined with --json, because both write to standard output.';
+    throw optionError('--tap', message);
   }
   // Imported lazily to keep the startup of other commands fast.
   const { findScripts, runBatch } = await import('./batch-run.js');

@@ -18,21 +18,23 @@ import { batchCommand } from './batch.js';
 import { addChiOptions, type ChiOptions } from './options.js';
 
 const options = {
-  seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
+  seed: setting('the random seed for election timeouts', optional(clusterSeed)),
   virtualTime: setting(
-    'simulate the nodes on one thread; equal seeds print equal text',
+    'simulate the nodes in virtual time, so that the same seed gives the same output',
     flag(false),
   ),
 };
 
 export const chiCommand: CommandMaker = define({
   name: 'chi',
-  summary: 'run chistributed scripts: one, many, or line by line in a shell',
+  summary: 'emulate chistributed: its flags, shell and output',
   description:
-    'Runs scripts of chistributed 0.2.0 on a cluster in this process. First it runs the ' +
-    'script of --run, then the lines of standard input. On a terminal it is a shell.\n\n' +
-    'Without --config-file it uses NAME.conf beside NAME.chi. If that is missing, it uses ' +
-    './chistributed.conf, then --config, then the nodes that the script starts.',
+    'Emulates chistributed 0.2.0, a simulator from a distributed systems course, with a cluster ' +
+    'in this process. Runs the script given with --run, and then reads commands from standard ' +
+    'input, as an interactive shell if that is a terminal. Use "balsa run" instead to run one ' +
+    'script and get a failing exit code if a line cannot be run.\n\n' +
+    'Without --config-file, the node names come from the first of these that exists: NAME.conf ' +
+    "next to NAME.chi, ./chistributed.conf, --config, or the script's start commands.",
   options,
   extend: addChiOptions,
   examples: `
@@ -43,11 +45,11 @@ Examples:
   balsa chi batch examples/chistributed --repeat 10
 
 Exit codes:
-  0    the lines ended, quit was run, or a node crashed while it started
-  1    with --virtual-time: an invariant of Raft broke
-  2    the command line is wrong
+  0    the input ended, quit was run, or a node crashed on startup
+  1    a Raft invariant was violated (checked only with --virtual-time)
+  2    the command line is invalid
   130  interrupted by Ctrl-C
-  255  the configuration is wrong`,
+  255  the configuration is invalid`,
   commands: [batchCommand],
   run: async ({ seed, virtualTime, ...given }: ValuesOf<typeof options> & ChiOptions, terminal) => {
     // Imported lazily to keep the startup of other commands fast.

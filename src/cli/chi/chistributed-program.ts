@@ -14,13 +14,22 @@ export function runChistributed(args: readonly string[], context: CommandContext
   return runProgram(args, context, createChistributedProgram);
 }
 
+const examples = `
+Examples:
+  balsa-chistributed --config-file chistributed.conf --run script.chi`;
+
 /** Builds the Commander program. `end` receives its exit code. */
 export function createChistributedProgram(
   terminal: Terminal,
   end: (exitCode: number) => void,
 ): Command {
   return addChiOptions(new Command('balsa-chistributed'))
-    .description('Runs scripts of chistributed 0.2.0 on a cluster in this process.')
+    .description(
+      'A drop-in replacement for the chistributed 0.2.0 simulator, with a cluster in this ' +
+        'process. It accepts only the original flags and script commands, and needs a ' +
+        'configuration file. Use "balsa chi" instead for extra commands and virtual time.',
+    )
+    .addHelpText('after', examples)
     .helpOption('--help', 'print this help')
     .exitOverride()
     .configureOutput({

@@ -17,15 +17,19 @@ export interface NodeArguments {
 
 export const nodeHelp = `Usage: balsa-node [options]
 
-Runs one Raft node as a process of its own. The broker of chistributed starts it with these
-options. It ignores all other arguments. See docs/chistributed/balsa-node.md.
+Runs one Raft node as a separate process under the chistributed simulator, whose broker starts
+it with the options below. Other arguments are ignored. See docs/chistributed/balsa-node.md.
 
 Options:
-  --node-name NAME       name of this node
-  --pub-endpoint EP      PUB socket of the broker, such as tcp://127.0.0.1:23310
-  --router-endpoint EP   ROUTER socket of the broker, such as tcp://127.0.0.1:23311
-  --peer NAME            another node of the cluster; repeatable
-  --debug                report on standard error what the node does
+  --node-name NAME       the name of this node
+  --pub-endpoint EP      the broker's PUB socket, such as tcp://127.0.0.1:23310
+  --router-endpoint EP   the broker's ROUTER socket, such as tcp://127.0.0.1:23311
+  --peer NAME            the name of another node in the cluster; repeatable
+  --debug                log the node's activity to standard error
+
+Example:
+  balsa-node --node-name a --peer b --peer c \\
+    --pub-endpoint tcp://127.0.0.1:23310 --router-endpoint tcp://127.0.0.1:23311
 `;
 
 const options = {
@@ -50,7 +54,10 @@ export function parseNodeArguments(words: readonly string[]): NodeArguments {
   const name = textOf('--node-name', values['node-name']);
   const peers = (values.peer ?? []).map((peer) => textOf('--peer', peer));
   const long = [name, ...peers].find(({ length }) => length > nameLengthMax);
-  if (long !== undefined) throw invalid('--node-name', `is longer than ${nameLengthMax}: ${long}`);
+  if (long !== undefined) {
+    const problem = `The node name ${long} exceeds the limit of ${nameLengthMax} characters.`;
+    throw invalid('--node-name', problem);
+  }
   return {
     name,
     pubEndpoint: textOf('--pub-endpoint', values['pub-endpoint']),
@@ -62,11 +69,11 @@ export function parseNodeArguments(words: readonly string[]): NodeArguments {
 
 function textOf(option: string, value: unknown): string {
   if (typeof value === 'string' && value !== '') return value;
-  throw invalid(option, value === undefined ? 'is missing' : 'has no value');
+  throw invalid(option, `${option} ${value === undefined ? 'is required' : 'needs a value'}.`);
 }
 
-function invalid(option: string, found: string): RaftError {
-  return new RaftError('RAFT_INVALID_OPTION', `${option} ${found}; see balsa-node --help`, {
+function invalid(option: string, problem: string): RaftError {
+  return new RaftError('RAFT_INVALID_OPTION', `${problem} See "balsa-node --help".`, {
     details: { option },
   });
 }

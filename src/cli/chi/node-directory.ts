@@ -30,7 +30,7 @@ export function openNodeDirectory(node: NodeArguments, brokerPid: number = proce
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    const message = `cannot make a directory for the state of the node: ${why}`;
+    const message = `Cannot create the directory for the node's Raft state: ${why}`;
     throw new RaftError('RAFT_STORAGE_FAILED', message, { cause: error });
   }
   return directory;

@@ -26,13 +26,13 @@ const versionText = 'chistributed, version 0.2.0';
 /** Adds exactly the options of chistributed 0.2.0 to `command`. */
 export function addChiOptions(command: Command): Command {
   return addConfigOptions(command, 'chistributed.conf')
-    .option('--pub-port <n>', 'accepted and ignored: the nodes need no ports', port, 23_310)
-    .option('--router-port <n>', 'accepted and ignored', port, 23_311)
-    .option('--run <file>', 'run this script, then read lines from standard input')
-    .option('-v, --verbose', 'report on standard error what happens to the nodes')
-    .option('--debug', 'also report elections, and the stack trace of a line that fails')
-    .option('--show-node-output', 'accepted and ignored: nodes print nothing')
-    .version(versionText, '--version', 'print the version of chistributed that this replaces')
+    .option('--pub-port <n>', 'ignored, because the nodes do not use ports', port, 23_310)
+    .option('--router-port <n>', 'ignored, because the nodes do not use ports', port, 23_311)
+    .option('--run <file>', 'run this script, then read commands from standard input')
+    .option('-v, --verbose', 'log node starts and stops to standard error')
+    .option('--debug', 'also log elections, faults and the stack traces of failed commands')
+    .option('--show-node-output', 'ignored, because the nodes print nothing')
+    .version(versionText, '--version', 'print the emulated chistributed version')
     .showSuggestionAfterError(false)
     .configureOutput({
       outputError: (message, write) => write(usageErrorText(command, message)),
@@ -42,10 +42,10 @@ export function addChiOptions(command: Command): Command {
 /** Adds `--config-file` and `--config`. `defaultText` describes the default in the help text. */
 export function addConfigOptions(command: Command, defaultText: string): Command {
   return command
-    .option('--config-file <file>', `YAML file that lists the nodes (default: ${defaultText})`)
+    .option('--config-file <file>', `the YAML file that lists the nodes (default: ${defaultText})`)
     .option(
       '-c, --config <name=value>',
-      'set one entry, such as nodes="a b c"; repeatable',
+      'override a configuration entry, such as nodes="a b c"; repeatable',
       collect,
     );
 }

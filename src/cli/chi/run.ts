@@ -12,21 +12,24 @@ import { define } from '../define-command.js';
 import { addConfigOptions, type ConfigOptions } from './options.js';
 
 const options = {
-  seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
+  seed: setting('the random seed for election timeouts', optional(clusterSeed)),
   virtualTime: setting(
-    'simulate the nodes on one thread; equal seeds print equal text',
+    'simulate the nodes in virtual time, so that the same seed gives the same output',
     flag(false),
   ),
 };
 
 export const runCommand: CommandMaker = define({
   name: 'run',
-  summary: 'run a .chi script',
+  summary: 'run one .chi script, and fail if a line cannot be run',
   description:
-    'Runs a script of chistributed on a cluster in memory. Its commands are start, set, get, ' +
-    'wait, fail_node, recover_node, create_partition, remove_partition, show_partitions, ' +
-    'load and quit; docs/chistributed/README.md has the rest. No node runs before the script ' +
-    'starts it.',
+    'Runs one .chi script on an in-memory cluster, and exits. Scripts are written in the ' +
+    'language of chistributed, a simulator from a distributed systems course. The main commands ' +
+    'are start, set, get, wait, fail_node, recover_node, create_partition, remove_partition, ' +
+    'show_partitions, load and quit (see docs/chistributed/README.md for the others). A node ' +
+    'runs only after the script starts it.\n\n' +
+    'Use "balsa chi" instead for an interactive shell or for chistributed\'s own flags and exit ' +
+    'codes, and "balsa chi batch" to compare the output with a NAME.expected file.',
   words: { '<file>': 'the script, or - for standard input' },
   options,
   extend: (command) => addConfigOptions(command, 'the nodes that the script starts'),
@@ -37,10 +40,10 @@ Examples:
   echo 'start -n a' | balsa run -c nodes=a -
 
 Exit codes:
-  0    the script ended, and each line could be run
-  1    a line could not be run, there is no command, or a node crashed while it started
+  0    the script finished, and every line could be run
+  1    a line could not be run, the script has no commands, or a node crashed on startup
   2    the script cannot be read
-  255  the configuration is wrong`,
+  255  the configuration is invalid`,
   run: async (
     { configFile, config, seed, virtualTime }: ValuesOf<typeof options> & ConfigOptions,
     terminal,

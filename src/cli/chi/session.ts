@@ -132,7 +132,7 @@ const defaultFile = 'chistributed.conf';
 export function linesOfStandardInput(): AsyncIterable<string> {
   const rethrowAsInvalidScript = (error: unknown): never => {
     if (!(error instanceof TextError)) throw error;
-    throw new RaftError('RAFT_INVALID_SCRIPT', `standard input: ${error.message}`);
+    throw new RaftError('RAFT_INVALID_SCRIPT', `Cannot read standard input: ${error.message}`);
   };
   return {
     [Symbol.asyncIterator]: () => {

@@ -48,7 +48,7 @@ export async function readNodes(
   if (nodes === null || nodes === undefined) throw invalid('Option nodes must have a value');
   const isList = !isStrict && Array.isArray(nodes) && nodes.every((id) => typeof id === 'string');
   if (typeof nodes !== 'string' && !isList) {
-    throw invalid('Option nodes must be one string: names separated by white space');
+    throw invalid('Option nodes must be a single string of node names separated by spaces');
   }
   const names = new Set(namesIn([nodes].flat().join(' ')));
   if (names.size === 0) throw invalid('Option nodes must have a value');
@@ -87,7 +87,7 @@ async function readEntries(
     throw invalid(`${file} is not valid YAML: ${describeYamlError(error, text)}`, error);
   }
   if (typeof mapping !== 'object' || mapping === null || Array.isArray(mapping)) {
-    const hint = isStrict ? '' : ": expected a line such as 'nodes: a b c'";
+    const hint = isStrict ? '' : ". Expected a mapping with a line such as 'nodes: a b c'.";
     throw invalid(`${file} is not valid YAML${hint}`);
   }
   return Object.entries(mapping);
@@ -102,7 +102,7 @@ function describeYamlError(error: unknown, text: string): string {
   if (!(error instanceof YAMLParseError)) return String(error);
   const line = error.linePos?.[0].line ?? 1;
   const lookalike = lookalikeIn(text.split('\n')[line - 1] ?? '');
-  if (lookalike !== undefined) return `line ${line} has ${lookalike}`;
+  if (lookalike !== undefined) return `line ${line} has ${lookalike}.`;
   return `line ${line}: ${error.message.replace(/(?: at line \d+|\n).*/s, '')}`;
 }
 
@@ -112,7 +112,7 @@ async function readText(file: string): Promise<string> {
     if (!(await stat(file)).isFile()) throw new Error(`${file} is not a file`);
     return decodeText(await readFile(file));
   } catch (error) {
-    if (error instanceof TextError) throw invalid(`${file}: ${error.message}`, error);
+    if (error instanceof TextError) throw invalid(`Cannot read ${file}: ${error.message}`, error);
     const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
     const why = isMissing ? 'does not exist.' : 'cannot be read.';
     throw invalid(`Unexpected exception Configuration file (${file}) ${why}`, error);

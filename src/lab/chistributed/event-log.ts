@@ -14,19 +14,19 @@ export function logEvent(event: ClusterEvent, printer: Printer): void {
       printer.log('info', `${event.nodeId} is down (${event.reason})`);
       break;
     case 'leader-elected':
-      printer.log('debug', `${event.nodeId} leads term ${event.term}`);
+      printer.log('debug', `${event.nodeId} became leader in term ${event.term}`);
       break;
     case 'leader-stepped-down':
-      printer.log('debug', `${event.nodeId} leads no more; it is in term ${event.term}`);
+      printer.log('debug', `${event.nodeId} stepped down and is now in term ${event.term}`);
       break;
     case 'campaign-started':
-      printer.log('debug', `${event.nodeId} campaigns for term ${event.term}`);
+      printer.log('debug', `${event.nodeId} started an election for term ${event.term}`);
       break;
     case 'fault-installed':
-      printer.log('debug', `partition or fault '${event.name}' is in force`);
+      printer.log('debug', `partition or fault '${event.name}' is active`);
       break;
     case 'fault-healed':
-      printer.log('debug', `partition or fault '${event.name}' is healed`);
+      printer.log('debug', `partition or fault '${event.name}' was healed`);
       break;
   }
 }

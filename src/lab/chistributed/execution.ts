@@ -20,7 +20,7 @@ export async function execute(run: Run, { text: raw, where }: ScriptLine): Promi
     const line = readLine(raw);
     if (line === undefined) return;
     if (line.kind === 'refused') {
-      printer.error(`${line.reason} is not available in balsa; the line was not run`);
+      printer.error(`The line was skipped, because balsa does not support ${line.reason}.`);
       return;
     }
     const { name, argumentText } = line;
@@ -28,8 +28,9 @@ export async function execute(run: Run, { text: raw, where }: ScriptLine): Promi
     const command = commands.get(name);
     if (command !== undefined && (command.isInOriginal || !options.isStrict)) {
       await act(run, name, command, argumentText);
-    } else if (rejectedCommands.has(name)) printer.error(`${name} is not available in balsa`);
-    else printer.rejection(`*** Unknown syntax: ${name} ${argumentText}`);
+    } else if (rejectedCommands.has(name)) {
+      printer.error(`balsa does not support chistributed's ${name} command.`);
+    } else printer.rejection(`*** Unknown syntax: ${name} ${argumentText}`);
   } catch (error) {
     report(run, error);
   } finally {
@@ -53,7 +54,10 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
   } else if (stray !== undefined && !command.isInOriginal) {
     // balsa's own commands reject stray words, so that `drop a` does not drop the messages of all
     // nodes.
-    printer.error(`${name} has the word ${stray}, which belongs to no option; it was not run`);
+    printer.error(
+      `The ${name} command was skipped, because its argument ${stray} does not belong to an ` +
+        `option. Run "${name} --help" to list the options.`,
+    );
   } else if (options.helpCount === 0) {
     reportLookalikes(run, text, stray);
     if (faultCommands.includes(name)) recordStrayNode(run, options.words);
@@ -74,7 +78,9 @@ const faultCommands: readonly string[] = ['fail_node', 'recover_node', 'create_p
 function recordStrayNode({ nodes, printer }: Run, words: readonly string[]): void {
   const id = words.find((word) => nodes.has(word));
   if (id !== undefined)
-    printer.recordSilentMistake(`the node ${id} belongs to no option, and is ignored`);
+    printer.recordSilentMistake(
+      `Node ${id} was ignored, because it is not the value of an option.`,
+    );
 }
 
 /**
@@ -85,8 +91,8 @@ function reportLookalikes({ printer }: Run, text: string, stray: string | undefi
   const unquoted = splitWords(text).filter((word) => withoutQuotes(word) === word);
   const lookalike = lookalikeIn(unquoted.join(' '));
   if (lookalike === undefined) return;
-  if (stray === undefined) printer.warning(`${printer.where}: the line has ${lookalike}`);
-  else printer.warnOfMistake(`${stray} is ignored, because the line has ${lookalike}`);
+  if (stray === undefined) printer.warning(`${printer.where}: The line has ${lookalike}.`);
+  else printer.warnOfMistake(`The word ${stray} was ignored, because the line has ${lookalike}.`);
 }
 
 function report({ options, printer }: Run, error: unknown): void {

@@ -12,6 +12,7 @@
  * file is compiled to a nondeterministic automaton, and matching tracks all possible states.
  */
 import { RaftError } from '../../base/errors.js';
+import { nameAdvice } from '../../base/options/options.js';
 
 /**
  * A state of the automaton: a block of lines that may come in any order, a choice between states,
@@ -113,7 +114,10 @@ class ExpectationParser {
 
   whole(): Item {
     const { item, closedBy } = this.#sequence();
-    if (closedBy !== undefined) throw this.#invalid(`'%% ${closedBy}' closes no block`);
+    if (closedBy !== undefined) {
+      const opener = closedBy === 'or' ? "'%% either'" : "'%% either' or '%% any order'";
+      throw this.#invalid(`'%% ${closedBy}' has no matching ${opener} before it.`);
+    }
     return item;
   }
 
@@ -128,7 +132,7 @@ class ExpectationParser {
       else if (directive === 'or' || directive === 'end') return { item, closedBy: directive };
       else if (directive === 'either') items.push(this.#either());
       else if (directive === 'any order') items.push(this.#anyOrder());
-      else throw this.#invalid(`'${line}' is no directive`);
+      else throw this.#invalid(`Unknown directive '${line}'. ${nameAdvice(line, directives)}`);
     }
     return { item, closedBy: undefined };
   }
@@ -140,7 +144,8 @@ class ExpectationParser {
       const { item, closedBy } = this.#sequence();
       alternatives.push(item);
       if (closedBy === 'end') return (next) => ({ choices: alternatives.map((one) => one(next)) });
-      if (closedBy === undefined) throw this.#invalid("'%% either' is not closed", opened);
+      if (closedBy === undefined)
+        throw this.#invalid("'%% either' has no matching '%% end'.", opened);
     }
   }
 
@@ -150,10 +155,11 @@ class ExpectationParser {
     for (let line = this.#next(); line !== undefined; line = this.#next()) {
       const directive = directiveOf(line);
       if (directive === 'end') return (next) => ({ lines, next });
-      if (directive !== undefined) throw this.#invalid('a block of any order holds lines only');
+      if (directive !== undefined)
+        throw this.#invalid("An '%% any order' block cannot contain other directives.");
       lines.push(textOf(line));
     }
-    throw this.#invalid("'%% any order' is not closed", opened);
+    throw this.#invalid("'%% any order' has no matching '%% end'.", opened);
   }
 
   #next(): string | undefined {
@@ -168,6 +174,7 @@ class ExpectationParser {
 }
 
 const literal = '%% line ';
+const directives = ['%% any order', '%% either', '%% or', '%% end', '%% line TEXT'];
 
 /** Returns the directive on a line, or `undefined` for a literal line. */
 function directiveOf(line: string): string | undefined {

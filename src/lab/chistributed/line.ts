@@ -82,9 +82,9 @@ function bareText(line: string): BareText {
         break;
       }
       case '|':
-        return { text: '', refused: 'pipes into a program (|)' };
+        return { text: '', refused: 'piping to a program (|)' };
       case '>':
-        if (line[at - 1] !== '=') return { text: '', refused: 'redirection into a file (>)' };
+        if (line[at - 1] !== '=') return { text: '', refused: 'redirecting to a file (>)' };
         break;
       default:
         return { text: text + line.slice(keptTo, at) };

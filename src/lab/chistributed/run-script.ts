@@ -16,7 +16,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { isRaftError } from '../../base/errors.js';
-import { checkOption, decimal, invalidOption } from '../../base/options/options.js';
+import { checkOption, decimal, optionError } from '../../base/options/options.js';
 import { type Completion, completeLine } from './completion.js';
 import { type ConfigurationSource, readNodes } from './configuration.js';
 import { execute } from './execution.js';
@@ -129,7 +129,7 @@ export async function runScript(options: RunScriptOptions): Promise<RunScriptRes
   const waitLimitMs = checkOption(limit, 'waitLimitMs', options.waitLimitMs);
   const startLimitMs = checkOption(limit, 'startLimitMs', options.startLimitMs);
   if (options.script === undefined && options.input === undefined) {
-    throw invalidOption('script', 'is missing, and so is input', 'one of them');
+    throw optionError('script', "There is nothing to run. Pass 'script', 'input' or both.");
   }
   const printer = new Printer({ stdout, stderr, logLevel, clock: runtime.clock });
   const script = await readOrReport(options, printer);
@@ -156,7 +156,11 @@ export async function runScript(options: RunScriptOptions): Promise<RunScriptRes
 }
 
 function noCommand(script: Script | undefined): Mistake {
-  return { where: script?.path ?? 'input', text: 'there is no command to run', isInOutput: false };
+  return {
+    where: script?.path ?? 'input',
+    text: 'The script has no commands to run.',
+    isInOutput: false,
+  };
 }
 
 /**

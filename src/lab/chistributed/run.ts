@@ -161,5 +161,8 @@ export class Run implements AsyncDisposable {
 }
 
 async function openNothing(): Promise<never> {
-  throw new RaftError('RAFT_UNKNOWN_NODE', 'this cluster has no nodes');
+  throw new RaftError(
+    'RAFT_UNKNOWN_NODE',
+    'The cluster has no nodes. Add a start command to the script, or pass -c nodes="a b c".',
+  );
 }

@@ -78,7 +78,10 @@ export class ScriptLines {
     const running = this.#frames.at(-1);
     if (running === undefined) this.#loads = 0;
     if (this.#loads >= loadsMax) {
-      throw invalid(`${file} was not loaded: scripts load each other without end`);
+      throw invalid(
+        `${file} was not loaded, because the limit of ${loadsMax} loads was reached. Check ` +
+          'whether the scripts load each other in a cycle.',
+      );
     }
     this.#loads += 1;
     const isRelative = options.isRelative && running !== undefined;
@@ -96,7 +99,7 @@ async function readBytes(path: string): Promise<Uint8Array> {
   try {
     const found = await stat(path);
     if (!found.isFile()) throw invalid(`${path} does not exist or is not a file`);
-    if (found.size > scriptBytesMax) throw invalid(`${path} is longer than 64 MiB`);
+    if (found.size > scriptBytesMax) throw invalid(`${path} exceeds the 64 MiB limit for scripts.`);
     return await readFile(path);
   } catch (error) {
     if (error instanceof RaftError) throw error;

@@ -16,6 +16,7 @@
 
 import type { ActorId } from '../../../actor/space.js';
 import { isRaftError } from '../../../base/errors.js';
+import { counted } from '../../../base/format/figures.js';
 import {
   createMemberTable,
   type Member,
@@ -126,7 +127,7 @@ export class BrokerNode implements Disposable {
         return;
       case 'get':
       case 'set':
-        this.#options.log(`asked ${JSON.stringify(message)}`);
+        this.#options.log(`received the request ${JSON.stringify(message)}`);
         void this.#respond(message);
         return;
       default:
@@ -173,7 +174,7 @@ export class BrokerNode implements Disposable {
   #begin(): void {
     if (this.#replica !== undefined) return;
     this.#announcing?.[Symbol.dispose]();
-    this.#options.log(`begins, with ${this.#members.all.length - 1} peers`);
+    this.#options.log(`started Raft with ${counted(this.#members.all.length - 1, 'peer')}`);
     this.#ticks.take(this.#options.clock.nowMs());
     this.#replica = this.#boot();
     for (const response of this.#earlyResponses) this.#options.send(response);
@@ -237,7 +238,7 @@ export class BrokerNode implements Disposable {
     const { type = null, id } = request;
     if (typeof id !== 'number' || !Number.isSafeInteger(id)) return;
     const message = { type: `${type}Response`, id, ...(await this.#client.execute(request)) };
-    this.#options.log(`answers ${JSON.stringify(message)}`);
+    this.#options.log(`responded with ${JSON.stringify(message)}`);
     if (this.#replica !== undefined) this.#options.send(message);
     else if (this.#earlyResponses.length < earlyResponsesMax) this.#earlyResponses.push(message);
   }
@@ -249,10 +250,10 @@ export class BrokerNode implements Disposable {
       const frame = this.#link.frameOf(message);
       this.#tick(this.#replica);
       if (frame) this.#replica.receive(frame);
-      else this.#options.log(`passes over ${JSON.stringify(message)}`);
+      else this.#options.log(`ignored the message ${JSON.stringify(message)}`);
     } catch (error) {
       if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
-      this.#options.log(`cannot read ${JSON.stringify(message)}: ${error.message}`);
+      this.#options.log(`cannot parse the message ${JSON.stringify(message)}: ${error.message}`);
     }
   }
 }

@@ -42,7 +42,8 @@ export async function loadZeromq(load: () => Promise<Zeromq> = importZeromq): Pr
     const why = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
     throw new RaftError(
       'RAFT_ZEROMQ_MISSING',
-      `the optional package zeromq cannot be loaded (${why}); npm install zeromq@6`,
+      'balsa-node needs the optional package zeromq. Install it with "npm install zeromq@6". ' +
+        `Loading it failed: ${why}`,
       { cause: error },
     );
   }
@@ -68,7 +69,7 @@ export class BrokerSockets implements Disposable {
     this.#subscriber = new zeromq.Subscriber({ linger: 0 });
     this.#dealer = new zeromq.Dealer({ linger: 0 });
     this.#connecting = options.clock.setTimer(connectTimeoutMs, () =>
-      this.#lose(`no broker was found within ${connectTimeoutMs} ms`),
+      this.#lose(`Could not connect to the chistributed broker within ${connectTimeoutMs} ms`),
     );
     this.#subscriber.subscribe(options.name);
     this.#connect('--pub-endpoint', this.#subscriber, options.pubEndpoint);
@@ -98,7 +99,9 @@ export class BrokerSockets implements Disposable {
     socket.events.on('handshake', () => this.#countConnection());
     // Don't reconnect. The broker is this node's parent process, so any later listener is a
     // different broker.
-    socket.events.on('disconnect', () => this.#lose('the broker went away'));
+    socket.events.on('disconnect', () =>
+      this.#lose('Lost the connection to the chistributed broker'),
+    );
     try {
       socket.connect(endpoint);
     } catch (error) {
@@ -151,7 +154,7 @@ export class BrokerSockets implements Disposable {
     if (this.#isClosed) return;
     this[Symbol.dispose]();
     const { pubEndpoint, routerEndpoint } = this.#options;
-    const text = `${what} (${pubEndpoint}, ${routerEndpoint})`;
+    const text = `${what} (${pubEndpoint}, ${routerEndpoint}).`;
     this.#options.onLost(new RaftError('RAFT_NODE_DOWN', text));
   }
 }

@@ -144,8 +144,10 @@ async function showSeed(run: Run, { numbers }: ParsedOptions): Promise<void> {
     const cluster = await run.open();
     run.printer.line(`Seed: ${cluster.options.seed}`);
   } else if (!(Number.isInteger(wanted) && wanted >= 0 && wanted <= seedMax)) {
-    run.printer.error(`seed needs -s N, an integer from 0 to ${seedMax}`);
+    run.printer.error(`The seed command needs -s N, where N is an integer from 0 to ${seedMax}.`);
   } else if (!run.reseed(wanted)) {
-    run.printer.error('seed comes too late: the cluster has its seed by now');
+    run.printer.error(
+      'The seed cannot be changed once the cluster exists. Make "seed -s" the first command.',
+    );
   }
 }

@@ -45,7 +45,7 @@ async function inject(run: Run, node: ChiNode | undefined, message: Message): Pr
   const cluster = await run.open();
   const { type, source = message['leaderId'] ?? message['candidateId'] } = message;
   if (cluster.inject === undefined) {
-    const text = `send_msg can send get and set to this cluster, not ${pythonText(type)}`;
+    const text = `On this cluster, send_msg supports only get and set, not ${pythonText(type)}.`;
     throw chistributedException(text);
   }
   if (node === undefined || typeof type !== 'string' || typeof source !== 'string') return;
@@ -55,7 +55,7 @@ async function inject(run: Run, node: ChiNode | undefined, message: Message): Pr
   } catch (error) {
     // The node would have discarded the message, so continue the run but tell the user why.
     if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
-    run.printer.warning(`${node.id} cannot read this ${type}: ${error.message}`);
+    run.printer.warning(`${node.id} ignored this invalid ${type} message: ${error.message}`);
   }
 }
 
@@ -100,5 +100,8 @@ function readJson(text: string): JsonValue {
 /** Returns the message's id. Responses are matched by integer id, so any other kind is an error. */
 function numberOf({ id }: Message): number {
   if (typeof id === 'number' && Number.isSafeInteger(id)) return id;
-  throw new PythonError('TypeError', `id must be a number, not ${pythonLiteral(id)}`);
+  throw new PythonError(
+    'TypeError',
+    `The message id must be an integer, not ${pythonLiteral(id)}.`,
+  );
 }

@@ -66,7 +66,11 @@ export async function createPartition(run: Run, { texts }: ParsedOptions): Promi
     return;
   }
   const isCut = side1.some((one) => side2.some((other) => other !== one));
-  if (!isCut) run.printer.recordSilentMistake('the partition cuts no link');
+  if (!isCut) {
+    run.printer.recordSilentMistake(
+      'The partition does not separate any nodes. Put different nodes on its two sides.',
+    );
+  }
   await cut(run, name, side1, side2);
 }
 
@@ -108,7 +112,9 @@ export async function delay(run: Run, options: ParsedOptions): Promise<void> {
   if (seconds >= 0 && seconds <= delaySecondsMax) {
     await changeLinks(run, options, 'delayMs', seconds * 1_000);
   } else {
-    run.printer.error(`delay needs -t SECONDS from 0 to ${delaySecondsMax}; 0 ends it`);
+    run.printer.error(
+      `The delay command needs -t SECONDS, from 0 to ${delaySecondsMax}. Use 0 for no delay.`,
+    );
   }
 }
 
@@ -116,7 +122,7 @@ export async function delay(run: Run, options: ParsedOptions): Promise<void> {
 export async function drop(run: Run, options: ParsedOptions): Promise<void> {
   const rate = options.numbers.get('rate') ?? 1;
   if (rate >= 0 && rate <= 1) await changeLinks(run, options, 'lossRate', rate);
-  else run.printer.error('drop needs -r RATE from 0 to 1; 0 ends it');
+  else run.printer.error('The drop command needs -r RATE, from 0 to 1. Use 0 to stop dropping.');
 }
 
 /** One day. A message with a longer delay would never arrive in practice. */

@@ -77,7 +77,7 @@ function nodeOrLeader(run: Run, options: ParsedOptions): ChiNode | undefined {
   const name = options.texts.get('node_id');
   if (name !== 'leader' || run.nodes.has(name)) return run.nodeOf(options);
   const leader = leaderOf(run);
-  if (leader === undefined) run.printer.rejection('No node leads; run leader --wait first');
+  if (leader === undefined) run.printer.rejection('There is no leader. Run "leader --wait" first.');
   return leader && run.nodes.get(leader.id);
 }
 
@@ -92,7 +92,7 @@ function bringUp(run: Run, node: ChiNode): Promise<void> {
     } catch (error) {
       node.state = 'crashed';
       const reason = error instanceof Error ? error.message : String(error);
-      run.printer.warning(`Node ${node.id} has crashed (${reason})`);
+      run.printer.warning(`Node ${node.id} has crashed: ${reason}`);
     }
     node.starting = undefined;
   };
@@ -115,7 +115,7 @@ async function markFailedIfLate(run: Run, node: ChiNode, up: Promise<void>): Pro
   const { signal, startLimitMs } = run.options;
   if ((await run.pause(startLimitMs, up)) || signal.aborted) return;
   node.state = 'failed';
-  run.printer.warning(`Node ${node.id} was not up within ${startLimitMs / 1_000} s`);
+  run.printer.warning(`Node ${node.id} did not start within ${startLimitMs / 1_000} s.`);
 }
 
 /** How often `leader --wait` polls for a leader, in milliseconds. */

@@ -93,7 +93,7 @@ export class ScriptRequests {
       else this.answer(id, request.kind, answer);
     });
     if (!options.wait || (await run.pause(waitLimitMs, responded))) return;
-    this.#warnOfLimit(`${nameOf(request.kind, id)} was`);
+    this.#warnOfLimit(nameOf(request.kind, id));
   }
 
   /**
@@ -118,7 +118,7 @@ export class ScriptRequests {
   async drain(): Promise<void> {
     if (await this.#run.pause(this.#run.options.waitLimitMs, this.#drainedTo(0))) return;
     const count = this.#outstanding.size;
-    this.#warnOfLimit(`${count} request${count === 1 ? ' was' : 's were'}`);
+    this.#warnOfLimit(`${count} request${count === 1 ? '' : 's'}`);
   }
 
   /** Stops printing responses. */
@@ -143,7 +143,8 @@ export class ScriptRequests {
   #warnOfLimit(what: string): void {
     const { signal, waitLimitMs } = this.#run.options;
     if (signal.aborted) return;
-    this.#run.printer.warning(`${what} not answered within ${waitLimitMs / 1_000} s; going on`);
+    const problem = `${what} got no response within ${waitLimitMs / 1_000} s.`;
+    this.#run.printer.warning(`${problem} Continuing without waiting any longer.`);
   }
 
   #print(id: number, request: ScriptRequest, answer: NodeResponse): void {
