@@ -18,8 +18,8 @@ import {
   checkOption,
   checkOptions,
   decimal,
-  invalidOption,
   type Option,
+  optionError,
 } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { checkFramework } from './framework-version.js';
@@ -38,11 +38,11 @@ import { type AdapterOptions, adapterOptions } from './options.js';
 
 export type { AdapterOptions };
 
-/** A client's request count in its current window. */
+/** A client's request count in its current rate-limit window. */
 export interface RateLimitHits {
-  /** The number of requests counted. */
+  /** The number of requests that the client has made in the current window. */
   totalHits: number;
-  /** The time at which the window ends. */
+  /** The time at which the current window ends and the client's count resets. */
   resetTime: Date;
 }
 
@@ -85,14 +85,14 @@ const dateMsMax = 8.64e15;
  * Rejects objects that stringify to `[object Object]`, since those clients would share a counter.
  */
 const idObject: Option<string> = {
-  expected: 'a string, a number, or an id with a toString of its own',
+  expected: 'a string, a number, or an object with a custom toString() method',
   accept: (id) => (/^\[object \w+\]$/.test(String(id)) ? undefined : String(id)),
 };
 
 const windowOption = decimal({ min: Number.MIN_VALUE });
 
 /**
- * A store for express-rate-limit.
+ * A store for express-rate-limit that keeps request counts in a balsa store.
  *
  * A client's window begins with its first request. Limiters share their counts if they have the
  * same namespace and the same `windowMs`.
@@ -112,8 +112,8 @@ export class RateLimitStore {
   #windowMs: number | undefined;
 
   /**
-   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
-   * argument.
+   * Creates an express-rate-limit store backed by `store`. The adapter never closes `store`. Throws
+   * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
   constructor(store: Store | PromiseLike<Store>, options: AdapterOptions = {}) {
     checkFramework('express-rate-limit');
@@ -132,7 +132,7 @@ export class RateLimitStore {
   }
 
   /**
-   * Receives the limiter's options from express-rate-limit.
+   * Initializes the adapter with the limiter's options. express-rate-limit calls this method.
    *
    * Throws `RAFT_INVALID_OPTION` unless `windowMs` is greater than 0. Until `init` has been called,
    * the other methods reject with the same code.
@@ -141,7 +141,10 @@ export class RateLimitStore {
     this.#windowMs = checkOption(windowOption, 'windowMs', options?.windowMs);
   }
 
-  /** Reads a client's count. Resolves to `undefined` if the client has no open window. */
+  /**
+   * Reads a client's request count. Resolves to `undefined` if the client has no current rate-limit
+   * window.
+   */
   async get(key: string): Promise<RateLimitHits | undefined> {
     return await this.#limit.run(async (call) => {
       const opened = bindToCall(call, await this.#opening);
@@ -153,7 +156,8 @@ export class RateLimitStore {
   }
 
   /**
-   * Counts a request, opening a window if there is none. Concurrent requests get distinct counts.
+   * Adds one to a client's request count, and resolves to the new count and its reset time. Starts
+   * a new window if the client has none. Concurrent requests get distinct counts.
    */
   async increment(key: string): Promise<RateLimitHits> {
     const name = clientKeyOf(key);
@@ -167,7 +171,10 @@ export class RateLimitStore {
     return { totalHits: Math.max(0, total - size) + position, resetTime: new Date(endsAt) };
   }
 
-  /** Subtracts one request. Never opens a window or leaves the count below 0. */
+  /**
+   * Subtracts one from a client's request count. Never starts a new window, and never leaves the
+   * count below 0.
+   */
   async decrement(key: string): Promise<void> {
     const name = clientKeyOf(key);
     await this.#addToBatch(`-${name}`, async (opened, members) => {
@@ -180,7 +187,7 @@ export class RateLimitStore {
     });
   }
 
-  /** Resets a client's count by closing its window. */
+  /** Resets a client's request count, so that its next request starts a new window. */
   async resetKey(key: string): Promise<void> {
     await this.#limit.run(async (call) => {
       // The counter is unreachable without its window key, and expires automatically.
@@ -261,7 +268,11 @@ export class RateLimitStore {
   /** Returns `windowMs`, or throws if `init` has not been called. */
   #checkInit(): number {
     if (this.#windowMs !== undefined) return this.#windowMs;
-    throw invalidOption('windowMs', 'is not known', 'a call of init with a number above 0');
+    throw optionError(
+      'windowMs',
+      'The RateLimitStore is not initialized. ' +
+        "Pass it to rateLimit(), or call init() with a 'windowMs' greater than 0.",
+    );
   }
 }
 

@@ -17,7 +17,8 @@ export type { SessionStoreOptions };
 type CreateSession = BaseStore['createSession'];
 
 /**
- * A session store for express-session. A session expires with its cookie.
+ * A session store for express-session that keeps sessions in a balsa store. A session expires with
+ * its cookie.
  *
  * Each method passes its result or error to the callback. Without a callback, it returns a promise
  * of the result.
@@ -30,8 +31,8 @@ export class SessionStore extends BaseStore {
   readonly #sessions: Sessions<SessionData>;
 
   /**
-   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
-   * argument.
+   * Creates an express-session store backed by `store`. The adapter never closes `store`. Throws
+   * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
     super();
@@ -59,7 +60,8 @@ export class SessionStore extends BaseStore {
   }
 
   /**
-   * Replaces a session if its generation matches, and otherwise fails with the code `ENOENT`.
+   * Replaces a session only if the stored one has the given `generation`, the token with which
+   * `@fastify/session` detects a regenerated session. Otherwise, fails with the code `ENOENT`.
    *
    * This method is for `@fastify/session`. With Fastify, prefer `balsa/fastify-session`, which also
    * merges the changes of concurrent requests and does not need express-session.
@@ -87,19 +89,19 @@ export class SessionStore extends BaseStore {
     return withCallback(callback, this.#sessions.destroy(id));
   }
 
-  /** Lists a consistent snapshot of the sessions in this namespace, each with its `id`. */
+  /** Lists all sessions in the adapter's namespace at one point in time, each with its `id`. */
   override all(
     callback?: (error: unknown, sessions?: (SessionData & { id: string })[]) => void,
   ): Promise<(SessionData & { id: string })[]> {
     return withCallback(callback, this.#sessions.all());
   }
 
-  /** Counts the sessions that `all` would list. */
+  /** Counts the sessions in the adapter's namespace. */
   override length(callback?: (error: unknown, length?: number) => void): Promise<number> {
     return withCallback(callback, this.#sessions.length());
   }
 
-  /** Deletes all sessions in this namespace. */
+  /** Deletes all sessions in the adapter's namespace. */
   override clear(callback?: (error?: unknown) => void): Promise<void> {
     return withCallback(callback, this.#sessions.clear());
   }

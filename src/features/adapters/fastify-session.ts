@@ -27,24 +27,25 @@ class Origin {
 }
 
 /**
- * A session store for `@fastify/session`.
+ * A session store for `@fastify/session` that keeps sessions in a balsa store.
  *
- * It uses the same keys and options as `SessionStore`, but does not need express-session. `S` is
- * the type of a session.
+ * The adapter uses the same keys and options as `SessionStore`, but does not need express-session.
+ * `S` is the type of a session.
  *
  * Each method passes its result or error to the callback. Without a callback, it returns a promise
  * of the result.
  *
  * @example
- * const options = { secret, store: new FastifySessionStore(store, { timeoutMs: 5_000 }) };
+ * const sessions = new FastifySessionStore(store, { timeoutMs: 5_000 });
+ * await app.register(fastifySession, { secret, store: sessions });
  */
 // biome-ignore lint/suspicious/noExplicitAny: each application declares its own type for Fastify.
 export class FastifySessionStore<S extends object = any> {
   readonly #sessions: Sessions<S>;
 
   /**
-   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
-   * argument.
+   * Creates a `@fastify/session` store backed by `store`. The adapter never closes `store`. Throws
+   * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
     this.#sessions = new Sessions(store, options);
@@ -72,8 +73,9 @@ export class FastifySessionStore<S extends object = any> {
   }
 
   /**
-   * Saves a session like `set`, but only if the stored one has this generation. Fails with the code
-   * `ENOENT` if the session has expired, or was destroyed or regenerated.
+   * Saves a session only if the stored one has the given `generation`, the token with which
+   * `@fastify/session` detects a regenerated session. Fails with the code `ENOENT` if the session
+   * has expired, or was destroyed or regenerated.
    */
   compareAndSet(
     id: string,
@@ -92,19 +94,19 @@ export class FastifySessionStore<S extends object = any> {
     return withCallback(callback, this.#sessions.destroy(id));
   }
 
-  /** Lists a consistent snapshot of the sessions in this namespace, each with its `id`. */
+  /** Lists all sessions in the adapter's namespace at one point in time, each with its `id`. */
   all(
     callback?: (error: unknown, sessions?: (S & { id: string })[]) => void,
   ): Promise<(S & { id: string })[]> {
     return withCallback(callback, this.#sessions.all());
   }
 
-  /** Counts the sessions that `all` would list. */
+  /** Counts the sessions in the adapter's namespace. */
   length(callback?: (error: unknown, length?: number) => void): Promise<number> {
     return withCallback(callback, this.#sessions.length());
   }
 
-  /** Deletes all sessions in this namespace. */
+  /** Deletes all sessions in the adapter's namespace. */
   clear(callback?: (error?: unknown) => void): Promise<void> {
     return withCallback(callback, this.#sessions.clear());
   }

@@ -7,7 +7,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { type RaftError, tryOrUndefined } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { builtFile } from '../../built-file.js';
 
 /** The oldest and newest supported major version of each framework. */
@@ -39,8 +39,9 @@ export function checkFramework(name: Framework): void {
 export function unsupportedVersionError(name: Framework, version: string): RaftError {
   const { min, max } = frameworkMajors[name];
   const majors = min === max ? max : `${min} to ${max}`;
-  const expected = `version ${majors} for the adapter of balsa: npm install ${name}@${max}`;
-  return invalidOption(name, `is version ${version}`, expected);
+  const problem =
+    `balsa's adapter requires ${name} version ${majors}, ` + `but found version ${version}.`;
+  return optionError(name, `${problem} Run "npm install ${name}@${max}".`);
 }
 
 /**

@@ -12,7 +12,7 @@
  * the same key.
  */
 import type { RaftError } from '../../base/errors.js';
-import { invalidOption, invalidValue } from '../../base/options/options.js';
+import { invalidValue, optionError } from '../../base/options/options.js';
 import { type CacheNames, cacheNameOf } from './entries/entries.js';
 import { prefixOf, storableKey } from './namespace.js';
 
@@ -84,7 +84,11 @@ export function layoutsOfKey(layouts: KeyLayouts, key: string): KeyLayouts {
 
 /** Creates the error for a call whose namespace is ambiguous because the adapter is shared. */
 export function sharedAdapterError(): RaftError {
-  return invalidOption('store', 'is the KeyvStore of another Keyv', 'a new KeyvStore for each');
+  return optionError(
+    'store',
+    'This KeyvStore is already used by another Keyv instance. ' +
+      'Create a separate KeyvStore for each one.',
+  );
 }
 
 /** Returns the store key for a Keyv key in the given layout. */

@@ -42,31 +42,31 @@ export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {}
 /** The data that Keyv stored under a key. */
 export type KeyvData<T> = T | { value?: T; expires?: number | undefined } | undefined;
 
-/** One entry to write with `setMany`. */
+/** One entry to write with `KeyvStore.setMany`. */
 export interface KeyvWrite {
   /** The key, as passed by Keyv. */
   readonly key: string;
   /** The value, as serialized by Keyv. */
   readonly value: unknown;
-  /** The TTL in ms, as in `set`. */
+  /** The entry's TTL in milliseconds. 0 means no expiry, and a negative value deletes the key. */
   readonly ttl?: number | undefined;
-  /** The expiry time in ms since 1970. Ignored if `ttl` is set. */
+  /** When the entry expires, in milliseconds since the Unix epoch. Ignored if `ttl` is set. */
   readonly expires?: number | undefined;
 }
 
 /** The capabilities that the adapter reports to Keyv 6. */
 export interface KeyvCapabilities {
-  /** The adapter has all the methods that Keyv 6 requires. */
+  /** Tells Keyv 6 that the adapter has all the methods that it requires. */
   readonly compatible: true;
-  /** Identifies the object as a storage adapter rather than a map. */
+  /** Tells Keyv 6 that this object is a storage adapter rather than a `Map`. */
   readonly store: 'keyvStorage';
-  /** Which methods the adapter implements. */
+  /** Tells Keyv 6 which methods the adapter implements. */
   readonly methods: Record<KeyvMethod, { exists: boolean; methodType: 'async' | 'none' }>;
-  /** The adapter accepts absolute expiry times. */
+  /** Tells Keyv 6 that the adapter accepts absolute expiry times. */
   readonly expires: true;
 }
 
-/** The methods that Keyv 6 checks for. */
+/** The names of the methods that Keyv 6 looks for on a storage adapter. */
 export type KeyvMethod =
   | ('get' | 'getMany' | 'has' | 'hasMany' | 'set' | 'setMany')
   | ('delete' | 'deleteMany' | 'clear' | 'iterator' | 'disconnect');
@@ -85,10 +85,11 @@ const capabilities: KeyvCapabilities = {
 };
 
 const listOfKeys = anyList<string>('keys');
-const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
+const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl } objects');
 
 /**
- * A storage adapter for Keyv, up to version 6. Give each `Keyv` its own `KeyvStore`.
+ * A storage adapter for Keyv, up to version 6, that keeps entries in a balsa store. Create a
+ * separate `KeyvStore` for each `Keyv` instance.
  *
  * The adapter follows the interface of the Keyv version that uses it. When it is used without Keyv,
  * `set` and `deleteMany` behave as for Keyv 5.
@@ -97,7 +98,10 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
  * const cache = new Keyv(new KeyvStore(store, { timeoutMs: 1_000 }), { namespace: 'pages' });
  */
 export class KeyvStore extends EventEmitter {
-  /** Names a database dialect, because Keyv 4 and 5 offer `iterator()` only for known ones. */
+  /**
+   * Adapter settings that Keyv 4 and 5 read. They name a database dialect, because those versions
+   * offer `iterator()` only for dialects that they know.
+   */
   declare readonly opts: object;
   readonly #opening: Promise<Placement>;
   readonly #limit: CallLimit;
@@ -113,8 +117,8 @@ export class KeyvStore extends EventEmitter {
   #errorListenerCount = 0;
 
   /**
-   * Creates the adapter, which never closes `store`. Throws `RAFT_INVALID_OPTION` for an invalid
-   * argument.
+   * Creates a Keyv storage adapter backed by `store`. The adapter never closes `store`. Throws
+   * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
   constructor(store: Store | PromiseLike<Store>, options?: KeyvStoreOptions) {
     super();
@@ -138,7 +142,10 @@ export class KeyvStore extends EventEmitter {
     });
   }
 
-  /** Tells Keyv 6 to use the adapter directly, with absolute expiry times. */
+  /**
+   * The adapter's capabilities, which tell Keyv 6 to call it directly and to pass absolute expiry
+   * times.
+   */
   get capabilities(): KeyvCapabilities {
     this.#wereCapabilitiesRead = true;
     queueMicrotask(() => {
@@ -182,7 +189,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * The namespace, which Keyv sets. Setting one longer than 128 bytes throws `RAFT_INVALID_OPTION`.
+   * The namespace of the adapter's keys, which Keyv sets. Setting a namespace longer than 128 bytes
+   * throws `RAFT_INVALID_OPTION`.
    */
   get namespace(): string | undefined {
     return this.#namespace;
@@ -227,11 +235,12 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Sets a key, with an optional TTL in ms.
+   * Sets a key, with an optional TTL in milliseconds.
    *
    * If `ttl` is omitted or 0, the key does not expire. A negative `ttl` deletes the key. With Keyv
-   * 6, `ttl` may also be an expiry time in ms since 1970, and the call resolves to `true`. With
-   * `bytesMax`, it resolves to `false` if the value is too large for the cache.
+   * 6, `ttl` may also be an expiry time in milliseconds since the Unix epoch, and the call resolves
+   * to `true`. If the adapter has a `bytesMax` limit, the call resolves to `false` if the value is
+   * too large for the cache.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async set(key: string, value: unknown, ttl?: number): Promise<any> {
@@ -277,7 +286,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes all keys in this namespace, whether they were set with or without `bytesMax`.
+   * Deletes all keys in the adapter's namespace, including those written by adapters with a
+   * different `bytesMax` setting.
    *
    * Keys without a namespace count as a separate namespace. Rejects with `RAFT_INVALID_OPTION` if
    * several Keyv instances with different namespaces share the adapter.
@@ -287,7 +297,7 @@ export class KeyvStore extends EventEmitter {
     await this.#withEntries((entries) => entries.clear(''));
   }
 
-  /** Yields a consistent snapshot of the keys and values in this namespace. */
+  /** Iterates over the keys and values in the adapter's namespace, as of one point in time. */
   async *iterator<T>(): AsyncGenerator<[string, Awaited<T>], void> {
     yield* this.#limit.steps(this.#entries<T>());
   }
@@ -338,7 +348,9 @@ function optionsIn(options: unknown): PlacementOptions {
   const given: KeyvStoreOptions = Object(options);
   const hasOwn = typeof options === 'object' && ('timeoutMs' in given || 'bytesMax' in given);
   const { timeoutMs, bytesMax, ...others } = hasOwn ? given : {};
-  const expected = 'only timeoutMs and bytesMax; give namespace and ttl to Keyv';
+  const expected =
+    "an object with only 'timeoutMs' and 'bytesMax' ('namespace' and " +
+    "'ttl' are options of Keyv itself)";
   rejectExtraOptions(hasOwn ? others : options, expected);
   return checkOptions(placementOptions, { timeoutMs, bytesMax });
 }
@@ -347,7 +359,9 @@ function checkWrite(write: KeyvWrite): KeyvWrite {
   const { key, value, ttl, expires } = Object(write) as KeyvWrite;
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
   for (const [name, ms] of Object.entries({ ttl, expires: ttl == null ? expires : 0 })) {
-    if (typeof (ms ?? 0) !== 'number' || Number.isNaN(ms)) throw invalidValue(name, ms, 'ms');
+    if (typeof (ms ?? 0) !== 'number' || Number.isNaN(ms)) {
+      throw invalidValue(name, ms, 'a number of milliseconds');
+    }
   }
   if (value === undefined) throw invalidValue('value', value, 'a serialized value');
   return { key, value, ttl, expires };

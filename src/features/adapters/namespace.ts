@@ -60,7 +60,7 @@ const jsonBytesPerByteMax = 6;
 const loneSurrogate = /\p{Surrogate}/u;
 
 export const namespaceOption: Option<string> = {
-  expected: `a well-formed string of 1 to ${namespaceBytesMax} bytes`,
+  expected: `a well-formed Unicode string of 1 to ${namespaceBytesMax} bytes`,
   default: 'default',
   accept: (name) => {
     return typeof name === 'string' && name !== '' && fits(name, namespaceBytesMax)
@@ -205,7 +205,7 @@ async function codecOf(store: Store): Promise<CodecName> {
 
 function checkStore(store: unknown): void {
   if (hasMethod(store, 'atomic')) return;
-  throw invalidValue('store', store, 'a store of balsa, or a promise of one');
+  throw invalidValue('store', store, 'a balsa store, or a promise of one');
 }
 
 function hasMethod(value: unknown, name: string): boolean {

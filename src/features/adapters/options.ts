@@ -10,9 +10,9 @@ import { namespaceOption } from './namespace.js';
 export interface TimeoutOptions {
   /**
    * The timeout for each adapter call, in milliseconds. It includes any time spent waiting for the
-   * store to open or for earlier calls. When it expires, the call rejects with `RAFT_TIMEOUT`.
-   * Without it, only the store's own request timeout applies, so with `retry` a call can wait
-   * indefinitely.
+   * store to open or for earlier calls. When it expires, the call rejects with `RAFT_TIMEOUT`. By
+   * default only the store's `requestTimeoutMs` applies, so if the store was opened with
+   * `retry: true`, a call can wait indefinitely.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -20,8 +20,8 @@ export interface TimeoutOptions {
 /** The size limit option of an adapter that can evict entries. */
 export interface BoundOptions {
   /**
-   * The most bytes that the namespace may use in the store. If set, the entries are kept in a
-   * cache, which evicts them as needed. All processes share the limit. Default: no limit.
+   * The maximum number of bytes that the adapter's namespace may use in the store. If set, entries
+   * are evicted as needed to stay within the limit, which all processes share. Default: no limit.
    */
   readonly bytesMax?: number | undefined;
 }
@@ -29,23 +29,26 @@ export interface BoundOptions {
 /** The namespace and timeout options of an adapter. */
 export interface AdapterOptions extends TimeoutOptions {
   /**
-   * The name under which the data is stored. Adapters of the same kind share their data if they
-   * have the same namespace.
+   * The namespace under which the adapter stores its data. Adapters of the same kind share their
+   * data if they have the same namespace. Default: `'default'`.
    */
   readonly namespace?: string;
 }
 
 /** The options of the session stores for Express and Fastify. */
 export interface SessionStoreOptions extends AdapterOptions {
-  /** How long a session lasts after its last request, if its cookie has no expiry time. */
+  /**
+   * The TTL of a session whose cookie has no expiry time, in milliseconds. It is measured from the
+   * session's last request. Default: 86,400,000.
+   */
   readonly ttlMs?: number;
 }
 
 /** The options of a `BalsaLevel` database. */
 export interface LevelOptions extends AdapterOptions {
   /**
-   * Splits a batch that is too large for one atomic write of the store. A split batch is not
-   * atomic. Without this option, such a batch is rejected.
+   * Whether to split a batch that is too large for one atomic write to the store. A split batch is
+   * not atomic. Without this option, such a batch is rejected. Default: false.
    */
   readonly splitBatches?: boolean;
 }

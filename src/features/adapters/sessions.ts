@@ -262,7 +262,9 @@ function generationOf({ id, session }: SessionRecord): unknown {
  * the cookie.
  */
 function sessionGoneError(): Error {
-  const message = 'the session has expired, or another request has destroyed or regenerated it';
+  const message =
+    'The session was not saved because it expired, or because another ' +
+    'request destroyed or regenerated it.';
   return Object.assign(new Error(message), { code: 'ENOENT' });
 }
 

@@ -45,8 +45,10 @@ export async function writeAtomically(store: Store, writes: readonly LevelWrite[
 }
 
 function batchTooLargeError(keys: number, cause: RaftError): RaftError {
-  const advice = 'write smaller batches, or set the option splitBatches';
-  const message = `a batch of ${keys} keys was refused: ${cause.message}; ${advice}`;
+  const advice = "Write smaller batches, or set the 'splitBatches' option.";
+  const message =
+    `A batch of ${keys} keys is too large for one atomic write. ${advice} Cause: ` +
+    `${cause.message}`;
   return new RaftError(cause.code, message, { cause, details: cause.details });
 }
 

@@ -5,7 +5,13 @@
  * every key. A misspelled range would therefore wipe the database, so this guard rejects it.
  */
 import { rangeFields } from '../../../api/key-range.js';
-import { checkOption, invalidOption, invalidValue } from '../../../base/options/options.js';
+import {
+  checkOption,
+  describe,
+  invalidValue,
+  nameAdvice,
+  optionError,
+} from '../../../base/options/options.js';
 
 interface Database {
   clear(options?: object): Promise<void>;
@@ -14,7 +20,7 @@ interface Database {
 
 const ends = ['gt', 'gte', 'lt', 'lte'];
 const names = [...ends, 'limit', 'reverse', 'snapshot', 'keyEncoding', 'valueEncoding', 'sync'];
-const expected = 'a range with gt, gte, lt or lte, or nothing for all keys';
+const expected = "a range with 'gt', 'gte', 'lt' or 'lte', or no argument to clear all keys";
 const range = rangeFields(names, expected);
 
 /**
@@ -37,7 +43,9 @@ function checked(options: unknown): object {
   // Unknown options are allowed alongside a range, because Level passes them to listeners and
   // plugins.
   if (unknownOption !== undefined && !ends.some((end) => end in fields)) {
-    throw invalidOption(unknownOption, 'does not exist', expected);
+    const problem =
+      `Unknown option ${describe(unknownOption)} for ` + 'clear(), so nothing was deleted.';
+    throw optionError(unknownOption, `${problem} ${nameAdvice(unknownOption, names)}`);
   }
   const { limit } = fields;
   if (limit == null || Number.isInteger(limit) || limit === Number.POSITIVE_INFINITY) return fields;

@@ -53,10 +53,12 @@ const manifest = {
 const deletesMax = 100;
 
 /**
- * An abstract-level 3 database that supports every method except `getSync`.
+ * A Level database (abstract-level 3) that keeps its data in a balsa store. Supports every method
+ * except `getSync`.
  *
  * @example
- * const db = new BalsaLevel(store, { namespace: 'books', valueEncoding: 'json', timeoutMs: 5_000 });
+ * const db = new BalsaLevel<string, object>(store, { namespace: 'books', valueEncoding: 'json' });
+ * await db.put('dune', { year: 1965 });
  */
 export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   string | Buffer | Uint8Array,
@@ -77,8 +79,9 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   #writes: Promise<unknown> = Promise.resolve();
 
   /**
-   * Creates the database, which never closes `store`. Options other than those in `LevelOptions`
-   * are passed to abstract-level. Throws `RAFT_INVALID_OPTION` for an invalid argument.
+   * Creates a Level database backed by `store`. The database never closes `store`. Options other
+   * than those in `LevelOptions` are passed to abstract-level. Throws `RAFT_INVALID_OPTION` for an
+   * invalid argument.
    */
   constructor(
     store: Store | PromiseLike<Store>,

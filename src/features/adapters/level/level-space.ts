@@ -11,7 +11,7 @@ import type { CodecName } from '../../../api/codec.js';
 import { anyKey, keyBytes } from '../../../api/key-range.js';
 import type { KeyRange, Store, Value } from '../../../api/store.js';
 import type { SizeLimits } from '../../../api/write-limits.js';
-import { invalidValue } from '../../../base/options/options.js';
+import { describe, optionError } from '../../../base/options/options.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import type { OpenedStore } from '../namespace.js';
 
@@ -78,7 +78,11 @@ export class LevelSpace {
     }
     const { base64 } = Object(value);
     if (typeof base64 === 'string') return Buffer.from(base64, 'base64');
-    throw invalidValue('value', value, 'a string or bytes, as balsa/level writes them');
+    throw optionError(
+      'value',
+      `Cannot read the stored value ${describe(value)}: ` +
+        'it was not written by balsa/level, which stores only strings and bytes.',
+    );
   }
 
   /**

@@ -44,8 +44,10 @@ export class StoreAdapter extends ClusterAdapter {
     // The middleware stays installed after `io.adapter()` replaces this adapter, so check for that.
     nsp.use((_, next) => (nsp.adapter === this ? member.admit(next) : next()));
     if (nsp.server._opts.connectionStateRecovery) {
-      const reason = 'a client that reconnects gets a new session';
-      member.scope.report('RAFT_INVALID_OPTION', 'has no connectionStateRecovery', { reason });
+      const reason = 'A client that reconnects gets a new session.';
+      member.scope.report('RAFT_INVALID_OPTION', "does not support 'connectionStateRecovery'", {
+        reason,
+      });
     }
   }
 
@@ -190,7 +192,11 @@ export class StoreAdapter extends ClusterAdapter {
     try {
       this.#member.send({ ...this.#headOf(type), to, requestId: data.requestId }, data);
     } catch (error) {
-      this.#member.scope.reportCause('cannot respond', error, 'RAFT_VALUE_NOT_CLONEABLE');
+      this.#member.scope.reportCause(
+        "could not respond to another server's request",
+        error,
+        'RAFT_VALUE_NOT_CLONEABLE',
+      );
     }
   }
 

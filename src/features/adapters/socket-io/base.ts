@@ -7,7 +7,7 @@
  * install.
  */
 import * as base from 'socket.io-adapter';
-import { invalidOption } from '../../../base/options/options.js';
+import { optionError } from '../../../base/options/options.js';
 
 export const Adapter: typeof base.Adapter = exported('Adapter');
 export const ClusterAdapter: typeof base.ClusterAdapter = exported('ClusterAdapter');
@@ -17,6 +17,10 @@ export type MessageType = base.MessageType;
 function exported<Name extends keyof typeof base>(name: Name): (typeof base)[Name] {
   const { [name]: found } = base;
   if (found !== undefined) return found;
-  const advice = 'npm install socket.io@4 socket.io-adapter@2';
-  throw invalidOption('socket.io-adapter', 'is too old', `version 2.5.4 or later: ${advice}`);
+  const advice = 'Run "npm install socket.io@4 socket.io-adapter@2".';
+  throw optionError(
+    'socket.io-adapter',
+    'The installed socket.io-adapter package is too old: ' +
+      `balsa requires version 2.5.4 or later. ${advice}`,
+  );
 }

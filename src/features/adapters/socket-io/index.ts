@@ -24,7 +24,7 @@ import { type SocketIoOptions, socketIoOptions } from './options.js';
 export type { SocketIoOptions };
 
 /**
- * Creates an adapter for socket.io.
+ * Creates a socket.io adapter that relays messages between servers through a balsa store.
  *
  * The adapter uses the store until `io.close()`, and never closes it. Throws `RAFT_INVALID_OPTION`
  * for an invalid argument.

@@ -150,13 +150,15 @@ export class Member {
     const message = joinParts(encodeMessage(this.#server, head, fields));
     const { signal, options } = this.scope;
     if (!signal.aborted && this.#writer.add(message)) return undefined;
-    const limit = `more than ${options.waitingBytesMax} bytes (waitingBytesMax) would wait for the store`;
+    const limit =
+      'The messages waiting to be written to the store would exceed ' +
+      `'waitingBytesMax' (${options.waitingBytesMax} bytes).`;
     const error = signal.aborted
       ? signal.reason
       : new RaftError('RAFT_OVERLOADED', limit, { details: { outcome: 'rejected' } });
-    if (!this.#hasLeft) this.scope.reportCause('drops messages for the other servers', error);
+    if (!this.#hasLeft) this.scope.reportCause('is dropping messages for the other servers', error);
     else if (this.#mayHaveOthers && head.type !== MessageType.FETCH_SOCKETS) {
-      this.scope.reportCause('drops messages that are sent after io.close()', error);
+      this.scope.reportCause('is dropping messages that were sent after io.close()', error);
     }
     return error;
   }
@@ -205,7 +207,8 @@ export class Member {
       ];
       await Promise.all(tasks.map((task) => task.run(opened)));
     } catch (error) {
-      if (!this.scope.signal.aborted) this.scope.reportCause('has no store', error);
+      if (!this.scope.signal.aborted)
+        this.scope.reportCause('stopped because its store is unavailable', error);
       this.scope.stop(error);
     }
   }
@@ -225,7 +228,11 @@ export class Member {
       const isWanted = from !== id && (head.to ? head.to === id : this.#receivers.has(head.nsp));
       fields = isWanted ? decodeFields(this.#server, head, parts) : {};
     } catch (error) {
-      this.scope.reportCause('has skipped a message', error, 'RAFT_VALUE_UNREADABLE');
+      this.scope.reportCause(
+        'skipped a message that it could not decode',
+        error,
+        'RAFT_VALUE_UNREADABLE',
+      );
       return;
     }
     const { type, nsp, to, requestId } = head;
@@ -280,7 +287,7 @@ export class Member {
       if (isWorking && writer.written < writer.added) await this.#flush();
     }
     const details = { outcome: 'unknown' } as const;
-    scope.stop(new RaftError('RAFT_STOPPED', 'the server is closed', { details }));
+    scope.stop(new RaftError('RAFT_STOPPED', 'The socket.io server was closed.', { details }));
     await sleep(systemClock, cleanUpMs, { until: this.#running });
   }
 
@@ -306,7 +313,8 @@ export class Member {
     const { reason } = this.scope.signal;
     const { added, written } = this.#writer;
     this.#writer.clear();
-    if (added > written) this.scope.reportCause('drops messages that were waiting', reason);
+    if (added > written)
+      this.scope.reportCause('dropped messages that were waiting to be sent', reason);
     for (const [requestId, { request }] of this.#requests) {
       this.#removeRequest(requestId);
       callListener(() => request.fail(reason));

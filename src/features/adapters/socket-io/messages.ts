@@ -109,6 +109,8 @@ function partOf(encoded: unknown): Part {
   if (ArrayBuffer.isView(encoded)) {
     return new Uint8Array(encoded.buffer, encoded.byteOffset, encoded.byteLength);
   }
-  const message = 'a packet has a Blob, which a server cannot send; pass its bytes in a Buffer';
+  const message =
+    'A socket.io packet contains a Blob, which the server cannot send. ' +
+    'Pass the bytes as a Buffer instead.';
   throw new RaftError('RAFT_VALUE_NOT_CLONEABLE', message, { details: { outcome: 'rejected' } });
 }

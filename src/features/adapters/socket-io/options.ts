@@ -12,28 +12,30 @@ import { namespaceOption } from '../namespace.js';
 /** The options of the socket.io adapter. */
 export interface SocketIoOptions {
   /**
-   * The name of the server group. Servers communicate if they have the same namespace. This is
-   * unrelated to socket.io's own namespaces (`io.of`).
+   * The name of the group of servers that exchange messages with each other. This is unrelated to
+   * socket.io's own namespaces (`io.of`). Default: `'default'`.
    */
   readonly namespace?: string;
   /**
-   * How long a server waits for responses from the others, or for the store when closing.
-   * socket.io's `timeout` method overrides this for one `fetchSockets` or broadcast.
+   * How long a server waits for responses from other servers, in milliseconds. The same timeout
+   * applies to waiting for the store while the server closes. socket.io's `timeout` method
+   * overrides it for one `fetchSockets` or broadcast. Default: 5,000.
    */
   readonly timeoutMs?: number;
   /**
-   * The most bytes of messages that this process queues for the store. A message that exceeds the
-   * limit reaches only this server's clients.
+   * The maximum size of the outgoing messages that wait to be written to the store, in bytes. A
+   * message that exceeds the limit reaches only this server's own clients. Default: 128 MiB.
    */
   readonly waitingBytesMax?: number;
   /**
-   * The most bytes of messages that this server keeps in the store for lagging servers. It keeps
-   * less if the store is low on space.
+   * The maximum size of the sent messages that are kept for lagging servers, in bytes. Each server
+   * keeps its own messages in the store, and keeps fewer if the store is low on space. Default: 8
+   * MiB.
    */
   readonly keptBytesMax?: number;
   /**
-   * Called with failures that no call can report. Without it, they are emitted as process warnings.
-   * Each kind of failure is reported at most once every 10 s.
+   * A callback for the adapter's background errors, such as dropped messages. Without it, they are
+   * emitted as process warnings. Each kind of error is reported at most once every 10 seconds.
    */
   readonly onError?: ((error: RaftError) => void) | undefined;
 }

@@ -53,7 +53,7 @@ export class Presence {
     await scope.until(() => reader.revision !== undefined);
     while (!scope.signal.aborted) {
       const { bytesRead } = reader;
-      await scope.retry('announce its server', () => this.#write(opened));
+      await scope.retry('register this server in the store', () => this.#write(opened));
       await scope.until(() => reader.bytesRead > bytesRead || isMissing());
       const isUrgent = (): boolean => reader.bytesRead >= bytesRead + acknowledgeAfter.bytes;
       await scope.until(() => isUrgent() || isMissing(), acknowledgeAfter.ms);

@@ -87,7 +87,7 @@ export class Reader {
   /** Reads until the server's scope is stopped. */
   async run(opened: OpenedStore): Promise<void> {
     let mustScan = true;
-    await this.#scope.retry('read messages', async (progressed) => {
+    await this.#scope.retry('read messages from the store', async (progressed) => {
       for (let scanned: number | undefined; ; ) {
         try {
           if (mustScan) {
@@ -95,7 +95,7 @@ export class Reader {
             [scanned, mustScan] = [this.revision, false];
           }
           await this.#follow(opened, progressed);
-          throw new Error('the watch has ended');
+          throw new Error('The watch for new messages ended unexpectedly.');
         } catch (error) {
           // `RAFT_INVALID_OPTION` means that the store was replaced by one that has not reached our
           // revision.
@@ -162,14 +162,19 @@ export class Reader {
         return;
       }
       const { read, sent } = valueToJson(change.value, codec) as ServerRecord;
-      if (!Number.isInteger(read) || !Number.isInteger(sent)) throw new Error('it is no record');
+      if (!Number.isInteger(read) || !Number.isInteger(sent))
+        throw new Error('The value is not a valid server registration.');
       const { createRevision: joinedAt, revision } = change;
       // A scan also returns unchanged keys, which must not count as activity of their server.
       const isKnown = this.servers.get(id)?.revision === revision;
       if (!isKnown)
         this.servers.set(id, { read, sent, joinedAt, revision, seenMs: systemClock.nowMs() });
     } catch (error) {
-      this.#scope.reportCause('has skipped a key', error, 'RAFT_VALUE_UNREADABLE');
+      this.#scope.reportCause(
+        'skipped a key in the store that it could not read',
+        error,
+        'RAFT_VALUE_UNREADABLE',
+      );
     }
   }
 
@@ -200,8 +205,9 @@ export class Reader {
     sender.inbox.discardPartial();
     if (this.revision === undefined || id === this.#scope.id) return sender;
     const reason =
-      'it has fallen behind both the history of the store and the kept frames (keptBytesMax)';
-    this.#scope.report('RAFT_COMPACTED', 'has missed messages of another server', { reason });
+      'This server fell so far behind that the messages are no longer in the store or its ' +
+      "history. Raise 'keptBytesMax' to keep them longer.";
+    this.#scope.report('RAFT_COMPACTED', 'missed messages from another server', { reason });
     return sender;
   }
 

@@ -75,7 +75,7 @@ export class Request {
     const [received, missing] = [this.#responses, this.#missing?.size];
     const found =
       missing === undefined
-        ? 'the store has not passed the request on'
+        ? 'the store did not deliver the request to the other servers in time'
         : `only ${received} responses received out of ${received + missing}`;
     const details = { outcome: 'unknown' } as const;
     this.fail(new RaftError('RAFT_TIMEOUT', `timeout reached: ${found}`, { details }));

@@ -88,7 +88,7 @@ export class Scope {
       } catch (error) {
         if (isRaftError(error, 'RAFT_STOPPED')) this.stop(error);
         if (this.signal.aborted) return;
-        this.reportCause(`cannot ${task}, and keeps trying`, error);
+        this.reportCause(`failed to ${task}, and will retry`, error);
         await sleep(systemClock, backoff.next(), { signal: this.signal });
       }
     }
@@ -107,7 +107,7 @@ export class Scope {
     if (nowMs < (this.#reportedMs.get(kind) ?? -Infinity) + reportIntervalMs) return;
     this.#reportedMs.set(kind, nowMs);
     const { reason, ...cause } = why;
-    const error = new RaftError(code, `the adapter for socket.io ${effect}: ${reason}`, cause);
+    const error = new RaftError(code, `The socket.io adapter ${effect}. ${reason}`, cause);
     try {
       if (this.options.onError) this.options.onError(error);
       else process.emitWarning(error.message, { code });

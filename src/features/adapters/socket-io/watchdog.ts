@@ -66,7 +66,7 @@ export class Watchdog {
       const ticks = this.#ticks.get(state) ?? 0;
       if (ticks >= lateTicks.exclude && systemClock.nowMs() >= state.seenMs + silenceMs) {
         const [key, { revision }] = [keys.server(id), state];
-        await this.#scope.retry('leave out a server that hangs', async () => {
+        await this.#scope.retry('unregister an unresponsive server', async () => {
           await store.atomic().check({ key, revision }).delete(key).commit({ signal });
         });
       } else needsPing ||= ticks >= lateTicks.ping;

@@ -113,7 +113,9 @@ export class Writer {
     const isDue = (): boolean => this.#outbox.length > 0 || this.serial < this.#pingSerial;
     let frameBytes = bytesMax;
     while (await scope.until(() => isDue() || this.#deletableCount() > 0)) {
-      await scope.retry('delete messages', () => this.#delete(opened, this.#deletableCount()));
+      await scope.retry('delete old messages from the store', () =>
+        this.#delete(opened, this.#deletableCount()),
+      );
       if (isDue()) {
         const fits = await this.#send(opened, frameBytes);
         frameBytes = fits ? Math.min(bytesMax, 2 * frameBytes) : smallFrameBytes;
@@ -130,7 +132,7 @@ export class Writer {
     const { frame, count, putBack } = this.#outbox.takeFrame(frameBytes);
     let mayShrink = frame.length > smallFrameBytes;
     let fits = true;
-    await this.#scope.retry('send messages', async () => {
+    await this.#scope.retry('send messages to the other servers', async () => {
       try {
         await this.#write(opened, frame.length > 0 ? frame : pingFrame);
         this.written += count;
@@ -161,7 +163,11 @@ export class Writer {
       // past its limit by at most one frame.
       await this.#delete(opened, this.#kept.length);
       const result = await commit({ reserveBytes: bytes });
-      if (frame !== pingFrame) this.#scope.reportCause('keeps only its newest messages', error);
+      if (frame !== pingFrame)
+        this.#scope.reportCause(
+          'is keeping only its newest messages, because the store is full',
+          error,
+        );
       return result;
     });
     this.serial = serial;

@@ -10,7 +10,7 @@
 import { openStore } from 'balsa';
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.js';
-import { invalidOption } from '../../../base/options/options.js';
+import { optionError } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import type { Entries } from '../entries/entries.js';
 import { Placement } from '../entries/placement.js';
@@ -36,14 +36,22 @@ export class Connection {
     this.#ownsStore = store === undefined;
     if (store !== undefined) {
       if (dataDir !== undefined || storeOptions !== undefined) {
-        throw invalidOption('store', 'is given with dataDir or storeOptions', 'only one of them');
+        throw optionError(
+          'store',
+          "The 'store' option cannot be combined with 'dataDir' or 'storeOptions'. " +
+            'Either pass an open store, or let the driver open one.',
+        );
       }
       const opening = whenOpen(store);
       this.#open = async () => new Placement(await opening, options);
       return;
     }
     if (dataDir === undefined) {
-      throw invalidOption('dataDir', 'is missing', 'the path of a directory, or the option store');
+      throw optionError(
+        'dataDir',
+        "The unstorage driver needs either 'dataDir' (the path of a data " +
+          "directory) or 'store' (an open balsa store).",
+      );
     }
     this.#open = async () => {
       // Unref the store so that the process can exit. Nitro never disposes of a server's storage,

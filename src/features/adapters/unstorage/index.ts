@@ -24,11 +24,11 @@ import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
 
 export type { UnstorageOptions };
 
-/** The options of a write. Options meant for other drivers are ignored. */
+/** The options for writing an unstorage item. Options meant for other drivers are ignored. */
 export interface ItemOptions {
   /**
-   * The TTL in seconds. 0 means no expiry, and a negative value removes the item. Default: the
-   * driver's.
+   * The item's TTL in seconds. 0 means no expiry, and a negative value removes the item. Default:
+   * `ttl` of the driver.
    */
   readonly ttl?: number | undefined;
 }
@@ -39,20 +39,22 @@ export interface ItemWrite {
   readonly key: string;
   /** The value, as serialized by unstorage. */
   readonly value: string;
-  /** Options for this item, which override those of the call. */
+  /** Options for this item, which override those passed to `setItems`. */
   readonly options?: ItemOptions | undefined;
 }
 
 /**
- * The driver interface that unstorage calls. Keys are relative to the mount point, and calls reject
- * with the store's errors.
+ * An unstorage driver, as returned by `balsaDriver`. Keys are relative to the mount point. If a
+ * store request fails, the method rejects with the store's error.
  */
 export interface UnstorageDriver {
   /** The driver's name, `balsa`. */
   readonly name: string;
   /** Tells unstorage that items can expire. */
   readonly flags: { readonly ttl: boolean };
-  /** Resolves to the underlying store, for transactions, locks and queues. */
+  /**
+   * Resolves to the underlying balsa store, which you can use for transactions, locks and queues.
+   */
   getInstance(): Promise<Store>;
   /** Resolves to whether an item exists. */
   hasItem(key: string): Promise<boolean>;
@@ -64,37 +66,43 @@ export interface UnstorageDriver {
   getItemRaw(key: string): Promise<string | Uint8Array | null>;
   /** Reads any number of items, and returns them in the requested order. */
   getItems(items: readonly { key: string }[]): Promise<{ key: string; value: string | null }[]>;
-  /** Resolves to the time of the last write and the remaining TTL in seconds, if any. */
+  /** Resolves to an item's metadata: its modification time, and any remaining TTL in seconds. */
   getMeta(key: string): Promise<{ mtime: Date; ttl?: number } | null>;
-  /** Lists the keys under a base, such as `user:`, that have at most `maxDepth` colons. */
+  /**
+   * Lists the keys that start with a base prefix, such as `user:`. With `maxDepth`, lists only the
+   * keys that contain at most that many colons.
+   */
   getKeys(base?: string, options?: { maxDepth?: number | undefined }): Promise<string[]>;
-  /** Sets an item, replacing its TTL. */
+  /** Writes an item, replacing any previous value and TTL. */
   setItem(key: string, value: string, options?: ItemOptions): Promise<void>;
-  /** Like `setItem`, but accepts a string, an `ArrayBuffer` or a view of one. */
+  /**
+   * Writes a string, an `ArrayBuffer` or a view of one as an item, without serializing it. Replaces
+   * any previous value and TTL.
+   */
   setItemRaw(key: string, value: unknown, options?: ItemOptions): Promise<void>;
   /** Sets any number of items, non-atomically. Rejects with the first error. */
   setItems(items: readonly ItemWrite[], options?: ItemOptions): Promise<void>;
   /** Removes an item. */
   removeItem(key: string): Promise<void>;
-  /** Removes the items under a base, or all items in the namespace. */
+  /** Removes the items whose keys start with a base prefix, or all items in the namespace. */
   clear(base?: string): Promise<void>;
   /**
-   * Reports the writes of all processes, in order. An expiry or eviction is reported as `remove`.
-   * Resolves to a function that stops the watch.
+   * Calls `listener` for every change to an item, in order, whichever process made it. An expiry or
+   * eviction is reported as `remove`. Resolves to a function that stops the watch.
    */
   watch(listener: (event: 'update' | 'remove', key: string) => unknown): Promise<() => void>;
   /** Stops all watches, and closes the store if the driver opened it. No items are removed. */
   dispose(): Promise<void>;
 }
 
-const listOfKeys = anyList<{ key: string }>('{ key }');
-const listOfWrites = anyList<ItemWrite>('{ key, value, options }');
+const listOfKeys = anyList<{ key: string }>('{ key } objects');
+const listOfWrites = anyList<ItemWrite>('{ key, value, options } objects');
 
 /**
- * Creates a driver for unstorage.
+ * Creates an unstorage driver that keeps items in a balsa store.
  *
- * This is also the default export, which Nitro loads for `driver: 'balsa/unstorage'`. Throws
- * `RAFT_INVALID_OPTION` for invalid options.
+ * This function is also the default export, which Nitro loads for `driver: 'balsa/unstorage'`.
+ * Throws `RAFT_INVALID_OPTION` for invalid options.
  *
  * @example
  * const driver = balsaDriver({ store, namespace: 'cache', ttl: 3600, timeoutMs: 5_000 });

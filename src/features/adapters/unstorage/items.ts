@@ -10,7 +10,7 @@
 import { isAnyArrayBuffer } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { infoOf } from '../../../api/write-limits.js';
-import { invalidValue } from '../../../base/options/options.js';
+import { describe, optionError } from '../../../base/options/options.js';
 import { wallClockMs } from '../../../base/time/clock.js';
 import { valueTooLarge } from '../../../protocol/encoding/value-errors.js';
 import {
@@ -165,7 +165,11 @@ export function checkContent(value: unknown): string | Buffer {
   if (typeof value === 'string') return value;
   if (isAnyArrayBuffer(value)) return Buffer.from(new Uint8Array(value));
   if (!ArrayBuffer.isView(value)) {
-    throw invalidValue('value', value, 'a string or bytes; call setItem for other values');
+    throw optionError(
+      'value',
+      `A raw item must be a string or bytes, but the value is ${describe(value)}. ` +
+        "Use the storage's setItem() for other values.",
+    );
   }
   return Buffer.from(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
 }

@@ -13,18 +13,21 @@ import { type AdapterOptions, adapterOptions, type BoundOptions } from '../optio
 
 /** The options of the unstorage driver. Either `store` or `dataDir` is required. */
 export interface UnstorageOptions extends AdapterOptions, BoundOptions {
-  /** A store, or a promise of one. The driver never closes it. */
+  /** The balsa store to keep the items in, or a promise of one. The driver never closes it. */
   readonly store?: Store | PromiseLike<Store>;
   /**
-   * The directory of a shared store. The driver opens the store on first use, and `dispose` closes
-   * it.
+   * The data directory of a store for the driver to open, as an alternative to `store`. Several
+   * processes can share the directory. The driver opens the store on first use, and `dispose`
+   * closes it.
    */
   readonly dataDir?: string;
   /** Additional options for `openStore`, such as `size` or `retry`. Allowed only with `dataDir`. */
   readonly storeOptions?: Omit<OpenOptions, 'dataDir'>;
-  /** The TTL in seconds for items that are set without their own. 0 means no expiry. */
+  /**
+   * The TTL in seconds for items that are written without their own. 0 means no expiry. Default: 0.
+   */
   readonly ttl?: number;
-  /** Ignored. Nitro passes the module name along with the options. */
+  /** The driver's module name, which Nitro passes along with the options. The value is ignored. */
   readonly driver?: string;
 }
 
@@ -45,9 +48,9 @@ function anObject<T>(expected: string): Option<T | undefined> {
 export const unstorageOptions: OptionTable<CheckedOptions> = {
   ...adapterOptions,
   ...placementOptions,
-  store: anObject('a store of balsa, or a promise of one'),
+  store: anObject('a balsa store, or a promise of one'),
   dataDir: optional(text('the path of a directory')),
-  storeOptions: anObject('an object with options'),
+  storeOptions: anObject('an object with options for openStore()'),
   ttl: decimal({ min: 0, default: 0 }),
   driver: optional(text('a string')),
 };

@@ -70,8 +70,12 @@ export class ItemWatch {
           continue;
         }
         warned.codes.add(code);
-        const effect = hasGap ? 'may have missed removals, and continues' : 'retries';
-        process.emitWarning(`the watch of unstorage ${effect}: ${Object(error).message}`, { code });
+        const effect = hasGap
+          ? 'is continuing, but may have missed some removals'
+          : 'failed and will retry';
+        process.emitWarning(`The unstorage driver's watch ${effect}. ${Object(error).message}`, {
+          code,
+        });
       }
     }
   }
