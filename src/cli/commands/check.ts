@@ -37,24 +37,28 @@ import {
 export const checkSeconds: Option<number> = decimal({ min: 0.001, max: 1_000_000, default: 60 });
 
 const jsonValue: Option<Json> = {
-  expected: `a value in JSON, such as 0 or '"a"'`,
+  expected: `a JSON value, such as 0 or '"a"'`,
   accept: (word) => (typeof word === 'string' ? tryOrUndefined(() => parseJson(word)) : undefined),
 };
 
 const options = {
-  timeout: setting('seconds for each history', checkSeconds),
-  initial: setting('the value of every key at the start, by default none', optional(jsonValue)),
-  html: setting('write a page that shows the histories in a browser', optional(text('a file'))),
+  timeout: setting('the time limit for each history, in seconds', checkSeconds),
+  initial: setting(
+    'the initial value of every key (by default, keys do not exist)',
+    optional(jsonValue),
+  ),
+  html: setting('where to write an HTML timeline of the histories', optional(text('a file'))),
 };
 
 export const checkCommand: CommandMaker = define({
   name: 'check',
-  summary: 'check whether histories are linearizable',
+  summary: 'check a saved history for linearizability',
   description:
-    'Reads histories of a store, and says whether each one is linearizable. ' +
-    "A history has one event on each line, or is Jepsen's history of a register in EDN, in " +
-    'JSON or as a log. docs/lab/histories.md describes the formats.',
-  words: { '<files...>': 'histories; - is standard input' },
+    'Reads saved histories of calls to a key-value store, and reports whether each one is ' +
+    'linearizable. A history is either one JSON event per line, or a Jepsen register history in ' +
+    'EDN, JSON or log form (see docs/lab/histories.md). Use "balsa chaos" instead to record and ' +
+    'check a new history from a live cluster.',
+  words: { '<files...>': 'the history files, or - for standard input' },
   options,
   examples: `
 Examples:
@@ -63,14 +67,14 @@ Examples:
   balsa check --html page.html history.jsonl
   balsa check --initial 0 store/latest/history.edn
 
-Each line of the output begins with linearizable, illegal or unknown.
+Each line of output begins with the verdict: linearizable, illegal (not linearizable) or unknown.
 
 Exit codes:
-  0    all are linearizable
-  1    at least one is illegal
-  2    none is illegal, but a file cannot be read or written
-  3    none is illegal, but at least one is undecided: there was not enough time or
-       memory, or no operation has succeeded`,
+  0    every history is linearizable
+  1    at least one history is illegal
+  2    no history is illegal, but a file cannot be read or written
+  3    no history is illegal, but a check was inconclusive: it ran out of time or memory,
+       or no operation succeeded`,
   run,
 });
 
@@ -129,6 +133,8 @@ async function read(file: string): Promise<Operation[]> {
   } catch (error) {
     if (error instanceof RaftError) throw error;
     const why = error instanceof Error ? error.message : String(error);
-    throw new RaftError('RAFT_INVALID_HISTORY', `cannot be read: ${why}`, { cause: error });
+    throw new RaftError('RAFT_INVALID_HISTORY', `Cannot read the history: ${why}`, {
+      cause: error,
+    });
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The "Correct under faults" chapter of `balsa report`. For each kind of fault, it runs
+ * The "Correctness under faults" chapter of `balsa report`. For each kind of fault, it runs
  * `balsa chaos` in a child process, which injects that fault into a live cluster and checks the
  * clients' history for linearizability. The chapter tabulates the verdicts.
  */
@@ -28,17 +28,17 @@ type RunName = Exclude<NemesisName, `member-${string}`> | 'member' | 'all';
 
 /** A plain-language description of each fault, for the report's table. */
 const faults: Readonly<Record<RunName, string>> = {
-  partition: 'The network splits.',
+  partition: 'The network is partitioned.',
   'one-way': 'Messages get through in one direction only.',
-  loss: 'Messages get lost.',
-  delay: 'Messages are late.',
-  duplication: 'Messages come twice.',
-  reordering: 'Messages overtake each other.',
-  corruption: 'Messages are damaged.',
-  pause: 'Nodes stand still.',
-  crash: 'Nodes die, and stay down for a while.',
-  restart: 'Nodes die, and start again at once.',
-  transfer: 'The leader hands over.',
+  loss: 'Messages are lost.',
+  delay: 'Messages are delayed.',
+  duplication: 'Messages are duplicated.',
+  reordering: 'Messages are reordered.',
+  corruption: 'Messages are corrupted.',
+  pause: 'Nodes are paused.',
+  crash: 'Nodes crash and stay down for a while.',
+  restart: 'Nodes crash and restart immediately.',
+  transfer: 'Leadership is transferred to another node.',
   'disk-error': 'Disks report errors.',
   'disk-full': 'Disks are full.',
   'disk-stall': 'Disks are slow.',
@@ -84,7 +84,7 @@ export async function correctness(context: ExperimentContext): Promise<Chapter> 
     'operation',
   );
   const content = tableMarkup({
-    head: ['fault', 'what happens', 'faults', 'operations', 'answered', 'verdict'],
+    head: ['fault', 'what happens', 'faults', 'operations', 'known outcomes', 'verdict'],
     rows: runs.map((run) => [
       run.name,
       faults[run.name as RunName],
@@ -96,16 +96,17 @@ export async function correctness(context: ExperimentContext): Promise<Chapter> 
   });
   const problems = runs.flatMap(({ problem }) => problem ?? []);
   return {
-    title: 'Correct under faults',
+    title: 'Correctness under faults',
     figure: `${good} of ${runs.length}`,
-    sentence: `runs with faults gave no wrong answer, in ${amount}.`,
+    sentence: `runs with injected faults were linearizable, with ${amount} in total.`,
     hasPassed: runs.every(({ verdict }) => verdict !== 'bad'),
     isUndecided: runs.some(({ verdict }) => verdict === 'open'),
     body: markup`${prose(
-      'Clients read and write on a live cluster while faults come and go. Every call and its ' +
-        'answer are recorded. Then a checker looks for an order of all operations that explains ' +
-        'every answer. If there is one, the store behaves like a single copy that never fails: ' +
-        'it is linearizable. A call without an answer counts, too: it may have had its effect.',
+      'Clients read and write on a live cluster while faults are injected. Every request and ' +
+        'response is recorded. A checker then searches for an order of the operations that ' +
+        'explains every response. If one exists, the history is linearizable: the store behaved ' +
+        'like a single copy that never fails. Requests without a response are included, because ' +
+        'they may have taken effect.',
     )}${figureOf(content, origin, [`balsa ${wordsOf('FAULT').join(' ')}`])}${problems.map(
       (problem) => markup`<pre class="bad">${problem}</pre>\n`,
     )}`,
@@ -118,7 +119,7 @@ const verdicts: Readonly<Record<string, Run['verdict']>> = {
   [exitCode.unknown]: 'open',
 };
 
-const verdictTexts = { good: 'linearizable', bad: 'wrong', open: 'undecided' } as const;
+const verdictTexts = { good: 'linearizable', bad: 'failed', open: 'inconclusive' } as const;
 
 /** Runs `balsa chaos` with one kind of fault, and summarizes the history that it wrote. */
 async function runChaos(
@@ -139,7 +140,8 @@ async function runChaos(
   const verdict = verdicts[ended.exitCode];
   // Any other exit code means that the run produced no verdict, for example because the disk is
   // full.
-  if (verdict === undefined) throw new Error(`balsa ${words.join(' ')}: ${output}`);
+  if (verdict === undefined)
+    throw new Error(`"balsa ${words.join(' ')}" exited without a verdict: ${output}`);
   const operations = await readHistory(createReadStream(history));
   return {
     ...{ name, verdict, operations: operations.length },

@@ -37,16 +37,16 @@ export function documentOf(chapters: readonly Chapter[], front: FrontMatter): st
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>balsa ${version}: a report</title>
+<title>balsa ${version}: test and benchmark report</title>
 <style>${new Markup(style)}${new Markup(plotStyle)}</style>
 </head>
 <body>
 <header>
-<p class="kind">Report of ${date}</p>
+<p class="kind">Generated on ${date}</p>
 <h1>balsa ${version}, tested and measured</h1>
-<p>balsa is a replicated store: a whole Raft cluster inside one process. This report shows what it
-does when things fail, and how fast it is. Every figure was measured for this report, unless it says
-otherwise.</p>
+<p>balsa is a replicated store that runs a whole Raft cluster inside one process. This report shows
+how it behaves under faults, and how fast it is. Unless noted otherwise, every figure was measured
+for this report.</p>
 </header>
 <main>
 <section id="summary">
@@ -58,7 +58,7 @@ ${numbered.map(tile)}</dl>
 <nav aria-labelledby="contents">
 <h2 id="contents">Contents</h2>
 <ol>
-${numbered.map(entry)}<li><a href="#method">How to repeat this</a></li>
+${numbered.map(entry)}<li><a href="#method">Reproducing the results</a></li>
 </ol>
 ${appendices.length === 0 ? '' : markup`<p>Appendix</p>\n<ul>\n${appendices.map(entry)}</ul>\n`}\
 </nav>
@@ -68,12 +68,12 @@ ${numbered.map(
 ${body}</section>
 `,
 )}<section class="chapter" id="method">
-<h2>How to repeat this</h2>
-${prose(`This command writes such a report: \`${command}\`. This one is from ${origin}.`)}\
+<h2>Reproducing the results</h2>
+${prose(`To reproduce this report, run \`${command}\`. It was measured on ${origin}.`)}\
 ${prose(
-  'Below each figure is the command that measures it. Threads and disks decide when things ' +
-    'happen, so no two runs are the same, except in virtual time. ' +
-    'Compare medians, and look at the range beside them.',
+  "Each figure's caption gives the command that measures it. Timing depends on thread " +
+    'scheduling and disks, so results vary between runs, except in virtual time. ' +
+    'Compare medians, and take their ranges into account.',
 )}${glossary}</section>
 ${appendices.map(
   ({ id, title, body }) => markup`<section class="appendix" id="${id}">
@@ -94,16 +94,16 @@ function entry({ id, title }: { readonly id: string; readonly title: string }): 
 
 /**
  * Renders the verdict of the whole report. A chapter that found a violation of one of balsa's
- * guarantees (a "promise") takes precedence over one with an undecided check.
+ * guarantees takes precedence over one with an undecided check.
  */
 function overall(chapters: readonly Chapter[]): Markup {
   const broken = chapters.filter(({ hasPassed }) => !hasPassed).map(({ title }) => title);
   const open = chapters.filter(({ isUndecided }) => isUndecided).map(({ title }) => title);
   if (broken.length === 0 && open.length > 0) {
-    return verdictMarkup('open', `A check is undecided. See: ${open.join(', ')}.`);
+    return verdictMarkup('open', `A check was inconclusive. See: ${open.join(', ')}.`);
   }
-  if (broken.length === 0) return verdictMarkup('good', 'No promise was broken.');
-  return verdictMarkup('bad', `A promise was broken. See: ${broken.join(', ')}.`);
+  if (broken.length === 0) return verdictMarkup('good', 'No guarantee was violated.');
+  return verdictMarkup('bad', `A guarantee was violated. See: ${broken.join(', ')}.`);
 }
 
 /** Renders a chapter's box in the summary: its title, its headline number and one sentence. */
@@ -122,11 +122,12 @@ function tile({
 
 /** The report's glossary. */
 const glossary = markup`<dl class="words">
-<dt>Acknowledged</dt><dd>The client was told that its write is done. It must never get lost.</dd>
+<dt>Acknowledged</dt><dd>The client was told that its write succeeded. Such a write must never be
+lost.</dd>
 <dt>Linearizable</dt><dd>All clients see the store as if there were one copy of it, and as if
-each call had its effect at one moment between question and answer.</dd>
+each call took effect at a single moment between its request and its response.</dd>
 <dt>Median, p50</dt><dd>Half of all values are smaller.</dd>
-<dt>p99</dt><dd>99 of 100 values are smaller.</dd>
+<dt>p99</dt><dd>99% of all values are smaller.</dd>
 <dt>Term</dt><dd>Raft counts elections in terms. A term has one leader, or none if the votes were
 split.</dd>
 </dl>

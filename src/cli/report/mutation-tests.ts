@@ -38,25 +38,26 @@ export async function mutationTests(context: ExperimentContext): Promise<Chapter
   const { bugs } = score;
   const hasPassed = swarm.failure === undefined;
   const recorded = methodOf(score).replaceAll('`', '');
-  const caught = 'bugs that were put into a copy of balsa on purpose are caught by its tests.';
+  const caught = 'bugs deliberately injected into a copy of balsa were caught by its tests.';
+  const failed = `However, seed ${swarm.failure?.seed} violates an invariant in balsa itself.`;
   return {
     title: 'Testing the tests',
     figure: `${bugs.filter(isCaught).length} of ${bugs.length}`,
-    sentence: hasPassed ? caught : `${caught} But seed ${swarm.failure?.seed} breaks balsa itself.`,
+    sentence: hasPassed ? caught : `${caught} ${failed}`,
     hasPassed,
     isUndecided: swarm.undecided > 0,
     body: markup`${prose(
-      'A test that never fails proves little. So balsa has mutation tests: bugs that Raft projects ' +
-        'have had are put into a copy of balsa, one at a time. Then the simulator runs cluster ' +
-        'after cluster with random faults until something breaks. Rare bugs also have a ' +
-        'scenario, which plays their exact sequence.',
+      "Mutation tests check that balsa's tests can find real bugs. Known bugs from Raft projects " +
+        'are injected into a copy of balsa, one at a time. The simulator then runs clusters with ' +
+        'random faults, one per seed, until an invariant is violated. Bugs that are hard to ' +
+        'trigger also have a fixed scenario that reproduces the exact sequence of events.',
     )}${figureOf(plotMarkup(plotOf(bugs)), `Recorded earlier: ${recorded}`, [])}
-<h3>The same simulator on this version</h3>
+<h3>The same simulator on the unmodified code</h3>
 ${figureOf(markup`<pre>${swarmText(swarm, quiet.colours).trim()}</pre>`, origin, [
   `balsa sim --seeds ${range.first}..${range.last}`,
 ])}`,
     appendix: {
-      title: 'The bugs of the mutation tests',
+      title: 'Bugs injected by the mutation tests',
       body: tableMarkup({
         head: ['bug', 'seen in', 'found by'],
         rows: bugs.map((bug) => [bug.title, bug.seen, finderOf(bug)]),
@@ -68,16 +69,19 @@ ${figureOf(markup`<pre>${swarmText(swarm, quiet.colours).trim()}</pre>`, origin,
 /** Describes what caught a bug: a random seed, a fixed scenario or nothing. */
 function finderOf(bug: ScoredBug): Markup {
   const kind =
-    (bug.changes && ' with changes') ??
-    (bug.coordinator && ' with the coordinator') ??
-    (bug.sharing && ' of a shared store') ??
-    (bug.ownership && ' of ownership') ??
-    (bug.directories && ' of harmed disks') ??
-    (bug.queue && ' of the job queue') ??
+    (bug.changes && ' with membership changes') ??
+    (bug.coordinator && ' with --coordinator') ??
+    (bug.sharing && ' of the shared store simulation') ??
+    (bug.ownership && ' of the ownership simulation') ??
+    (bug.directories && ' of the damaged disk simulation') ??
+    (bug.queue && ' of the job queue simulation') ??
     '';
   if (bug.swarm !== null) return verdictMarkup('good', `seed ${bug.swarm.seed}${kind}`);
-  if (isCaught(bug)) return verdictMarkup('good', 'a scenario');
-  return verdictMarkup('open', bug.safeguard === null ? 'nothing' : 'nothing: a safeguard helps');
+  if (isCaught(bug)) return verdictMarkup('good', 'a fixed scenario');
+  return verdictMarkup(
+    'open',
+    bug.safeguard === null ? 'nothing' : 'nothing: a safeguard masks the bug',
+  );
 }
 
 function plotOf(bugs: readonly ScoredBug[]): Plot {
@@ -85,14 +89,14 @@ function plotOf(bugs: readonly ScoredBug[]): Plot {
     bugs.filter(({ swarm }) => swarm !== null && swarm.seed >= min && swarm.seed <= max).length;
   const left = bugs.filter(({ swarm }) => swarm === null);
   const bars: Readonly<Record<string, number>> = {
-    'the first cluster': bySeed(1, 1),
-    'cluster 2 to 10': bySeed(2, 10),
-    'a later cluster': bySeed(11, Number.POSITIVE_INFINITY),
-    'a scenario': left.filter(isCaught).length,
+    'the first seed': bySeed(1, 1),
+    'seeds 2 to 10': bySeed(2, 10),
+    'a later seed': bySeed(11, Number.POSITIVE_INFINITY),
+    'a fixed scenario': left.filter(isCaught).length,
     nothing: left.filter((bug) => !isCaught(bug)).length,
   };
   return {
-    ...{ name: 'museum', title: 'What finds the bugs', scale: 'linear', show: count },
+    ...{ name: 'museum', title: 'What caught the bugs', scale: 'linear', show: count },
     rows: Object.entries(bars).map(([label, value]) => ({
       label,
       marks: { bugs: { median: value, min: value, max: value } },

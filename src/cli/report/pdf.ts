@@ -44,7 +44,10 @@ export async function writePdf(
 ): Promise<number> {
   const browser = findBrowser(path);
   if (browser === undefined) {
-    stderr.write('There is no PDF: install Chromium or Chrome, or print the page yourself.\n');
+    stderr.write(
+      'No PDF was written, because no browser was found. Install Chromium or Chrome, or print ' +
+        'the HTML page yourself.\n',
+    );
     return exitCode.ok;
   }
   await writeFor('--pdf', async () => {
@@ -57,7 +60,7 @@ export async function writePdf(
     await print(browser, { source, printed, folder: dirname(source), signal });
     await whenFree(() => rename(printed, pdf));
   });
-  stdout.write(`${pdf} is written\n`);
+  stdout.write(`Wrote ${pdf}\n`);
   return exitCode.ok;
 }
 

@@ -7,7 +7,14 @@
  * page, and `pdf.ts` prints it. The exit code says whether any experiment found a violation.
  */
 import { resolve } from 'node:path';
-import { invalidValue, oneOf, optional, text } from '../../base/options/options.js';
+import {
+  describe,
+  nameAdvice,
+  oneOf,
+  optional,
+  optionError,
+  text,
+} from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { clusterSeed, resolveOptions } from '../../cluster/options.js';
@@ -77,24 +84,29 @@ const efforts: Readonly<Record<(typeof lengths)[number], Effort>> = {
 
 const options = {
   length: {
-    help: 'how much to measure: about 2, 6 or 30 minutes',
+    help: 'how much to measure (about 2, 6 or 30 minutes)',
     ...oneOf(lengths),
     default: 'standard' as const,
   },
-  html: { help: 'where to write the page', ...text('a file'), default: 'balsa-report.html' },
-  pdf: setting('where to write the PDF; by default beside the page', optional(text('a file'))),
-  seed: setting('makes faults and requests repeatable', optional(clusterSeed)),
+  html: { help: 'where to write the HTML report', ...text('a file'), default: 'balsa-report.html' },
+  pdf: setting(
+    'where to write the PDF, by default next to the HTML report',
+    optional(text('a file')),
+  ),
+  seed: setting('the random seed for faults and requests', optional(clusterSeed)),
 };
 
 export const reportCommand: CommandMaker = define({
   name: 'report',
-  summary: 'test and measure everything, and write a report as HTML and PDF',
+  summary: 'run fault tests and benchmarks, and write a report',
   description:
     'Tests the store under each kind of fault, runs scripted scenarios, and measures ' +
-    'elections, downtime, throughput and latency. The chapter paper repeats Figure 16 of the ' +
-    'Raft paper. Writes a report with a summary, plots, and ' +
-    'the command of each figure. The PDF is printed by Chromium or Chrome, if one is installed.',
-  words: { '[chapters...]': `some of ${Object.keys(experiments).join(', ')} (default: all)` },
+    "elections, downtime, throughput and latency. The 'paper' chapter reproduces Figure 16 of " +
+    "the Raft paper, and 'museum' shows the results of the mutation tests. Writes an HTML report " +
+    'with a summary, plots and the command behind each figure, and also a PDF if Chromium or ' +
+    'Chrome is installed. Use "balsa chaos", "balsa sim" or "balsa bench" instead to run a ' +
+    'single test or benchmark with your own settings.',
+  words: { '[chapters...]': `any of ${Object.keys(experiments).join(', ')} (default: all)` },
   options,
   examples: `
 Examples:
@@ -105,10 +117,10 @@ Examples:
   balsa report paper --seed 1
 
 Exit codes:
-  0    no promise was broken
-  1    a promise was broken; the report says which
-  2    the command line is wrong, or a file cannot be written
-  3    no promise was broken, but a check is undecided`,
+  0    no guarantee was violated
+  1    a guarantee was violated (the report says which)
+  2    the command line is invalid, or a file cannot be written
+  3    no guarantee was violated, but a check was inconclusive`,
   run,
 });
 
@@ -120,9 +132,13 @@ async function run(
   const known = Object.keys(experiments);
   const unknownName = names.find((name) => !known.includes(name));
   if (unknownName !== undefined) {
-    throw invalidValue('chapters', unknownName, `some of ${known.join(', ')}`);
+    const advice = nameAdvice(unknownName, known);
+    throw optionError('chapters', `Unknown chapter ${describe(unknownName)}. ${advice}`);
   }
-  if (resolve(pdf) === resolve(html)) throw invalidValue('--pdf', pdf, 'another file than --html');
+  if (resolve(pdf) === resolve(html)) {
+    const message = `--pdf and --html both name ${describe(pdf)}. Use two different files.`;
+    throw optionError('--pdf', message);
+  }
   // Check the output paths first, because a failure at the end would waste all the runs.
   await checkOutputFile('--html', html);
   await checkOutputFile('--pdf', pdf);
@@ -138,7 +154,7 @@ async function run(
   const front = { version: version(), atMs: wallClockMs(), command, origin };
   const page = documentOf(chapters, front);
   await writeOutput('--html', html, page);
-  terminal.stdout.write(`${html} is written\n`);
+  terminal.stdout.write(`Wrote ${html}\n`);
   const path = process.env['PATH'] ?? '';
   const printed = await runStep(terminal, '', () => writePdf(page, { pdf, path }, terminal));
   const hasPassed = chapters.every((chapter) => chapter.hasPassed);

@@ -58,16 +58,16 @@ export async function scripts(context: ExperimentContext): Promise<Chapter> {
   return {
     title: 'Scripted scenarios',
     figure: `${passed} of ${runs.length}`,
-    sentence: 'scripts that write, read and split the network print exactly what they should.',
+    sentence: 'scripts with reads, writes and network partitions printed the expected output.',
     hasPassed: passed === runs.length,
     body: markup`${prose(
-      '`chistributed` is a simulator with which a course on distributed systems at the ' +
-        'University of Chicago tests the projects of its students. Its scripts start nodes, ' +
-        'write and read keys, and cut nodes off from the others. balsa runs such scripts, and ' +
-        'those below come with it. Their output is compared letter by letter.',
+      '`chistributed` is a simulator that a distributed systems course at the University of ' +
+        'Chicago uses to test student projects. Its scripts start nodes, read and write keys, ' +
+        'and partition the network. balsa can run these scripts, and includes the ones below. ' +
+        'Their output must match the expected output exactly.',
     )}${figureOf(overview, origin, [command])}`,
     appendix: {
-      title: 'Transcripts of the scripts',
+      title: 'Script transcripts',
       body: markup`${prose('The script is on the left, and its output is on the right.')}${runs.map(
         (run, at) => transcript(run, partsOf(texts[at] ?? '').commands),
       )}`,

@@ -26,20 +26,19 @@ export async function reelection(context: ExperimentContext): Promise<Chapter> {
   const { trials } = context.effort;
   const examples = { 'cut off': `--trials ${trials}` };
   const about =
-    'Eight nodes have a leader. Then some of them are cut off from the others, always with the ' +
-    'leader among them. The others notice it after a while, and vote. If the votes are split, ' +
-    'the term ends without a leader, and they vote again. Fewer terms are better. For ' +
-    'comparison, students of a university course on distributed systems have made this ' +
-    'experiment with their own Raft. Their nodes, marked `course` here, needed 3 to 13 terms.';
+    'In a cluster of eight nodes, a group that includes the leader is cut off from the rest. ' +
+    'The remaining nodes time out and hold an election. If the vote is split, the term ends ' +
+    'without a leader and they vote again, so fewer terms are better. For comparison, students ' +
+    'in a university course on distributed systems ran this experiment on their own Raft ' +
+    'implementation. Their nodes, labelled `course` here, needed 3 to 13 terms.';
   const plan = { about, examples, runs: 1 };
   const { plots, body } = await measure(reelectionBenchmark, plan, context);
-  const terms = marksOf(plots[0], 'this cluster');
+  const terms = firstSeriesOf(plots[0]);
   const most = Math.max(...terms.map(({ median }) => median));
   return {
-    title: 'A new leader',
+    title: 'Leader re-election',
     figure: most === 1 ? '1 term' : `${count(most)} terms`,
-    sentence:
-      'until a node leads again after the leader is cut off. A term is one round of voting.',
+    sentence: 'to elect a new leader after the old one is cut off. A term is one round of voting.',
     hasPassed: true,
     body,
   };
@@ -48,11 +47,11 @@ export async function reelection(context: ExperimentContext): Promise<Chapter> {
 export async function downtime(context: ExperimentContext): Promise<Chapter> {
   const examples = { '3 nodes': `--trials ${context.effort.trials}` };
   const about =
-    'Clients write at a steady rate to three nodes on disk. Then a fault begins. The downtime ' +
-    'is the longest time in which no write is acknowledged. The cluster heals before the ' +
-    'next fault. When the leader crashes or its disk fails, the supervisor tells the other nodes ' +
-    'at once. On a network nobody does, and they wait for their election timeout: that is the ' +
-    'unannounced crash.';
+    'Clients write at a steady rate to three disk-backed nodes while a fault is injected. The ' +
+    'downtime is the longest period in which no write is acknowledged. The cluster recovers ' +
+    "before the next fault. When the leader crashes or its disk fails, balsa's supervisor " +
+    'notifies the other nodes immediately. The unannounced crash omits that notification, so ' +
+    'the nodes wait for their election timeout, as they would on a real network.';
   const plan = { about, examples, runs: 1 };
   const { plots, body } = await measure(downtimeBenchmark, plan, context);
   const medianOf = (fault: string): string => {
@@ -63,8 +62,8 @@ export async function downtime(context: ExperimentContext): Promise<Chapter> {
     title: 'Downtime',
     figure: medianOf('the leader crashes'),
     sentence:
-      'without a write when the leader crashes and the others are told. ' +
-      `Unannounced, as on a network: ${medianOf('the leader crashes unannounced')}.`,
+      'of write downtime when the leader crashes and the other nodes are notified. Without ' +
+      `notification, as on a real network: ${medianOf('the leader crashes unannounced')}.`,
     hasPassed: true,
     body,
   };
@@ -89,23 +88,24 @@ export async function speed(context: ExperimentContext): Promise<Chapter> {
     Object.entries(loads).map(([label, words]) => [label, `${words} --seconds ${seconds}`]),
   );
   const about =
-    'Clients write and read values of 100 bytes on three nodes. A write is acknowledged when a ' +
-    'majority has it. On disk, that majority has also synced it. With more calls at a time, ' +
-    'there are more operations a second, and each of them takes longer. At the end every ' +
-    'acknowledged write is read back.';
+    'Clients read and write 100-byte values on three nodes. A write is acknowledged once a ' +
+    'majority has stored it, and for disk-backed nodes, synced it. More concurrent calls give ' +
+    'higher throughput, but also higher latency. At the end, every acknowledged write is read ' +
+    'back.';
   const hidden = ['trips', 'cores', 'memory', 'elections'];
   const { plots, body } = await measure(throughput, { about, examples, runs, hidden }, context);
   return {
     title: 'Throughput and latency',
-    figure: medianText(plots[0], marksOf(plots[0], 'a second')[0]),
-    sentence: 'writes a second, each on a majority of three nodes before it is acknowledged.',
+    figure: medianText(plots[0], firstSeriesOf(plots[0])[0]),
+    sentence: 'writes per second on three nodes, each replicated to a majority before it returns.',
     hasPassed: true,
     body,
   };
 }
 
-function marksOf(plot: Plot | undefined, series: string): PlotMark[] {
-  return plot?.rows.flatMap(({ marks }) => marks[series] ?? []) ?? [];
+/** Returns the marks of a plot's first series, which holds the benchmark's main result. */
+function firstSeriesOf(plot: Plot | undefined): PlotMark[] {
+  return plot?.rows.flatMap(({ marks }) => Object.values(marks)[0] ?? []) ?? [];
 }
 
 function medianText(plot: Plot | undefined, mark: PlotMark | undefined): string {

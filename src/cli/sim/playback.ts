@@ -11,6 +11,7 @@
 import { basename, join, resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../../base/errors.js';
+import { counted } from '../../base/format/figures.js';
 import { flag } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { type LoggedLine, type PlaybackDivergence, playBack } from '../../lab/sim/playback.js';
@@ -29,13 +30,19 @@ const options = { json: setting('print one JSON object', flag(false)), html: pag
 
 export const playbackCommand: CommandMaker = define({
   name: 'playback',
-  summary: 'play back a recording of balsa chaos --record',
+  summary: 'replay a run that "balsa chaos --record" recorded',
   description:
-    'Gives each node the same frames, ticks and calls in the same turns as on its thread. ' +
-    'After each turn the node must be in the same state as then. The invariants of Raft ' +
-    'are checked, too.',
-  words: { '<dir>': 'the directory with the input logs' },
+    'Deterministically replays a run that was recorded on real threads. Each node receives the ' +
+    'messages, clock ticks and calls from its input log, in the same steps as in the original ' +
+    "run. After each step, the node's state must match the recording, and Raft's invariants " +
+    'must hold. Use "balsa sim replay" instead to rerun a simulated seed.',
+  words: { '<dir>': 'the directory that was passed to "balsa chaos --record"' },
   options,
+  examples: `
+Examples:
+  balsa chaos --record recording
+  balsa sim playback recording
+  balsa sim playback recording --html playback.html`,
   run,
 });
 
@@ -50,8 +57,10 @@ async function run(
   const result = await playBack(withYields(mergeByTime(inputLogs), signal), probe);
   const { departure, turns, frames, elections, commitIndex, digests } = result;
   const cut = inputLogs.filter(({ records }) => records.at(-1)?.kind !== 'end').length;
-  const where = departure && `${departure.inputLog}, line ${departure.line}: ${departure.text}\n`;
-  const ends = cut === 0 ? '' : `, ${cut} of them cut off by the end of a thread`;
+  const where =
+    departure &&
+    `Playback failed at line ${departure.line} of ${departure.inputLog}: ${departure.text}\n`;
+  const ends = cut === 0 ? '' : `, ${cut} of them truncated when a node's thread exited`;
   const report = {
     ...result,
     tapes: inputLogs.length,
@@ -61,9 +70,10 @@ async function run(
   stdout.write(
     json
       ? `${JSON.stringify(report)}\n`
-      : `${inputLogs.length} input logs${ends}\n${turns} turns with ${frames} frames, ` +
-          `${elections} elections, ${commitIndex} entries; ${digests} digests compared\n` +
-          `${where ?? 'every turn had the same result as on its thread\n'}`,
+      : `${counted(inputLogs.length, 'input log')}${ends}\n` +
+          `${turns} steps with ${frames} message frames, ${elections} elections, ` +
+          `${commitIndex} committed entries, ${digests} state digests compared\n` +
+          `${where ?? 'Every step had the same result as in the recorded run.\n'}`,
   );
   if (html !== undefined && probe !== undefined) {
     await writeRecording(
@@ -91,13 +101,17 @@ interface ReadLog {
 
 async function readInputLogs(directory: string): Promise<ReadLog[]> {
   const names = await inputLogsIn(directory).catch((cause: NodeJS.ErrnoException) => {
-    throw invalidInputLog(directory, `cannot be read (${cause.code})`);
+    throw invalidInputLog(`Cannot read the recording directory ${directory} (${cause.code}).`);
   });
-  if (names.length === 0) throw invalidInputLog(directory, 'has no input logs');
+  if (names.length === 0) {
+    throw invalidInputLog(
+      `${directory} contains no input logs. Record a run with "balsa chaos --record DIR" first.`,
+    );
+  }
   const inputLogs: ReadLog[] = [];
   for (const inputLog of names) {
     const text = await readGeneratedFile(join(directory, inputLog)).catch((cause: Error) => {
-      throw invalidInputLog(inputLog, `cannot be read: ${cause.message}`);
+      throw invalidInputLog(`Cannot read the input log ${inputLog}: ${cause.message}`);
     });
     inputLogs.push({ inputLog, records: readInputLog(text, inputLog) });
   }
@@ -114,12 +128,12 @@ function checkSameRun(inputLogs: readonly ReadLog[]): void {
   const begun = inputLogs.filter(({ records }) => records.length > 0);
   const [first, ...others] = begun;
   if (first === undefined)
-    throw invalidInputLog('every input log', 'is empty; expected one with a whole line');
+    throw invalidInputLog('No input log has a complete line, so there is nothing to play back.');
   const foreign = others.find((other) => runOf(other) !== runOf(first));
   if (foreign === undefined) return;
   throw invalidInputLog(
-    foreign.inputLog,
-    `comes from another run than ${first.inputLog}; expected input logs of one run`,
+    `The input logs ${foreign.inputLog} and ${first.inputLog} come from different runs. ` +
+      'Keep the logs of each run in a separate directory.',
   );
 }
 
@@ -130,7 +144,7 @@ function checkSameRun(inputLogs: readonly ReadLog[]): void {
 function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
   const records = inputLogs.flatMap(({ records }) => records);
   if (!records.some(({ kind }) => kind === 'turn')) {
-    throw invalidInputLog('no input log', 'has a turn, so there is nothing to check');
+    throw invalidInputLog('The input logs record no node activity, so there is nothing to check.');
   }
   const begins = records.filter((record) => record.kind === 'begin');
   const logged = new Set(begins.map(({ record }) => record.self.actor));
@@ -139,7 +153,10 @@ function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
   const lost = begins[0]?.record.members.find(
     ({ actor }) => senders.has(actor) && !logged.has(actor),
   );
-  if (lost !== undefined) throw invalidInputLog(lost.id, 'has sent messages, but has no input log');
+  if (lost === undefined) return;
+  throw invalidInputLog(
+    `The recording is incomplete: ${lost.id} sent messages, but its input log is missing.`,
+  );
 }
 
 function runOf({ records: [first] }: ReadLog): string | undefined {
@@ -174,6 +191,6 @@ function mergeByTime(inputLogs: readonly ReadLog[]): LoggedLine[] {
   return timed.sort((one, other) => one.atMs - other.atMs);
 }
 
-function invalidInputLog(what: string, why: string): RaftError {
-  return new RaftError('RAFT_INVALID_TAPE', `${what} ${why}`);
+function invalidInputLog(message: string): RaftError {
+  return new RaftError('RAFT_INVALID_TAPE', message);
 }

@@ -20,7 +20,7 @@ import type { Terminal } from '../terminal/terminal.js';
  * Flags that select the family of scenarios. The same seed yields a different scenario with each.
  */
 export const swarmSettings: Readonly<Record<keyof SwarmKind, Setting<boolean>>> = {
-  changes: setting('use short scenarios in which the members change all the time', flag(false)),
+  changes: setting('use short scenarios with constant membership changes', flag(false)),
   coordinator: setting(
     'use short scenarios that kill or freeze a process during a membership change',
     flag(false),
@@ -29,21 +29,21 @@ export const swarmSettings: Readonly<Record<keyof SwarmKind, Setting<boolean>>> 
 
 const options = {
   ...swarmSettings,
-  trace: setting(
-    'print a line for every frame that arrives, every fault and every call',
-    flag(false),
-  ),
-  history: setting('print the history of the clients as JSON lines', flag(false)),
-  scenario: setting('print the cluster, load and faults of the seed as JSON', flag(false)),
+  trace: setting('print a line for every delivered message, fault and client call', flag(false)),
+  history: setting('print the history of client calls as JSON Lines', flag(false)),
+  scenario: setting("print the seed's cluster, workload and faults as JSON", flag(false)),
   json: setting('print the result as one JSON object', flag(false)),
   html: pageSetting,
 };
 
 export const replayCommand: CommandMaker = define({
   name: 'replay',
-  summary: 'run one seed again',
-  description: 'Runs one seed again, and prints what it broke.',
-  words: { '<seed>': 'the seed' },
+  summary: 'rerun one seed to investigate it',
+  description:
+    'Reruns the simulation for one seed, and prints the invariant that it violates, if any. ' +
+    'Pass --changes or --coordinator if the original run used that flag. Use ' +
+    '"balsa sim shrink" instead to reduce a failure to a small scenario.',
+  words: { '<seed>': 'the seed to rerun, as printed by "balsa sim"' },
   options,
   examples: `
 Examples:
@@ -82,11 +82,13 @@ async function run(
   if (flags.json) {
     write(JSON.stringify({ seed, digest, verdict, counts, violation: violation ?? null }));
   } else if (violation === undefined) {
-    print(`seed ${seed} broke nothing; its history is ${verdict}; trace ${digest}`);
+    const checked = verdict === 'unknown' ? 'could not be fully checked' : `is ${verdict}`;
+    print(`Seed ${seed} violated no invariant, and its history ${checked}. Trace hash: ${digest}`);
   } else {
-    print(`seed ${seed} broke '${violation.invariant}' at ${violation.atMs.toFixed(3)} ms`);
+    const at = `at ${violation.atMs.toFixed(3)} ms`;
+    print(`Seed ${seed} violated the invariant '${violation.invariant}' ${at}:`);
     print(`  ${violation.text}`);
-    print(`  trace ${digest}`);
+    print(`  Trace hash: ${digest}`);
   }
   if (violation !== undefined) return exitCode.failed;
   return verdict === 'unknown' ? exitCode.unknown : exitCode.ok;

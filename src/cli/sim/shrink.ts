@@ -8,6 +8,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { counted } from '../../base/format/figures.js';
 import { integer, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { recordScenario } from '../../lab/sim/recording/recorded-run.js';
@@ -25,20 +26,33 @@ import { seedOption, swarmSettings } from './replay.js';
 
 const options = {
   ...swarmSettings,
-  runs: setting('most runs to try', integer({ min: 1, max: 1_000_000, default: 2_000 })),
-  out: { help: 'where to write the three files', ...text('a directory'), default: '.' },
+  runs: setting(
+    'the maximum number of simulation runs',
+    integer({ min: 1, max: 1_000_000, default: 2_000 }),
+  ),
+  out: {
+    help: 'where to write the test, timeline and HTML page',
+    ...text('a directory'),
+    default: '.',
+  },
 };
 
 export const shrinkCommand: CommandMaker = define({
   name: 'shrink',
   summary: 'reduce a failing seed to a small scenario',
   description:
-    'Removes calls, faults, nodes and time from a failing seed, as long as the same invariant ' +
-    'breaks. Writes the rest as a test for test/lab/sim/, as a timeline, and as a page that ' +
-    'shows the cluster in a browser.',
-  words: { '<seed>': 'the seed' },
+    "Removes calls, faults, nodes and time from a failing seed's scenario for as long as it " +
+    'still violates the same invariant. Writes the result as a regression test for ' +
+    'test/lab/sim/, a text timeline and an HTML page. Use "balsa sim replay" instead to rerun ' +
+    'the seed unchanged.',
+  words: { '<seed>': 'the failing seed, as printed by "balsa sim"' },
   options,
-  examples: '\nCtrl-C stops the search early, and writes the smallest scenario found so far.',
+  examples: `
+Examples:
+  balsa sim shrink 4711
+  balsa sim shrink 4711 --changes --runs 500 --out failures
+
+Ctrl-C stops the search early, and writes the smallest scenario found so far.`,
   run,
 });
 
@@ -63,7 +77,7 @@ async function run(
     },
   });
   if (shrunk === undefined) {
-    terminal.stdout.write(`seed ${seed} broke nothing\n`);
+    terminal.stdout.write(`Seed ${seed} violated no invariant, so there is nothing to shrink.\n`);
     return exitCode.ok;
   }
   const { scenario, violation } = shrunk;
@@ -73,9 +87,10 @@ async function run(
   await writeRecording(`${base}.html`, (await recordScenario(seed, scenario)).recording);
   const { nodes, faults, operations, safetyMs } = scenario;
   terminal.stdout.write(
-    `seed ${seed} broke '${violation.invariant}': ${violation.text}\n` +
-      `${nodes} nodes, ${faults.length} faults, ${operations.length} calls, ${safetyMs} ms are ` +
-      `left after ${shrunk.runs} runs\n${base}.test.ts\n${base}.timeline.txt\n${base}.html\n`,
+    `Seed ${seed} violated the invariant '${violation.invariant}': ${violation.text}\n` +
+      `After ${counted(shrunk.runs, 'run')}, the scenario is down to ${counted(nodes, 'node')}, ` +
+      `${counted(faults.length, 'fault')}, ${counted(operations.length, 'call')} and ` +
+      `${safetyMs} ms.\n${base}.test.ts\n${base}.timeline.txt\n${base}.html\n`,
   );
   return exitCode.failed;
 }

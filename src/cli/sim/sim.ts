@@ -27,7 +27,7 @@ const freshSeeds = 300;
 
 /** Parses a range `A..B`, or a single seed. */
 const seedRange: Option<SeedRange> = {
-  expected: `two seeds as in 1..1000, from 0 to ${seedMax}`,
+  expected: `a seed or a range such as 1..1000, from 0 to ${seedMax}`,
   accept: (word) => {
     const parts = /^(\d{1,13})(?:\.\.(\d{1,13}))?$/.exec(String(word)) ?? [];
     const [, first, last = first] = parts;
@@ -37,18 +37,24 @@ const seedRange: Option<SeedRange> = {
 };
 
 const options = {
-  seeds: setting(`the seeds to run, by default ${freshSeeds} new ones`, optional(seedRange)),
+  seeds: setting(
+    `the seeds to run, by default ${freshSeeds} from a random start`,
+    optional(seedRange),
+  ),
   ...swarmSettings,
   parallel: setting(
-    'threads',
+    'the number of worker threads',
     integer({
       min: 1,
       max: 64,
       default: Math.min(64, availableParallelism()),
-      defaultInWords: 'one for each core',
+      defaultInWords: 'one per CPU core',
     }),
   ),
-  minutes: setting('stop after this time', optional(decimal({ min: 0.01, max: 10_000 }))),
+  minutes: setting(
+    'stop starting new seeds after this many minutes',
+    optional(decimal({ min: 0.01, max: 10_000 })),
+  ),
   json: setting('print one JSON object', flag(false)),
 };
 
@@ -64,12 +70,13 @@ export interface SwarmLimits extends SwarmKind {
 
 export const simCommand: CommandMaker = define({
   name: 'sim',
-  summary: 'test clusters under faults in a deterministic simulation',
+  summary: 'test Raft under faults in virtual time, by seed',
   description:
-    'Runs real nodes and clients on one thread under virtual time, many times faster than real ' +
-    'time. Each seed picks its own cluster, load and faults. Every turn of a node is checked ' +
-    'against the invariants of Raft. At the end, the history of the clients is checked. The ' +
-    'same seed always gives the same run.',
+    "Runs balsa's nodes and clients in a deterministic simulation, many times faster than real " +
+    'time. Each seed generates a cluster, a workload and a fault schedule, and always gives the ' +
+    "same run. Raft's invariants are checked after every step of a node, and the history of " +
+    'client calls is checked for linearizability at the end. Use "balsa chaos" instead to test ' +
+    'real threads and disks in real time.',
   options,
   examples: `
 Examples:
@@ -81,10 +88,10 @@ Examples:
   balsa sim shrink 4711
 
 Exit codes:
-  0    no invariant was broken, and every history is linearizable
-  1    a seed failed; the last line is the command that runs it again
-  2    the command line is wrong
-  3    no invariant was broken, but a history is undecided`,
+  0    no invariant was violated, and every history is linearizable
+  1    a seed failed (the last line of output is the command that replays it)
+  2    the command line is invalid
+  3    no invariant was violated, but a linearizability check was inconclusive or no seed ran`,
   commands: [replayCommand, shrinkCommand, playbackCommand],
   run,
 });

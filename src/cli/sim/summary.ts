@@ -3,6 +3,7 @@
  * each of which generates one simulated cluster with its own load and faults. The summary gives the
  * totals and, if a seed failed, the command that replays it.
  */
+import { counted } from '../../base/format/figures.js';
 import type { SeedReport } from '../../lab/sim/simulation.js';
 import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import type { Output } from '../terminal/terminal.js';
@@ -28,25 +29,30 @@ export function swarmText(swarm: SwarmResult, colours: Output['colours']): strin
   const { simulatedMs = 0, ok = 0, fail = 0, info = 0 } = sums;
   const { events = 0, deliveries = 0, elections = 0, committed = 0 } = sums;
   const lines = [
-    `${count(seeds)} seeds in ${count(seconds)} s, ${count(seeds / seconds)} a second`,
+    `${count(seeds)} seeds in ${count(seconds)} s, ${count(seeds / seconds)} per second`,
     `${count(simulatedMs / 1_000)} simulated seconds, ${count(simulatedMs / 1_000 / seconds)} ` +
-      `times real time; ${count(events)} events, ${count(events / seconds)} a second`,
-    `${count(ok + fail + info)} operations, ${count(deliveries)} frames delivered, ` +
+      `times real time; ${count(events)} events, ${count(events / seconds)} per second`,
+    `${count(ok + fail + info)} operations, ${count(deliveries)} message frames delivered, ` +
       `${count(elections)} elections, ${count(committed)} entries committed`,
     ...reachedLines(swarm),
   ];
   if (seeds === 0) {
-    lines.push(colours.yellow('no seed was run, so nothing was checked'));
+    lines.push(colours.yellow('No seed was run, so nothing was checked.'));
   } else if (failure?.violation === undefined) {
     lines.push(
       undecided === 0
-        ? colours.green('every invariant held, every history is linearizable')
-        : colours.yellow(`every invariant held; ${undecided} histories could not be decided`),
+        ? colours.green('Every invariant held, and every history is linearizable.')
+        : colours.yellow(
+            'Every invariant held, but the linearizability check was inconclusive for ' +
+              `${counted(undecided, 'seed')}.`,
+          ),
     );
   } else {
     const { invariant, text, atMs } = failure.violation;
     lines.push(
-      colours.red(`seed ${failure.seed} broke '${invariant}' at ${atMs.toFixed(3)} ms`),
+      colours.red(
+        `Seed ${failure.seed} violated the invariant '${invariant}' at ${atMs.toFixed(3)} ms:`,
+      ),
       `  ${text}`,
       `  ${replayOf(failure, swarm)}`,
     );
@@ -84,7 +90,7 @@ function reachedLines({ reached }: SwarmResult): string[] {
     some.map(([what, times]) => `${count(times)} ${what.replace(/^fault: /, '')}`).join(', ');
   const lines = [
     ['faults', list(entries.filter(isFault))],
-    ['reached', list(entries.filter((entry) => !isFault(entry)))],
+    ['rare events', list(entries.filter((entry) => !isFault(entry)))],
   ];
   return lines.flatMap(([name, text]) => (text === '' ? [] : [`${name}: ${text}`]));
 }

@@ -33,7 +33,8 @@ export class MembershipChanges {
       (error: unknown) => ({ error }),
     );
     return async () => {
-      ended.abort(new RaftError('RAFT_TIMEOUT', 'the operator has given up'));
+      const message = 'The membership change did not finish in the time that the test allowed.';
+      ended.abort(new RaftError('RAFT_TIMEOUT', message));
       const { error } = (await failure) ?? {};
       if (error === undefined) return;
       if (!isRaftError(error) || error.code === 'RAFT_BROKEN_INVARIANT') throw error;

@@ -52,7 +52,10 @@ export function faultTarget(cluster: Cluster, changes: MembershipChanges): Fault
     const { nodes } = cluster.status();
     const running = nodes.filter(({ id, state }) => ids.includes(id) && state === 'running');
     if (running.length === 0)
-      throw new RaftError('RAFT_NODE_DOWN', 'no running node has a disk that could fail');
+      throw new RaftError(
+        'RAFT_NODE_DOWN',
+        'Cannot inject the disk fault: no target node is running.',
+      );
     for (const [place, { id }] of running.entries()) {
       if (faults.silentMax !== undefined) corrupting.add(id);
       // Not awaited: a paused node receives the request only later, and a stopping node never does.

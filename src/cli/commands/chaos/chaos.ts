@@ -15,9 +15,9 @@ import { counted } from '../../../base/format/figures.js';
 import {
   decimal,
   integer,
-  invalidOption,
   oneOf,
   optional,
+  optionError,
   text,
 } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
@@ -60,29 +60,35 @@ import { HistoryFile } from './chaos-files.js';
 import { faultTarget, restartStopped } from './chaos-target.js';
 
 const options = {
-  nodes: setting('nodes of the cluster', clusterSize),
+  nodes: setting('the number of nodes', clusterSize),
   clients: setting(
-    'clients, each with one call at a time',
+    'the number of concurrent clients, each making one call at a time',
     integer({ min: 1, max: 64, default: 8 }),
   ),
-  seconds: setting('how long the faults go on', decimal({ min: 0.1, max: 86_400, default: 10 })),
+  seconds: setting(
+    'how long to inject faults, in seconds',
+    decimal({ min: 0.1, max: 86_400, default: 10 }),
+  ),
   nemesis: setting(
     'the faults to inject, by default all',
     optional<readonly NemesisName[]>({
-      expected: 'all, none, or a list with commas; see below',
+      expected: 'all, none, or a comma-separated list of the faults below',
       accept: (names, option) => parseNemesis(option, String(names)),
     }),
   ),
   workload: {
-    help: 'what the clients do',
+    help: 'the kind of operations that the clients run',
     ...oneOf(workloadNames),
     default: 'register' as const,
   },
-  history: setting('write the history', optional(text('a file'))),
-  html: setting('write a page that shows the history in a browser', optional(text('a file'))),
-  record: setting('record all nodes, for balsa sim playback', optional(text('a directory'))),
-  timeout: setting('seconds for the linearizability checker', checkSeconds),
-  seed: setting('makes faults and requests repeatable', optional(clusterSeed)),
+  history: setting('where to save the history of client calls', optional(text('a file'))),
+  html: setting('where to write an HTML timeline of the history', optional(text('a file'))),
+  record: setting(
+    'where to record the inputs of every node, for "balsa sim playback"',
+    optional(text('a directory')),
+  ),
+  timeout: setting('the time limit for the linearizability check, in seconds', checkSeconds),
+  seed: setting('the random seed for faults and requests', optional(clusterSeed)),
 };
 
 type ChaosOptions = ValuesOf<typeof options>;
@@ -90,17 +96,19 @@ type Flags = ChaosOptions & { readonly nemesis: readonly NemesisName[] };
 
 export const chaosCommand: CommandMaker = define({
   name: 'chaos',
-  summary: 'inject faults into a live cluster, and check linearizability',
+  summary: 'test real threads under faults, in real time',
   description:
-    'Runs clients on a cluster while faults come and go. Records every request and its answer ' +
-    'as a history, and checks whether that history is linearizable.',
+    'Starts a cluster on real threads, and runs clients against it while injecting faults. ' +
+    'Records every request and response in a history, and checks that the history is ' +
+    'linearizable. Use "balsa sim" instead for faster runs that a seed reproduces exactly, and ' +
+    '"balsa check" to check a history that you already have.',
   options,
   examples: `
 Faults for --nemesis:
   partition, one-way, loss, delay, duplication, reordering, corruption, pause, crash, restart,
-  transfer, disk-error, disk-full, disk-stall, disk-flip, disk-astray, disk (all that begin with
-  disk-), member-add, member-promote, member-remove, member-replace, member-resize, member (all
-  that begin with member-). With disk faults the nodes keep their data in a temporary directory.
+  transfer, disk-error, disk-full, disk-stall, disk-flip, disk-astray, disk (all disk faults),
+  member-add, member-promote, member-remove, member-replace, member-resize, member (all
+  membership changes). With disk faults, the nodes keep their data in a temporary directory.
 
 Examples:
   balsa chaos
@@ -109,10 +117,10 @@ Examples:
 
 Exit codes:
   0    the history is linearizable
-  1    it is not, or the nodes do not agree at the end
-  2    the command line cannot be used, or a file cannot be written
-  3    undecided: not enough time or memory, no call has succeeded, or no fault of
-       --nemesis has happened`,
+  1    the history is not linearizable, or the nodes' states differ at the end
+  2    the command line is invalid, or a file cannot be written
+  3    inconclusive: the check ran out of time or memory, no call succeeded, or none of the
+       faults in --nemesis was injected`,
   run,
 });
 
@@ -156,8 +164,8 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   stdout.write(`  ${summary(events, bands, recorded)}\n`);
   const codes = [exitCodeOf[result.verdict]];
   if (bands.length === 0 && flags.nemesis.length > 0) {
-    const advice = 'give the run more --seconds, or the cluster more --nodes';
-    terminal.stderr.write(`balsa: no fault has happened; ${advice}\n`);
+    const advice = 'Increase --seconds or --nodes.';
+    terminal.stderr.write(`balsa: No fault was injected during the run. ${advice}\n`);
     if (given.nemesis !== undefined) codes.push(exitCode.unknown);
   }
   if (output !== undefined)
@@ -182,11 +190,12 @@ function nemesisOf({ nemesis = nemesisNames, record }: ChaosOptions): readonly N
   const recordable = nemesis.filter((name) => ![...diskNames, ...memberNames].includes(name));
   if (record === undefined || recordable.length === nemesis.length) return nemesis;
   if (nemesis === nemesisNames) return recordable;
-  if (!needsDisks(nemesis)) {
-    const found = 'works only with members that never change';
-    throw invalidOption('--record', found, 'a --nemesis without member faults');
-  }
-  throw invalidOption('--record', 'works only with nodes in memory', 'a --nemesis without disks');
+  throw optionError(
+    '--record',
+    needsDisks(nemesis)
+      ? '--record supports only in-memory nodes. Remove the disk faults from --nemesis.'
+      : '--record does not support membership changes. Remove the member faults from --nemesis.',
+  );
 }
 
 function needsDisks(nemesis: readonly NemesisName[]): boolean {
@@ -286,7 +295,8 @@ function summary(
   const outcomes = (['ok', 'fail', 'info'] as const).map((type) => `${count(type)} ${type}`);
   const skipped = missed === 0 ? '' : `, ${missed} more skipped (no node matched)`;
   const settledCount = events.filter(({ isSettled }) => isSettled).length;
-  const settled = settledCount === 0 ? '' : `; ${counted(settledCount, 'unknown outcome')} settled`;
-  const changed = changes === 0 ? '' : `; ${counted(changes, 'change')} of members done`;
+  const settled =
+    settledCount === 0 ? '' : `; ${counted(settledCount, 'unknown outcome')} resolved later`;
+  const changed = changes === 0 ? '' : `; ${counted(changes, 'membership change')} completed`;
   return `${outcomes.join(', ')}; ${counted(bands.length, 'fault')}${skipped}${settled}${changed}`;
 }

@@ -64,7 +64,7 @@ function ofEnd(all: readonly Series[]): Sentences {
   const plain = [median, worst, mean].map(({ range }) => seriesOf(all, 'without PreVote', range));
   const shares = plain.map((one) => `${percent(one.outdatedShare)} at ${one.range} ms`);
   return [
-    'As in the dissertation, a trial ends when the others have received a message of the new leader.',
+    'As in the dissertation, a trial ends when the others have received a message from the new leader.',
     plain.some(({ outdatedShare }) => outdatedShare > 0) &&
       `A node may have begun a later term by then, and will depose that leader, so a client would wait longer. Without PreVote, the share of such trials is ${shares.join(', ')}.`,
   ];

@@ -33,9 +33,9 @@ const setup =
   'timeouts (“In Search of an Understandable Consensus Algorithm”, §9.3 and Figure 16). The ' +
   'broadcast time, a round trip on gigabit Ethernet plus a disk write, is about 15 ms. ' +
   'The logs differ in length, so two of the four survivors cannot win. ' +
-  'The leader sends a heartbeat to all at once, and ' +
+  'The leader sends a heartbeat to all followers simultaneously, and ' +
   'crashes at a random moment of its heartbeat interval, which is half the shortest timeout. ' +
-  'The downtime lasts until the others hear the new leader (Ongaro’s dissertation, chapter 9).';
+  'Downtime lasts until the others hear from the new leader (Ongaro’s dissertation, chapter 9).';
 
 const assumptions =
   `Each message spends ${model.delayMs} ms on the network. Vote requests, votes and acknowledgements ` +
@@ -56,14 +56,15 @@ export async function paper(context: ExperimentContext): Promise<Chapter> {
     figureOf(content, `Virtual time. ${origin}`, [command]);
   const ours =
     `This chapter repeats that on balsa's Raft core in virtual time, with ${counted(effort.virtualTrials, 'trial')} ` +
-    'for each range. As in the paper, 150–150 ms gets a tenth of them. Nobody announces the ' +
-    'crash. A tick is 1 µs, a trial is abandoned after 10 s, and the same seed gives the same results.';
+    'for each range. As in the paper, 150–150 ms gets a tenth of them. The nodes are not ' +
+    'notified of the crash. A tick is 1 µs, a trial is abandoned after 10 s, and the same seed ' +
+    'gives the same results.';
   const plots = (['randomness', 'scale'] as const).flatMap((graph) =>
     mainVariants.map((variant) => figure(plotMarkup(distributionPlot(all, graph, variant)))),
   );
   const variants = [...new Set(all.map(({ variant }) => variant))];
   return {
-    title: 'Beside the Raft paper',
+    title: 'Comparison with the Raft paper',
     ...fitSummary(all),
     hasPassed: true,
     body: markup`${[setup, ours, assumptions, quantileLegend].map(prose)}\
@@ -104,7 +105,7 @@ function allRanges(all: readonly Series[], variant: Variant): Markup {
     splits(one),
   ];
   return tableMarkup({
-    head: [variant, 'trials', 'given up', 'best', 'median', 'worst', 'mean', 'split votes'],
+    head: [variant, 'trials', 'abandoned', 'best', 'median', 'worst', 'mean', 'split votes'],
     rows: all.filter((one) => one.variant === variant).map(rowOf),
   });
 }

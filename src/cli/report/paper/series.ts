@@ -59,7 +59,8 @@ export async function runSeries({
 
 export function seriesOf(all: readonly Series[], variant: Variant, range: Range): Series {
   const found = all.find((one) => one.variant === variant && one.range === range);
-  if (found === undefined) throw new RangeError(`no series of ${range} ms, ${variant}`);
+  if (found === undefined)
+    throw new RangeError(`No election trials were run for ${range} ms, ${variant}.`);
   return found;
 }
 
