@@ -46,15 +46,18 @@ export interface IncarnationEnd {
 }
 
 /**
- * Runs an actor in this worker thread. Call it from the module that `ChildSpec.worker` names. If
- * the thread was started as a host for several actors, it runs each of them.
+ * Runs an actor in the current worker thread. Call it from the module that `ChildSpec.worker`
+ * names. If several actors share the thread, `start` is called for each of them.
  *
- * Resolves once the actor is running. If `start` throws, the thread exits and the supervisor's
- * `start` rejects with `RAFT_WORKER_FAILED`.
+ * Resolves once the actor is running. If `start` throws, the thread exits and `Supervisor.start`
+ * rejects with `RAFT_WORKER_FAILED`.
  *
- * A thread with a single actor blocks for up to 1 ms to wait for frames before it returns to its
- * event loop. If the actor also serves sockets, turn this off with `canBlock: false`. A host thread
- * never blocks in this way.
+ * A thread with a single actor blocks for up to 1 ms to wait for messages before it returns to its
+ * event loop. If the actor also serves sockets, turn this off with `canBlock: false`. A shared
+ * thread never blocks in this way.
+ *
+ * @example
+ * await runActor(messageActor(() => ({ double: ({ n }: { n: number }) => 2 * n })));
  */
 export async function runActor<Data = unknown>(
   start: StartActor<Data>,

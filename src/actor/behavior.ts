@@ -16,34 +16,53 @@ import type { ActorRef } from './messages/message.js';
 import type { Messenger } from './messages/messenger.js';
 import type { ActorId, Space } from './space.js';
 
-/** An actor's interface to the runtime. */
+/** The object that an actor receives on start, with its id and the means to reach other actors. */
 export interface ActorContext<Data = unknown> {
   /** The id of this actor, which stays the same across restarts. */
   readonly id: ActorId;
-  /** How many times the actor has been started, beginning with 1. */
+  /**
+   * How many times this actor has been started: 1 on its first run, 2 after a restart, and so on.
+   */
   readonly incarnation: number;
-  /** The state that all actors of the supervisor share, including their clock. */
+  /** The shared memory of the supervisor's actors, which tracks their liveness and their clock. */
   readonly space: Space;
-  /** The actor's incoming frames. */
+  /** The mailbox from which the actor reads its incoming frames (binary messages). */
   readonly mailbox: Mailbox;
-  /** The `data` from the actor's child spec, or the supervisor's `guestData` for a guest. */
+  /**
+   * The value of `ChildSpec.data` for this actor. An actor created by `openGuest` gets
+   * `Supervisor.guestData` instead.
+   */
   readonly data: Data;
   /**
-   * The messenger that implements `tell` and `ask`. A behavior that drains the mailbox itself and
-   * uses those methods must pass message frames to `messenger.accept`.
+   * The messenger that implements `tell` and `ask`. If your behavior reads the mailbox itself and
+   * also uses those methods, it must pass the frames that it receives to `messenger.accept`.
    */
   readonly messenger: Messenger;
-  /** Sends a message without expecting a response, as `Messenger.tell` does. */
+  /**
+   * Sends a message to an actor without expecting a response. Returns false if the recipient is
+   * down or its message buffer is full. See `Messenger.tell` for the errors.
+   */
   readonly tell: Messenger['tell'];
-  /** Sends a request and resolves to its response, as `Messenger.ask` does. */
+  /**
+   * Sends a request to an actor, and resolves to its response. Rejects with the handler's error,
+   * `RAFT_NODE_DOWN` or `RAFT_TIMEOUT`. See `Messenger.ask` for all errors.
+   */
   readonly ask: Messenger['ask'];
-  /** Returns the link to a peer, or undefined if it is not connected. The supervisor is peer 0. */
+  /**
+   * Returns the link for sending binary messages to another actor. Returns `undefined` if the two
+   * actors are not connected. The supervisor has id 0.
+   */
   link(peer: ActorId): LinkWriter | undefined;
   /** Returns the ids of the connected actors, excluding the supervisor. */
   peers(): ActorId[];
-  /** Calls `listener` each time a connected peer dies, until the result is disposed. */
+  /**
+   * Calls `listener` each time the given connected actor dies. Dispose the result to unsubscribe.
+   */
   monitor(peer: ActorRef | ActorId, listener: DownListener): Disposable;
-  /** Schedules a `turn`, for work that does not arrive as a frame, such as a timer callback. */
+  /**
+   * Schedules a call to the behavior's `turn` method. Use it for work that does not arrive as a
+   * message, such as a timer callback.
+   */
   wake(): void;
   /**
    * Terminates this actor. With a `reason`, it fails with that error, which its monitors and its
@@ -53,33 +72,40 @@ export interface ActorContext<Data = unknown> {
 }
 
 /**
- * The logic of an actor, as callbacks for the runtime. Each `turn` runs to completion, without any
- * other code of the actor running in between.
+ * The logic of an actor, as a set of callbacks that the runtime calls. The main one is `turn`,
+ * which handles incoming messages. It runs to completion, without any other code of the actor
+ * running in between.
  */
 export interface Behavior {
   /**
-   * Runs one iteration of the actor's loop. It should drain and release `context.mailbox`, and do
-   * any pending work. Return true to request another turn immediately. The runtime also schedules
-   * one automatically if frames remain or arrive later. If this method throws, the actor
-   * terminates.
+   * Runs one iteration of the actor's message loop.
+   *
+   * The method should call `drain` and `release` on `context.mailbox`, and do any pending work.
+   * Return true to be called again immediately. The runtime also calls it again whenever messages
+   * are waiting. If the method throws, the actor terminates.
    */
   turn(): boolean;
   /**
-   * Returns the time at which the actor needs a turn even if no frame arrives. The time is in ms on
-   * `space.clock`. Called after each turn. Default: never.
+   * Returns the time at which `turn` must next be called, even if no message arrives. The time is
+   * in milliseconds on `context.space.clock`. The runtime calls this method after each `turn`.
+   * Default: never.
    */
   dueMs?(): number;
   /** The methods that the supervisor's thread can call by name, using `Child.call`. */
   readonly control?: ControlMethods;
-  /** Called when a peer is connected after the actor has started. */
+  /** Called when another actor is connected to this one after this one has started. */
   linkAttached?(peer: ActorId): void;
-  /** Called when a peer is disconnected. Its `LinkWriter` rejects all frames from then on. */
+  /**
+   * Called when another actor is disconnected from this one. From then on, the `LinkWriter` for
+   * that actor rejects all sends.
+   */
   linkDetached?(peer: ActorId): void;
-  /** Called when a connected peer dies. If the peer is restarted, it keeps its id. */
+  /** Called when a connected actor dies. If that actor is restarted, it keeps its id. */
   peerDown?(notice: DownNotice): void;
   /**
-   * Cleans up when the actor is stopped, and must finish within `shutdownTimeoutMs`. Frames that
-   * the actor has sent but that have not been read yet may be dropped.
+   * Called to clean up when the actor is stopped. The cleanup must finish within
+   * `ChildSpec.shutdownTimeoutMs`. Messages that the actor has sent but that have not been read yet
+   * may be dropped.
    */
   close?(): void | Promise<void>;
   /**

@@ -12,6 +12,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { expose, type Remote, wrap } from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
+import { describe, nameAdvice } from '../base/options/options.js';
 import { type Clock, systemClock } from '../base/time/clock.js';
 import { type AskOptions, Wait } from './messages/wait.js';
 import { nodeDown, rejected } from './request-errors.js';
@@ -19,7 +20,7 @@ import { nodeDown, rejected } from './request-errors.js';
 /** A function that `Child.call` runs in the actor's thread. Its arguments and result are cloned. */
 // biome-ignore lint/suspicious/noExplicitAny: arguments are checked where a method is declared.
 export type ControlMethod = (...args: any[]) => unknown;
-/** The control methods of an actor, by name. */
+/** The methods, by name, that an actor exposes to its supervisor's thread through `Child.call`. */
 export type ControlMethods = Readonly<Record<string, ControlMethod>>;
 
 /** The options of a control call made by the supervisor. */
@@ -65,7 +66,8 @@ export function exposeControl(port: MessagePort, methods: ControlMethods): void 
 export function callMethod(methods: ControlMethods, name: string, args: unknown[]): unknown {
   const method = Object.hasOwn(methods, name) ? methods[name] : undefined;
   if (method) return method(...args);
-  throw rejected('RAFT_CONTROL_FAILED', `there is no control method '${name}'`);
+  const advice = nameAdvice(String(name), Object.keys(methods));
+  throw rejected('RAFT_CONTROL_FAILED', `Unknown control method ${describe(name)}. ${advice}`);
 }
 
 /** Calls the methods that `exposeControl` serves at the other end of a port, until it closes. */
@@ -105,7 +107,11 @@ export class ControlClient {
     if (this.#closed) throw this.#closed;
     options.signal?.throwIfAborted();
     if (!isUpdate && this.#pending.size >= callsMax) {
-      throw new RaftError('RAFT_OVERLOADED', `${callsMax} calls to ${this.#name} wait already`);
+      throw new RaftError(
+        'RAFT_OVERLOADED',
+        `Too many calls to ${this.#name} are pending (the limit is ${callsMax}). ` +
+          'Await some of them before making more.',
+      );
     }
     const wait = new Wait({
       ...options,
@@ -125,7 +131,9 @@ export class ControlClient {
       },
       // Comlink itself rejects only when an argument or a result cannot be cloned.
       (cause: unknown) => {
-        const message = `an argument or the result of '${method}' cannot be cloned`;
+        const message =
+          `An argument or the result of the control method '${method}' cannot be cloned. ` +
+          'Use only values that structuredClone() supports.';
         wait.reject(new RaftError('RAFT_VALUE_NOT_CLONEABLE', message, { cause }));
       },
     );

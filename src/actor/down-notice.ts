@@ -12,18 +12,19 @@ import type { ActorId } from './space.js';
 /**
  * Why an actor died.
  * - `normal`: it exited without an error, or was asked to stop.
- * - `crashed`: the `crash` method killed it, or it was a guest whose thread exited.
+ * - `crashed`: `Supervisor.crash` killed it, or it was created by `openGuest` and its thread
+ *   exited.
  * - `error`: it threw an uncaught error, or its thread exited with a non-zero code.
  * - `gave-up`: it died too often, and the supervisor no longer restarts it.
  */
 export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
 
-/** Notifies an actor's monitors and peers that it has died. */
+/** The notification that an actor has died, as delivered to its monitors and connected actors. */
 export interface DownNotice {
   readonly kind: 'down';
-  /** The actor that died. */
+  /** The id of the actor that died. */
   readonly actor: ActorId;
-  /** The incarnation that died. */
+  /** Which run of the actor died: 1 for its first run, 2 after a restart, and so on. */
   readonly incarnation: number;
   /** Why the actor died. */
   readonly reason: DownReason;

@@ -36,8 +36,9 @@ import { type ActorRecord, RunningActor } from './running-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
 /**
- * The address at which guests join a supervisor. It is plain data, so any number of threads can
- * open it, each any number of times.
+ * An address that another thread passes to `openGuest` to join a supervisor's actors.
+ * `Supervisor.openPort` creates it. The port is plain data, so any number of threads can open it,
+ * each any number of times.
  */
 export interface GuestPort {
   readonly threadId: number;
@@ -57,34 +58,41 @@ export interface GuestPort {
 
 /** An actor in a thread that its supervisor did not start. `openGuest` creates one. */
 export interface Guest extends AsyncDisposable {
-  /** The guest's interface to the runtime, including `tell` and `ask`. */
+  /** The guest actor's context, whose `tell` and `ask` methods send messages to other actors. */
   readonly context: ActorContext;
   /**
-   * Closes the guest and removes its links from all peers. Pending requests reject with
-   * `RAFT_STOPPED`. Closing again has no effect. Disposing the supervisor also closes the guest,
-   * and in both cases the behavior's `close` is called.
+   * Closes the guest actor and disconnects it from all other actors.
+   *
+   * Pending requests reject with `RAFT_STOPPED`. Closing again has no effect. Disposing the
+   * supervisor also closes the guest, and in both cases the behavior's `close` is called.
    */
   close(): Promise<void>;
 }
 
-/** Creates the behavior of a guest. */
+/** A function that creates the behavior of a guest actor, as passed to `openGuest`. */
 export type StartGuest = (context: ActorContext) => Behavior;
 
 /** The last message of a guest that closes normally. If it is missing, the guest's thread died. */
 export const guestLeft = 'guest-left';
 
 /**
- * Runs a guest actor in the current thread, alongside the thread's other work.
+ * Runs a guest actor, which lets a thread that the supervisor did not start exchange messages with
+ * its actors. The guest runs in the current thread, alongside the thread's other work.
  *
- * `start` creates the guest's behavior. By default, the guest can send with `tell` and `ask` but
- * has no handlers. A guest keeps the process alive only while an `ask` is pending, and it cannot be
- * paused. `clock` measures the timeouts of `ask`.
+ * `port` comes from `Supervisor.openPort`, and `start` creates the guest's behavior. By default,
+ * the guest can send with `tell` and `ask` but has no handlers. A guest keeps the process alive
+ * only while an `ask` is pending, and it cannot be paused. `clock` measures the timeouts of `ask`.
  *
  * The returned promise is also a `Guest` itself, for applications that do not await it. Reading its
  * `context` blocks the thread until the supervisor responds, for at most 10 s, so prefer `await`.
  *
  * Rejects with `RAFT_INVALID_OPTION` if the port is invalid, `RAFT_STOPPED` if the supervisor is
  * gone, `RAFT_OVERLOADED` if all its actor ids are in use, or the error that `start` throws.
+ *
+ * @example
+ * const guest = await openGuest(workerData.port);
+ * const total = await guest.context.ask(workerData.counter, { kind: 'read' });
+ * await guest.close();
  */
 export function openGuest(
   port: GuestPort,
@@ -153,15 +161,25 @@ function waitForResponse(control: MessagePort, port: GuestPort): ActorRecord | E
     if (space.incarnation(supervisorId) === 0) return packError(portClosed());
     Atomics.wait(sleeper, 0, 0, 1);
   }
-  return packError(rejected('RAFT_TIMEOUT', `the supervisor did not answer in ${blockMsMax} ms`));
+  return packError(
+    rejected(
+      'RAFT_TIMEOUT',
+      `The supervisor did not respond within ${blockMsMax} ms while this thread was blocked ` +
+        'waiting to connect. Await the connection before using it.',
+    ),
+  );
 }
 
 function portClosed(): Error {
-  return rejected('RAFT_STOPPED', 'what the port leads to has been closed');
+  return rejected(
+    'RAFT_STOPPED',
+    'Cannot connect through this port, because the supervisor or ' +
+      'cluster that created it has been closed.',
+  );
 }
 
 const portOption: Option<GuestPort> = {
-  expected: 'what supervisor.openPort() gives',
+  expected: 'a port returned by supervisor.openPort()',
   accept: (port) => {
     const { threadId, supervisor, peers } = (port ?? {}) as Partial<GuestPort>;
     const isPort = typeof threadId === 'number' && typeof supervisor === 'number';

@@ -24,7 +24,7 @@ import { type StartedThread, startThread } from './supervisor/thread-entry.js';
 
 type OnEnd = (end: IncarnationEnd) => void;
 
-/** A thread that several actors share. */
+/** A thread that runs several actors, as an alternative to one worker thread per actor. */
 export interface Host {
   /** @internal The host's worker thread, while it is running. */
   readonly thread?: Refable | undefined;

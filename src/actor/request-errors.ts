@@ -12,7 +12,7 @@ export function rejected(code: ErrorCode, message: string, details: ErrorDetails
 
 /** Creates the error for a request to an actor that is dead. The request may have been executed. */
 export function nodeDown(name: string, cause?: unknown): RaftError {
-  return new RaftError('RAFT_NODE_DOWN', `${name} is down`, {
+  return new RaftError('RAFT_NODE_DOWN', `The request failed because ${name} is down.`, {
     ...(cause === undefined ? {} : { cause }),
     details: { outcome: 'unknown', nodeId: name },
   });
@@ -22,7 +22,11 @@ export function nodeDown(name: string, cause?: unknown): RaftError {
  * Creates the error for a request that a shutdown interrupted. The request may have been executed.
  */
 export function stopped(name: string): RaftError {
-  return new RaftError('RAFT_STOPPED', `${name} has been stopped`, {
-    details: { outcome: 'unknown', nodeId: name },
-  });
+  return new RaftError(
+    'RAFT_STOPPED',
+    `The operation cannot complete because ${name} has been stopped.`,
+    {
+      details: { outcome: 'unknown', nodeId: name },
+    },
+  );
 }

@@ -46,9 +46,9 @@ export interface ActorRecord {
   readonly time?: number | undefined;
 }
 
-/** The counters of one incarnation of an actor. */
+/** An actor's message counters since it was last started. */
 export interface ActorCounters {
-  /** The counters for incoming frames. */
+  /** The counts of the incoming messages that the actor's mailbox delivered or dropped. */
   readonly mailbox: MailboxCounters;
   /** The counters for `tell` and `ask` messages. */
   readonly messenger: MessengerCounters;
@@ -136,7 +136,10 @@ export class RunningActor implements ActorContext {
    * Exits with an error. A falsy value is replaced, because `exit` would treat it as a normal exit.
    */
   #fail(thrown: unknown): void {
-    this.exit((thrown as Error) || new Error(`a handler threw ${String(thrown)}`));
+    this.exit(
+      (thrown as Error) ||
+        new Error(`One of the actor's handlers threw ${String(thrown)} instead of an Error.`),
+    );
   }
 
   isMonitoring(actor: ActorId): boolean {

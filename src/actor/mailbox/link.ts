@@ -32,7 +32,10 @@ import {
 } from './envelope.js';
 import { type RingLayout, RingReader, RingWriter, warmBytes } from './ring.js';
 
-/** The shared memory of a link. It is structured-cloneable, and both ends open the link from it. */
+/**
+ * The shared memory behind a link, the one-way channel from one actor to another. The object is
+ * structured-cloneable, and both actors open the link from it.
+ */
 export interface LinkBuffers {
   readonly source: ActorId;
   readonly destination: ActorId;
@@ -41,19 +44,28 @@ export interface LinkBuffers {
   readonly bulkBytes: number;
 }
 
-/** One of a link's two rings. A mailbox reads the small control ring before the large bulk ring. */
+/**
+ * Selects one of the two ring buffers that carry messages from one actor to another. The receiver
+ * reads the small `control` buffer before the large `bulk` buffer.
+ */
 export type Lane = 'control' | 'bulk';
 
-/** Why `LinkWriter.begin` rejected a frame. */
+/**
+ * Why a `LinkWriter` could not send a message: the ring buffer is `full`, the receiving actor is
+ * `dead` or disconnected, or the message is `too-large` for the buffer.
+ */
 export type Refusal = 'full' | 'dead' | 'too-large';
 
-/** The counters that the sending end of a link maintains. */
+/** The traffic counters of a link, the one-way channel from one actor to another. */
 export interface LinkCounters {
-  /** The number of frames sent, directly or routed. It wraps around to 0 at 2^32. */
+  /** The number of frames (binary messages) sent over the link. It wraps around to 0 at 2^32. */
   readonly sent: number;
-  /** The number of frames rejected because their ring was full. */
+  /** The number of frames (binary messages) rejected because the link's ring buffer was full. */
   readonly refusedFull: number;
-  /** The number of frames currently being routed through the supervisor. */
+  /**
+   * The number of frames (binary messages) that the supervisor has yet to relay or drop. The
+   * supervisor relays a link's frames in order to inject network faults.
+   */
   readonly routedInFlight: number;
 }
 
@@ -82,11 +94,17 @@ const word = {
 } as const;
 const headerBytes = 384;
 
-/** The sizes of the two rings of a link. */
+/** The sizes of the two ring buffers that carry messages from one actor to another. */
 export interface RingOptions {
-  /** The capacity of the control ring in bytes, a power of two. Default 64 KiB. */
+  /**
+   * The capacity in bytes of the ring buffer for high-priority (`control`) messages. Must be a
+   * power of two. Default: 64 KiB.
+   */
   readonly controlBytes?: number;
-  /** The capacity of the bulk ring in bytes, a power of two. Default 4 MiB, allocated on demand. */
+  /**
+   * The capacity in bytes of the ring buffer for ordinary (`bulk`) messages. Must be a power of
+   * two. The memory is allocated on demand. Default: 4 MiB.
+   */
   readonly bulkBytes?: number;
 }
 
@@ -244,28 +262,35 @@ export class LinkMemory implements FrameMemory {
 }
 
 /**
- * The sending end of a link. Frames are written in place, directly into shared memory:
+ * The sending end of a link, the one-way channel from one actor to another. It writes frames
+ * (binary messages) directly into shared memory.
  *
- *     if (!link.begin('bulk', kind, bodyBytesMax)) return link.refusal;
- *     link.bytes.set(body, link.offset);
- *     link.end(body.length);
+ * @example
+ * if (!link.begin('bulk', kind, bodyBytesMax)) return link.refusal;
+ * link.bytes.set(body, link.offset);
+ * link.end(body.length);
  */
 export class LinkWriter {
-  /** The sending actor. */
+  /** The id of the actor that sends over this link. */
   readonly source: ActorId;
-  /** The receiving actor. */
+  /** The id of the actor that receives from this link. */
   readonly destination: ActorId;
-  /** The link's shared memory, including its mode and its counters. */
+  /** The link's shared memory, which holds its counters and whether the supervisor relays it. */
   readonly memory: LinkMemory;
-  /** After `begin`, the buffer to write the body into. */
+  /** The buffer to write the message body into, starting at `offset`. Valid after `begin`. */
   bytes: Buffer;
-  /** After `begin`, the offset of the body in `bytes`. It is a multiple of 8. */
+  /**
+   * The offset in `bytes` at which to write the message body, a multiple of 8. Valid after `begin`.
+   */
   offset = 0;
-  /** After `begin`, the incarnation of the destination that the frame is addressed to. */
+  /**
+   * Which run of the receiving actor the message is addressed to, counting from 1. Valid after
+   * `begin`.
+   */
   destinationIncarnation = 0;
-  /** After `begin` has returned false, the reason. */
+  /** The reason why `begin` last returned false: `full`, `dead` or `too-large`. */
   refusal: Refusal = 'full';
-  /** Set this before `begin` to send frames without waking the destination. */
+  /** Whether to send without waking the receiving actor. Set this before you call `begin`. */
   isQuiet = false;
 
   readonly #space: Space;
@@ -301,15 +326,20 @@ export class LinkWriter {
     this.#ring = this.#rings.bulk;
   }
 
-  /** Whether the most recently begun frame is routed through the supervisor. */
+  /**
+   * Whether the message from the last `begin` is relayed by the supervisor, which can inject
+   * network faults, instead of going directly to the receiver.
+   */
   get isDetoured(): boolean {
     return this.#isRouted;
   }
 
   /**
-   * Reserves space for a frame with a body of at most `bodyBytesMax` bytes. Returns false and sets
-   * `refusal` if the frame cannot be sent. `incarnation` restricts the frame to one incarnation of
-   * the destination, and 0 means the current one.
+   * Starts sending a frame (binary message) by reserving up to `bodyBytesMax` bytes for its body.
+   * Write the body to `bytes` at `offset`, and then call `end`.
+   *
+   * Returns false and sets `refusal` if the frame cannot be sent. `incarnation` restricts delivery
+   * to one run of the receiving actor, and 0 means its current run.
    */
   begin(
     lane: Lane,
@@ -341,8 +371,8 @@ export class LinkWriter {
   }
 
   /**
-   * Sends the frame that `begin` reserved, and wakes the destination. `bodyBytes` is the actual
-   * length of the body.
+   * Sends the frame (binary message) that `begin` reserved, and wakes the receiving actor.
+   * `bodyBytes` is the actual length of the body.
    */
   end(bodyBytes: number): void {
     const at = this.offset - envelopeBytes;
@@ -358,8 +388,8 @@ export class LinkWriter {
   }
 
   /**
-   * Sends a frame with a copy of `body`, combining `begin` and `end`. Returns false if it is
-   * rejected.
+   * Sends a copy of `body` as one frame (binary message). Returns false and sets `refusal` if the
+   * frame cannot be sent.
    */
   send(lane: Lane, kind: number, body: Uint8Array, correlationId = 0): boolean {
     if (!this.begin(lane, kind, body.length, correlationId)) return false;
@@ -369,7 +399,8 @@ export class LinkWriter {
   }
 
   /**
-   * Sends a complete frame, including its envelope. The supervisor delivers routed frames this way.
+   * Sends an already encoded frame (binary message), including its header. The supervisor uses this
+   * method to relay frames between other actors.
    */
   forward(lane: Lane, frame: Uint8Array): boolean {
     this.#isRouted = false;
@@ -382,7 +413,7 @@ export class LinkWriter {
     return true;
   }
 
-  /** Marks the link as disconnected. From then on, `begin` reports the destination as dead. */
+  /** Marks the link as disconnected. From then on, sending fails with `refusal` set to `dead`. */
   detach(): void {
     this.#isDetached = true;
   }

@@ -16,50 +16,59 @@ import { envelopeBytes, isIntact } from './envelope.js';
 import { type Lane, type LinkBuffers, LinkReader } from './link.js';
 import type { RingReader } from './ring.js';
 
-/** A received frame, as passed to a `drain` handler. The same object is reused for every frame. */
+/**
+ * A binary message that an actor has received, as passed to the handler of `Mailbox.drain`. The
+ * same object is reused for every frame, so do not keep a reference to it.
+ */
 export interface Frame {
-  /** The actor that sent the frame. */
+  /** The id of the actor that sent this message. */
   readonly source: ActorId;
-  /** The incarnation of the sender. A response should be addressed to this incarnation. */
+  /**
+   * Which run of the sending actor sent this message, counting from 1. Address a response to this
+   * run, so that it is not delivered after the sender restarts.
+   */
   readonly sourceIncarnation: number;
-  /** The actor that the frame is addressed to. */
+  /** The id of the actor that this message is addressed to. */
   readonly destination: ActorId;
-  /** The kind that the sender passed to `begin`. Kinds 0 to 239 are available to behaviors. */
+  /**
+   * The message type that the sender passed to `LinkWriter.begin` or `send`. Types 0 to 239 are
+   * available to applications.
+   */
   readonly kind: number;
-  /** The lane on which the frame arrived. */
+  /** The ring buffer in which this message arrived: `control` (high priority) or `bulk`. */
   readonly lane: Lane;
-  /** The id that matches a response to its request, or 0 for a plain `tell`. */
+  /** The id that matches a response to its request, or 0 for a one-way message. */
   readonly correlationId: number;
   /**
-   * The memory that holds the frame, valid until `release`. The body is `bytes[start…end)`, and the
-   * envelope precedes it.
+   * The memory that holds this message, valid until `Mailbox.release` is called. The body is
+   * `bytes.subarray(start, end)`, and the header precedes it.
    */
   readonly bytes: Buffer;
-  /** The offset in `bytes` at which the body starts. */
+  /** The offset in `bytes` at which the message body starts. */
   readonly start: number;
-  /** The offset in `bytes` just past the end of the body. */
+  /** The offset in `bytes` just past the end of the message body. */
   readonly end: number;
 }
 
-/** Limits on how much one `Mailbox.drain` delivers. */
+/** Limits on how many messages and bytes one call to `Mailbox.drain` delivers. */
 export interface DrainBudget {
-  /** Stop taking bulk frames after this many; default 1,024. */
+  /** The maximum number of `bulk` messages that one `drain` delivers. Default: 1,024. */
   readonly framesMax?: number;
-  /** Stop taking bulk frames after this many bytes; default 1 MiB. */
+  /** The number of bytes after which `drain` stops delivering `bulk` messages. Default: 1 MiB. */
   readonly bytesMax?: number;
 }
 
-/** A mailbox's counters since its actor started. */
+/** The counts of what an actor's mailbox has delivered and dropped since the actor started. */
 export interface MailboxCounters {
-  /** The number of frames delivered. */
+  /** The number of frames (binary messages) that the mailbox has delivered. */
   readonly frames: number;
-  /** The total size of the delivered frames, in bytes. */
+  /** The total size of the messages that the mailbox has delivered, in bytes. */
   readonly bytes: number;
-  /** The number of calls to `drain`. */
+  /** The number of calls to `Mailbox.drain`. */
   readonly drains: number;
-  /** The number of frames dropped because they were from or to a dead incarnation. */
+  /** The number of messages dropped because their sender or recipient had died since the send. */
   readonly stale: number;
-  /** The number of frames dropped because their checksum did not match. */
+  /** The number of messages dropped because their checksum did not match. */
   readonly corrupt: number;
 }
 
@@ -72,9 +81,9 @@ const controlFramesMax = 4096;
 
 const emptyBuffer = Buffer.alloc(0);
 
-/** The receiving end of all the links to one actor. */
+/** An actor's inbox, from which it reads the frames (binary messages) that other actors send it. */
 export class Mailbox {
-  /** The actor that reads this mailbox. */
+  /** The id of the actor that reads this mailbox. */
   readonly owner: ActorId;
   readonly #space: Space;
   // Copied on write, because a handler may attach or detach a link in the middle of a drain.
@@ -110,20 +119,20 @@ export class Mailbox {
     this.#incarnation = incarnation;
   }
 
-  /** Starts reading from a link, including any frames that were already written to it. */
+  /** Starts receiving from another actor's link, including any messages already written to it. */
   attach(buffers: LinkBuffers): void {
     this.detach(buffers.source);
     this.#links = [...this.#links, new LinkReader(buffers)];
     this.#space.ring(this.owner);
   }
 
-  /** Stops reading the link from `source`. */
+  /** Stops receiving messages from the actor `source`. */
   detach(source: ActorId): void {
     this.#links = this.#links.filter((link) => link.source !== source);
     this.#taken = this.#taken.filter((link) => link.source !== source);
   }
 
-  /** Detaches all links. */
+  /** Stops receiving messages from all actors. */
   close(): void {
     this.#links = [];
     this.#taken.length = 0;
@@ -131,37 +140,37 @@ export class Mailbox {
   }
 
   /**
-   * Leaves the bulk frames from `source` unread until `unhold`, to apply backpressure. Frames that
-   * are routed through the supervisor are still delivered, because they share a ring with those of
-   * other senders.
+   * Applies backpressure to the actor `source`, by leaving its `bulk` messages unread until
+   * `unhold` is called. Messages that the supervisor relays are still delivered, because they share
+   * a ring buffer with those of other senders.
    */
   hold(source: ActorId): void {
     const link = this.#linkOf(source);
     if (link) link.isHeld = true;
   }
 
-  /** Resumes reading the bulk frames from `source`. */
+  /** Resumes reading the `bulk` messages from the actor `source` after `hold`. */
   unhold(source: ActorId): void {
     const link = this.#linkOf(source);
     if (link) link.isHeld = false;
     this.#space.ring(this.owner);
   }
 
-  /** Whether no frames are waiting to be delivered. */
+  /** Whether the mailbox has no messages waiting to be delivered. */
   get isEmpty(): boolean {
     const links = this.#links;
     for (let at = 0; at < links.length; at += 1) if (links[at]?.isEmpty === false) return false;
     return true;
   }
 
-  /** A copy of the mailbox's counters. */
+  /** A copy of the mailbox's counts of delivered and dropped messages. */
   get counters(): MailboxCounters {
     return { ...this.#counters };
   }
 
   /**
-   * Calls `handler` for each waiting frame, and returns the number of frames delivered. Call
-   * `release` afterwards.
+   * Calls `handler` for each waiting frame (binary message), and returns how many were delivered.
+   * Call `release` afterwards to free their space.
    */
   drain(handler: (frame: Frame) => void, budget: DrainBudget = {}): number {
     const { framesMax = 1024, bytesMax = 2 ** 20 } = budget;
@@ -188,7 +197,10 @@ export class Mailbox {
     return this.#counters.frames - before;
   }
 
-  /** Frees the space of all drained frames, and wakes any senders that are waiting for space. */
+  /**
+   * Frees the buffer space of all messages that `drain` has delivered, and wakes any senders that
+   * are waiting for space.
+   */
   release(): void {
     for (let link = this.#taken.pop(); link !== undefined; link = this.#taken.pop()) {
       if (link.release()) this.#space.remind(link.source);

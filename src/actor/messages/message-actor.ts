@@ -5,6 +5,7 @@
  * the result to the sender of an `ask`.
  */
 
+import { describe, nameAdvice } from '../../base/options/options.js';
 import { isThenable } from '../../base/runtime/promises.js';
 import type { ActorContext, Behavior } from '../behavior.js';
 import { rejected } from '../request-errors.js';
@@ -12,11 +13,12 @@ import { actorRef, type Handlers } from './message.js';
 import type { Delivered } from './messenger.js';
 
 /**
- * Creates an actor's handlers on each start or restart. Keep the actor's state in their closure.
+ * A function that creates an actor's message handlers on each start or restart. Keep the actor's
+ * state in its closure.
  */
 export type StartHandlers<Data = unknown> = (context: ActorContext<Data>) => Handlers;
 
-/** The optional `Behavior` members that a message actor can have besides its handlers. */
+/** The options of `messageActor`: optional `Behavior` members to add to the actor. */
 export type MessageActorOptions = Omit<Behavior, 'turn'>;
 
 /**
@@ -72,5 +74,9 @@ function handlerOf(handlers: Handlers, message: unknown): NonNullable<Handlers[s
   const isKnown = typeof kind === 'string' && Object.hasOwn(handlers, kind);
   const handler = isKnown ? handlers[kind] : undefined;
   if (handler) return handler;
-  throw rejected('RAFT_CONTROL_FAILED', `this actor has no handler for '${String(kind)}'`);
+  const advice = nameAdvice(typeof kind === 'string' ? kind : '', Object.keys(handlers));
+  throw rejected(
+    'RAFT_CONTROL_FAILED',
+    `The actor has no handler for messages of kind ${describe(kind)}. ${advice}`,
+  );
 }

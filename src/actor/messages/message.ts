@@ -20,9 +20,9 @@ export type Handlers = Readonly<
   Record<string, (message: any, delivery: Delivery) => unknown>
 >;
 
-/** The second argument of a handler, which describes how the message was sent. */
+/** The second argument of an actor's message handler, which describes how the message was sent. */
 export interface Delivery {
-  /** The actor that sent the message. */
+  /** The id of the actor that sent the message. */
   readonly sender: ActorRef;
   /**
    * Whether the message was sent with `ask`. If so, the handler's result or error is returned to
@@ -60,7 +60,7 @@ export type AnswerTo<H, M> = M extends { readonly kind: infer K extends keyof H 
     : never
   : never;
 
-/** Returns the address of the actor with this id. */
+/** Returns the address of the actor with this id, for use with `tell` and `ask`. */
 // biome-ignore lint/suspicious/noExplicitAny: as for the record itself.
 export function actorRef<H = any>(actor: ActorId): ActorRef<H> {
   return { actor };
@@ -76,10 +76,14 @@ export function encode(message: unknown): Buffer {
   try {
     return serialize(message);
   } catch (cause) {
-    throw new RaftError('RAFT_VALUE_NOT_CLONEABLE', `the message cannot be cloned: ${cause}`, {
-      cause,
-      details: { outcome: 'rejected' },
-    });
+    throw new RaftError(
+      'RAFT_VALUE_NOT_CLONEABLE',
+      `Cannot send the message to the actor, because it cannot be cloned: ${cause}`,
+      {
+        cause,
+        details: { outcome: 'rejected' },
+      },
+    );
   }
 }
 

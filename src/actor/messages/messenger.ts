@@ -36,13 +36,13 @@ import {
 import { type AskOptions, Wait } from './wait.js';
 
 /**
- * A received message. For an `ask`, call either `answer` or `fail` once. For a `tell`, call
- * neither.
+ * A message that an actor has received. If it was sent with `ask`, call either `answer` or `fail`
+ * once. If it was sent with `tell`, call neither.
  */
 export interface Delivered {
-  /** The message that was sent. */
+  /** A copy of the value that the sender passed to `tell` or `ask`. */
   readonly message: unknown;
-  /** The actor that sent the message. */
+  /** The id of the actor that sent the message. */
   readonly sender: ActorId;
   /** Whether the sender is waiting for a response. */
   readonly isAsked: boolean;
@@ -52,15 +52,21 @@ export interface Delivered {
   fail(error: unknown): void;
 }
 
-/** A messenger's current queue sizes, and counts of what it has dropped. */
+/** The counts of an actor's pending `ask` requests, and of its queued and dropped messages. */
 export interface MessengerCounters {
-  /** The number of requests awaiting a response. */
+  /** The number of this actor's `ask` requests that are awaiting a response. */
   readonly asksPending: number;
-  /** The number of responses waiting for space in a full ring. */
+  /** The number of responses to `ask` that are queued because the recipient's buffer is full. */
   readonly answersWaiting: number;
-  /** The number of responses dropped because too many were waiting. Their requests time out. */
+  /**
+   * The number of responses to `ask` that were dropped because too many were queued. Their requests
+   * time out.
+   */
   readonly answersDropped: number;
-  /** The number of frames that a message actor dropped because they were not messages. */
+  /**
+   * The number of binary messages that a `messageActor` dropped because they were not sent with
+   * `tell` or `ask`.
+   */
   readonly unhandled: number;
 }
 
@@ -88,7 +94,10 @@ export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | 
   signal: optional(abortSignal),
 };
 
-/** Sends and receives one actor's messages, and matches responses to requests. */
+/**
+ * Implements `tell` and `ask` for one actor: sends and receives its messages, and matches responses
+ * to requests.
+ */
 export class Messenger {
   readonly #clock: Clock;
   readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
@@ -113,7 +122,7 @@ export class Messenger {
     this.#receive = receive;
   }
 
-  /** A copy of the messenger's counters. */
+  /** A copy of the messenger's counts of pending requests, and of queued and dropped messages. */
   get counters(): MessengerCounters {
     return {
       asksPending: this.#pendingRequests.size,
@@ -124,8 +133,8 @@ export class Messenger {
   }
 
   /**
-   * Sends a message without expecting a response. Returns false if the recipient is down or its
-   * ring is full.
+   * Sends a message to an actor without expecting a response. Returns false if the recipient is
+   * down or its message buffer is full.
    *
    * Throws `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE` if the message cannot be sent, and
    * `RAFT_UNKNOWN_NODE` if the two actors are not connected.
@@ -139,12 +148,16 @@ export class Messenger {
   }
 
   /**
-   * Sends a request and resolves to its response.
+   * Sends a request to an actor, and resolves to its response.
    *
-   * Rejects with the handler's error if it throws. Rejects with `RAFT_NODE_DOWN` as soon as the
-   * recipient is down or dies, `RAFT_OVERLOADED` if its ring is full or too many requests are
-   * pending, `RAFT_TIMEOUT` after the timeout, the signal's reason on abort, and `RAFT_STOPPED` if
-   * the sender is disposed. The errors of `tell` also apply.
+   * Rejects with the handler's error if it throws, with the signal's reason on abort, or with:
+   *
+   * - `RAFT_NODE_DOWN` as soon as the recipient is down or dies.
+   * - `RAFT_OVERLOADED` if its message buffer is full or too many requests are pending.
+   * - `RAFT_TIMEOUT` after `timeoutMs` (default 5,000).
+   * - `RAFT_STOPPED` if the sender is disposed.
+   * - `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE` if the message cannot be sent.
+   * - `RAFT_UNKNOWN_NODE` if the two actors are not connected.
    */
   async ask<H, const M extends MessageTo<H>>(
     ref: ActorRef<H>,
@@ -170,8 +183,8 @@ export class Messenger {
   }
 
   /**
-   * Handles a received frame, and returns false if it is not a message or a response. The frame is
-   * not retained.
+   * Handles a frame from the mailbox if it holds a `tell`, an `ask` or a response. Returns false
+   * for any other frame. The frame is not retained.
    */
   accept(frame: Frame): boolean {
     switch (frame.kind) {
@@ -190,13 +203,17 @@ export class Messenger {
     }
   }
 
-  /** Counts a frame that neither `accept` nor any other code handled. */
+  /**
+   * Increments `counters.unhandled`. Call it for a received frame that neither `accept` nor your
+   * own code handled.
+   */
   countUnhandled(): void {
     this.#unhandled += 1;
   }
 
   /**
-   * Retries the responses that are waiting for space in a full ring. Returns true if any was sent.
+   * Retries sending the responses that were queued because the recipient's buffer was full. Returns
+   * true if any was sent.
    */
   flush(): boolean {
     if (this.#responsesWaiting === 0) return false;
@@ -211,7 +228,7 @@ export class Messenger {
     return sent > 0;
   }
 
-  /** Rejects the pending requests to an actor that has died. */
+  /** Rejects the pending `ask` requests to an actor that has died, with `RAFT_NODE_DOWN`. */
   peerDown({ actor, incarnation }: DownNotice): void {
     for (const pendingRequest of [...this.#pendingRequests.values()]) {
       if (pendingRequest.peer !== actor || pendingRequest.incarnation > incarnation) continue;
@@ -219,7 +236,7 @@ export class Messenger {
     }
   }
 
-  /** Rejects pending and future requests with `error`. */
+  /** Closes the messenger, so that pending and future `ask` requests reject with `error`. */
   close(error: RaftError): void {
     if (this.#closed) return;
     this.#closed = error;
@@ -231,14 +248,23 @@ export class Messenger {
   #connectedTo(peer: ActorId): LinkWriter {
     const link = this.#linkTo(peer);
     if (link) return link;
-    throw rejected('RAFT_UNKNOWN_NODE', `no link leads to actor ${peer}; connect it first`, {
-      nodeId: `actor ${peer}`,
-    });
+    throw rejected(
+      'RAFT_UNKNOWN_NODE',
+      `The sender is not connected to actor ${peer}. ` +
+        'Connect the two actors with supervisor.connect() first.',
+      {
+        nodeId: `actor ${peer}`,
+      },
+    );
   }
 
   #nextId(): number {
     if (this.#pendingRequests.size >= asksMax) {
-      throw rejected('RAFT_OVERLOADED', `${asksMax} questions are open`);
+      throw rejected(
+        'RAFT_OVERLOADED',
+        `Too many ask() requests are pending (the limit is ${asksMax}). ` +
+          'Await some of them before sending more.',
+      );
     }
     do this.#lastId = this.#lastId >= 0x7fffffff ? 1 : this.#lastId + 1;
     while (this.#pendingRequests.has(this.#lastId));
@@ -266,7 +292,14 @@ export class Messenger {
       }
     };
     if (this.#receive) this.#receive({ message: decode(frame), sender, isAsked, answer, fail });
-    else fail(rejected('RAFT_CONTROL_FAILED', 'this actor takes no messages'));
+    else
+      fail(
+        rejected(
+          'RAFT_CONTROL_FAILED',
+          'The receiving actor has no message handlers. ' +
+            'Define it with messageActor(), or call messenger.onReceive() in it.',
+        ),
+      );
   }
 
   /** Sends a response, or queues it if the ring is full. Responses to one peer keep their order. */
@@ -304,7 +337,20 @@ export class Messenger {
 /** Creates the error that explains why a link rejected a frame. */
 function rejectionError({ refusal, destination }: LinkWriter): RaftError {
   const name = `actor ${destination}`;
-  if (refusal === 'dead') return rejected('RAFT_NODE_DOWN', `${name} is down`, { nodeId: name });
-  if (refusal === 'full') return rejected('RAFT_OVERLOADED', `the ring to ${name} is full`);
-  return rejected('RAFT_VALUE_TOO_LARGE', `the message does not fit the ring to ${name}`);
+  if (refusal === 'dead') {
+    return rejected('RAFT_NODE_DOWN', `The message was not sent because ${name} is down.`, {
+      nodeId: name,
+    });
+  }
+  if (refusal === 'full') {
+    return rejected(
+      'RAFT_OVERLOADED',
+      `The message buffer for ${name} is full. Try again once the actor has caught up.`,
+    );
+  }
+  return rejected(
+    'RAFT_VALUE_TOO_LARGE',
+    `The message is too large for the buffer of the link to ${name}. ` +
+      "Send a smaller message, or raise the link's 'bulkBytes'.",
+  );
 }

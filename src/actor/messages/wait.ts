@@ -8,11 +8,12 @@ import { RaftError } from '../../base/errors.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Clock } from '../../base/time/clock.js';
 
-/** Limits on how long to wait for a response. */
+/** The timeout and abort signal of a request to an actor. */
 export interface AskOptions {
   /**
-   * The timeout in ms (> 0), after which the call rejects with `RAFT_TIMEOUT`. Default for `ask`:
-   * 5,000; `Child.call` waits for as long as the actor is alive.
+   * How long to wait for the response, in milliseconds. Must be greater than 0. When the timeout
+   * expires, the call rejects with `RAFT_TIMEOUT`. Default for `ask`: 5,000; `Child.call` waits for
+   * as long as the actor is alive.
    */
   readonly timeoutMs?: number;
   /**
@@ -47,7 +48,8 @@ export class Wait {
     });
     const late = (): RaftError => {
       const details = { outcome: 'unknown', nodeId: name, timeoutMs: timeoutMs ?? 0 } as const;
-      const message = `${name} did not answer within ${timeoutMs} ms`;
+      const message =
+        `The request to ${name} timed out after ${timeoutMs} ms. ` + 'It may still be executed.';
       return new RaftError('RAFT_TIMEOUT', message, { details });
     };
     const onReach = (reason: unknown): void => this.reject(reason);

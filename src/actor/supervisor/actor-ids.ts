@@ -37,7 +37,11 @@ export class ActorIds {
   allocate(): ActorId {
     const actor = this.#free.pop() ?? this.#next;
     if (actor >= this.#actorsMax || actor === this.#router) {
-      throw rejected('RAFT_OVERLOADED', `all ${actor} actor ids are in use`);
+      throw rejected(
+        'RAFT_OVERLOADED',
+        `Cannot add another actor: all ${actor} actor ids are in use. ` +
+          "Close unused connections, or raise 'actorsMax' if you created the supervisor.",
+      );
     }
     this.#next = Math.max(this.#next, actor + 1);
     return actor;

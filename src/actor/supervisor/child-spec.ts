@@ -18,24 +18,27 @@ import type { ActorId } from '../space.js';
 import type { Inheritance } from './preloads.js';
 
 /**
- * When a child is restarted. A `permanent` child always is, a `transient` one is unless it exited
- * normally, and a `temporary` one never is.
+ * When a supervisor restarts an actor that has died: always (`permanent`), only after an abnormal
+ * exit (`transient`), or never (`temporary`).
  */
 export type RestartType = 'permanent' | 'transient' | 'temporary';
 
-/** How to start a child, and when to restart it. */
+/** Describes how a supervisor starts a child actor, and when it restarts it. */
 export interface ChildSpec {
   /** The child's name, unique within its supervisor. */
   readonly id: string;
-  /** The actor id, if you allocated one in advance to connect it; default: a fresh one. */
+  /**
+   * An actor id reserved with `Supervisor.allocateActor`, to connect the actor before it starts.
+   * Default: a new id.
+   */
   readonly actor?: ActorId;
-  /** The module that calls `runActor`. */
+  /** The URL of the module that the actor's worker thread runs. The module must call `runActor`. */
   readonly worker: URL;
-  /** A shared thread to run the actor in. Default: its own thread. */
+  /** A shared thread to run the actor in. Default: a dedicated worker thread. */
   readonly host?: Host;
   /**
-   * Whether the child is restarted always, only after an abnormal exit, or never. Default
-   * `permanent`.
+   * When the supervisor restarts the actor after it dies. The choices are always (`permanent`),
+   * only after an abnormal exit (`transient`), and never (`temporary`). Default: `permanent`.
    */
   readonly restart?: RestartType;
   /**
@@ -43,9 +46,15 @@ export interface ChildSpec {
    * produce the value.
    */
   readonly data?: unknown;
-  /** How long the actor may take to become ready. Ms > 0. Default 30,000. */
+  /**
+   * How long the actor may take to become ready, in milliseconds. Must be greater than 0. Default:
+   * 30,000.
+   */
   readonly startTimeoutMs?: number;
-  /** How long the actor may take to close before its thread is killed. Ms >= 0. Default 5,000. */
+  /**
+   * How long the actor may take to close before its thread is killed, in milliseconds. Default:
+   * 5,000.
+   */
   readonly shutdownTimeoutMs?: number;
   /** The limits of the thread's JavaScript heap, as in `node:worker_threads`. */
   readonly resourceLimits?: ResourceLimits;
@@ -61,10 +70,10 @@ export type ValidChildSpec = Required<Omit<ChildSpec, MayBeAbsent>> & Pick<Child
 const anything: Option<unknown> = { expected: 'anything', accept: (value) => value };
 
 export const childSpec: OptionTable<ValidChildSpec> = {
-  id: text('a name'),
+  id: text('a non-empty string'),
   actor: optional(integer({ min: 1 })),
   worker: {
-    expected: 'the URL of a module',
+    expected: 'a URL object that points to a module',
     accept: (url) => (url instanceof URL ? url : undefined),
   },
   host: optional(anything as Option<Host>),

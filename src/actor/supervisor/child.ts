@@ -16,19 +16,20 @@ import type { ValidChildSpec } from './child-spec.js';
 import type { Thread, ThreadState } from './thread.js';
 
 /**
- * The state of a child. A dead child is `waiting` if a restart is scheduled, and `down` otherwise.
+ * The lifecycle state of a supervised actor. An actor that has died is `waiting` if a restart is
+ * scheduled, and `down` otherwise.
  */
 export type ChildState = Exclude<ThreadState, 'ended'> | 'waiting' | 'down';
 
 /** A handle to an actor that a supervisor has started. It remains valid across restarts. */
 export interface Child {
-  /** The child's name, from its spec. */
+  /** The child actor's name, as given in `ChildSpec.id`. */
   readonly id: string;
-  /** The child's actor id. */
+  /** The child's numeric actor id, which stays the same across restarts. */
   readonly actor: ActorId;
   /** The child's address for `tell` and `ask`. */
   readonly ref: ActorRef;
-  /** The number of the current incarnation, or 0 while the child is dead. */
+  /** The number of the child's current run, counting from 1, or 0 while the child is dead. */
   readonly incarnation: number;
   /** The child's lifecycle state. */
   readonly state: ChildState;
@@ -37,10 +38,11 @@ export interface Child {
    *
    * Rejects with the method's error if it throws. Also rejects with `RAFT_NODE_DOWN` if the actor
    * is dead or dies, `RAFT_STOPPED` while it is being stopped, `RAFT_CONTROL_FAILED` if there is no
-   * such method, `RAFT_TIMEOUT`, or `RAFT_VALUE_NOT_CLONEABLE`.
+   * such method, `RAFT_TIMEOUT` on a timeout, or `RAFT_VALUE_NOT_CLONEABLE` if an argument or the
+   * result cannot be cloned.
    */
   call(method: string, args?: readonly unknown[], options?: AskOptions): Promise<unknown>;
-  /** Fetches the mailbox and messenger counters of the current incarnation. */
+  /** Fetches the child's message counters, which cover the time since it was last started. */
   counters(options?: AskOptions): Promise<ActorCounters>;
 }
 

@@ -26,7 +26,8 @@ interface Interval {
   skipped: number;
 }
 
-const advice = 'To handle this yourself, use supervisor.subscribe() or supervisor.monitor().';
+const advice =
+  'To handle actor crashes yourself, use supervisor.subscribe() or supervisor.monitor().';
 
 export class CrashWarnings {
   readonly #clock: Clock;
@@ -42,8 +43,8 @@ export class CrashWarnings {
    */
   report(id: string, { reason, error }: DownNotice): void {
     if (reason !== 'error' && reason !== 'gave-up') return;
-    const what = reason === 'error' ? 'has crashed' : 'has died too often, and stays down';
-    const subject = `the actor ${id} ${what}`;
+    const what = reason === 'error' ? 'crashed' : 'exceeded its restart limit and will stay down';
+    const subject = `Actor ${id} ${what}`;
     const interval = this.#intervalOf(subject);
     const { errors, skipped } = interval;
     const errorKey = `${error?.name}: ${error?.message}`;
@@ -54,7 +55,7 @@ export class CrashWarnings {
     errors.add(errorKey);
     interval.skipped = 0;
     const count = skipped > 0 ? ` (${skipped + 1} times since the last warning)` : '';
-    const text = `${subject}${count}${error ? `: ${error.message}` : ''}`;
+    const text = `${subject}${count}${error ? `: ${error.message}` : '.'}`;
     mainProcess.emitWarning(printableLines(text), {
       code: 'BALSA_ACTOR_CRASHED',
       detail: error ? `${printableLines(stacksOf(error))}\n${advice}` : advice,

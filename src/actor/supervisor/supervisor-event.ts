@@ -10,21 +10,21 @@ import type { ActorCounters } from '../running-actor.js';
 import type { ActorId } from '../space.js';
 import type { Child } from './child.js';
 
-/** A change in a child's lifecycle. */
+/** A change in the lifecycle of a supervised actor, such as a start, a death or a restart. */
 export type ChildNews =
-  /** The child's thread was created, but the actor is not ready yet. */
+  /** The child actor's thread was created, but the actor is not ready yet. */
   | { readonly kind: 'started'; readonly incarnation: number }
   | { readonly kind: 'ready'; readonly incarnation: number }
-  /** The child died. */
+  /** The child actor died, for the given `reason`. */
   | Omit<DownNotice, 'actor'>
-  /** The child will be restarted in `afterMs`. */
+  /** The child actor will be restarted in `afterMs` milliseconds. */
   | { readonly kind: 'restarting'; readonly afterMs: number }
-  /** The child died too often, and stays down until it is restarted explicitly. */
+  /** The child actor exceeded its restart limit, and stays down until you call `restart`. */
   | { readonly kind: 'gave-up' };
 
 /**
- * A lifecycle event of a child. `id` is its name, and `at` is the time in ms on the supervisor's
- * clock.
+ * A lifecycle event of a supervised actor. `id` is the actor's name, and `at` is the time in
+ * milliseconds on the supervisor's clock.
  */
 export type ChildEvent = ChildNews & {
   readonly at: number;
@@ -32,40 +32,45 @@ export type ChildEvent = ChildNews & {
   readonly actor: ActorId;
 };
 
-/** Reports that two actors were connected or disconnected, in both directions. */
+/** An event reporting that two actors were connected to or disconnected from each other. */
 export type LinkEvent = ({ readonly kind: 'connected' } | { readonly kind: 'disconnected' }) & {
-  /** The time of the event, in ms on the supervisor's clock. */
+  /** The time of the event, in milliseconds on the supervisor's clock. */
   readonly at: number;
-  /** The two actors. */
+  /** The ids of the two actors that were connected or disconnected. */
   readonly actors: readonly [ActorId, ActorId];
 };
 
 /** An event that `Supervisor.subscribe` delivers. */
 export type SupervisorEvent = ChildEvent | LinkEvent;
 
-/** The counters of one link, accumulated across restarts of both actors. */
+/**
+ * The traffic counters of the link from one actor to another, accumulated across their restarts.
+ */
 export interface LinkReport extends LinkCounters {
-  /** The sending actor. */
+  /** The id of the actor that sends over this link. */
   readonly source: ActorId;
-  /** The receiving actor. */
+  /** The id of the actor that receives from this link. */
   readonly destination: ActorId;
-  /** Whether the link's frames are routed through the supervisor. */
+  /** Whether the supervisor relays this link's messages, which lets it inject network faults. */
   readonly isRouted: boolean;
 }
 
-/** The state of a child, as plain data. */
+/** The name, id and lifecycle state of a supervised actor, as plain data. */
 export type ChildReport = Pick<Child, 'id' | 'actor' | 'incarnation' | 'state'>;
 
-/** The counters of a supervisor. Every dropped or rejected frame is counted. */
+/**
+ * A supervisor's statistics, as returned by `Supervisor.counters`. Every dropped or rejected
+ * message is counted.
+ */
 export interface SupervisorCounters {
-  /** The state of each child. */
+  /** The name, id and lifecycle state of each child actor. */
   readonly children: readonly ChildReport[];
-  /** The number of connected guests. */
+  /** The number of guest actors, which joined with `openGuest`, that are currently connected. */
   readonly guests: number;
-  /** The counters of each link. */
+  /** The traffic counters of each link from one actor to another. */
   readonly links: readonly LinkReport[];
-  /** The counters of the supervisor's own mailbox, including frames routed through it. */
+  /** The supervisor's own message counters, including the messages that it relays for others. */
   readonly own: ActorCounters;
-  /** The number of routed frames that were dropped because `onRouted` was not set. */
+  /** The number of messages that the supervisor could not relay because `onRouted` was not set. */
   readonly unrouted: number;
 }

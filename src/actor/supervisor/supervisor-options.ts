@@ -17,45 +17,63 @@ import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { RingOptions } from '../mailbox/link.js';
 
 /**
- * Which children are restarted when one dies. `one-for-one` restarts only that child, and
+ * Which actors a supervisor restarts when one dies. `one-for-one` restarts only that actor, and
  * `one-for-all` restarts all of them.
  */
 export type Strategy = 'one-for-one' | 'one-for-all';
 
 /**
- * The exponential backoff before a restart. The delay is `initialMs` after the first death, and is
- * multiplied by `factor` after each further one.
+ * The exponential backoff before a supervisor restarts an actor. The delay is `initialMs` after the
+ * actor's first death, and is multiplied by `factor` after each further one.
  */
 export interface Backoff {
-  /** The delay after the first death. Ms >= 0. Default 50. */
+  /** The delay before an actor's first restart, in milliseconds. Default: 50. */
   readonly initialMs: number;
-  /** The factor by which each further death multiplies the delay. >= 1. Default 2. */
+  /**
+   * The factor by which the restart delay grows each time the actor dies. At least 1. Default: 2.
+   */
   readonly factor: number;
-  /** The maximum delay, at least `initialMs`. Default 5,000. */
+  /** The maximum delay before a restart, in milliseconds. At least `initialMs`. Default: 5,000. */
   readonly maxMs: number;
 }
 
 export interface RestartLimits {
-  /** The maximum number of restarts within `periodMs`. An integer >= 0, default 5. */
+  /**
+   * The maximum number of restarts within `periodMs`, after which the supervisor gives up. Default:
+   * 5.
+   */
   readonly intensity: number;
-  /** The sliding window in which restarts count toward `intensity`. Ms > 0. Default 10,000. */
+  /**
+   * The sliding window in which restarts count toward the `intensity` limit, in milliseconds. Must
+   * be greater than 0. Default: 10,000.
+   */
   readonly periodMs: number;
   readonly backoff: Backoff;
 }
 
-/** How a supervisor restarts its children, and how many actors it can have. */
+/** The options of a `Supervisor`: how it restarts its actors, and how many it can have. */
 export interface SupervisorOptions extends Partial<Omit<RestartLimits, 'backoff'>> {
-  /** Whether a death restarts only that child, or all children. Default `one-for-one`. */
+  /**
+   * Which children to restart when one dies. `one-for-one` restarts only that child, and
+   * `one-for-all` restarts all of them. Default: `one-for-one`.
+   */
   readonly strategy?: Strategy;
-  /** The delay before a restart. Default: 50 ms, doubling each time, at most 5,000 ms. */
+  /**
+   * The delay before a dead actor is restarted. Default: 50 ms, doubling each time, at most 5,000
+   * ms.
+   */
   readonly backoff?: Partial<Backoff>;
   /**
-   * The maximum number of actors, including guests and the supervisor. 2 to 65,536. Default 256.
+   * The maximum number of actors, including the supervisor and those from `openGuest`. An integer
+   * from 2 to 65,536. Default: 256.
    */
   readonly actorsMax?: number;
   /** The clock for timeouts and backoff. Default: the system clock. */
   readonly clock?: Clock;
-  /** The ring sizes for links that do not specify their own. */
+  /**
+   * The default sizes of the ring buffers that carry messages between two actors. `connect` can
+   * override them.
+   */
   readonly linkOptions?: RingOptions;
 }
 
@@ -86,7 +104,7 @@ export const supervisorOptions: OptionTable<ValidSupervisorOptions> = {
   ),
   actorsMax: integer({ min: 2, max: 65_536, default: 256 }),
   clock: {
-    expected: 'a clock',
+    expected: 'a clock with nowMs() and setTimer() methods',
     accept: (clock) => (isClock(clock) ? clock : undefined),
     default: systemClock,
   },

@@ -15,7 +15,13 @@
  */
 import { type MessagePort, threadId } from 'node:worker_threads';
 import { isRaftError, packError } from '../../base/errors.js';
-import { anyList, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
+import {
+  anyList,
+  checkOption,
+  checkOptions,
+  describe,
+  optionError,
+} from '../../base/options/options.js';
 import { EventHub } from '../../base/runtime/events.js';
 import { KeepAlive } from '../../base/runtime/keep-alive.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
@@ -46,12 +52,15 @@ import { ringOptions, type SupervisorOptions, supervisorOptions } from './superv
  */
 const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 
-/** Identifies a child by its name, or any actor by its id. */
+/** Identifies an actor, either by its `ChildSpec.id` name or by its numeric id. */
 export type ActorName = string | ActorId;
 
 /**
- * Starts, connects, monitors and restarts actors. If a child dies of an error and no `subscribe` or
- * `monitor` listener is notified, the process emits the warning `BALSA_ACTOR_CRASHED`.
+ * Starts, connects, monitors and restarts actors that run in worker threads, in the style of
+ * Erlang/OTP.
+ *
+ * If a child dies of an error and no `subscribe` or `monitor` listener is notified, the process
+ * emits the warning `BALSA_ACTOR_CRASHED`.
  *
  * @example
  * await using supervisor = new Supervisor();
@@ -61,30 +70,42 @@ export type ActorName = string | ActorId;
 export class Supervisor implements AsyncDisposable {
   /** The scheduler for the actors that run in the supervisor's own thread. */
   readonly loop: Loop;
-  /** The state that all of this supervisor's actors share. */
+  /** The shared memory of this supervisor's actors, which tracks their liveness and their clock. */
   readonly space: Space;
-  /** The mailbox for frames that are sent to the supervisor or routed through it. */
+  /** The mailbox for the messages that are sent to the supervisor, or that it relays for others. */
   readonly mailbox: Mailbox;
   /** The messenger that implements `tell` and `ask`. */
   readonly messenger: Messenger;
-  /** Sends a message without expecting a response, as `Messenger.tell` does. */
+  /**
+   * Sends a message to an actor without expecting a response. Returns false if the recipient is
+   * down or its message buffer is full. See `Messenger.tell` for the errors.
+   */
   readonly tell: Messenger['tell'];
-  /** Sends a request and resolves to its response, as `Messenger.ask` does. */
+  /**
+   * Sends a request to an actor, and resolves to its response. Rejects with the handler's error,
+   * `RAFT_NODE_DOWN` or `RAFT_TIMEOUT`. See `Messenger.ask` for all errors.
+   */
   readonly ask: Messenger['ask'];
-  /** Called with each frame that is routed through the supervisor to another actor. */
+  /**
+   * A callback for each message that the supervisor is to relay between two other actors. Relaying
+   * lets it inject network faults. Without a callback, such messages are dropped.
+   */
   onRouted: ((frame: Frame) => void) | undefined;
   /**
-   * Called on each of the supervisor's turns, to retry frames that found a ring full. Return true
-   * to request another turn.
+   * A callback for each iteration of the supervisor's message loop. Use it to retry messages that
+   * could not be sent because a buffer was full. Return true to be called again immediately.
    */
   onTurn: (() => boolean) | undefined;
-  /** Called with the id of each new guest, before the guest can send anything. */
+  /**
+   * A callback for each actor that joins with `openGuest`. It receives the new actor's id before
+   * that actor can send anything.
+   */
   onGuest: ((actor: ActorId, name?: string) => void) | undefined;
   /** @internal Validates the name that a guest requests, and throws to reject the guest. */
   checkGuestName: ((name: string) => void) | undefined;
   /** @internal Returns the peers to connect a new guest to, overriding those in its port. */
   peersOfGuests: (() => readonly ActorId[]) | undefined;
-  /** The value of `context.data` for every guest. */
+  /** The value of `context.data` for every actor that joins with `openGuest`. */
   guestData: unknown;
   /** @internal Creates each guest's data, overriding `guestData`. Its `port` is transferred. */
   guestDataOf: ((actor: ActorId) => { readonly port: MessagePort }) | undefined;
@@ -154,7 +175,7 @@ export class Supervisor implements AsyncDisposable {
     this.#self.run({ turn: () => this.#turn() });
   }
 
-  /** The children, in the order in which they were started. */
+  /** The supervisor's child actors, in the order in which they were started. */
   get children(): readonly Child[] {
     return this.#children.all;
   }
@@ -194,11 +215,11 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Starts a child, and resolves once its actor is ready.
+   * Starts a child actor, and resolves to its handle once it is ready.
    *
    * Rejects with `RAFT_WORKER_FAILED` if the worker cannot be loaded, throws, exits, or is not
    * ready in time. A failed first start is not retried. Also rejects with `RAFT_INVALID_OPTION` if
-   * the spec is invalid, and with `RAFT_STOPPED`.
+   * the spec is invalid, and with `RAFT_STOPPED` if the supervisor is disposed.
    */
   async start(spec: ChildSpec): Promise<Child> {
     const valid = this.#validate(spec);
@@ -211,14 +232,15 @@ export class Supervisor implements AsyncDisposable {
     }
   }
 
-  /** Registers a child without starting it. Call `restart` to start it for the first time. */
+  /** Registers a child actor without starting it. Call `restart` to start it for the first time. */
   prepare(spec: ChildSpec): Child {
     const valid = this.#validate(spec);
     return this.#children.add(valid, spec.actor ?? this.allocateActor());
   }
 
   /**
-   * Starts children one after another. If one fails, the earlier ones are stopped in reverse order.
+   * Starts several child actors one after another. If one fails, the earlier ones are stopped in
+   * reverse order.
    */
   async startAll(specs: readonly ChildSpec[]): Promise<Child[]> {
     const list = checkOption(anyList<ChildSpec>('specs'), 'specs', specs);
@@ -233,10 +255,11 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Kills a child's thread abruptly, and resolves once the thread has exited. The child is
-   * restarted according to its spec, unless `restart` is false. If `announce` is false, the other
-   * actors get no `DownNotice`, so their pending requests time out. Sending to the child still
-   * fails while it is down.
+   * Simulates a crash by killing a child actor's thread, and resolves once the thread has exited.
+   *
+   * The child is restarted according to its spec, unless `restart` is false. If `announce` is
+   * false, the other actors are not notified, so their pending requests time out. Sending to the
+   * child still fails while it is down.
    */
   async crash(
     id: string,
@@ -246,9 +269,10 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Pauses a child at the end of its current turn, and resolves once it is paused. Until it is
-   * resumed, the child gets no turns and its control calls wait. A paused child can also be
-   * restarted or crashed. Pausing a child that is down has no effect.
+   * Pauses a child actor after its current message-loop iteration, and resolves once it is paused.
+   *
+   * Until it is resumed, the child handles no messages and `Child.call` waits. A paused child can
+   * also be restarted or crashed. Pausing a child that is down has no effect.
    */
   async pause(id: string): Promise<void> {
     const child = this.#children.get(id);
@@ -257,12 +281,15 @@ export class Supervisor implements AsyncDisposable {
     await this.space.waitForPause(child.actor);
   }
 
-  /** Resumes a paused child. */
+  /** Resumes a child actor that was paused with `pause`. */
   resume(id: string): void {
     this.space.resume(this.#children.get(id).actor);
   }
 
-  /** Stops a child if it is running, and starts it again. This resets its restart count. */
+  /**
+   * Stops a child actor if it is running, and starts it again. This also resets the count of
+   * restarts toward the `intensity` limit.
+   */
   async restart(id: string): Promise<Child> {
     const child = this.#children.get(id);
     await this.#children.restart(child);
@@ -270,7 +297,8 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Stops a child, giving it `shutdownTimeoutMs` to close. It keeps its name, its id and its links.
+   * Stops a child actor, giving it `shutdownTimeoutMs` to close. The child keeps its name, its id
+   * and its connections, so `restart` can start it again.
    */
   async stop(id: string): Promise<void> {
     await this.#children.stop(this.#children.get(id));
@@ -296,26 +324,31 @@ export class Supervisor implements AsyncDisposable {
     return this.#ids.incarnationsOf(actor);
   }
 
-  /** Calls `listener` each time the actor dies, until the result is disposed. */
+  /** Calls `listener` each time the given actor dies. Dispose the result to unsubscribe. */
   monitor(name: ActorName, listener: (notice: DownNotice) => void): Disposable {
     return this.#self.monitor(this.#actorOf(name), listener);
   }
 
-  /** Calls `listener` with every child and link event, until the result is disposed. */
+  /**
+   * Calls `listener` for every actor lifecycle event, and whenever two actors are connected or
+   * disconnected. Dispose the result to unsubscribe.
+   */
   subscribe(listener: (event: SupervisorEvent) => void): Disposable {
     return this.#events.onAny(listener);
   }
 
   /**
-   * Links two actors in both directions, unless they are already linked. Resolves once those that
-   * are running have opened the links. Until then, frames wait in the ring. The links survive
-   * restarts of either actor.
+   * Connects two actors so that they can send each other messages. Does nothing if they are already
+   * connected.
+   *
+   * Resolves once whichever of them are running have opened the connection. Messages sent before
+   * then are buffered. The connection survives restarts of either actor.
    */
   async connect(a: ActorName, b: ActorName, options: RingOptions = {}): Promise<void> {
     this.#assertOpen();
     const from = this.#resolveEndpoint(a);
     const to = this.#resolveEndpoint(b);
-    if (from === to) throw invalidValue('peer', b, 'another actor');
+    if (from === to) throw optionError('peer', `Cannot connect actor ${describe(b)} to itself.`);
     checkOptions(ringOptions, options);
     if (this.#links.memory(from, to)) return;
     const links = this.#links.connect(from, to, options);
@@ -323,7 +356,7 @@ export class Supervisor implements AsyncDisposable {
     await Promise.all([from, to].map((actor) => this.#call(actor, 'attach', links)));
   }
 
-  /** Removes the links between two actors. Unread frames are lost. */
+  /** Disconnects two actors from each other. Unread messages between them are lost. */
   async disconnect(a: ActorName, b: ActorName): Promise<void> {
     const from = this.#actorOf(a);
     const to = this.#actorOf(b);
@@ -333,20 +366,26 @@ export class Supervisor implements AsyncDisposable {
     await Promise.all([this.#call(from, 'detach', to), this.#call(to, 'detach', from)]);
   }
 
-  /** Returns a link's shared memory, which holds its mode, or `undefined` if there is no link. */
+  /**
+   * Returns the shared memory of the link from one actor to another, or `undefined` if they are not
+   * connected. The memory holds the link's counters and whether the supervisor relays it.
+   */
   linkMemory(source: ActorName, destination: ActorName): LinkMemory | undefined {
     return this.#links.memory(this.#actorOf(source), this.#actorOf(destination));
   }
 
-  /** Returns the link from the supervisor to an actor, or `undefined` if the actor is gone. */
+  /**
+   * Returns the link for sending binary messages from the supervisor to an actor, or `undefined` if
+   * the actor no longer exists.
+   */
   linkTo(name: ActorName): LinkWriter | undefined {
     return this.#self.link(this.#actorOf(name));
   }
 
   /**
-   * Returns a port through which other threads can join as guests, connected to `peers`. Pass it to
-   * `openGuest`. When a guest closes or its thread exits, its links are removed and its id is
-   * freed.
+   * Returns a port that other threads can pass to `openGuest` to join as guest actors. Each guest
+   * is connected to `peers`. When a guest closes or its thread exits, it is disconnected and its id
+   * is freed.
    */
   openPort(peers: readonly ActorName[]): GuestPort {
     this.#assertOpen();
@@ -360,7 +399,10 @@ export class Supervisor implements AsyncDisposable {
     };
   }
 
-  /** Returns the state of all children and the counters of all links. No actor is contacted. */
+  /**
+   * Returns the state of every child actor and the traffic counters of every link between actors.
+   * No actor is contacted.
+   */
   counters(): SupervisorCounters {
     return {
       children: this.#children.all.map(({ id, actor, incarnation, state }) => {
@@ -389,13 +431,20 @@ export class Supervisor implements AsyncDisposable {
     const { id, actor } = valid;
     const children = this.#children.all;
     if (children.some((child) => child.id === id)) {
-      throw invalidValue('id', id, 'a name that no other child has');
+      throw optionError(
+        'id',
+        `The supervisor already has a child named ${describe(id)}. Choose a different 'id'.`,
+      );
     }
     if (actor === undefined) return valid;
     const isTaken =
       this.#guests.find(actor) !== undefined || children.some((child) => child.actor === actor);
     if (isTaken || !this.#isAllocated(actor)) {
-      throw invalidValue('actor', actor, 'an id from allocateActor that no other has');
+      throw optionError(
+        'actor',
+        `Actor id ${actor} is already in use or was never allocated. ` +
+          "Get a new id from allocateActor(), or omit 'actor'.",
+      );
     }
     return valid;
   }
@@ -512,7 +561,9 @@ export class Supervisor implements AsyncDisposable {
   #resolveEndpoint(name: ActorName): ActorId {
     const actor = this.#actorOf(name);
     if (actor === supervisorId || this.#isAllocated(actor)) return actor;
-    throw rejected('RAFT_UNKNOWN_NODE', `there is no actor ${actor}`, { nodeId: `actor ${actor}` });
+    throw rejected('RAFT_UNKNOWN_NODE', `The supervisor has no actor with id ${actor}.`, {
+      nodeId: `actor ${actor}`,
+    });
   }
 
   #isAllocated(actor: ActorId): boolean {

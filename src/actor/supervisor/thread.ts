@@ -218,7 +218,7 @@ export class Thread implements Refable {
       if (this.#reason === 'normal') throw stopped(id);
       const cause = notice.error ? unpackError(notice.error) : (error as Error);
       const why = messageWithFlag(this.#error ?? cause);
-      throw new RaftError('RAFT_WORKER_FAILED', `${id} did not start: ${why}`, {
+      throw new RaftError('RAFT_WORKER_FAILED', `${id} failed to start: ${why}`, {
         cause,
         details: { nodeId: id },
       });
@@ -238,9 +238,13 @@ export class Thread implements Refable {
     this.#space.resume(actor);
     this.#control.close(nodeDown(this.#spec.id, this.#error));
     if (this.#reason === undefined && exitCode !== 0) {
-      this.#error ??= new RaftError('RAFT_WORKER_FAILED', `exited with code ${exitCode}`, {
-        details: { nodeId: this.#spec.id, exitCode },
-      });
+      this.#error ??= new RaftError(
+        'RAFT_WORKER_FAILED',
+        `The worker thread exited with code ${exitCode}.`,
+        {
+          details: { nodeId: this.#spec.id, exitCode },
+        },
+      );
     }
     const error = this.#error;
     const reason = this.#reason ?? (error === undefined ? 'normal' : 'error');

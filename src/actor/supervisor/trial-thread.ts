@@ -44,10 +44,13 @@ export async function runTrial(body: string, { inheritance, timeoutMs }: Trial):
     (await import('node:worker_threads')).parentPort.postMessage(['${trialMark}', result]);`;
   const entry = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
   const thread = newThread(entry, { ...inheritance, workerData: trialMark });
-  const late = (): Error => new Error(`it took longer than ${timeoutMs} ms`);
+  const late = (): Error =>
+    new Error(`Loading the module in a worker thread took longer than ${timeoutMs} ms.`);
   using deadline = new CallDeadline({ clock: systemClock, signals: [], timeoutMs, late });
   const result = new Promise((resolve, reject) => {
-    thread.on('error', reject).on('exit', (code) => reject(new Error(`it exits with ${code}`)));
+    thread.on('error', reject).on('exit', (code) => {
+      reject(new Error(`The worker thread that was loading the module exited with code ${code}.`));
+    });
     thread.on('message', (message) => message?.[0] === trialMark && resolve(message[1]));
   });
   try {
