@@ -11,11 +11,11 @@
  * peer or storage layer that broke its contract. The node must be stopped.
  */
 export class InvariantError extends Error {
-  /** Always `'InvariantError'`. */
+  /** The error's name, which is always `'InvariantError'`. */
   override readonly name: string = 'InvariantError';
 }
 
-/** Throws an `InvariantError` unless `condition` holds. `invariant` becomes the message. */
+/** Throws an `InvariantError` unless `condition` holds. `invariant` is a full sentence. */
 export function assert(condition: boolean, invariant: string): asserts condition {
-  if (!condition) throw new InvariantError(invariant);
+  if (!condition) throw new InvariantError(`Invariant violated: ${invariant}`);
 }

@@ -24,8 +24,8 @@ export interface Configuration {
    */
   readonly voters: readonly NodeId[];
   /**
-   * The old voters, present only during joint consensus (§6). Elections and commits then also need
-   * a majority of these nodes.
+   * The old voters, present only during joint consensus (Raft paper §6). Elections and commits then
+   * also need a majority of these nodes.
    */
   readonly outgoing?: readonly NodeId[];
   /** The members that receive the log but do not vote. */
@@ -36,11 +36,11 @@ export interface Configuration {
   readonly demoted?: readonly NodeId[];
 }
 
-/** A configuration and its position in the log. It can be serialized as JSON. */
+/** A cluster configuration and the index of its log entry. The object can be serialized as JSON. */
 export interface RaftMembership {
   /** The index of the entry that holds the configuration, or 0 for the initial one. */
   readonly index: number;
-  /** The members of the cluster from that entry on. */
+  /** The voters and learners that are in effect from the log entry at `index` on. */
   readonly configuration: Configuration;
 }
 
@@ -66,11 +66,11 @@ export function membershipOfSnapshot(
   return saved.index > 0 || own.configuration.voters.length === 0 ? saved : own;
 }
 
-/** A configuration as the caller specifies it. Omitted lists are empty. */
+/** The members of a cluster, as passed to the `Raft` constructor. Omitted lists are empty. */
 export interface ConfigurationOptions {
   /** The voting members. At least one is required. */
   readonly voters: readonly NodeId[];
-  /** The old voters, if the configuration is joint (§6). Default: none. */
+  /** The old voters, if the configuration is joint (Raft paper §6). Default: none. */
   readonly outgoing?: readonly NodeId[];
   /** The members that receive the log but do not vote. Default: none. */
   readonly learners?: readonly NodeId[];
@@ -83,17 +83,22 @@ export function createConfiguration(options: ConfigurationOptions): Configuratio
   const { voters, outgoing, learners = [], demoted = [] } = options;
   checkIds(voters, 'voters');
   checkIds(learners, 'learners');
-  if (voters.length === 0) throw new RangeError('configuration.voters must name at least one node');
+  if (voters.length === 0) {
+    throw new RangeError("'configuration.voters' must contain at least one node.");
+  }
   if (outgoing !== undefined) checkIds(outgoing, 'outgoing');
   for (const id of learners) {
     if (voters.includes(id) || outgoing?.includes(id)) {
-      throw new RangeError(`configuration: ${id} cannot be voter and learner at once`);
+      throw new RangeError(`Invalid configuration: ${id} cannot be both a voter and a learner.`);
     }
   }
   checkIds(demoted, 'demoted');
   for (const id of demoted) {
     if (voters.includes(id) || !outgoing?.includes(id)) {
-      throw new RangeError(`configuration: ${id} is demoted, so it must be an outgoing voter only`);
+      throw new RangeError(
+        'Invalid configuration: ' +
+          `${id} is listed in 'demoted', so it must be in 'outgoing' and not in 'voters'.`,
+      );
     }
   }
   if (outgoing === undefined || outgoing.length === 0) return { voters, learners };
@@ -123,9 +128,11 @@ export function membersOf(configuration: Configuration): NodeId[] {
 
 function checkIds(ids: readonly NodeId[], name: string): void {
   if (!Array.isArray(ids) || ids.some((id) => typeof id !== 'string' || id === '')) {
-    throw new TypeError(`configuration.${name} must be a list of node ids such as 'n1'`);
+    throw new TypeError(`'configuration.${name}' must be an array of node ids, such as ['n1'].`);
   }
   if (new Set(ids).size !== ids.length) {
-    throw new RangeError(`configuration.${name} names a node twice: ${ids.join(', ')}`);
+    throw new RangeError(
+      `'configuration.${name}' contains a duplicate node id: ${ids.join(', ')}.`,
+    );
   }
 }

@@ -161,14 +161,20 @@ export function headersFrom(log: Log, from: number, to: number): EntryHeader[] {
 
 /** Appends an entry, and keeps its payload until `takeNewEntries` hands it out. */
 export function append(log: Log, header: EntryHeader, payload: Uint8Array): void {
-  assert(header.index === lastIndex(log) + 1, 'an entry is appended right after the last one');
+  assert(
+    header.index === lastIndex(log) + 1,
+    "A new log entry's index must directly follow the last index.",
+  );
   pushHeader(log, header);
   log.untaken.push(payload);
 }
 
 /** Removes the entry at `index` and all later ones, because they conflict with the leader's log. */
 export function truncateFrom(log: Log, index: number): void {
-  assert(index > log.baseIndex, 'what was compacted is committed and never removed');
+  assert(
+    index > log.baseIndex,
+    'The log must not be truncated at a compacted entry, which is committed.',
+  );
   log.bytesThrough.length = slot(log, index);
   while ((log.runs.at(-1)?.firstIndex ?? 0) >= index) log.runs.pop();
   while ((log.nonCommands.at(-1)?.index ?? 0) >= index) log.nonCommands.pop();
@@ -187,7 +193,7 @@ export function takeNewEntries(log: Log): Entry[] {
   log.untakenIndex = lastIndex(log) + 1;
   return untaken.map((payload, i) => {
     const header = headerAt(log, untakenIndex + i);
-    assert(header !== undefined, 'every payload in the core has its header');
+    assert(header !== undefined, 'Every new payload must have a matching entry in the log.');
     const { index, term, kind, byteLength } = header;
     if (kind === 'configuration') return { ...header, payload };
     return { index, term, kind, byteLength, payload };
@@ -218,7 +224,7 @@ export function lastPossibleMatch(log: Log, { index, term }: Position): Position
 export function compactThrough(log: Log, index: number): void {
   const header = headerAt(log, index);
   if (header === undefined) return;
-  assert(index <= log.stableIndex, 'only durable entries are compacted');
+  assert(index <= log.stableIndex, 'Log entries must be durable before they are compacted.');
   log.baseBytes = bytesUpTo(log, index);
   log.dropped += index - log.baseIndex;
   log.baseIndex = index;
@@ -239,8 +245,14 @@ export function compactThrough(log: Log, index: number): void {
  * membership that came with the snapshot.
  */
 export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMembership): void {
-  assert(index > log.baseIndex, 'a snapshot that is installed is ahead of the last one');
-  assert(log.untaken.length === 0, 'a snapshot is installed when all entries were handed out');
+  assert(
+    index > log.baseIndex,
+    'An installed snapshot must be newer than the compacted part of the log.',
+  );
+  assert(
+    log.untaken.length === 0,
+    'A snapshot must not be installed until ready() has returned all new log entries.',
+  );
   if (termAt(log, index) === term) {
     log.stableIndex = Math.max(log.stableIndex, index);
     compactThrough(log, index);

@@ -16,8 +16,9 @@ import type { Configuration, NodeId, RaftMembership } from './configuration.js';
 export type { NodeId };
 
 /**
- * The purpose of a log entry. A `command` holds client data, a `noop` starts a leader's term (§8),
- * and a `configuration` changes the membership. All kinds are replicated in the same way.
+ * The purpose of a log entry. A `command` holds client data, a `noop` starts a leader's term (Raft
+ * paper §8), and a `configuration` changes the membership. All kinds are replicated in the same
+ * way.
  */
 export type EntryKind = 'command' | 'noop' | 'configuration';
 
@@ -25,14 +26,14 @@ export type EntryKind = 'command' | 'noop' | 'configuration';
  * The metadata of a log entry, without its payload.
  *
  * Invariant: across the whole cluster and for all time, (index, term) identifies one entry, with
- * one payload and one sequence of preceding entries (Log Matching, §5.3).
+ * one payload and one sequence of preceding entries (Log Matching, Raft paper §5.3).
  */
 export interface EntryHeader {
-  /** The position in the log. The first entry has index 1, and 0 means "before the log". */
+  /** The entry's position in the log. The first entry has index 1, and 0 means "before the log". */
   readonly index: number;
   /** The term of the leader that created the entry. */
   readonly term: number;
-  /** The purpose of the entry. */
+  /** The type of the entry: a client `command`, a new leader's `noop`, or a `configuration`. */
   readonly kind: EntryKind;
   /** The size of the payload in bytes, which is 0 for a no-op. */
   readonly byteLength: number;
@@ -45,11 +46,13 @@ export interface EntryHeader {
  * the next `Ready` has been processed.
  */
 export interface Entry extends EntryHeader {
-  /** The bytes that were proposed. */
+  /** The entry's data, as passed to `Raft.propose`. */
   readonly payload: Uint8Array;
 }
 
-/** The state that a node must persist besides its log (Figure 2, "persistent state"). */
+/**
+ * The state that a node must persist besides its log (Raft paper, Figure 2, "persistent state").
+ */
 export interface HardState {
   /** The latest term that the node has seen. It never decreases. */
   readonly currentTerm: number;
@@ -60,11 +63,11 @@ export interface HardState {
   readonly votedFor?: NodeId;
 }
 
-/** The fields that all messages have in common, apart from `kind`. */
+/** The fields that all Raft messages have in common, apart from `kind`. */
 export interface Envelope {
-  /** The id of the sender. */
+  /** The id of the node that sent the message. */
   readonly from: NodeId;
-  /** The id of the recipient. */
+  /** The id of the node that the message is addressed to. */
   readonly to: NodeId;
   /**
    * The sender's current term. There are two exceptions, because a pre-vote must not change any
@@ -83,8 +86,9 @@ export type FieldType = 'number' | 'number?' | 'boolean';
 /** The fields of each kind of message, in wire order. The kinds of responses end in `-response`. */
 export const messageFields = {
   /**
-   * Leader to follower: entries to append, and the position that they must follow (§5.3). Without
-   * entries, the message only probes whether the logs match at that position.
+   * The AppendEntries request, with which a leader sends a follower entries and the log position
+   * that they must follow (Raft paper §5.3). Without entries, the message only checks whether the
+   * logs match at that position.
    */
   'append-entries': {
     /** The index of the entry that precedes the new ones, or 0 at the start of the log. */
@@ -96,7 +100,7 @@ export const messageFields = {
      * this leader's.
      */
     leaderCommit: 'number',
-    /** The index up to which all members have stored the log. These entries need no resending. */
+    /** The index up to which all members have stored the log, so that it never needs resending. */
     replicatedByAll: 'number',
   },
   /** The response to AppendEntries. A success is sent only after the entries are durable. */
@@ -108,13 +112,15 @@ export const messageFields = {
      * but the rest of it is unverified.
      */
     matchIndex: 'number',
-    /** The `prevLogIndex` of the request, which lets the leader recognize a stale rejection. */
+    /**
+     * The `prevLogIndex` of the AppendEntries request, so the leader can spot a stale rejection.
+     */
     prevLogIndex: 'number',
     /**
      * On rejection, the last index at which the two logs may match. This is the follower's last
      * index that is at most `prevLogIndex` and whose term is at most `prevLogTerm`. The logs are
      * certain to differ after it, up to `prevLogIndex`, so the leader can skip whole terms at a
-     * time (§5.3, dissertation 3.5).
+     * time (Raft paper §5.3, dissertation 3.5).
      */
     conflictIndex: 'number?',
     /** On rejection, the term of the follower's entry at `conflictIndex`. */
@@ -123,8 +129,9 @@ export const messageFields = {
     lastLogIndex: 'number',
   },
   /**
-   * Leader to follower: asserts leadership. Unlike the heartbeat in the Raft paper, it is not an
-   * AppendEntries, so it carries no entries and does not check that the logs match.
+   * A heartbeat, with which a leader asserts its leadership to a follower. Unlike the heartbeat in
+   * the Raft paper, it is not an AppendEntries, so it carries no entries and does not check that
+   * the logs match.
    */
   heartbeat: {
     /** The leader's commit index, capped at the index that this follower has acknowledged. */
@@ -133,14 +140,17 @@ export const messageFields = {
     replicatedByAll: 'number',
     /**
      * The id of the pending ReadIndex request, or 0 if there is none. The response confirms the
-     * sender's leadership for that request (`reads/read-index.ts`).
+     * sender's leadership for that request.
      */
     readId: 'number',
-    /** The send time in ticks, on the leader's lease clock. The read lease starts at this time. */
+    /**
+     * When the leader sent the heartbeat, in ticks on its own clock. Once a quorum responds, the
+     * leader's read lease runs from this time.
+     */
     sentAt: 'number',
     /**
-     * Whether the leader is quiescent, so that it may stop sending heartbeats. The follower then
-     * pauses its election timer for as long as the cluster is idle (`quiescence.ts`).
+     * Whether the cluster is idle, so that the leader may stop sending heartbeats. The follower
+     * then pauses its election timer for as long as the cluster stays idle.
      */
     isResting: 'boolean',
   },
@@ -149,12 +159,15 @@ export const messageFields = {
    * heartbeat came from an earlier term.
    */
   'heartbeat-response': {
-    /** The `readId` of the heartbeat. */
+    /** The ReadIndex request id (`readId`), echoed from the heartbeat that this responds to. */
     readId: 'number',
-    /** The `sentAt` of the heartbeat. */
+    /** The leader's send time (`sentAt`), echoed from the heartbeat that this responds to. */
     sentAt: 'number',
   },
-  /** Candidate to the other voters: requests their vote (§5.2, §5.4.1). */
+  /**
+   * The RequestVote request, with which a candidate asks the other voters for their votes (Raft
+   * paper §5.2, §5.4.1).
+   */
   'request-vote': {
     /** The index of the last entry in the candidate's log. */
     lastLogIndex: 'number',
@@ -172,8 +185,8 @@ export const messageFields = {
     granted: 'boolean',
   },
   /**
-   * Pre-candidate to the other voters: asks whether they would grant a vote. The recipient's term
-   * and vote do not change (dissertation 9.6).
+   * The PreVote request, with which a node asks whether the other voters would vote for it before
+   * it starts an election. The recipient's term and vote do not change (Raft dissertation 9.6).
    */
   'pre-vote': {
     /** The index of the last entry in the pre-candidate's log. */
@@ -189,35 +202,41 @@ export const messageFields = {
     /** Whether the sender would vote for the pre-candidate. */
     granted: 'boolean',
   },
-  /** Leader to its chosen successor: start an election immediately (dissertation 3.10). */
+  /**
+   * The TimeoutNow request, with which a leader tells its chosen successor to start an election
+   * immediately (Raft dissertation 3.10).
+   */
   'timeout-now': {},
   /**
-   * Follower to leader: requests a read index (dissertation 6.4). The follower must apply the log
-   * up to that index before it serves a linearizable read.
+   * The ReadIndex request, with which a follower asks the leader how far it must apply the log
+   * before it serves a linearizable read (Raft dissertation 6.4).
    */
   'read-index': {
-    /** The id of the request. A node never reuses an id, even after a restart. */
+    /** The id of the ReadIndex request. A node never reuses an id, even after a restart. */
     readId: 'number',
   },
   /** The response to ReadIndex, with the index that the follower must wait for. */
   'read-index-response': {
-    /** The `readId` of the request. */
+    /** The id of the ReadIndex request that this message responds to. */
     readId: 'number',
     /** The index that must be applied before the read is served, or 0 on rejection. */
     readIndex: 'number',
     /** The leader's commit index, capped at the index that the follower has acknowledged. */
     leaderCommit: 'number',
     /**
-     * Whether the request was rejected and should be retried. This happens if the recipient is not
-     * the leader, or has too many reads waiting.
+     * Whether the ReadIndex request was rejected and should be retried. This happens if the
+     * recipient is not the leader, or has too many reads waiting.
      */
     refused: 'boolean',
   },
-  /** Leader to follower: the next part of a snapshot (§7). */
+  /**
+   * The InstallSnapshot request, with which a leader sends a follower the next part of a snapshot
+   * (Raft paper §7).
+   */
   'install-snapshot': {
     /** The index of the last entry that the snapshot covers. */
     snapshotIndex: 'number',
-    /** The term of the entry at `snapshotIndex`. */
+    /** The term of the last entry that the snapshot covers. */
     snapshotTerm: 'number',
     /** The byte offset of this part within the snapshot. */
     offset: 'number',
@@ -227,16 +246,16 @@ export const messageFields = {
    * `append-entries-response` instead, once the snapshot is installed.
    */
   'install-snapshot-response': {
-    /** The `snapshotIndex` of the part. */
+    /** The index of the last entry that the snapshot covers, echoed from the request. */
     snapshotIndex: 'number',
-    /** The `snapshotTerm` of the part. */
+    /** The term of the last entry that the snapshot covers, echoed from the request. */
     snapshotTerm: 'number',
-    /** The byte offset of the part that the follower needs next, or 0 to start over. */
+    /** The byte offset of the snapshot part that the follower needs next, or 0 to start over. */
     nextOffset: 'number',
   },
 } as const;
 
-/** The kinds of `Message`. */
+/** The possible values of a Raft message's `kind`, such as `'append-entries'`. */
 export type MessageKind = keyof typeof messageFields;
 
 /** The fields of a `messageFields` row that a transport may omit. An absent flag means false. */
@@ -262,15 +281,18 @@ interface SentLoad {
 /** What some incoming messages carry in addition to their `messageFields` row. */
 interface ReceivedLoad {
   'append-entries': {
-    /** Consecutive entries from `prevLogIndex + 1` on. The sender adds each `payload`. */
+    /**
+     * The entries to append, which are consecutive and start at `prevLogIndex + 1`. The sending
+     * application fills in each `payload` from its log.
+     */
     readonly entries: readonly Entry[];
   };
   'install-snapshot': {
-    /** The snapshot's bytes from `offset` on. The sender adds them, and chooses how many. */
+    /** A chunk of the snapshot, starting at `offset`. The sending application chooses its size. */
     readonly bytes: Uint8Array;
-    /** Whether this is the last part of the snapshot. The sender adds this field. */
+    /** Whether this is the last part of the snapshot. The sending application sets it. */
     readonly isLast: boolean;
-    /** The membership at `snapshotIndex`, set by the core. Store it with the snapshot. */
+    /** The cluster membership at `snapshotIndex`, set by the leader. Store it with the snapshot. */
     readonly membership?: RaftMembership;
   };
 }
@@ -281,9 +303,9 @@ type BodyOf<K extends MessageKind, Load> = { readonly kind: K } & Properties<
   (K extends keyof Load ? Load[K] : unknown);
 
 /**
- * The `kind` and fields of an outgoing message, without `from`, `to` and `term`. Unlike `Message`,
- * it also lacks what the sender adds: each entry's `payload`, and a snapshot part's `bytes` and
- * `isLast`.
+ * An outgoing Raft message without its `from`, `to` and `term` fields. Like `OutboundMessage`, it
+ * lacks the data that your code adds before sending: each entry's `payload`, and a snapshot part's
+ * `bytes` and `isLast`.
  */
 export type MessageBody = { [K in MessageKind]: BodyOf<K, SentLoad> }[MessageKind];
 
@@ -304,9 +326,8 @@ export type OutboundMessage = Envelope & MessageBody;
 export type MessageOf<K extends MessageKind> = Envelope & BodyOf<K, ReceivedLoad>;
 
 /**
- * An incoming message, as accepted by `Raft.step`. It has the `from`, `to` and `term` of
- * `Envelope`, one of the following as its `kind`, and the fields of that kind. Numbers are integers
- * from 0 to 2^53 - 1.
+ * An incoming Raft message, as accepted by `Raft.step`. Every message has `from`, `to`, `term` and
+ * `kind`, and the `kind` determines its other fields. Numbers are integers from 0 to 2^53 - 1.
  */
 export type Message = { [K in MessageKind]: MessageOf<K> }[MessageKind];
 

@@ -16,11 +16,11 @@ import {
 } from './configuration.js';
 import type { EntryHeader, HardState, NodeId } from './message.js';
 
-/** The log metadata that storage recovered at startup. */
+/** The log metadata that your storage read at startup, for restarting a `Raft` node. */
 export interface RecoveredLog {
   /** The index of the last entry that the snapshot covers, or 0 without a snapshot. */
   readonly snapshotIndex: number;
-  /** The term of the entry at `snapshotIndex`, or 0 without a snapshot. */
+  /** The term of the last entry that the snapshot covers, or 0 without a snapshot. */
   readonly snapshotTerm: number;
   /**
    * The headers of the stored entries, which must be consecutive. The first index is at most
@@ -29,8 +29,8 @@ export interface RecoveredLog {
   readonly entries: readonly EntryHeader[];
   /**
    * The term of the entry just before `entries`. It is needed only if `entries` starts at or below
-   * `snapshotIndex`. If you omit it in that case, the first entry becomes the base of the log and
-   * can no longer be sent to followers.
+   * `snapshotIndex`. If you omit it in that case, the first entry is treated as compacted and can
+   * no longer be sent to followers.
    */
   readonly baseTerm?: number;
   /**
@@ -53,22 +53,22 @@ export interface RaftOptions {
    * option for a node that joins later, which then waits until a leader sends it the log.
    */
   readonly configuration?: ConfigurationOptions;
-  /** The persisted term and vote; default term 0 and no vote, as for a new node. */
+  /** The term and vote that the node persisted. Default: term 0 and no vote, as for a new node. */
   readonly hardState?: HardState;
-  /** The persisted log. Default: an empty log. */
+  /** The log metadata that the node persisted before a restart. Default: an empty log. */
   readonly log?: RecoveredLog;
-  /** The highest index that the state machine has already applied; default `snapshotIndex`. */
+  /** The highest index that the state machine has already applied. Default: `snapshotIndex`. */
   readonly applied?: number;
-  /** The minimum election timeout. It must be greater than `heartbeatTicks`. */
+  /** The minimum election timeout, in ticks. Must be greater than `heartbeatTicks`. */
   readonly electionTicksMin: number;
-  /** The maximum election timeout. */
+  /** The maximum election timeout, in ticks. Must be at least `electionTicksMin`. */
   readonly electionTicksMax: number;
-  /** The interval between a leader's heartbeats. */
+  /** The interval between a leader's heartbeats, in ticks. */
   readonly heartbeatTicks: number;
   /**
-   * Returns a random election timeout, an integer from `min` to `max`. This is the core's only
-   * source of randomness. Each node needs a different random sequence, or elections can end in
-   * split votes indefinitely (§5.2).
+   * Returns a random election timeout in ticks, an integer from `min` to `max`. This is the core's
+   * only source of randomness. Each node needs a different random sequence, or elections can end in
+   * split votes indefinitely (Raft paper §5.2).
    */
   readonly drawElectionTicks: (min: number, max: number) => number;
   /**
@@ -76,53 +76,60 @@ export interface RaftOptions {
    * carries only payloads. Default: the payload is empty.
    */
   readonly encodeConfiguration?: (configuration: Configuration) => Uint8Array;
-  /** Whether to run a PreVote round before each election (dissertation 9.6); default true. */
+  /** Whether to run a PreVote round before each election (Raft dissertation 9.6). Default: true. */
   readonly preVote?: boolean;
   /**
    * Whether a leader steps down after `electionTicksMin` without contact with a quorum. With this
-   * option, nodes also reject vote requests while they are in contact with a leader (dissertation
-   * 4.2.3, 6.2). Lease reads require it. Use the same value on all nodes; default true.
+   * option, nodes also reject vote requests while they are in contact with a leader (Raft
+   * dissertation 4.2.3, 6.2). Lease reads require it. Use the same value on all nodes. Default:
+   * true.
    */
   readonly checkQuorum?: boolean;
-  /** The maximum number of unacknowledged entries per follower; default 1,024. */
+  /** The maximum number of unacknowledged entries per follower. Default: 1,024. */
   readonly inflightEntriesMax?: number;
   /**
-   * The maximum unacknowledged payload bytes per follower; default 8 MiB. A single entry may exceed
-   * the limit.
+   * The maximum number of unacknowledged payload bytes per follower. A single entry may exceed the
+   * limit. Default: 8 MiB.
    */
   readonly inflightBytesMax?: number;
   /**
-   * The maximum payload bytes in one AppendEntries; default 1 MiB. A single entry may exceed the
-   * limit.
+   * The maximum number of payload bytes in one AppendEntries. A single entry may exceed the limit.
+   * Default: 1 MiB.
    */
   readonly appendBytesMax?: number;
-  /** The maximum uncommitted payload bytes from a leader's own term; default 64 MiB. */
+  /**
+   * The maximum number of uncommitted payload bytes from a leader's own term. Beyond this limit,
+   * the leader rejects proposals. Default: 64 MiB.
+   */
   readonly uncommittedBytesMax?: number;
-  /** The maximum number of waiting reads, local or from followers; default 65,536. */
+  /** The maximum number of pending ReadIndex reads, local or from followers. Default: 65,536. */
   readonly readsMax?: number;
   /**
-   * The maximum clock drift between two nodes over `electionTicksMin`; default 2. The read lease is
-   * shortened by this many ticks, in addition to a margin for rounding.
+   * The maximum clock drift between two nodes during `electionTicksMin`, in ticks. The leader's
+   * read lease is shortened by this many ticks, in addition to a margin for rounding. Default: 2.
    */
   readonly leaseDriftTicks?: number;
   /**
-   * Whether a live leader's read lease may still rely on this node (`reads/lease.ts`). Before a
-   * restart, the node may have promised not to vote for another candidate, so it keeps that promise
-   * for `electionTicksMin`. Pass false if all possible leaders are known to have stopped: the node
-   * can then vote and campaign from its first tick. Default: true for a node that ran before.
+   * Whether a running leader may still hold a read lease that relies on this node.
+   *
+   * Before a restart, the node may have promised a leader not to vote for another candidate. If
+   * this option is true, the node keeps that promise for `electionTicksMin` after it starts. Pass
+   * false if all possible leaders are known to have stopped, so that the node can vote and campaign
+   * from its first tick. Default: true for a node that ran before.
    */
   readonly mayHavePromised?: boolean;
   /**
-   * The minimum delay before the node's first campaign. The delay ends early if the node hears from
-   * a leader. It lets a caller that starts all the nodes choose the first candidate with
-   * `leaderEnded`, which also shortens the remaining delay to at most three election timeouts.
-   * Default 0.
+   * The minimum delay before the node starts its first election, in ticks.
+   *
+   * The delay ends early if the node hears from a leader. If your code starts all the nodes, the
+   * delay gives it time to choose the first candidate with `Raft.leaderEnded`. That call also
+   * shortens the remaining delay to at most three election timeouts. Default: 0.
    */
   readonly startTicks?: number;
   /**
    * A number that must be different each time the node starts. It keeps read ids unique across
-   * restarts, so that a late response to an earlier run is not mistaken for a current one. From 0
-   * to 1,000,000; default 0.
+   * restarts, so that a late response to an earlier run is not mistaken for a current one. An
+   * integer from 0 to 1,000,000. Default: 0.
    */
   readonly incarnation?: number;
 }
@@ -162,10 +169,13 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
     incarnation: options.incarnation ?? 0,
   };
   if (typeof resolved.id !== 'string' || resolved.id === '') {
-    throw new TypeError("id must be the name of a node, such as 'n1'");
+    throw new TypeError("'id' must be a non-empty string that names the node, such as 'n1'.");
   }
   if (typeof resolved.drawElectionTicks !== 'function') {
-    throw new TypeError('drawElectionTicks must be a function (min, max) => ticks');
+    throw new TypeError(
+      "'drawElectionTicks' must be a function (min, max) that returns a " +
+        'random election timeout in ticks.',
+    );
   }
   checkTimes(resolved);
   checkLimits(resolved);
@@ -182,7 +192,7 @@ function baseMembership({ configuration }: RaftOptions, log: RecoveredLog): Raft
   if (log.membership === undefined) return given;
   const { index, configuration: saved } = log.membership;
   checkInteger('log.membership.index', index, 0, log.snapshotIndex);
-  if (saved === undefined) throw new TypeError('log.membership must have a configuration');
+  if (saved === undefined) throw new TypeError("'log.membership' must have a 'configuration'.");
   if (index === 0 && saved.voters?.length === 0) return given;
   return membershipOfSnapshot({ index, configuration: createConfiguration(saved) }, given);
 }
@@ -217,8 +227,8 @@ function checkRecovered(options: ResolvedRaftOptions): void {
   for (const entry of log.entries) {
     // A log can be very long, so test inline first and build the error labels only for a bad entry.
     if (entry.index !== index || entry.term < term || entry.term > hardState.currentTerm) {
-      checkInteger('index of a log entry', entry.index, index, index);
-      checkInteger(`term of log entry ${index}`, entry.term, term, hardState.currentTerm);
+      checkInteger('The index of the next log entry', entry.index, index, index);
+      checkInteger(`The term of log entry ${index}`, entry.term, term, hardState.currentTerm);
     }
     if (entry.kind === 'configuration' && entry.configuration !== undefined) {
       createConfiguration(entry.configuration);
@@ -228,7 +238,10 @@ function checkRecovered(options: ResolvedRaftOptions): void {
   }
   const last = first + log.entries.length - 1;
   if (last < log.snapshotIndex) {
-    throw new RangeError(`log.entries end at ${last}, before snapshotIndex ${log.snapshotIndex}`);
+    throw new RangeError(
+      `'log.entries' ends at index ${last}, but must reach ` +
+        `'log.snapshotIndex' (${log.snapshotIndex}) or be empty.`,
+    );
   }
   checkInteger('applied', applied, log.snapshotIndex, last);
 }
@@ -241,5 +254,5 @@ function checkInteger(
 ): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return;
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
-  throw new RangeError(`${name} must be an integer ${range}, not ${String(value)}`);
+  throw new RangeError(`${name} must be an integer ${range}, but is ${String(value)}.`);
 }

@@ -47,18 +47,33 @@ import {
 import { electionOf, recentlyActivePeers, statusOf } from './status.js';
 import { step } from './step.js';
 
-/** What the caller knows about the cluster's activity at a tick. */
+/** The options of `Raft.tick`, which tell the node whether the cluster is idle. */
 export interface TickOptions {
   /**
-   * Whether a client is waiting for the cluster, or a node is down, paused or cut off. Passing
-   * false lets an idle cluster stop its heartbeats. Default true.
+   * Whether the cluster must keep sending heartbeats. Pass true if a client is waiting for the
+   * cluster, or if a node is down, paused or cut off. Passing false lets an idle cluster stop its
+   * heartbeats. Default: true.
    */
   readonly isAwaited?: boolean;
 }
 
 /**
- * One Raft node. Method calls update its state, and `ready()` returns the work that the caller must
- * then do.
+ * One Raft node, as a deterministic state machine without I/O or timers.
+ *
+ * You feed the node time, messages and proposals with `tick`, `step` and `propose`. `ready()` then
+ * returns what you must persist, send and apply.
+ *
+ * @example
+ * const raft = new Raft({
+ *   id: 'n1',
+ *   configuration: { voters: ['n1', 'n2', 'n3'] },
+ *   heartbeatTicks: 1,
+ *   electionTicksMin: 10,
+ *   electionTicksMax: 20,
+ *   drawElectionTicks: (min, max) => randomInt(min, max + 1),
+ * });
+ * raft.tick();
+ * while (raft.hasReady()) persistSendAndApply(raft.ready());
  */
 export class Raft {
   readonly #state: RaftState;
@@ -72,10 +87,12 @@ export class Raft {
   }
 
   /**
-   * Advances the node's clocks without firing any timers. Call it before you handle the messages
-   * that arrived during that time. The lease clock advances by the full amount. The election and
-   * heartbeat timers advance by at most one heartbeat interval between two calls to `tick`, so a
-   * stall of this node does not depose a leader.
+   * Tells the node that time has passed, without firing any timers. Call it before you pass the
+   * messages that arrived during that time to `step`.
+   *
+   * The clock for read leases advances by the full number of ticks. The election and heartbeat
+   * timers advance by at most one heartbeat interval between two calls to `tick`, so a stall of
+   * this node does not depose a leader.
    *
    * Lease reads are safe only if every node passes all elapsed ticks to `elapse` or `tick` before
    * each `step`.
@@ -85,9 +102,9 @@ export class Raft {
   }
 
   /**
-   * Advances the node's clocks and fires the timers that are due. Pass 0 if you have already
-   * reported the ticks with `elapse`. With `isAwaited: false`, an idle cluster may become quiescent
-   * and stop sending heartbeats (`quiescence.ts`).
+   * Advances the node's time by a number of ticks, and fires any election or heartbeat timer that
+   * is due. Pass 0 if you have already reported the ticks with `elapse`. With `isAwaited: false`,
+   * an idle cluster may stop sending heartbeats.
    */
   tick(elapsedTicks: number = 1, { isAwaited = true }: TickOptions = {}): void {
     const state = this.#state;
@@ -99,8 +116,9 @@ export class Raft {
   }
 
   /**
-   * The number of ticks until `tick` should next be called. While the node is quiescent, this is
-   * `Infinity`: it needs no tick until a message arrives or a client is waiting.
+   * The number of ticks until `tick` should next be called. While an idle cluster has stopped its
+   * heartbeats, the value is `Infinity`: the node needs no tick until a message arrives or a client
+   * is waiting.
    */
   get dueTicks(): number {
     return dueTicks(this.#state);
@@ -148,8 +166,8 @@ export class Raft {
   /**
    * Starts an election immediately, as if the election timeout had expired. Does nothing on a
    * leader or a learner. With CheckQuorum, it also does nothing while this node is in contact with
-   * a leader, because that leader's read lease relies on it (see `reads/lease.ts`). Use
-   * `transferLeadership` to replace a live leader.
+   * a leader, because that leader's read lease relies on it. Use `transferLeadership` to replace a
+   * live leader.
    */
   campaign(): void {
     const state = this.#state;
@@ -158,11 +176,13 @@ export class Raft {
   }
 
   /**
-   * Reports that the leader of `term` has stopped permanently. This node may then vote without
-   * waiting for that leader's lease to expire. Leaders of earlier terms do not matter either,
-   * because their leases ended when that leader was elected. If `campaigns` is true, this node
-   * starts an election immediately. If the node is already in a later term, its role and leader are
-   * unaffected, so a late report never harms the successor.
+   * Tells the node that the leader of `term` has stopped permanently, to speed up the next
+   * election.
+   *
+   * The node may then vote without waiting for the read lease of that leader, or of any earlier
+   * one, to expire. If `campaigns` is true, the node starts an election immediately. If the node is
+   * already in a later term, its role and leader are unaffected, so a late call never harms the new
+   * leader.
    *
    * `committed` is an index that another node knows to be committed. This node does not campaign
    * until its log reaches that index. With a shorter log it could win only if a majority had lost
@@ -218,15 +238,18 @@ export class Raft {
     return isReadyDue(this.#state);
   }
 
-  /** Returns all pending work as one batch. The caller must process every batch that it takes. */
+  /**
+   * Returns the pending work as one batch: what to persist, send and apply, and which reads to
+   * serve. Each batch is returned only once, so you must process every one.
+   */
   ready(): Ready {
     return takeReady(this.#state);
   }
 
   /**
-   * Reports that the hard state and the log up to entry (index, term) are on stable storage. The
-   * report covers the batches up to and including `batch`, or all batches taken so far if you omit
-   * it.
+   * Tells the node that its term, its vote and its log up to entry (index, term) are on stable
+   * storage. The call covers the `Ready` batches up to and including number `batch`, or all batches
+   * returned so far if you omit it.
    */
   durable(index: number, term: number, batch: number = this.#state.handed.batch): void {
     confirmDurable(this.#state, { index, term, batch });
@@ -244,32 +267,47 @@ export class Raft {
   /** Reports that the state machine has applied all entries up to and including `index`. */
   applied(index: number): void {
     const state = this.#state;
-    assert(index <= state.commitIndex, 'only committed entries are applied');
-    assert(index >= state.lastApplied, 'lastApplied never decreases');
+    assert(
+      index <= state.commitIndex,
+      'The index passed to applied() must not exceed the commit index.',
+    );
+    assert(index >= state.lastApplied, 'The index passed to applied() must not decrease.');
     state.lastApplied = index;
   }
 
   /**
-   * Discards the metadata of the entries up to and including `index`. They must be applied, durable
-   * and covered by a snapshot. A follower that needs one of them is sent the snapshot instead.
+   * Compacts the log by discarding the metadata of the entries up to and including `index`. Those
+   * entries must be applied, durable and covered by a snapshot. A follower that needs one of them
+   * is sent the snapshot instead.
    */
   compact(index: number): void {
-    assert(index <= this.#state.lastApplied, 'only applied entries are compacted');
-    assert(index <= this.#state.snapshot.index, 'only what is in a snapshot is compacted');
+    assert(
+      index <= this.#state.lastApplied,
+      'Log entries must be applied before they are compacted.',
+    );
+    assert(
+      index <= this.#state.snapshot.index,
+      'Log entries must be covered by a snapshot before they are compacted.',
+    );
     compactThrough(this.#state.log, index);
   }
 
   /** Reports that the caller has saved a snapshot of the log up to entry (index, term). */
   snapshotTaken(index: number, term: number): void {
     const state = this.#state;
-    assert(index <= state.lastApplied, 'only what was applied is in a snapshot');
+    assert(
+      index <= state.lastApplied,
+      'A snapshot must cover only entries that have been applied.',
+    );
     if (index > state.snapshot.index) state.snapshot = savedSnapshot(state.log, { index, term });
   }
 
   /**
-   * Reports that a snapshot from the leader has been stored and loaded. The state machine has then
-   * applied everything up to `index`. `membership` is the value from the snapshot's parts. It is
-   * required if you have called `step` since taking the batch with the last part.
+   * Tells the node that a snapshot from the leader has been stored and loaded, so that the state
+   * machine has applied everything up to `index`.
+   *
+   * Pass the `membership` field of the snapshot's parts. You may omit it only if you have not
+   * called `step` since `ready()` returned the last part.
    */
   installed(index: number, term: number, membership?: RaftMembership): void {
     completeInstall(this.#state, { index, term }, membership);
@@ -291,8 +329,8 @@ export class Raft {
   }
 
   /**
-   * The oldest snapshot that is being sent to a responsive peer. Keep this snapshot and the entries
-   * after it until the transfer is complete.
+   * The oldest snapshot that this leader is sending to a responsive peer, if any. Keep this
+   * snapshot and the entries after it until the transfer is complete.
    */
   get transfer(): SnapshotPosition | undefined {
     return oldestTransfer(this.#state);
@@ -331,8 +369,8 @@ export class Raft {
   }
 
   /**
-   * Returns the highest index with at least `byteLength` payload bytes after it in the log. Use it
-   * to choose how far to compact.
+   * Returns the highest log index that has at least `byteLength` payload bytes after it. Pass the
+   * result to `compact` to keep that much of the log.
    */
   indexLeaving(byteLength: number): number {
     return indexLeaving(this.#state.log, byteLength);
@@ -343,7 +381,10 @@ export class Raft {
     return statusOf(this.#state);
   }
 
-  /** The election timer and the most recent vote rejections, for monitoring. */
+  /**
+   * The state of the election timer, and the vote requests that this node recently rejected. For
+   * monitoring.
+   */
   get election(): ElectionStatus {
     return electionOf(this.#state);
   }

@@ -14,11 +14,13 @@ import type { ProgressState } from './progress.js';
 
 /**
  * The role of a node. A pre-candidate is checking whether it could win an election before it
- * increments its term (dissertation 9.6).
+ * increments its term (Raft dissertation 9.6).
  */
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** A linearizable read that may be served once `lastApplied >= index`. */
+/**
+ * A linearizable read that may be served once the state machine has applied the log up to `index`.
+ */
 export interface ConfirmedRead {
   /** The id that `Raft.readIndex` returned. */
   readonly readId: number;
@@ -36,7 +38,7 @@ export interface Leadership {
   readonly currentTerm: number;
 }
 
-/** A batch of work for the caller: what to persist, send and apply, and reads to serve. */
+/** A batch of work from `Raft.ready`: what to persist, send and apply, and which reads to serve. */
 export interface Ready {
   /** The batch number, starting at 1. Pass it to `durable()` if your writes are asynchronous. */
   readonly batch: number;
@@ -52,7 +54,7 @@ export interface Ready {
   readonly entries: readonly Entry[];
   /**
    * The messages to send immediately. This lets a leader replicate entries in parallel with its own
-   * disk write (dissertation 10.2.1).
+   * disk write (Raft dissertation 10.2.1).
    */
   readonly messages: readonly OutboundMessage[];
   /** The messages to send once this batch and all earlier ones are on stable storage. */
@@ -63,20 +65,24 @@ export interface Ready {
    */
   readonly snapshotParts: readonly SnapshotPart[];
   /**
-   * The index up to which entries may be applied, in chunks of any size. It never decreases, and
-   * never exceeds the last entry that has been handed out.
+   * The index up to which entries are committed and may be applied, in chunks of any size. It never
+   * decreases, and never exceeds the last entry that your storage already had or that a `Ready` has
+   * returned.
    */
   readonly commitIndex: number;
-  /** The reads that have been confirmed. Each is reported once. */
+  /**
+   * The linearizable reads, started with `Raft.readIndex`, that have been confirmed. Serve each one
+   * once its `index` is applied. Each read is reported once.
+   */
   readonly reads: readonly ConfirmedRead[];
-  /** The ids of the reads that could not be confirmed. Retrying them is safe. */
+  /** The ids of the `Raft.readIndex` reads that could not be confirmed. Retrying them is safe. */
   readonly readsAborted: readonly number[];
   /** The role, leader and term, if any of them changed since the previous batch. */
   readonly leadership?: Leadership;
   /**
-   * The configuration in effect, if it changed since the previous batch. A log truncation can also
-   * change it back. Handle this field first, because the messages, commits and reads of this batch
-   * may depend on it.
+   * The cluster configuration in effect, if it changed since the previous batch. A log truncation
+   * can also change it back. Handle this field first, because the messages, commits and reads of
+   * this batch may depend on it.
    */
   readonly membership?: RaftMembership;
 }
@@ -93,9 +99,11 @@ export type ProposeResult =
     };
 
 /**
- * The result of `Raft.proposeChange`. An accepted change is in the leader's log and in effect
- * there, but is not committed yet. `no-commit-in-term` means that the leader is newly elected, so
- * retry shortly. `stale-configuration` means that `expectedIndex` is not the index of the current
+ * The result of `Raft.proposeChange`. An accepted membership change is in the leader's log and in
+ * effect there, but is not committed yet.
+ *
+ * The rejection reason `no-commit-in-term` means that the leader is newly elected, so retry
+ * shortly. `stale-configuration` means that `expectedIndex` is not the index of the current
  * configuration.
  */
 export type ProposeChangeResult =
@@ -131,11 +139,11 @@ export interface ProgressStatus {
   readonly isLearner: boolean;
   /** The highest index known to be durable on the peer and to match the leader's log. */
   readonly matchIndex: number;
-  /** The index of the next entry to send. */
+  /** The index of the next entry that the leader will send to the peer. */
   readonly nextIndex: number;
-  /** The number of entries that were sent but not yet acknowledged. */
+  /** The number of entries that were sent to the peer but not yet acknowledged. */
   readonly inflightEntries: number;
-  /** The payload bytes that were sent but not yet acknowledged. */
+  /** The number of payload bytes that were sent to the peer but not yet acknowledged. */
   readonly inflightBytes: number;
   /** During a snapshot transfer, the snapshot's index and the bytes received so far. */
   readonly snapshot?: { readonly index: number; readonly offset: number };
@@ -155,7 +163,7 @@ export interface RaftStatus {
   readonly leaderId?: NodeId;
   /** The highest index that is known to be committed. */
   readonly commitIndex: number;
-  /** The highest index that the caller has reported as applied. */
+  /** The highest index that the state machine has applied, as reported with `Raft.applied`. */
   readonly lastApplied: number;
   /** The index of the last entry in the log. */
   readonly lastLogIndex: number;
@@ -169,7 +177,7 @@ export interface RaftStatus {
   readonly replicatedByAll: number;
   /** The target of the leadership transfer in progress, if any. */
   readonly transferee?: NodeId;
-  /** The number of reads waiting at this node, both local and from followers. */
+  /** The number of pending ReadIndex reads at this node, both local and from followers. */
   readonly readsWaiting: number;
   /** The configuration in effect. It is committed if its index is at most `commitIndex`. */
   readonly membership?: RaftMembership;
@@ -183,13 +191,13 @@ export interface RaftStatus {
 /** A node's election timer and recent vote rejections, for monitoring. */
 export interface ElectionStatus {
   /**
-   * The election timer. Absent on a leader, on a node that may not campaign, and while the cluster
-   * is quiescent.
+   * The state of the election timer. Absent on a leader, on a node that may not campaign, and while
+   * an idle cluster has stopped its heartbeats.
    */
   readonly timer?: {
-    /** The randomized election timeout. */
+    /** The randomized election timeout, in ticks. */
     readonly timeoutTicks: number;
-    /** The ticks until the node campaigns, unless it hears from a leader or grants a vote. */
+    /** The ticks left until the node starts an election, unless it hears from a leader or votes. */
     readonly leftTicks: number;
   };
   /** The last eight vote requests that the node rejected, oldest first. */
@@ -198,17 +206,19 @@ export interface ElectionStatus {
 
 /** A vote request that a node rejected. */
 export interface VoteRefusal {
-  /** The number of rejections since the node started, including this one. */
+  /**
+   * The number of vote requests that the node has rejected since it started, including this one.
+   */
   readonly count: number;
   /** The node that requested the vote. */
   readonly candidate: NodeId;
   /** The term for which the vote was requested. */
   readonly term: number;
-  /** The kind of request. */
+  /** Whether the rejected request was a RequestVote or a PreVote. */
   readonly kind: 'request-vote' | 'pre-vote';
   /**
-   * Why the request was rejected. Either the candidate's term or log is out of date, or this node
-   * has already voted for another candidate or knows of a leader.
+   * Why the vote request was rejected. Either the candidate's term or log is out of date, or this
+   * node has already voted for another candidate or knows of a leader.
    */
   readonly reason: 'old-term' | 'old-log' | 'has-voted' | 'has-leader';
 }

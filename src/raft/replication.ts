@@ -64,7 +64,10 @@ export function sendAppend(state: RaftState, peer: Progress): void {
   const isResend = peer.retry === 'resend' && !isProbe && peer.matchIndex >= log.baseIndex;
   const prevLogIndex = isResend ? peer.matchIndex : peer.nextIndex - 1;
   const prevLogTerm = termAt(log, prevLogIndex);
-  assert(prevLogTerm !== undefined, 'nextIndex lies within the log or right after it');
+  assert(
+    prevLogTerm !== undefined,
+    "A follower's nextIndex must be within the leader's log or directly after it.",
+  );
   // A loss check (`retransmission.ts`) must not repeat the entries of an outstanding probe. In the
   // `replicate` state, it may carry new entries.
   const isEmpty = peer.retry === 'check' && isProbe && peer.probeSent;
@@ -169,7 +172,10 @@ function handleAppendSuccess(
   message: MessageOf<'append-entries-response'>,
 ): void {
   const { matchIndex } = message;
-  assert(matchIndex <= lastIndex(state.log), 'a follower acknowledges only what this leader sent');
+  assert(
+    matchIndex <= lastIndex(state.log),
+    "A follower must not acknowledge an index beyond the end of the leader's log.",
+  );
   const hasAdvanced = matchIndex > peer.matchIndex;
   recordAcknowledgement(peer, message);
   // Ignore a stale acknowledgement, which was delayed or duplicated.

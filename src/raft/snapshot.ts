@@ -43,7 +43,10 @@ export function startSnapshotTransfer(
 /** Leader: sends the part that the peer needs next. The caller adds the bytes to the message. */
 export function sendSnapshotPart(state: RaftState, peer: Progress): void {
   const { transfer } = peer;
-  assert(transfer !== undefined, 'a peer that gets a snapshot has a transfer');
+  assert(
+    transfer !== undefined,
+    'A snapshot transfer must be started before a part of it is sent.',
+  );
   transfer.isSent = true;
   transfer.sentAt = state.timers.now;
   const { index: snapshotIndex, term: snapshotTerm, offset, membership } = transfer;
@@ -192,7 +195,10 @@ export function completeInstall(
   membership: RaftMembership | undefined,
 ): void {
   const { incoming } = state;
-  assert(index > state.commitIndex, 'an installed snapshot is ahead of what is committed here');
+  assert(
+    index > state.commitIndex,
+    "An installed snapshot must be ahead of the node's commit index.",
+  );
   const received = incoming?.index === index ? incoming.membership : undefined;
   restoreLog(state.log, { index, term }, membership ?? received);
   adoptConfiguration(state);

@@ -69,11 +69,11 @@ export interface RaftState {
   readonly handed: HandedOut;
 }
 
-/** The last log entry that a snapshot covers. */
+/** The index and term of the last log entry that a snapshot covers. */
 export interface SnapshotPosition {
   /** The index of the last entry that the snapshot covers. */
   readonly index: number;
-  /** The term of the entry at `index`. */
+  /** The term of the last entry that the snapshot covers. */
   readonly term: number;
 }
 
@@ -281,7 +281,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
 /** Adds the membership to a snapshot position, which must be within the log or at its base. */
 export function savedSnapshot(log: Log, { index, term }: SnapshotPosition): SavedSnapshot {
   const membership = membershipAt(log, index);
-  assert(membership !== undefined, 'the members at a snapshot are known');
+  assert(membership !== undefined, "The cluster membership at a snapshot's index must be known.");
   return { index, term, membership };
 }
 

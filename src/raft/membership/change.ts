@@ -19,13 +19,13 @@ export interface MemberChange {
    * into a learner. `remove` accepts either.
    */
   readonly kind: 'add-learner' | 'promote' | 'demote' | 'remove';
-  /** The node that the step applies to. */
+  /** The id of the node to add, promote, demote or remove. */
   readonly id: NodeId;
 }
 
 /** A rejected membership change, with the reason. */
 export interface ChangeRefusal {
-  /** Always false. The configuration is unchanged. */
+  /** Always false, because the membership change was rejected. The configuration is unchanged. */
   readonly accepted: false;
   /**
    * Why the change was rejected.
@@ -45,7 +45,7 @@ export interface ChangeRefusal {
     | 'already-learner'
     | 'no-voters'
     | 'no-change';
-  /** The node of the invalid step, if a particular step caused the rejection. */
+  /** The id of the node in the invalid step, if one step of the change caused the rejection. */
   readonly id?: NodeId;
 }
 
@@ -59,9 +59,11 @@ type Members = Map<NodeId, 'voter' | 'learner'>;
 const kinds: readonly unknown[] = ['add-learner', 'promote', 'demote', 'remove'];
 
 /**
- * Applies the steps in order, as one change, and returns the next configuration. If the voters
- * change, the result is a joint configuration, and `leaveJoint` returns the final one. The final
- * configuration must have a voter, but the intermediate steps need not.
+ * Computes the configuration that results from a membership change, without proposing it.
+ *
+ * The steps are applied in order, as one change. If the voters change, the result is a joint
+ * configuration, and `leaveJoint` returns the final one. The final configuration must have a voter,
+ * but the intermediate steps need not. An invalid change returns `accepted: false` with a reason.
  */
 export function changeConfiguration(
   configuration: Configuration,

@@ -25,9 +25,12 @@ import type { LeaderState, RaftState } from '../state.js';
 import { adoptConfiguration } from './adoption.js';
 import { changeConfiguration, leaveJoint, type MemberChange } from './change.js';
 
-/** The precondition of a membership change. */
+/** The options of `Raft.proposeChange`, which can make a membership change conditional. */
 export interface ChangeOptions {
-  /** Makes the change only if `membership.index` still has this value. Default: any. */
+  /**
+   * Makes the membership change only if `Raft.membership.index` still has this value. Default: no
+   * condition.
+   */
   readonly expectedIndex?: number;
 }
 

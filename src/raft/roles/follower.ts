@@ -72,11 +72,18 @@ function appendMissing(
   for (const entry of entries) {
     const { term, payload, index: claimed } = entry;
     index += 1;
-    assert(claimed === index && term <= state.currentTerm, 'the entries of an append follow prev');
+    assert(
+      claimed === index && term <= state.currentTerm,
+      'The entries of an AppendEntries request must follow prevLogIndex ' +
+        "consecutively, with terms no later than the request's.",
+    );
     const ownTerm = termAt(log, index);
     if (index < log.baseIndex || ownTerm === term) continue;
     if (ownTerm !== undefined) {
-      assert(index > state.commitIndex, 'a committed entry never changes (State Machine Safety)');
+      assert(
+        index > state.commitIndex,
+        'A committed entry must never be overwritten (State Machine Safety).',
+      );
       truncateFrom(log, index);
     }
     append(log, headerOf(entry), payload);

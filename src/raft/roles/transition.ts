@@ -26,7 +26,7 @@ const noPayload = new Uint8Array(0);
  * vote is cleared only if the term increases.
  */
 export function becomeFollower(state: RaftState, term: number, leaderId?: NodeId): void {
-  assert(term >= state.currentTerm, 'the current term never decreases');
+  assert(term >= state.currentTerm, "A node's current term must never decrease.");
   if (state.leadership !== undefined) abortReads(state);
   state.leadership = undefined;
   if (term > state.currentTerm) raiseTerm(state, term);
@@ -45,7 +45,7 @@ export function becomeFollower(state: RaftState, term: number, leaderId?: NodeId
 export function followLeader(state: RaftState, leaderId: NodeId): void {
   assert(
     state.role !== 'leader' && (state.leaderId ?? leaderId) === leaderId,
-    'at most one leader can be elected in a given term (Election Safety, Figure 3)',
+    'At most one leader can be elected in a given term (Election Safety, Raft paper Figure 3).',
   );
   if (state.role !== 'follower' || state.leaderId !== leaderId) {
     becomeFollower(state, state.currentTerm, leaderId);
@@ -58,7 +58,7 @@ export function followLeader(state: RaftState, leaderId: NodeId): void {
 
 /** Enters the PreVote phase, which leaves the term and vote unchanged (dissertation 9.6). */
 export function becomePreCandidate(state: RaftState): void {
-  assert(state.role !== 'leader', 'a leader does not campaign');
+  assert(state.role !== 'leader', 'A leader must not start an election.');
   forgetLeader(state);
   state.role = 'pre-candidate';
   state.votes.clear();
@@ -67,7 +67,7 @@ export function becomePreCandidate(state: RaftState): void {
 
 /** Increments the term and votes for this node. The vote is counted only once it is durable. */
 export function becomeCandidate(state: RaftState): void {
-  assert(state.role !== 'leader', 'a leader does not campaign');
+  assert(state.role !== 'leader', 'A leader must not start an election.');
   forgetLeader(state);
   raiseTerm(state, state.currentTerm + 1);
   state.votedFor = state.id;
@@ -81,7 +81,7 @@ export function becomeCandidate(state: RaftState): void {
  * entries left over from earlier terms (§8).
  */
 export function becomeLeader(state: RaftState): void {
-  assert(state.role === 'candidate', 'only a candidate becomes leader');
+  assert(state.role === 'candidate', 'Only a candidate can become leader.');
   const { id, configuration, log, timers, currentTerm } = state;
   const termStartIndex = lastIndex(log) + 1;
   const progress = new Map<NodeId, Progress>();
