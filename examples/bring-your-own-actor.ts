@@ -44,8 +44,8 @@ async function main(): Promise<void> {
   const supervisor = new Supervisor({ backoff: { initialMs: 10 } });
   supervisor.subscribe((event) => {
     if (event.kind === 'ready')
-      console.log(`${event.id} is ready, incarnation ${event.incarnation}`);
-    if (event.kind === 'down') console.log(`${event.id} is down: ${event.reason}`);
+      console.log(`${event.id} is ready (incarnation ${event.incarnation}).`);
+    if (event.kind === 'down') console.log(`${event.id} is down (reason: ${event.reason}).`);
   });
 
   const child = await supervisor.start({
@@ -63,20 +63,24 @@ async function main(): Promise<void> {
   supervisor.tell(counter, { kind: 'count', text: 'consensus algorithm' });
   // Asked: the answer is typed by what the handler returns.
   const { words } = await supervisor.ask(counter, { kind: 'total' });
-  console.log(`${words} words so far`);
+  console.log(`The actor has counted ${words} words so far.`);
 
   const pondering = supervisor.ask(counter, { kind: 'ponder' });
   const back = untilReady(supervisor);
   const watched = new Promise<DownNotice>((resolve) => supervisor.monitor('counter', resolve));
   await Promise.all([
-    pondering.catch((error: { code: string }) => console.log(`the question ended: ${error.code}`)),
+    pondering.catch((error: { code: string }) =>
+      console.log(`The pending request failed with ${error.code}.`),
+    ),
     supervisor.crash('counter'),
   ]);
-  console.log(`the monitor saw incarnation ${(await watched).incarnation} go`);
+  console.log(`The monitor was notified that incarnation ${(await watched).incarnation} died.`);
 
   await back;
   const after = await supervisor.ask(counter, { kind: 'total' });
-  console.log(`${after.words} words still, says incarnation ${after.incarnation}`);
+  console.log(
+    `After the restart, incarnation ${after.incarnation} still counts ${after.words} words.`,
+  );
   await supervisor[Symbol.asyncDispose]();
 }
 

@@ -21,18 +21,21 @@ console.log('waiting:', await query({ kind: 'waiting' }));
 // The leader dies while the jobs are taken. Whatever is sent again on the way is done once.
 const taking = jobs.map((_, at) => submit({ kind: 'take', worker: `w${at % 3}` }));
 const [results] = await Promise.all([Promise.all(taking), cluster.crash('leader')]);
-console.log('different jobs handed out:', new Set(results.map(({ result }) => result)).size);
-console.log('one more:', (await submit({ kind: 'take', worker: 'w0' })).result);
+console.log('Distinct jobs handed out:', new Set(results.map(({ result }) => result)).size);
+console.log(
+  'Taking a job from the empty queue returns:',
+  (await submit({ kind: 'take', worker: 'w0' })).result,
+);
 
 const lists = await Promise.all(
   ['w0', 'w1', 'w2'].map((worker) => query({ kind: 'taken', worker }) as Promise<string[]>),
 );
-console.log('the machine remembers:', lists.flat().length);
+console.log('Jobs that the state machine records as taken:', lists.flat().length);
 
 // A machine that throws rejects the call, and the state is as it was.
 const refusal = await machine.submit({ kind: 'steal' }).catch((error: RaftError) => error);
-console.log('a bad command:', refusal instanceof RaftError && refusal.code);
+console.log('An invalid command is rejected with:', refusal instanceof RaftError && refusal.code);
 
 await cluster.waitForConverged();
-console.log('all nodes have the same queue');
+console.log('All nodes have the same queue.');
 await cluster.close();

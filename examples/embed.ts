@@ -14,7 +14,7 @@ const watch = cluster.watch<Account>(accounts);
 const watching = (async () => {
   for await (const { revision, changes } of watch) {
     const now = changes.map(({ key, value }) => `${key} = ${value?.credit ?? 'nothing'}`);
-    console.log(`revision ${revision}: ${now.join(', ')}`);
+    console.log(`Revision ${revision}: ${now.join(', ')}`);
     if (changes.some(({ value }) => value?.owner === 'bob' && value.credit === 70)) break;
   }
 })();
@@ -28,7 +28,8 @@ await cluster.setMany([
 function transfer(from: string, to: string, amount: number): Promise<void> {
   return cluster.transaction(async (tx) => {
     const [source, target] = await tx.getMany<Account>([from, to]);
-    if (!source || !target || source.credit < amount) throw new Error('there is not enough money');
+    if (!source || !target || source.credit < amount)
+      throw new Error('An account is missing, or the sender has insufficient funds.');
     tx.set(from, { ...source, credit: source.credit - amount });
     tx.set(to, { ...target, credit: target.credit + amount });
   });
@@ -41,7 +42,7 @@ await Promise.all([...transfers, cluster.crash('leader')]);
 await watching;
 
 for await (const { value, version } of cluster.entries<Account>(accounts)) {
-  console.log(`${value.owner} has ${value.credit}, after ${version - 1} transfers`);
+  console.log(`${value.owner} has a balance of ${value.credit} after ${version - 1} transfers.`);
 }
 
 // A session that nobody uses any more is deleted by itself.
@@ -50,6 +51,6 @@ await cluster.set('session/7', 'ann', { ttlMs: 100 });
 for await (const { changes } of session) {
   if (changes.some(({ type }) => type === 'delete')) break;
 }
-console.log('the session is over:', await cluster.get('session/7'));
+console.log('After the session expired, reading it returns:', await cluster.get('session/7'));
 
 await cluster.close();

@@ -27,7 +27,7 @@ export function createStateMachine(): Machine {
   return {
     apply(command: Command) {
       if (command.kind === 'add') return state.waiting.push(command.job);
-      if (command.kind !== 'take') throw new Error('a job queue knows add and take');
+      if (command.kind !== 'take') throw new Error("Unknown command. Expected 'add' or 'take'.");
       const job = state.waiting.shift();
       if (job === undefined) return null;
       state.taken[command.worker] = [...(state.taken[command.worker] ?? []), job];

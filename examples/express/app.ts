@@ -53,7 +53,9 @@ const worker = mails.work(
   },
   { concurrency: 8 },
 );
-worker.on('failed', (job, error) => console.error(`attempt ${job.attempt} at ${job.id}:`, error));
+worker.on('failed', (job, error) =>
+  console.error(`Attempt ${job.attempt} of job ${job.id} failed:`, error),
+);
 
 const app = express();
 let isStopping = false;
@@ -87,7 +89,8 @@ app.get('/', (request, response) => {
 
 app.post('/orders', express.json(), async (request, response) => {
   const email: unknown = request.body?.email;
-  if (typeof email !== 'string') return void response.status(400).json({ error: 'no email' });
+  if (typeof email !== 'string')
+    return void response.status(400).json({ error: "The request body needs an 'email' string." });
   const id = await store.increment('last-order');
   // Both commit together: no order lacks its mail, and no mail its order.
   await store.transaction(async (tx) => {
@@ -99,14 +102,14 @@ app.post('/orders', express.json(), async (request, response) => {
 
 app.get('/orders/:id', async (request, response) => {
   const order = await store.get<Order>(`order/${Number(request.params.id)}`);
-  response.status(order ? 200 : 404).json(order ?? { error: 'no such order' });
+  response.status(order ? 200 : 404).json(order ?? { error: 'Order not found.' });
 });
 
 // It listens only when the store is open, so a reload does not stop the old process too early.
 const server = app.listen(Number(PORT), '127.0.0.1', (error) => {
   if (error) throw error;
   const { port } = server.address() as { port: number };
-  console.log(`process ${process.pid} serves http://127.0.0.1:${port}`);
+  console.log(`Process ${process.pid} is listening on http://127.0.0.1:${port}`);
 });
 
 /** Requests and jobs that are under way still need the store, so it closes last. */

@@ -18,5 +18,5 @@ export async function check(sim: Sim, deposit: typeof right): Promise<void> {
     for (const id of ['p1', 'p2', 'p3']) await deposit(store, { id, amount: 10 });
   });
 
-  assert.equal(await sim.cluster.get('balance'), 30, 'a payment was not counted exactly once');
+  assert.equal(await sim.cluster.get('balance'), 30, 'A payment was not counted exactly once.');
 }

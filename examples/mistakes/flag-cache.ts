@@ -42,5 +42,5 @@ export async function check(sim: Sim, follow: Follow): Promise<void> {
   await cache;
 
   const missing = keys.filter((key) => !flags.has(key));
-  assert.deepEqual(missing, [], 'the cache has missed a flag');
+  assert.deepEqual(missing, [], 'The cache missed a flag that is in the store.');
 }

@@ -35,7 +35,7 @@ export async function check(sim: Sim, serve: typeof right): Promise<void> {
   await sleep(5000);
   const deadline = Date.now() + 300_000;
   while ((await sim.cluster.get('service/mail')) === undefined) {
-    assert.ok(Date.now() < deadline, 'the service runs, and is not registered');
+    assert.ok(Date.now() < deadline, 'The service is running but is not registered.');
     await sleep(1000);
   }
   stop.abort();

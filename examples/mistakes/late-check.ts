@@ -15,7 +15,7 @@ export function createStateMachine(): Machine {
       // The right one works on a copy until it has checked every item.
       const left = isWrong ? stock : { ...stock };
       for (const item of order) {
-        if (!left[item]) throw new Error(`no ${item} is left`);
+        if (!left[item]) throw new Error(`The item ${item} is out of stock.`);
         left[item] -= 1;
       }
       stock = left;
@@ -33,5 +33,5 @@ export async function check(sim: Sim): Promise<void> {
   const stock = sim.cluster.machine('stock');
   await stock.submit(['tea', 'cup']);
 
-  await assert.rejects(stock.submit(['tea', 'cup']), /no cup is left/);
+  await assert.rejects(stock.submit(['tea', 'cup']), /cup is out of stock/);
 }

@@ -23,5 +23,5 @@ export async function check(sim: Sim, join: typeof right): Promise<void> {
   await Promise.all(users.map((user) => sim.run(user, (store) => retry(() => join(store, user)))));
 
   const room = await sim.cluster.get<string[]>('room');
-  assert.deepEqual(room?.sort(), users, 'a user is missing from the room');
+  assert.deepEqual(room?.sort(), users, 'A user who joined is missing from the room.');
 }

@@ -25,5 +25,5 @@ export async function check(sim: Sim, sell: typeof right): Promise<void> {
 
   // One read, because a sale that has timed out may still be done.
   const [stock, ...orders] = await sim.cluster.getMany(['stock', 'order/1', 'order/2', 'order/3']);
-  assert.equal(stock, 10 - orders.filter(Boolean).length, 'the stock does not match the orders');
+  assert.equal(stock, 10 - orders.filter(Boolean).length, 'The stock does not match the orders.');
 }

@@ -59,5 +59,5 @@ export async function check(sim: Sim, candidateOf: typeof right): Promise<void> 
   const names = ['a', 'b'];
   await Promise.all(names.map((name) => sim.run(name, (store) => stand(candidateOf(store, name)))));
 
-  assert.equal(leadersMax, 1, 'there were two leaders at once');
+  assert.equal(leadersMax, 1, 'There were two leaders at the same time.');
 }

@@ -53,5 +53,5 @@ export async function check(sim: Sim, renewReport: typeof right): Promise<void> 
   await Promise.all(shops.map((shop) => sim.run(shop, (store) => sell(store, shop))));
 
   const report = await sim.cluster.get<Report>('report');
-  assert.equal(report?.orders, shops.length, 'an old report has replaced a newer one');
+  assert.equal(report?.orders, shops.length, 'An old report overwrote a newer one.');
 }

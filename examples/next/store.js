@@ -13,6 +13,7 @@ export function getStore() {
 
 async function open() {
   const dataDir = process.env.DATA_DIR;
-  if (!dataDir) throw new Error('set DATA_DIR to a directory outside the project');
+  if (!dataDir)
+    throw new Error('Set the DATA_DIR environment variable to a directory outside the project.');
   return await openStore(dataDir, { shared: true, retry: true });
 }

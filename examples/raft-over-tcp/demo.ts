@@ -23,30 +23,30 @@ async function callAny(candidates: readonly NodeProcess[], request: Request) {
       if (reply.outcome === 'ok') return { node, value: reply.value };
     }
   }
-  throw new Error('no node has answered for 30 s');
+  throw new Error('No node responded within 30 seconds.');
 }
 
 try {
-  console.log('starting three nodes');
+  console.log('Starting three nodes.');
   await Promise.all(nodes.map((node) => node.start()));
   const { node: leader } = await callAny(nodes, { op: 'set', key: 'greeting', value: 'hello' });
 
-  console.log(`killing the leader, ${leader.id}, and writing ${keys.length} keys without it`);
+  console.log(`Killing the leader, ${leader.id}, and writing ${keys.length} keys without it.`);
   await leader.kill();
   for (const key of keys) await callAny(nodes, { op: 'set', key, value: key.toUpperCase() });
 
-  console.log(`starting ${leader.id} again`);
+  console.log(`Restarting ${leader.id}.`);
   await leader.start();
   const { value } = await callAny([leader], { op: 'get', key: 'key-249' });
-  console.log(`${leader.id} reads the last write: ${value}`);
+  console.log(`${leader.id} caught up and read the last value written: ${value}`);
 
-  console.log('killing all three, and starting them again');
+  console.log('Killing and restarting all three nodes.');
   await Promise.all(nodes.map((node) => node.kill()));
   await Promise.all(nodes.map((node) => node.start()));
   for (const key of keys) {
     assert.equal((await callAny(nodes, { op: 'get', key })).value, key.toUpperCase());
   }
-  console.log(`all ${keys.length} keys are there`);
+  console.log(`All ${keys.length} keys survived the restart.`);
 } finally {
   await Promise.all(nodes.map((node) => node.kill()));
   rmSync(directory, { recursive: true });

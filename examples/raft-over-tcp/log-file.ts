@@ -44,7 +44,7 @@ export class LogFile {
 
   entryAt(index: number): Entry {
     const entry = this.entries[this.#offsetOf(index)];
-    if (entry === undefined) throw new RangeError(`the log has no entry ${index}`);
+    if (entry === undefined) throw new RangeError(`The log has no entry at index ${index}.`);
     return entry;
   }
 
@@ -110,7 +110,10 @@ function readChanges(path: string): Change[] {
     if (line === `${checksumOf(json)} ${json}`) return [decode(json) as Change];
     // The first line came by a rename, so it is never torn.
     if (at > 0 && at === lines.length - 1) return [];
-    throw new Error(`line ${at + 1} of ${path} is damaged: the node has lost what it promised`);
+    throw new Error(
+      `Line ${at + 1} of ${path} is corrupt. ` +
+        'The node cannot start, because it lost data that it had acknowledged.',
+    );
   });
 }
 

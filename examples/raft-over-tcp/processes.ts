@@ -32,7 +32,7 @@ export async function threeNodes(
       child.stderr?.on('data', (text) => process.stderr.write(text));
       if (child.stdout) createInterface(child.stdout).on('line', print);
       const [first] = await Promise.race([once(child, 'message'), once(child, 'close')]);
-      if (first !== 'ready') throw new Error(`${this.id} did not start`);
+      if (first !== 'ready') throw new Error(`${this.id} failed to start.`);
     },
     async kill() {
       if (this.child?.kill('SIGKILL')) await once(this.child, 'exit');

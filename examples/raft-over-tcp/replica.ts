@@ -119,7 +119,7 @@ export class Replica {
   #handle(ready: Ready): void {
     const log = this.#log;
     if (ready.leadership !== undefined && this.#raft.role === 'leader') {
-      this.#options.print(`leads term ${this.#raft.currentTerm}`);
+      this.#options.print(`is the leader of term ${this.#raft.currentTerm}`);
     }
 
     // 1. Store.
@@ -236,7 +236,7 @@ export class Replica {
       write.respond({ outcome: 'unknown', reason: 'snapshot-installed' });
       this.#writes.delete(write);
     }
-    this.#options.print(`has installed a snapshot from ${part.from}, up to entry ${index}`);
+    this.#options.print(`installed a snapshot from ${part.from}, up to entry ${index}`);
   }
 
   #restore(): void {

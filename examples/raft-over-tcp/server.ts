@@ -19,7 +19,7 @@ const [id = '', directory = '', ...words] = process.argv.slice(2);
 const ports = new Map(words.map((word, at) => [`n${at + 1}`, Number(word)]));
 const isPort = (port: number): boolean => Number.isInteger(port) && port > 0 && port < 65_536;
 if (!secret || !ports.has(id) || ![...ports.values()].every(isPort)) {
-  console.error('usage: RAFT_SECRET=WORD node server.js n1|n2|n3 DIRECTORY PORT1 PORT2 PORT3');
+  console.error('Usage: RAFT_SECRET=WORD node server.js n1|n2|n3 DIRECTORY PORT1 PORT2 PORT3');
   process.exit(2);
 }
 
@@ -33,7 +33,7 @@ const print = (line: string): void => console.log(`${id} ${line}`);
 const log = new LogFile(join(directory, `${id}.log`));
 const replica = new Replica({ id, voters: [...ports.keys()], log, send, print });
 setInterval(() => replica.tick(), tickMs);
-print(`listens on port ${ports.get(id)}`);
+print(`is listening on port ${ports.get(id)}`);
 // A node that `processes.ts` has started ends with its parent.
 process.on('disconnect', () => process.exit());
 process.send?.('ready');
