@@ -137,7 +137,9 @@ export class BatchReader {
       this.view = viewOf(payload.bytes);
     }
     if (payload.start < 0 || payload.end < payload.start || payload.end > payload.bytes.length) {
-      throw malformed(`a payload from ${payload.start} to ${payload.end} of its memory`);
+      throw malformed(
+        `the byte range ${payload.start} to ${payload.end} does not lie within its buffer`,
+      );
     }
     this.batchEnd = asInteger(payload.start);
     this.#end = asInteger(payload.end);
@@ -154,14 +156,19 @@ export class BatchReader {
     if (start === this.#end) return false;
     const view = this.view;
     const bytesLeft = this.#end - start;
-    if (bytesLeft < batchHeaderBytes) throw malformed(`${bytesLeft} bytes after the last batch`);
+    if (bytesLeft < batchHeaderBytes)
+      throw malformed(
+        `the data after the last batch is too short for a header (length ${bytesLeft})`,
+      );
     const byteLength = view.getUint32(start + batchField.byteLength, true);
     if (
       byteLength < batchHeaderBytes ||
       byteLength > bytesLeft ||
       byteLength % batchAlignment !== 0
     ) {
-      throw malformed(`a batch of ${byteLength} bytes where ${bytesLeft} are left`);
+      throw malformed(
+        `the header states an invalid length of ${byteLength} bytes, with ${bytesLeft} bytes remaining`,
+      );
     }
     this.batchEnd = start + byteLength;
     this.count = view.getUint32(start + batchField.count, true);
@@ -206,14 +213,15 @@ export class BatchReader {
     this.#commandsLeft--;
     const view = this.view;
     const at = this.#at;
-    if (at + 8 > this.batchEnd) throw malformed(`${this.count} commands in too few bytes`);
+    if (at + 8 > this.batchEnd)
+      throw malformed(`the batch is too short for its command count of ${this.count}`);
     const head = view.getUint32(at, true);
     const valueBytes = view.getUint32(at + 4, true);
     const flags = (head >>> 8) & 0xff;
     let keyStart = at + 8;
     let argumentsBytes = 0;
     if ((flags & commandFlag.hasArguments) !== 0) {
-      if (at + 12 > this.batchEnd) throw malformed('a command that ends in its header');
+      if (at + 12 > this.batchEnd) throw malformed('the header of a command is truncated');
       argumentsBytes = view.getUint32(at + 8, true);
       keyStart = at + 12;
     }
@@ -221,7 +229,9 @@ export class BatchReader {
     const valueEnd = keyEnd + valueBytes;
     const argumentsEnd = valueEnd + argumentsBytes;
     if (argumentsEnd > this.batchEnd) {
-      throw malformed(`a command that ends ${argumentsEnd - this.batchEnd} bytes after its batch`);
+      throw malformed(
+        `a command extends ${argumentsEnd - this.batchEnd} bytes past the end of the batch`,
+      );
     }
     const code = head & 0xff;
     // `op.skip` is valid in every format: clients never send it, and a recovery may append it to
@@ -281,16 +291,19 @@ export class BatchReader {
   // therefore validated before anything is compared with them.
   #checkSerials(): void {
     const { clientId, firstSerial, lowestSerial, count } = this;
-    if (!isNonNegativeInteger(clientId)) throw malformed(`clientId ${clientId}`);
+    if (!isNonNegativeInteger(clientId)) throw malformed(`the client id ${clientId} is invalid`);
     if (clientId === 0) return;
     if (
       !(firstSerial >= 1) ||
       !isNonNegativeInteger(firstSerial) ||
       !isNonNegativeInteger(firstSerial + count)
     ) {
-      throw malformed(`firstSerial ${firstSerial} for ${count} commands`);
+      throw malformed(
+        `the first serial number ${firstSerial} is invalid for a command count of ${count}`,
+      );
     }
-    if (!isNonNegativeInteger(lowestSerial)) throw malformed(`lowestSerial ${lowestSerial}`);
+    if (!isNonNegativeInteger(lowestSerial))
+      throw malformed(`the lowest serial number ${lowestSerial} is invalid`);
   }
 }
 
@@ -299,5 +312,8 @@ function isNonNegativeInteger(value: number): boolean {
 }
 
 function malformed(found: string): RaftError {
-  return new RaftError('RAFT_BROKEN_INVARIANT', `malformed payload: ${found}`);
+  return new RaftError(
+    'RAFT_BROKEN_INVARIANT',
+    `A batch of client commands is malformed: ${found}.`,
+  );
 }

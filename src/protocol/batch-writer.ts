@@ -8,7 +8,7 @@
  */
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
-import { checkOption, integer, invalidOption, invalidValue } from '../base/options/options.js';
+import { checkOption, integer, invalidValue, optionError } from '../base/options/options.js';
 import { viewOf } from './bytes.js';
 import {
   type BatchStamp,
@@ -19,6 +19,7 @@ import {
   roundUp,
   stampBatch,
 } from './command.js';
+import { undefinedValue } from './encoding/value-errors.js';
 import { type ExpectedValue, hashOf } from './expected-value.js';
 import { isWellFormed, leastByteLength, writeUtf8 } from './text.js';
 import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.js';
@@ -109,7 +110,10 @@ export class BatchWriter {
    */
   reset(bytes: Buffer, start = 0, end: number = bytes.length): void {
     if (start < 0 || end > bytes.length || end - start < batchHeaderBytes) {
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `no batch fits from ${start} to ${end}`);
+      throw new RaftError(
+        'RAFT_BROKEN_INVARIANT',
+        `The byte range ${start} to ${end} of the buffer cannot hold a batch of commands.`,
+      );
     }
     if (bytes !== this.#bytes) {
       this.#bytes = bytes;
@@ -129,9 +133,7 @@ export class BatchWriter {
    * neither a string nor bytes), `RAFT_VALUE_TOO_LARGE` or `RAFT_VALUE_NOT_CLONEABLE`.
    */
   set(key: KeyText, value: Value, args?: readonly number[]): boolean {
-    if (value === undefined) {
-      throw invalidValue('value', value, 'a value; `delete` removes a key');
-    }
+    if (value === undefined) throw undefinedValue();
     return this.add(op.set, key, value, args);
   }
 
@@ -280,7 +282,7 @@ export class BatchWriter {
 
   #writeKey(key: KeyText, at: number): number {
     if (typeof key !== 'string') {
-      if (!isUint8Array(key)) throw invalidValue('key', key, 'a string or bytes');
+      if (!isUint8Array(key)) throw invalidValue('key', key, 'a string or a Uint8Array');
       if (key.length > this.keyBytesMax) throw this.#keyTooLong(key.length);
       return this.#writeBytes(key, at);
     }
@@ -288,8 +290,10 @@ export class BatchWriter {
     const keyEnd = writeUtf8(key, this.#bytes, at, this.#end);
     if (keyEnd - at === key.length) return keyEnd;
     if (!isWellFormed(key)) {
-      const found = `is ${JSON.stringify(key)}, with half a character`;
-      throw invalidOption('key', found, 'a well-formed string');
+      throw optionError(
+        'key',
+        `The key ${JSON.stringify(key)} is not well-formed Unicode: it contains a lone surrogate.`,
+      );
     }
     if (keyEnd - at > this.keyBytesMax) throw this.#keyTooLong(keyEnd - at);
     return keyEnd;
@@ -325,7 +329,7 @@ export class BatchWriter {
   #keyTooLong(byteLength: number): RaftError {
     return new RaftError(
       'RAFT_KEY_TOO_LONG',
-      `a key of ${byteLength} bytes; at most ${this.keyBytesMax} are allowed`,
+      `The key is too long: it has ${byteLength} bytes, and the limit is ${this.keyBytesMax}.`,
       { details: { outcome: 'rejected', byteLength, keyBytesMax: this.keyBytesMax } },
     );
   }

@@ -8,7 +8,7 @@
  */
 
 import { isUint8Array } from 'node:util/types';
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { bufferOf } from './bytes.js';
 import { jsonToBytes } from './encoding/json-writer.js';
 import { checkValueSize } from './encoding/value-errors.js';
@@ -37,8 +37,9 @@ export interface Codec {
 }
 
 /**
- * How values are serialized. `balsa` accepts the values of `structuredClone`, and only balsa reads
- * it. `json` keeps what JSON can represent. `bytes` stores a `Uint8Array` as it is.
+ * The name of a codec, which determines how a store serializes values. `balsa` supports the values
+ * that `structuredClone` does, in a format that only balsa can read. `json` keeps only what JSON
+ * can represent. `bytes` stores a `Uint8Array` unchanged.
  */
 export type CodecName = 'balsa' | 'json' | 'bytes';
 
@@ -48,21 +49,25 @@ export const codecs: Readonly<Record<CodecName, Codec>> = {
   bytes: { encode: encodeBytes, decode: (bytes) => new Uint8Array(bytes) },
 };
 
+const codecAdvice = 'Open the store with the codec that its values were written with.';
+
 function decodeBalsa(bytes: Uint8Array): Value {
   try {
     return decodeValue(bufferOf(bytes), 0, bytes.length);
   } catch (cause) {
     if (isValueTag(bytes[0])) throw cause;
-    const found = 'is balsa, but a value in the store has another format';
-    throw invalidOption('codec', found, 'the codec that the values were written with', cause);
+    const message = `The 'codec' option is 'balsa', but the stored value has another format. ${codecAdvice}`;
+    throw optionError('codec', message, cause);
   }
 }
 
 function encodeBytes(value: Value, valueBytesMax = Infinity): Uint8Array {
   if (!isUint8Array(value)) {
     // Report only the type, because printing the value might require reading all of it.
-    const found = `has the type ${typeof value}`;
-    throw invalidOption('value', found, "a Uint8Array, because the codec is 'bytes'");
+    throw optionError(
+      'value',
+      `The 'bytes' codec stores only Uint8Array values, but this value has the type ${typeof value}.`,
+    );
   }
   checkValueSize({ byteLength: value.length, valueBytesMax });
   return new Uint8Array(requireAttached(value));
@@ -75,11 +80,11 @@ function decodeJson(bytes: Uint8Array): Value {
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    const found = 'is json, but a value in the store is not JSON';
-    throw invalidOption('codec', found, 'the codec that the values were written with', cause);
+    const message = `The 'codec' option is 'json', but the stored value is not valid JSON. ${codecAdvice}`;
+    throw optionError('codec', message, cause);
   }
   // Reject invalid UTF-8 from other programs, instead of silently replacing characters with U+FFFD.
   const isUtf8 = !text.includes('\ufffd') || Buffer.from(text).equals(bytes);
-  if (!isUtf8) throw unreadable(new Error('it is not UTF-8'));
+  if (!isUtf8) throw unreadable(new Error('The JSON text is not valid UTF-8.'));
   return value;
 }

@@ -21,7 +21,10 @@ export function encodeConfiguration({ voters, ...others }: Configuration): Uint8
 export function decodeConfiguration(payload: ByteRange): Configuration {
   const { bytes, start, end } = payload;
   if (isConfiguration(payload)) return JSON.parse(bytes.toString('utf8', start, end));
-  throw new RaftError('RAFT_STORAGE_CORRUPT', 'a configuration entry lists no voters');
+  throw new RaftError(
+    'RAFT_STORAGE_CORRUPT',
+    'A configuration entry in the Raft log is corrupt: it lists no voters.',
+  );
 }
 
 /**

@@ -16,12 +16,23 @@
 import type { Value } from './value.js';
 
 /**
- * A custom state machine. Every node creates its own instance and applies the same commands to it
- * in the same order.
+ * A custom state machine, which balsa replicates through the Raft log. Every node creates its own
+ * instance and applies the same commands to it in the same order.
  *
  * A state machine must be deterministic: its state and results must not depend on the clock,
  * timers, random numbers or files. Its methods must be synchronous. A method that is `async` or
  * returns a promise fails with `RAFT_MACHINE_FAILED`.
+ *
+ * @example
+ * export function createStateMachine(): Machine {
+ *   let total = 0;
+ *   return {
+ *     apply: (amount) => (total += Number(amount)),
+ *     query: () => total,
+ *     snapshot: () => Buffer.from(String(total)),
+ *     restore: (bytes) => { total = Number(Buffer.from(bytes).toString()); },
+ *   };
+ * }
  */
 export interface Machine {
   /**
@@ -31,15 +42,17 @@ export interface Machine {
    */
   readonly name?: string;
   /**
-   * The version of the code. Change it whenever a command could produce a different result. The log
-   * records it as a string, and a node that would have to replay commands of another version fails
-   * with `RAFT_WRONG_MACHINE`. `close` saves a snapshot of a versioned state machine, so the next
-   * version starts from `restore`. Default: none, and code changes are not detected.
+   * The version of the state machine's code. Change it whenever a command could produce a different
+   * result. The log records it as a string, and a node that would have to replay commands of
+   * another version fails with `RAFT_WRONG_MACHINE`. Closing the cluster saves a snapshot of a
+   * versioned state machine, so the next version starts from that snapshot instead of replaying old
+   * commands. Default: none, and code changes are not detected.
    */
   readonly version?: string | number;
   /**
-   * Other versions whose commands this code can replay with identical results. Use
-   * `context.version` to distinguish them. Default: none.
+   * Other versions of this state machine whose logged commands this code can replay. The results
+   * must be identical to the original ones. In `apply`, `context.version` tells you which version a
+   * command was logged under. Default: none.
    */
   readonly replays?: readonly (string | number)[];
   /**
@@ -96,13 +109,16 @@ export interface Machine {
 /** Deterministic inputs for `apply`, which are the same on every node. */
 export interface MachineContext {
   /**
-   * The leader's time in milliseconds since 1970. It never decreases, even if the system clock is
-   * set back.
+   * The leader's time for this command, in milliseconds since the Unix epoch. Use it instead of
+   * `Date.now()`. It never decreases, even if the system clock is set back.
    */
   readonly nowMs: number;
   /** The version of the state machine when the command was submitted, if it had one. */
   readonly version?: string | undefined;
-  /** A deterministic replacement for `Math.random()`. */
+  /**
+   * Returns a pseudorandom number from 0 up to 1 that is the same on every node. Use it instead of
+   * `Math.random()`.
+   */
   random(): number;
 }
 

@@ -79,7 +79,11 @@ export const holdHeaderBytes = 16;
 export const noActor = 0xffff;
 
 export const consistencyCode = { linearizable: 0, lease: 1, stale: 2 } as const;
-/** The consistency level of a read. `ReadOptions` explains the three levels. */
+/**
+ * The consistency level of a read. A `linearizable` read sees every write that was acknowledged
+ * before the call. A `lease` read does too, as long as clock drift stays within the cluster's
+ * `leaseDriftMs`. A `stale` read sees whatever one node has applied, which may be out of date.
+ */
 export type Consistency = keyof typeof consistencyCode;
 
 /**

@@ -208,7 +208,7 @@ export class ResponseWriter {
 
   #grow(end: number): void {
     if (end - responseStart > this.#bytesMax) {
-      const message = `an answer of more than ${this.#bytesMax} bytes`;
+      const message = `The response exceeds the size limit of ${this.#bytesMax} bytes.`;
       throw new RaftError('RAFT_VALUE_TOO_LARGE', message);
     }
     const bytes = Buffer.alloc(2 ** Math.ceil(Math.log2(end)));
@@ -254,10 +254,13 @@ export class ResponseReader {
       this.#view = viewOf(bytes);
     }
     const view = this.#view;
-    if (end - start < headerBytes) throw malformed(`an answer of ${end - start} bytes`);
+    if (end - start < headerBytes)
+      throw malformed(`it is too short for a header (length ${end - start})`);
     const byteLength = view.getUint32(start, true);
     if (byteLength < headerBytes || byteLength > end - start) {
-      throw malformed(`an answer of ${byteLength} bytes where ${end - start} are left`);
+      throw malformed(
+        `its header states an invalid length of ${byteLength} bytes, with ${end - start} bytes remaining`,
+      );
     }
     this.count = view.getUint32(start + 4, true);
     this.index = view.getFloat64(start + 8, true);
@@ -277,13 +280,14 @@ export class ResponseReader {
     this.#left -= 1;
     if (this.isPlain) return true;
     const at = this.#at;
-    if (at + outcomeBytes > this.#end) throw malformed(`${this.count} outcomes in too few bytes`);
+    if (at + outcomeBytes > this.#end)
+      throw malformed(`it is too short for its result count of ${this.count}`);
     const byteLength = this.#view.getUint32(at + 4, true);
     this.outcome = this.#view.getUint32(at, true) as Outcome;
     this.hasValue = byteLength !== noValue;
     this.valueStart = at + outcomeBytes;
     this.valueEnd = this.valueStart + (this.hasValue ? byteLength : 0);
-    if (this.valueEnd > this.#end) throw malformed('a value that ends after its answer');
+    if (this.valueEnd > this.#end) throw malformed('a value extends past its end');
     this.#at = at + roundUp(this.valueEnd - at, 8);
     return true;
   }
@@ -323,5 +327,5 @@ export class ResponseReader {
 }
 
 function malformed(found: string): RaftError {
-  return new RaftError('RAFT_BROKEN_INVARIANT', `malformed answer: ${found}`);
+  return new RaftError('RAFT_BROKEN_INVARIANT', `A response from a node is malformed: ${found}.`);
 }

@@ -228,11 +228,11 @@ export class PieceCursor {
     try {
       return decodeValue(this.bytes, start, end);
     } catch {
-      throw corruptSnapshot('a value in it makes no sense');
+      throw corruptSnapshot('it contains a value that cannot be decoded');
     }
   }
 }
 
 export function corruptSnapshot(found: string): RaftError {
-  return new RaftError('RAFT_STORAGE_CORRUPT', `this snapshot cannot be read: ${found}`);
+  return new RaftError('RAFT_STORAGE_CORRUPT', `The snapshot cannot be read: ${found}.`);
 }

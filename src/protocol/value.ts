@@ -25,14 +25,14 @@ import { RaftError } from '../base/errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
 import { bufferCopyOf, bufferOf, copyBytes, copyOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';
-import { anyValueBytesMax, ByteWriter } from './encoding/byte-writer.js';
+import { ByteWriter } from './encoding/byte-writer.js';
 import { bytesOfView } from './encoding/kind.js';
 import { Pattern } from './encoding/parts.js';
 import { readPlain } from './encoding/plain-reader.js';
 import { writePlain } from './encoding/plain-writer.js';
 import { readStructured } from './encoding/structured-reader.js';
 import { StructuredWriter } from './encoding/structured-writer.js';
-import { checkValueSize, notCloneable } from './encoding/value-errors.js';
+import { anyValueBytesMax, checkValueSize, notCloneable } from './encoding/value-errors.js';
 import {
   asciiOf,
   isWellFormed,
@@ -43,7 +43,10 @@ import {
   writeUtf16,
 } from './text.js';
 
-/** Any value that `structuredClone` accepts, except platform objects such as a Blob. */
+/**
+ * A value that can be stored: anything that `structuredClone` accepts, except platform objects such
+ * as a `Blob`.
+ */
 export type Value = unknown;
 
 /**
@@ -223,7 +226,7 @@ function writeCount(count: number, target: Buffer, at: number): number {
 
 /** Creates the error for stored bytes that cannot be decoded. */
 export function unreadable(cause: Error): RaftError {
-  const message = `a stored value cannot be decoded: ${cause.message}`;
+  const message = `A stored value cannot be decoded: ${cause.message}`;
   return new RaftError('RAFT_VALUE_UNREADABLE', message, { cause });
 }
 
@@ -283,7 +286,10 @@ function decodeParts(tag: number | undefined, source: ByteReader): Value {
     if (tag === tagPlain) value = readPlain(source);
     else if (tag === tagStructured) value = readStructured(source);
     else if (tag === tagV8) value = readV8Value(source);
-    else throw new Error(`${tag} is not the tag of a value; another codec may have written it`);
+    else
+      throw new Error(
+        `The value starts with the unknown type tag ${tag}. It may have been written with another codec.`,
+      );
     source.finish();
     return value;
   } catch (cause) {

@@ -47,12 +47,15 @@ export class ByteReader {
 
   /** Throws unless all bytes were read. */
   finish(): void {
-    if (this.at < this.end) throw new Error(`${this.end - this.at} bytes follow its end`);
+    if (this.at < this.end)
+      throw new Error(
+        `The encoded value is followed by extra data of length ${this.end - this.at}.`,
+      );
   }
 
   /** Advances by `count` bytes, and returns the offset at which they begin. */
   skip(count: number): number {
-    if (count > this.end - this.at) throw new Error('its bytes end too early');
+    if (count > this.end - this.at) throw new Error('The encoded value is truncated.');
     this.at += count;
     return this.at - count;
   }
@@ -85,7 +88,7 @@ export class ByteReader {
       value += (byte & 0x7f) * weight;
       if (byte < 0x80) return value;
     }
-    throw new Error('a length or number in it has too many bytes');
+    throw new Error('A length or number in the encoded value has too many bytes.');
   }
 
   /** Reads a zigzag-encoded varint, in which 0, 1, 2, 3, 4 represent 0, -1, 1, -2, 2 and so on. */
@@ -150,9 +153,10 @@ export class ByteReader {
 
 /** Throws if an object is nested too deeply. The outermost object is at level 1. */
 export function checkLevel(level: number): void {
-  if (level > levelsMax) throw new Error(`it has more than ${levelsMax} levels`);
+  if (level > levelsMax)
+    throw new Error(`The encoded value is nested more than ${levelsMax} levels deep.`);
 }
 
 export function unknownMark(mark: number): Error {
-  return new Error(`it has a part of the unknown kind ${mark}`);
+  return new Error(`The encoded value contains the unknown type tag ${mark}.`);
 }

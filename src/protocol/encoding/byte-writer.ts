@@ -5,11 +5,9 @@
  * Obtain a writer with `ByteWriter.take` and return it with `release`, so that its memory is reused
  * for the next value.
  */
-import { valueTooLarge } from './value-errors.js';
+import { anyValueBytesMax, valueTooLarge } from './value-errors.js';
 
 const firstBytes = 8_192;
-/** The size limit for a value when the caller specifies none. */
-export const anyValueBytesMax: number = 1 << 28;
 const spareBytesMax = 2 ** 21;
 
 /**

@@ -10,8 +10,8 @@ import * as types from 'node:util/types';
 import { isRaftError } from '../../base/errors.js';
 import { bufferCopyOf } from '../bytes.js';
 import { writeWellFormed } from '../text.js';
-import { anyValueBytesMax, ByteWriter } from './byte-writer.js';
-import { notCloneable } from './value-errors.js';
+import { ByteWriter } from './byte-writer.js';
+import { anyValueBytesMax, notCloneable } from './value-errors.js';
 
 const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
 /** Up to this length, a loop over the characters is faster than native calls. */
@@ -33,7 +33,7 @@ export function jsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax)
     throw isRaftError(cause, 'RAFT_VALUE_TOO_LARGE') ? cause : notCloneable(cause);
   }
   out.release();
-  if (out.at === 0) throw notCloneable(`JSON has no text for this ${typeof value}`);
+  if (out.at === 0) throw notCloneable(`JSON cannot represent this ${typeof value}`);
   return bufferCopyOf({ bytes: out.bytes, start: 0, end: out.at });
 }
 
@@ -65,10 +65,10 @@ function jsonOf(value: unknown, key: string | number): unknown {
 function writePart(out: ByteWriter, json: unknown, parents: object[]): void {
   if (typeof json === 'string') writeString(out, json);
   else if (typeof json === 'number') writeAscii(out, Number.isFinite(json) ? `${json}` : 'null');
-  else if (typeof json === 'bigint') throw new TypeError('JSON has no text for a BigInt');
+  else if (typeof json === 'bigint') throw new TypeError('JSON cannot represent a BigInt');
   else if (typeof json !== 'object' || json === null) writeAscii(out, `${json ?? null}`);
   else {
-    if (parents.includes(json)) throw new TypeError('JSON has no text for a circular structure');
+    if (parents.includes(json)) throw new TypeError('JSON cannot represent a circular structure');
     parents.push(json);
     if (Array.isArray(json)) writeElements(out, json, parents);
     else if (Object.getPrototypeOf(json) === Object.prototype) writeProperties(out, json, parents);

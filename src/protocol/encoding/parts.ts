@@ -41,7 +41,9 @@ export function asKey(key: unknown): string | number {
 
 export function asString(part: unknown): string {
   if (typeof part === 'string') return part;
-  throw new Error(`it has a part of the type ${typeof part} where a string belongs`);
+  throw new Error(
+    `The encoded value has an item of type ${typeof part} where a string is required.`,
+  );
 }
 
 /** Creates an array of holes without allocating memory for them. */
@@ -78,8 +80,12 @@ export function resizableBufferOf(maxByteLength: number, bytes: Uint8Array): Arr
 }
 
 function classOf<Class>(name: string | undefined): Class {
-  if (name === undefined) throw new Error('it has an object of an unknown class');
+  if (name === undefined)
+    throw new Error('The encoded value contains an object of an unknown class.');
   const found = Reflect.get(globalThis, name);
-  if (found === undefined) throw new Error(`Node.js ${process.version} has no ${name}`);
+  if (found === undefined)
+    throw new Error(
+      `The value contains an instance of ${name}, which Node.js ${process.version} does not support.`,
+    );
   return found;
 }

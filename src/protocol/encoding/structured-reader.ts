@@ -38,7 +38,8 @@ class StructuredReader {
     if (found < mark.reference) return readPrimitive(source, found);
     if (found === mark.reference) {
       const object = this.#objects[source.varint()];
-      if (object === undefined) throw new Error('it refers to an object that it does not have');
+      if (object === undefined)
+        throw new Error('The encoded value refers to an object that it does not contain.');
       return object;
     }
     checkLevel(level);

@@ -4,6 +4,7 @@
  */
 import { isMap, isSet } from 'node:util/types';
 import { RaftError } from '../../base/errors.js';
+import { optionError } from '../../base/options/options.js';
 
 /** One step in the path from a value to a nested part. */
 export interface PathStep {
@@ -15,11 +16,17 @@ export interface PathStep {
 /** Marks a step into a key of a Map, as opposed to one of its values. */
 export const mapKey: unique symbol = Symbol('a key of a Map');
 
+/** The size limit for a value when the caller specifies none. */
+export const anyValueBytesMax: number = 1 << 28;
+
 const stepsMax = 32;
 
 /**
  * Creates a `RAFT_VALUE_NOT_CLONEABLE` error. `cause` is an error or a string with the reason.
  * `steps` becomes `details.path`, for example `value.users[3].greet`.
+ *
+ * Nodes store this message when they cannot encode a state machine's result, so every release must
+ * use the same words, including those of the `balsa` codec's reasons.
  */
 export function notCloneable(cause: unknown, steps: readonly PathStep[] = []): RaftError {
   const { message = cause } = Object(cause);
@@ -34,17 +41,27 @@ export function notCloneable(cause: unknown, steps: readonly PathStep[] = []): R
   });
 }
 
+/** Creates the `RAFT_INVALID_OPTION` error for an attempt to set a key to `undefined`. */
+export function undefinedValue(): RaftError {
+  return optionError('value', 'A key cannot be set to undefined. To remove a key, use delete().');
+}
+
 /**
  * Creates a `RAFT_VALUE_TOO_LARGE` error. Encoding stops at the limit, so `byteLength` is only a
  * lower bound.
  */
 export function valueTooLarge(size: { byteLength: number; valueBytesMax: number }): RaftError {
   const { byteLength, valueBytesMax } = size;
-  return new RaftError(
-    'RAFT_VALUE_TOO_LARGE',
-    `a value of at least ${byteLength} bytes; at most ${valueBytesMax} are allowed (valueBytesMax)`,
-    { details: { outcome: 'rejected', byteLength, valueBytesMax } },
-  );
+  // Nodes store the first wording when a state machine's result exceeds that limit, so every release
+  // must use the same words for it.
+  const message =
+    valueBytesMax === anyValueBytesMax
+      ? `a value of at least ${byteLength} bytes; at most ${valueBytesMax} are allowed (valueBytesMax)`
+      : `The value is too large: it has at least ${byteLength} bytes when encoded, and the limit ` +
+        `('valueBytesMax') is ${valueBytesMax}.`;
+  return new RaftError('RAFT_VALUE_TOO_LARGE', message, {
+    details: { outcome: 'rejected', byteLength, valueBytesMax },
+  });
 }
 
 /**
