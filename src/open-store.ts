@@ -8,7 +8,7 @@
 import type { BalsaStore } from './api/balsa-store.js';
 import type { Value } from './api/store.js';
 import { isAddress } from './base/options/address.js';
-import { checkOption, flag, invalidOption } from './base/options/options.js';
+import { checkOption, flag, optionError } from './base/options/options.js';
 import { simulatedStore } from './base/runtime/simulated.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/public-options.js';
@@ -23,21 +23,25 @@ export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 export interface OpenOptions extends ClusterOptions {
   /**
    * Whether all local processes that open this `dataDir` share one store. One of them, the host,
-   * runs the nodes, and another one takes over when the host exits. Default false: a second process
-   * is rejected.
+   * runs the nodes, and another one takes over when the host exits. If false, a second process that
+   * opens the directory fails with `RAFT_STORAGE_LOCKED`. Default: false.
    */
   readonly shared?: boolean;
 }
 
 /**
- * Opens a store: a cluster in this process or, given a URL, an etcd (3.4 to 3.7).
+ * Opens a key-value store: an embedded Raft cluster in this process or, given an `etcd://` URL, a
+ * connection to etcd (3.4 to 3.7).
  *
- * Without a URL, the options and errors are those of `createCluster`. Connecting to etcd requires
- * the package `@grpc/grpc-js`. The call resolves once etcd has served a linearizable read, which
- * proves that the address and credentials are correct and that a majority is available. Otherwise
- * it rejects within `requestTimeoutMs`:
+ * An embedded cluster keeps its data in memory unless you set `dataDir`. Its options and errors are
+ * those of `createCluster`.
  *
- * - `RAFT_INVALID_OPTION` for an invalid URL or option, `RAFT_GRPC_MISSING` without the package
+ * Connecting to etcd requires the package `@grpc/grpc-js`. The call resolves once etcd has served a
+ * linearizable read, which proves that the address and credentials are correct and that a majority
+ * is available. Otherwise it rejects within `requestTimeoutMs`:
+ *
+ * - `RAFT_INVALID_OPTION` for an invalid URL or option
+ * - `RAFT_GRPC_MISSING` if `@grpc/grpc-js` is not installed or cannot be loaded
  * - `RAFT_WRONG_SERVER` if the server is not etcd, is too old, or has an unexpected certificate
  * - `RAFT_ACCESS_DENIED` for a wrong user or password
  * - `RAFT_TIMEOUT` if no member responds, or there is no majority; the message says what each
@@ -51,8 +55,11 @@ export function openStore<V = Value>(
   options?: OpenOptions & { readonly shared?: false },
 ): Promise<BalsaStore<V>>;
 /**
- * Opens the store in `dataDir` together with other processes (docs/guide/processes.md). The store
- * keeps the process alive until it is closed. Rejects as `createCluster` does, and with:
+ * Opens a store that all local processes with the same `dataDir` share (docs/guide/processes.md).
+ * One of the processes, the host, runs the Raft nodes, and another one takes over when it exits.
+ * The store keeps the process alive until it is closed.
+ *
+ * In addition to the errors of `createCluster`, the call can reject with:
  *
  * - `RAFT_INVALID_OPTION` without a `dataDir`, or if an option differs from the host's
  * - `RAFT_STORAGE_LOCKED` if another process has opened the directory without `shared`
@@ -67,17 +74,34 @@ export function openStore<V = Value>(
 export function openStore<V = Value>(
   options: OpenOptions & { readonly shared: true },
 ): Promise<SharedStore<V>>;
-/** Opens an embedded store, which is shared between processes if `options.shared` is true. */
+/**
+ * Opens a key-value store backed by an embedded Raft cluster. If `options.shared` is true, all
+ * local processes with the same `dataDir` share the store.
+ *
+ * @example
+ * await using store = await openStore({ dataDir: './data', shared: isClustered });
+ */
 export function openStore<V = Value>(options?: OpenOptions): Promise<BalsaStore<V>>;
-/** Opens the shared store in a directory: `openStore('./data', { shared: true })`. */
+/**
+ * Opens the store in `dataDir`, and shares it with the other local processes that open the same
+ * directory with `shared: true`.
+ *
+ * @example
+ * await using store = await openStore('./data', { shared: true });
+ */
 export function openStore<V = Value>(
   dataDir: string,
   options: OpenOptions & { readonly shared: true },
 ): Promise<SharedStore<V>>;
 /**
- * Opens the store in a directory, or connects to etcd at `etcd://HOST:PORT`. To list several etcd
- * members, write `etcd://HOST:PORT,HOST:PORT`. The port is 2379 by default. If `target` is
- * `undefined`, this opens a cluster in memory. The options must match the kind of store.
+ * Opens an embedded store in a directory, or connects to etcd at `etcd://HOST:PORT`.
+ *
+ * To list several etcd members, write `etcd://HOST:PORT,HOST:PORT`. The port is 2379 by default. If
+ * `target` is `undefined`, this opens an in-memory cluster. Pass `EtcdOptions` with a URL, and
+ * `OpenOptions` otherwise.
+ *
+ * @example
+ * await using store = await openStore(process.env.STORE_URL ?? './data');
  */
 export function openStore<V = Value>(
   target: string | undefined,
@@ -103,19 +127,28 @@ function clusterOptionsOf(
   options: OpenOptions | undefined,
 ): OpenOptions {
   if (target instanceof URL) {
-    throw invalidOption(
+    throw optionError(
       'target',
-      'is a URL object',
-      "the string 'etcd://HOST:PORT', or a directory",
+      "openStore() does not accept a URL object. Pass a string: either 'etcd://HOST:PORT' or the " +
+        'path of a directory.',
     );
   }
   const isPath = typeof target === 'string';
   if (!isPath && target !== undefined) {
     if (options === undefined) return copyClusterOptions(target);
-    throw invalidOption('options', 'are given without a URL', 'them as the only argument');
+    throw optionError(
+      'options',
+      'openStore() takes a second argument only after a directory or an etcd URL. Otherwise, pass ' +
+        'all options in the first argument.',
+    );
   }
   const given = copyClusterOptions<OpenOptions>(options === undefined ? {} : options);
   if (!isPath) return given;
-  if (given.dataDir != null) throw invalidOption('dataDir', 'is given twice', 'one directory');
+  if (given.dataDir != null) {
+    throw optionError(
+      'dataDir',
+      "The data directory was passed both as the first argument and as 'dataDir'. Pass it only once.",
+    );
+  }
   return { ...given, dataDir: target };
 }

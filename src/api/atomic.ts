@@ -8,10 +8,11 @@
 
 import {
   checkOption,
+  describe,
   integer,
-  invalidOption,
   invalidValue,
   type Option,
+  optionError,
   rejectExtraOptions,
 } from '../base/options/options.js';
 import type { BalsaAtomic, MoveRange, MovingAtomic, StoreInfo } from './balsa-store.js';
@@ -75,9 +76,9 @@ export class AtomicWrite implements BalsaAtomic {
     extra?: never,
   ): this {
     return this.#collect(() => {
-      rejectExtraOptions(extra, 'one call of check for each key');
+      rejectExtraOptions(extra, 'no second argument (call check() once for each key)');
       if (typeof condition !== 'object' || condition === null) {
-        throw invalidValue('check', condition, 'a key and its revision: { key, revision }');
+        throw invalidValue('check', condition, 'an object of the form { key, revision }');
       }
       const key = keyBytes(condition.key, this.#engine);
       if (!('revision' in condition)) rejectUnknownFields(condition);
@@ -98,7 +99,7 @@ export class AtomicWrite implements BalsaAtomic {
 
   delete(key: Key, extra?: never): this {
     return this.#write(key, (bytes) => {
-      rejectExtraOptions(extra, 'only a key; a condition needs check({ key, revision })');
+      rejectExtraOptions(extra, 'no options (to add a condition, call check({ key, revision }))');
       return { kind: 'delete', span: spanOfKey(bytes) };
     });
   }
@@ -112,8 +113,10 @@ export class AtomicWrite implements BalsaAtomic {
 
   move<T>(range: MoveRange, to: Key, extra?: never): MovingAtomic<Value, T> {
     this.#collect(() => {
-      rejectExtraOptions(extra, 'a range and a prefix');
-      if (this.#move) throw invalidOption('move', 'is called twice', 'one in each atomic write');
+      rejectExtraOptions(extra, 'only a range and a target prefix as the arguments of move()');
+      if (this.#move) {
+        throw optionError('move', 'move() can be called only once in each atomic write.');
+      }
       this.#move = moveOf(range, to, this.#engine);
     });
     return this as unknown as MovingAtomic<Value, T>;
@@ -134,7 +137,8 @@ export class AtomicWrite implements BalsaAtomic {
       const bytes = keyBytes(key, this.#engine);
       const name = typeof key === 'string' ? key : keyText(bytes);
       if (this.#writes.has(name)) {
-        throw invalidOption('key', `'${name}' is written twice`, 'one write for each key');
+        const message = `The key '${name}' is written twice in one atomic write. Write each key only once.`;
+        throw optionError('key', message);
       }
       const operation = operationOf(bytes);
       const { writeBytesMax, outstanding } = this.#engine;
@@ -167,7 +171,10 @@ export class AtomicWrite implements BalsaAtomic {
 function rejectUnknownFields(condition: object): void {
   for (const [name, value] of Object.entries(condition)) {
     if (name === 'key' || value === undefined) continue;
-    const expected = '{ key, revision }, or { key } for a key that must not exist';
-    throw invalidOption('check', `has ${name}, but no revision`, expected);
+    throw optionError(
+      'check',
+      `The argument of check() has the field ${describe(name)} but no 'revision'. Pass ` +
+        '{ key, revision }, or just { key } to require that the key does not exist.',
+    );
   }
 }

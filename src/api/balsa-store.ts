@@ -27,7 +27,10 @@ import type {
   WriteOptions,
 } from './store.js';
 
-/** The result of `info`. It does not change while the store is open. */
+/**
+ * A store's backend, codec and limits, as returned by `store.info()`. These do not change while the
+ * store is open.
+ */
 export interface StoreInfo {
   /** Where the data is kept: on balsa nodes, in this or another process, or on an etcd server. */
   readonly engine: 'balsa' | 'etcd';
@@ -37,9 +40,12 @@ export interface StoreInfo {
   readonly valueBytesMax: number;
   /** The maximum size of one write, in bytes. An etcd server may have a lower limit. */
   readonly writeBytesMax: number;
-  /** The maximum number of checks in one atomic write, and also the maximum number of writes. */
+  /** The maximum number of checks, and separately of writes, in one atomic write. */
   readonly operationsMax: number;
-  /** Identifies the client; compare it with `===`. All handles of one client share this object. */
+  /**
+   * An opaque object that identifies the underlying client. Two store handles use the same client
+   * if their `client` objects are equal under `===`.
+   */
   readonly client: object;
 }
 
@@ -55,18 +61,21 @@ export interface Watch<T = Value>
 export type TransactionRangeOptions = Pick<RangeOptions, 'limit' | 'reverse'>;
 
 /**
- * A range to read in a transaction, which may include `limit` and `reverse`. The call's options
- * override these fields.
+ * A key range to read in a transaction, optionally with `limit` and `reverse`. If the call's
+ * options set the same fields, the options take precedence.
  */
 export type TransactionRange = KeyRange & TransactionRangeOptions;
 
-/** The `tx` of a transaction on a `BalsaStore`. */
+/**
+ * The `tx` argument of a `store.transaction()` callback. In addition to reading and writing single
+ * keys, it can read key ranges and increment counters.
+ */
 export interface BalsaTransaction<V = Value> extends Transaction<V> {
   /**
-   * Iterates over the entries of a range in key order, at the attempt's revision. The transaction
-   * is retried if a key is added, changed or deleted in the part of the range that was read.
+   * Iterates over the entries of a range within the transaction, in key order. The transaction is
+   * retried if another write adds, changes or deletes a key in the part of the range that was read.
    *
-   * The result includes the writes that the attempt made before the iteration started. Their
+   * The result includes the transaction's own writes from before the iteration started. Their
    * entries have `revision` 0. On etcd, a transaction that writes can read about 125 keys through
    * ranges; beyond that it rejects with `RAFT_INVALID_OPTION`.
    *
@@ -78,10 +87,16 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
     options?: TransactionRangeOptions,
   ): AsyncIterableIterator<StoreEntry<T>>;
 
-  /** Iterates over the keys of a range, like `entries` but without the values. */
+  /**
+   * Iterates over the keys in a range within the transaction, without their values. The transaction
+   * is retried if another write changes the part of the range that was read.
+   */
   keys(range?: TransactionRange, options?: TransactionRangeOptions): AsyncIterableIterator<string>;
 
-  /** Counts the keys that `keys` would yield, with the same conflict detection. */
+  /**
+   * Counts the keys in a range within the transaction, up to `limit` if one is given. The
+   * transaction is retried if another write changes the part of the range that was counted.
+   */
   count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number>;
 
   /**
@@ -91,7 +106,7 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
    */
   increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void;
 
-  /** Returns the `info` of the store that runs the transaction. */
+  /** Returns the backend, codec and limits of the store that runs the transaction. */
   info?(): StoreInfo;
 }
 
@@ -104,26 +119,29 @@ export type TransactionCode<T, V = Value> = {
 }['run'] &
   object;
 
-/** Selects the keys to move: the first `limit` keys that begin with a prefix. */
+/** Selects the keys that `move` renames: the first `limit` keys that start with `prefix`. */
 export interface MoveRange {
-  /** The prefix, which also matches a key equal to it. */
+  /** The prefix of the keys to move. A key that equals the prefix also matches. */
   readonly prefix: Key;
   /** The maximum number of keys to move. An integer from 1 to 1,024. */
   readonly limit: number;
 }
 
-/** The result of an atomic write that includes a move. */
+/** The result of committing an atomic write that renames keys with `move`. */
 export interface MoveResult<T = Value> extends AtomicResult {
   /**
    * The moved entries with their new keys, in key order. Empty if a check failed. A value that
    * cannot be decoded is still moved, but is `undefined` here.
    */
   readonly moved: readonly StoreEntry<T>[];
-  /** Whether any keys with the prefix remain. False if a check failed. */
+  /** Whether any keys remain under the source prefix after the move. False if a check failed. */
   readonly hasMore: boolean;
 }
 
-/** An atomic write on a `BalsaStore`. */
+/**
+ * A builder for an atomic write that can also rename keys with `move`. Create one with
+ * `store.atomic<BalsaAtomic>()`.
+ */
 export interface BalsaAtomic<V = Value> extends Atomic<V> {
   /**
    * Adds a write that renames the first keys under a prefix, replacing the prefix with `to`. The
@@ -141,19 +159,25 @@ export interface BalsaAtomic<V = Value> extends Atomic<V> {
    */
   move<T = V>(range: MoveRange, to: Key): MovingAtomic<V, T>;
 
-  /** Returns the `info` of the store that created this atomic write. */
+  /** Returns the backend, codec and limits of the store that created this atomic write. */
   info?(): StoreInfo;
 }
 
-/** An atomic write that includes a move. `T` is the type of the moved values. */
+/**
+ * A builder for an atomic write on which `move` has been called. `T` is the type of the moved
+ * values.
+ */
 export interface MovingAtomic<V = Value, T = V> extends Atomic<V> {
-  /** Like `Atomic.commit`, but the result also lists the moved entries. */
+  /**
+   * Commits the atomic write: applies the move and all other operations in one revision, or none of
+   * them. The result lists the moved entries, and has `succeeded: false` if a check failed.
+   */
   commit(options?: CommitOptions): Promise<MoveResult<T>>;
 }
 
 /**
- * The store that `openStore` resolves to, whether embedded, shared or on etcd. `V` is the type of
- * its values, and is checked only at compile time.
+ * The key-value store that `openStore` returns, whether it is embedded, shared between processes or
+ * backed by etcd. `V` is the type of its values, and is checked only at compile time.
  */
 export interface BalsaStore<V = Value> extends Store<V> {
   /** Resolves to whether a key exists, without decoding its value. */
@@ -166,42 +190,78 @@ export interface BalsaStore<V = Value> extends Store<V> {
   deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<DeleteResult>;
 
   /**
-   * Resolves to the remaining TTL of a key, or of its lease, in ms. The result is `Infinity` if the
-   * key has neither, and `undefined` if it does not exist. On etcd the resolution is one second.
+   * Resolves to the remaining time to live of a key, or of its lease, in milliseconds. The result
+   * is `Infinity` if the key does not expire, and `undefined` if it does not exist. On etcd the
+   * resolution is one second.
    */
   ttl(key: Key, options?: Omit<ReadOptions, 'revision'>): Promise<number | undefined>;
 
   /**
-   * Makes a key expire `ttlMs` from now, replacing its TTL or lease. Resolves to false if the key
-   * does not exist. The key keeps its value and gets a new revision.
+   * Makes a key expire `ttlMs` milliseconds from now, replacing its TTL or lease. Resolves to false
+   * if the key does not exist. The key keeps its value and gets a new revision.
    */
   expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean>;
 
-  /** Removes the TTL or the lease of a key. Resolves to false if it had neither. */
+  /**
+   * Removes a key's TTL or detaches it from its lease, so that the key no longer expires. Resolves
+   * to false if it had neither.
+   */
   persist(key: Key, options?: WriteOptions): Promise<boolean>;
 
   // TypeScript ignores type parameters when it compares overloads, so a wrapper whose `atomic`
   // returns an `Atomic` is still a `BalsaStore`. The type parameter defaults to `Atomic` so that a
   // variable initialized with this call accepts any `Atomic`.
   /**
-   * Like `Store.atomic`, but the write can also move keys. To use `move` in TypeScript, call
+   * Begins an atomic write of several keys, with conditions on their revisions. Nothing is sent
+   * until you call `commit`. To rename keys with `move` in TypeScript, call
    * `atomic<BalsaAtomic>()`.
+   *
+   * @example
+   * const ann = await store.entry('ann');
+   * const unchanged = { key: 'ann', revision: ann?.revision };
+   * await store.atomic().check(unchanged).set('ann', 70).set('bob', 130).commit();
    */
   atomic<Write extends Atomic<V> = Atomic<V>>(): Write;
   atomic(): Atomic<V>;
 
-  /** Like `Store.transaction`, but `tx` can also read ranges and increment counters. */
+  /**
+   * Runs a function as a serializable, optimistic transaction, and resolves to its result.
+   *
+   * The function's `tx` argument can read keys and ranges, set and delete keys, and increment
+   * counters. The writes are committed atomically. If anything that the function read has changed
+   * in the meantime, the function runs again, so it should have no other side effects. If it
+   * throws, nothing is written. Rejects with `RAFT_TIMEOUT` if the transaction does not succeed in
+   * time, and with `RAFT_INVALID_OPTION` if it is nested inside another transaction on this store.
+   *
+   * @example
+   * await store.transaction(async (tx) => {
+   *   const [ann = 0, bob = 0] = await tx.getMany<number>(['ann', 'bob']);
+   *   tx.set('ann', ann - 30);
+   *   tx.set('bob', bob + 30);
+   * });
+   */
   transaction<T>(run: TransactionCode<T, V>, options?: TransactionOptions): Promise<T>;
 
-  /** Like `Store.watch`, but the iterator also works with `await using`. */
+  /**
+   * Iterates over the changes to a key or a range. Every change is delivered exactly once and in
+   * order, even across leader changes and restarts.
+   *
+   * To stop watching, leave the loop, abort `signal`, or declare the watch with `await using`. A
+   * watch that falls too far behind fails with `RAFT_COMPACTED`; `details.revision` is the oldest
+   * revision to resume from.
+   *
+   * @example
+   * for await (const { changes } of store.watch({ prefix: 'flag/' })) console.log(changes);
+   */
   watch<T = V>(target: Key | KeyRange, options?: WatchOptions): Watch<T>;
 
   /**
-   * Acquires a lock as `lock` does, runs `code` once, and releases the lock. Settles with the
-   * result or error of `code`.
+   * Acquires an exclusive lock, runs `code` once, and releases the lock. Resolves to the result of
+   * `code`, or rejects with its error.
    *
-   * A holder that is paused can lose its lock. From then on, the store rejects every write made
-   * through `locked` with `RAFT_LEASE_ENDED`, even if the holder has not noticed the loss yet.
+   * `code` receives a store, `locked`, whose writes succeed only while the lock is held. If the
+   * holder loses the lock, for example because it was paused, those writes reject with
+   * `RAFT_LEASE_ENDED`, even if the holder has not noticed the loss yet.
    *
    * @example
    * await store.withLock('report', async (locked, signal) => {

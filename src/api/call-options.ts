@@ -20,6 +20,7 @@ import {
   type OptionTable,
   oneOf,
   optional,
+  optionError,
   text,
 } from '../base/options/options.js';
 import type { Clock } from '../base/time/clock.js';
@@ -169,18 +170,18 @@ export interface MethodOptions {
 }
 
 const timeLimit = { min: 1, max: 86_400_000 };
-const node: Option<NodeId | undefined> = optional(text('the name of a node'));
+const node: Option<NodeId | undefined> = optional(text('a node id'));
 const revision: Option<number | undefined> = optional(integer({ min: 0 }));
 
 const leaseId: Option<LeaseId | undefined> = {
-  expected: 'the id of a lease: up to 16 hexadecimal digits in lower case',
+  expected: 'a lease id (a string of up to 16 lowercase hexadecimal digits)',
   default: undefined,
   accept: (id) => (typeof id === 'string' && /^[1-9a-f][\da-f]{0,15}$/.test(id) ? id : undefined),
 };
 
 function nameOf(what: string, bytesMax: number): Option<string> {
   return {
-    expected: `${what}: well-formed text of 1 to ${bytesMax} bytes`,
+    expected: `${what} (a well-formed Unicode string of 1 to ${bytesMax} bytes)`,
     accept: (name) => {
       if (typeof name !== 'string' || name === '' || name.length > bytesMax) return undefined;
       const fits = 3 * name.length <= bytesMax || Buffer.byteLength(name) <= bytesMax;
@@ -190,7 +191,7 @@ function nameOf(what: string, bytesMax: number): Option<string> {
 }
 
 export const writeName: Option<WriteName> = group<WriteName>({
-  session: nameOf('the name of a session', 1_024),
+  session: nameOf('a session name', 1_024),
   serial: integer({ min: 1 }),
 });
 
@@ -214,7 +215,7 @@ export const idempotencyKey: Option<Omit<OnceKey, 'name' | 'key'> & { readonly k
   });
 
 const onceKey: Option<OnceKey | undefined> = {
-  expected: `${keyName.expected}; or { key, ttlMs, fingerprint, onRepeat }`,
+  expected: `${keyName.expected} or { key, ttlMs, fingerprint, onRepeat }`,
   default: undefined,
   accept: (given, option) => {
     if (typeof given === 'object' && given !== null && 'key' in given) {
@@ -229,13 +230,13 @@ const onceKey: Option<OnceKey | undefined> = {
 };
 
 const onceOrSession: Option<WriteCall['once']> = {
-  expected: `${onceKey.expected}; or { session, serial }`,
+  expected: `${keyName.expected}, { key, ttlMs, fingerprint, onRepeat } or { session, serial }`,
   default: undefined,
   accept: (given, option) => onceKey.accept(given, option) ?? writeName.accept(given, option),
 };
 
 const lock: Option<readonly Lock[] | undefined> = {
-  expected: 'a lock that `lock()` has given, or a list of them',
+  expected: 'a lock returned by lock(), or an array of such locks',
   default: undefined,
   accept: (given) => {
     const locks = [given].flat() as Partial<Lock>[];
@@ -447,11 +448,18 @@ function isAbsentOrFrom(value: number | undefined, min: number): boolean {
 
 /** Returns a validator for a flag that must be false or absent because option `name` is set. */
 function mustBeFalseWith(name: string): Option<boolean> {
-  const accept = (given: unknown): false | undefined => (given === false ? given : undefined);
-  return { expected: `false beside ${name}`, default: false, accept };
+  const accept = (given: unknown, option: string): false =>
+    given === false ? given : rejectCombination(option, name);
+  return { expected: `false when '${name}' is set`, default: false, accept };
 }
 
 /** Returns a validator for an option that must be absent because option `name` is set. */
 function mustBeAbsentWith<T>(name: string, defaultValue: T): Option<T> {
-  return { expected: `nothing beside ${name}`, default: defaultValue, accept: () => undefined };
+  const accept = (_: unknown, option: string): never => rejectCombination(option, name);
+  return { expected: `undefined when '${name}' is set`, default: defaultValue, accept };
+}
+
+function rejectCombination(option: string, other: string): never {
+  const message = `The options '${option}' and '${other}' cannot be combined. Pass only one of them.`;
+  throw optionError(option, message);
 }

@@ -263,6 +263,8 @@ function overlaps({ range }: Turn, { keys, range: other }: Pick<Turn, 'keys' | '
 }
 
 function late({ timeoutMs }: CheckedCall): RaftError {
-  const message = `not sent within ${timeoutMs} ms: earlier calls of this client are still under way`;
+  const message =
+    `The call timed out after ${timeoutMs} ms and was never sent, because it was waiting for ` +
+    'earlier calls from this client to finish.';
   return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
 }

@@ -77,13 +77,14 @@ export class OutstandingBytes {
   }
 }
 
-const ofProcess = ', which all clients of this process share under its memory limit';
+const ofProcess =
+  ', which all clients in this process share because the process has a memory limit';
 
 function tooManyBytes(outstandingBytesMax: number, note: string): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
-    `the calls in flight have reached ${outstandingBytesMax} bytes (outstandingBytesMax)${note}; ` +
-      'await some of them before making more',
+    `The calls in flight have reached the limit of ${outstandingBytesMax} bytes ` +
+      `('outstandingBytesMax')${note}. Await some of them before making more.`,
     { details: { outcome: 'rejected', outstandingBytesMax } },
   );
 }
@@ -91,7 +92,7 @@ function tooManyBytes(outstandingBytesMax: number, note: string): RaftError {
 export function overloaded(outstandingMax: number): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
-    `${outstandingMax} calls are under way; await some of them before making more`,
+    `Too many calls are in flight (the limit is ${outstandingMax}). Await some of them before making more.`,
     { details: { outcome: 'rejected', outstandingMax } },
   );
 }
@@ -99,7 +100,8 @@ export function overloaded(outstandingMax: number): RaftError {
 export function tooManyWatches(watchesMax: number): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
-    `${watchesMax} watches are open (watchesMax); end some, or watch a prefix instead of many keys`,
+    `Too many watches are open ('watchesMax' is ${watchesMax}). Close some of them, or watch one ` +
+      'prefix instead of many keys.',
     { details: { outcome: 'rejected', watchesMax } },
   );
 }

@@ -2,8 +2,9 @@
  * Validation of a store's `codec` option, which selects how values are serialized, and of the
  * values passed to writes. Also re-exports the codecs from `protocol/codecs.ts`.
  */
-import { invalidValue, type Option, oneOf } from '../base/options/options.js';
+import { type Option, oneOf } from '../base/options/options.js';
 import { type CodecName, codecs } from '../protocol/codecs.js';
+import { undefinedValue } from '../protocol/encoding/value-errors.js';
 import type { Value } from './store.js';
 
 export { type Codec, type CodecName, codecs } from '../protocol/codecs.js';
@@ -16,5 +17,5 @@ export const codecOption: Option<CodecName> = {
 
 /** Throws `RAFT_INVALID_OPTION` if the value is `undefined`, which no codec accepts. */
 export function checkValue(value: Value): void {
-  if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
+  if (value === undefined) throw undefinedValue();
 }

@@ -19,7 +19,14 @@ import {
   isRecord,
   isValueObject,
 } from '../base/options/fields.js';
-import { checkOption, invalidOption, invalidValue, type Option } from '../base/options/options.js';
+import {
+  checkOption,
+  describe,
+  invalidValue,
+  nameAdvice,
+  type Option,
+  optionError,
+} from '../base/options/options.js';
 import { mainProcess } from '../base/time/clock.js';
 import { keyText } from '../protocol/key-text.js';
 import { afterPrefix } from '../protocol/prefix.js';
@@ -36,7 +43,11 @@ const keyBytesMaxDefault = 1_024;
 export function keyBytes(key: unknown, options: KeyOptions = {}): Uint8Array {
   const bytes = bytesOf(key, options);
   if (bytes.length > 0 || options.hasEmptyKey) return bytes;
-  throw invalidOption(options.name ?? 'key', 'is empty', `${expectedKey}, and at least one byte`);
+  const { name = 'key' } = options;
+  throw optionError(
+    name,
+    `'${name}' must not be empty. Pass a string or Uint8Array of at least one byte.`,
+  );
 }
 
 /** Validates a key and returns the string that represents its bytes. Throws as `keyBytes` does. */
@@ -97,41 +108,62 @@ export function fieldsOfRange(range: unknown): Record<string, unknown> {
 
 /**
  * Returns the span of a range to read. If there is a prefix, a bound may be `undefined`: the first
- * page has no cursor yet, and the prefix still confines the read.
+ * page has no cursor yet, and the prefix still confines the read. `otherFields` are the fields that
+ * the caller accepts and has already removed. They are suggested if a field is unknown.
  */
-export function spanOfRange(range: unknown = {}, options: KeyOptions = {}): KeySpan {
+export function spanOfRange(
+  range: unknown = {},
+  options: KeyOptions = {},
+  otherFields?: readonly string[],
+): KeySpan {
   const fields = fieldsOfRange(range);
-  if (fields['prefix'] === undefined) return spanOfFields(fields, options);
+  if (fields['prefix'] === undefined) return spanOfFields(fields, options, otherFields);
   const given = Object.entries(fields).filter(([name, key]) => key !== undefined || !isEnd(name));
-  return spanOfFields(Object.fromEntries(given), options);
+  return spanOfFields(Object.fromEntries(given), options, otherFields);
 }
 
 /**
  * Returns the span of the keys that satisfy all fields of a range. If no key can, the span's end
  * equals its start.
  */
-function spanOfFields(fields: Record<string, unknown>, options: KeyOptions): KeySpan {
+function spanOfFields(
+  fields: Record<string, unknown>,
+  options: KeyOptions,
+  otherFields?: readonly string[],
+): KeySpan {
   const { keyBytesMax } = options;
   const given: Partial<Record<End, Uint8Array>> = {};
   for (const [name, key] of Object.entries(fields)) {
-    if (!isEnd(name)) throw invalidOption(name, 'does not exist', expectedRange);
+    if (!isEnd(name)) throw unknownField(name, otherFields);
     // This rejects `undefined`, which would widen the range if it was passed by mistake.
     given[name] = bytesOf(key, { name, keyBytesMax });
   }
   for (const [one, other] of exclusive) {
     if (given[one] === undefined || given[other] === undefined) continue;
-    throw invalidOption(other, `is given beside ${one}`, expectedRange);
+    throw optionError(
+      other,
+      `A key range cannot have both '${one}' and '${other}'. Use only one of them.`,
+    );
   }
   const { prefix, gt, gte, lt, lte } = given;
   const [from, to] = [gt ?? gte, lt ?? lte];
   if (from && to && Buffer.compare(from, to) > 0) {
-    throw invalidValue('range', fields, 'a range whose lower end is not above its upper end');
+    throw invalidValue(
+      'range',
+      fields,
+      'a range whose lower bound does not exceed its upper bound',
+    );
   }
   const lowest = options.hasEmptyKey ? nothing : new Uint8Array(1);
   const start = [prefix, gt ? after(gt) : gte].reduce<Uint8Array>(higher, lowest);
   const end = lower(prefix && afterPrefix(prefix), lte ? after(lte) : lt);
   // Normalize an empty span to `end` equal to `start`, so that engines handle only that form.
   return { start, end: end && higher(start, end) };
+}
+
+function unknownField(name: string, otherFields: readonly string[] = []): RaftError {
+  const advice = nameAdvice(name, [...ends, ...otherFields]);
+  return optionError(name, `Unknown field ${describe(name)} in a key range. ${advice}`);
 }
 
 /** Whether the target is a range rather than a single key. */
@@ -162,7 +194,7 @@ export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}):
   if (Object.keys(fields).length === 0 && !flags[hasWarned]) {
     flags[hasWarned] = true;
     process.emitWarning(
-      "delete({}) deletes all keys, and is deprecated. If you mean it, use delete({ prefix: '' })",
+      "delete({}) deletes all keys and is deprecated. To delete all keys, use delete({ prefix: '' }).",
       { type: 'DeprecationWarning', code: 'BALSA_DELETE_ALL' },
     );
   }
@@ -172,8 +204,12 @@ export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}):
 /** Like `spanOf`, for `watch`. Throws for an empty span, because the watch would wait forever. */
 export function watchedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
   const span = spanOf(target, options);
-  if (isEmptySpan(span)) throw invalidOption('range', 'has no keys', 'one with keys to watch');
-  return span;
+  if (!isEmptySpan(span)) return span;
+  throw optionError(
+    'range',
+    'No key can match this range, so the watch would never report a change. Check the prefix and ' +
+      'bounds of the range.',
+  );
 }
 
 /** Whether the span contains exactly one possible key, its start. */
@@ -195,13 +231,12 @@ const exclusive: readonly (readonly [End, End])[] = [
   ['lt', 'lte'],
 ];
 
-const expectedKey = 'a well-formed text or bytes';
-const expectedRange = 'a range with any of prefix, gt or gte, and lt or lte';
+const expectedKey = 'a well-formed Unicode string or a Uint8Array';
 
 const ends: readonly string[] = ['prefix', 'gt', 'gte', 'lt', 'lte'];
 const anyRange = rangeFields(
   [...ends, 'limit', 'reverse', 'revision'],
-  `${expectedRange}; a key is a string or bytes`,
+  'a key range (a plain object with fields such as prefix, gt, gte, lt or lte)',
 );
 
 function isEnd(name: string): name is End {
@@ -255,7 +290,7 @@ function bytesOfText(text: string): Uint8Array | undefined {
 export function keyTooLong(byteLength: number, keyBytesMax: number): RaftError {
   return new RaftError(
     'RAFT_KEY_TOO_LONG',
-    `a key of ${byteLength} bytes; at most ${keyBytesMax} are allowed`,
+    `The key is too long: it has ${byteLength} bytes, and the limit is ${keyBytesMax}.`,
     { details: { outcome: 'rejected', byteLength, keyBytesMax } },
   );
 }

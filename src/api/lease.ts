@@ -3,7 +3,7 @@
  * `store.locks`. Each engine (balsa's own cluster, or etcd) has its own implementation.
  */
 
-/** The id of a lease. */
+/** The id of a lease, which you pass to a write as `leaseId` to attach a key to the lease. */
 export type LeaseId = string;
 
 /**
@@ -11,11 +11,14 @@ export type LeaseId = string;
  * alive only as long as the thread that opened it.
  */
 export interface Lease extends AsyncDisposable {
-  /** The id to pass to `set` as `leaseId`. */
+  /** The id of the lease. Pass it to `set` as `leaseId` to attach a key to the lease. */
   readonly id: LeaseId;
-  /** The TTL in ms: how long the lease may outlive its thread. */
+  /**
+   * The lease's time to live in milliseconds. The lease expires at most this long after the thread
+   * that created it exits.
+   */
   readonly ttlMs: number;
-  /** Aborted when the lease is closed, is revoked or expires. */
+  /** A signal that is aborted when the lease is closed, is revoked or expires. */
   readonly signal: AbortSignal;
   /**
    * Revokes the lease and deletes its keys. It is safe to close a lease twice. If the call rejects,
@@ -33,7 +36,7 @@ export interface Lock extends AsyncDisposable {
    * lower tokens, so that an earlier holder that was presumed dead cannot do any harm.
    */
   readonly token: number;
-  /** Aborted when the lock is lost or released. */
+  /** A signal that is aborted when the lock is lost or released. */
   readonly signal: AbortSignal;
   /** Releases the lock to the next waiter. It is safe to release a lock twice. */
   release(): Promise<void>;
@@ -43,7 +46,7 @@ export interface Lock extends AsyncDisposable {
 export interface LockInfo {
   /** The name of the lock. */
   readonly name: string;
-  /** The fencing token of its holder. */
+  /** The fencing token of the lock's current holder. */
   readonly token: number;
   /** The number of callers waiting for the lock. */
   readonly waiters: number;

@@ -7,8 +7,10 @@ import { onceStart } from '../protocol/once-keys.js';
 import { keyText } from './key-range.js';
 
 /**
- * The key range of the idempotency records (`once`), which other ranges do not include.
+ * The key range in which the store keeps its idempotency records, which hold the results of writes
+ * made with the `once` option. Other ranges never include these keys.
+ *
  * `store.count(onceRange)` counts the records, and `store.delete(onceRange)` frees their space,
- * even in a full store. Once its record is deleted, a retry of an earlier write is applied again.
+ * even in a full store. If you retry a write after its record is deleted, it is applied again.
  */
 export const onceRange: { readonly prefix: string } = Object.freeze({ prefix: keyText(onceStart) });

@@ -12,7 +12,7 @@ import { tooLarge, type WriteLimits } from './write-limits.js';
 
 type Limits = KeyOptions & WriteLimits;
 
-const pairs = 'pairs of a key and a value';
+const pairs = '[key, value] pairs';
 /** A lower limit on the overhead per entry, in bytes, on any engine. */
 const entryBytesMin = 8;
 

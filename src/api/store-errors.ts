@@ -6,13 +6,13 @@
  * The functions at the end turn synchronous errors into promise rejections or defer them.
  */
 import { RaftError } from '../base/errors.js';
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { inMicrotask } from '../base/runtime/promises.js';
 import type { LeaseId } from './store.js';
 
 /** The error for a revision that has been compacted. `oldest` is the oldest one still available. */
 export function compacted(revision: number, oldest: number): RaftError {
-  const message = `revision ${revision} is forgotten; the oldest one available is ${oldest}`;
+  const message = `Revision ${revision} has been compacted. The oldest available revision is ${oldest}.`;
   return new RaftError('RAFT_COMPACTED', message, {
     details: { outcome: 'rejected', revision: oldest },
   });
@@ -20,7 +20,8 @@ export function compacted(revision: number, oldest: number): RaftError {
 
 /** The error for a revision that does not exist yet. `newest` is the store's current revision. */
 export function futureRevision(revision: number, newest: number, option = 'revision'): RaftError {
-  return invalidOption(option, `${revision} does not exist yet`, `at most ${newest}, the newest`);
+  const message = `Revision ${revision} does not exist yet. The store's latest revision is ${newest}.`;
+  return optionError(option, message);
 }
 
 /**
@@ -29,34 +30,31 @@ export function futureRevision(revision: number, newest: number, option = 'revis
  */
 export function revisionRolledBack(revision: number): RaftError {
   const message =
-    'the store has lost revisions that this client has seen; ' +
-    `read the range again, and go on from revision ${revision}`;
+    'The store has lost revisions that this client had already seen, for example because it was ' +
+    `restored from a backup. Read the range again, and continue from revision ${revision}.`;
   const details = { outcome: 'rejected', revision, isRestored: true } as const;
   return new RaftError('RAFT_COMPACTED', message, { details });
 }
 
 export function leaseEnded(leaseId: LeaseId): RaftError {
-  return new RaftError('RAFT_LEASE_ENDED', `lease ${leaseId} has ended, or never existed`, {
-    details: { outcome: 'rejected', leaseId },
-  });
+  const message = `Lease ${leaseId} has expired, was revoked, or never existed.`;
+  return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected', leaseId } });
 }
 
 export function notANumber(key: string): RaftError {
-  const message = `the value at '${key}' is not a number, or the sum would be infinite`;
+  const message = `Cannot increment the key '${key}': its value is not a number, or the sum would be infinite.`;
   return new RaftError('RAFT_NOT_A_NUMBER', message, { details: { outcome: 'rejected', key } });
 }
 
 /** The error that `peek` throws. `why` explains why the value cannot be read synchronously. */
 export function tryGet(why: string): RaftError {
-  return new RaftError('RAFT_TRY_GET', `${why}; await get() instead`, {
-    details: { outcome: 'rejected' },
-  });
+  const message = `peek() cannot read the value synchronously, because ${why}. Use get() instead.`;
+  return new RaftError('RAFT_TRY_GET', message, { details: { outcome: 'rejected' } });
 }
 
 export function lockTimedOut(name: string, timeoutMs: number): RaftError {
-  return new RaftError('RAFT_TIMEOUT', `lock '${name}' was not free within ${timeoutMs} ms`, {
-    details: { outcome: 'rejected', timeoutMs },
-  });
+  const message = `Timed out after ${timeoutMs} ms while waiting to acquire the lock '${name}'.`;
+  return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
 }
 
 /**
@@ -64,7 +62,9 @@ export function lockTimedOut(name: string, timeoutMs: number): RaftError {
  * expired, or the lock was broken (forcibly released with `breakLock`).
  */
 export function lockLost(name: string): RaftError {
-  const message = `lock '${name}' was broken, or its lease ended, before this caller had it`;
+  const message =
+    `The lock '${name}' was not acquired, because the caller's lease expired or the lock was ` +
+    'forcibly released with breakLock(). Try to acquire it again.';
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 
@@ -73,7 +73,9 @@ export function lockLost(name: string): RaftError {
  * shares with other processes concluded that it had died.
  */
 export function presumedDead(): RaftError {
-  const message = 'the store has taken this process for dead, and has ended its leases and locks';
+  const message =
+    'The shared store concluded that this process had died, so it revoked the leases and released ' +
+    'the locks that this process held.';
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 
@@ -82,14 +84,14 @@ export function presumedDead(): RaftError {
  * `lockLost`, the caller did acquire the lock.
  */
 export function lockNotHeld(name: string): RaftError {
-  const message = `lock '${name}' was lost or released, so this write was not done`;
+  const message = `The write was not applied, because the lock '${name}' that guards it was lost or released.`;
   return new RaftError('RAFT_LEASE_ENDED', message, {
     details: { outcome: 'rejected', lock: name },
   });
 }
 
 export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
-  return new RaftError('RAFT_STOPPED', 'the client is closed', { details: { outcome } });
+  return new RaftError('RAFT_STOPPED', 'The store client is closed.', { details: { outcome } });
 }
 
 /**

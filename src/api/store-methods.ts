@@ -104,6 +104,9 @@ interface Common extends EngineOptions {
  */
 const disposalMsMax = 5_000;
 
+/** The read options that a range may contain in addition to its prefix and bounds. */
+const readFields: readonly string[] = ['limit', 'reverse', 'revision'];
+
 export abstract class StoreMethods implements BalsaStore {
   /** The engine's options, and the state shared by all handles of the client. */
   protected readonly common: Common;
@@ -471,7 +474,7 @@ export abstract class StoreMethods implements BalsaStore {
         revision: options?.revision ?? revision,
       });
     }
-    return { span: spanOfRange(ends, this.common), call };
+    return { span: spanOfRange(ends, this.common, readFields), call };
   }
 }
 

@@ -8,57 +8,61 @@ import type { NodeId } from '../raft/index.js';
 import type { LeaseId, Lock } from './lease.js';
 
 /**
- * The options that every call accepts. Concurrent calls share a batch if these options are equal.
+ * The options that every store call accepts. Concurrent calls can be sent in one batch if these
+ * options are equal.
  */
 export interface CallOptions {
   /**
-   * The timeout of the call. An integer > 0, default 5,000. The store's `requestTimeoutMs` changes
-   * the default, and a store with `retry` has no default timeout.
+   * The timeout of the call in milliseconds, after which it rejects with `RAFT_TIMEOUT`. An integer
+   * > 0. Default: 5,000. The store's `requestTimeoutMs` option changes the default, and a store
+   * opened with `retry: true` has no default timeout.
    */
   readonly timeoutMs?: number;
   /**
    * Aborts the call, which then rejects with the signal's reason. A write that has not been sent
-   * yet has no effect. If it was already sent, its outcome is unknown.
+   * yet has no effect. A write that was already sent may or may not be applied.
    */
   readonly signal?: AbortSignal;
   /**
-   * Sends the call only to this node. Any node works, because it forwards writes and linearizable
-   * reads to the leader, but the call fails if this node does not respond. Default: the last known
-   * leader, then other nodes if it does not respond.
+   * The id of the only node to send the call to. Any node works, because it forwards writes and
+   * linearizable reads to the leader, but the call fails if this node does not respond. Default:
+   * the last known leader, then other nodes if it does not respond.
    */
   readonly node?: NodeId;
 }
 
-/** The options of a transaction. Other writes accept most of them too. */
+/** The options of `store.transaction()`. Other writes accept most of them too. */
 export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
-   * An idempotency key of 1 to 1,000 bytes. The write takes effect only once, however often any
-   * client retries it within a day, and a retry returns the first result. Outside a transaction,
-   * reusing the key for a different write rejects with `RAFT_INVALID_OPTION`. Default: none.
+   * An idempotency key of 1 to 1,000 bytes, which makes the write safe to retry. The write takes
+   * effect only once, however often any client retries it within a day, and a retry returns the
+   * first result. Outside a transaction, reusing the key for a different write rejects with
+   * `RAFT_INVALID_OPTION`. Default: none.
    */
   readonly once?: string | IdempotencyKey;
   /**
-   * Locks that must still be held when the write commits. Otherwise the call rejects with
-   * `RAFT_LEASE_ENDED`. Default: none.
+   * One or more locks that must still be held when the write commits. Otherwise the call rejects
+   * with `RAFT_LEASE_ENDED`. Default: none.
    */
   readonly lock?: Lock | readonly Lock[];
 }
 
-/** The options of a write. */
+/** The options that all writes accept, such as `set`, `delete` and `increment`. */
 export interface WriteOptions extends Omit<TransactionOptions, 'once' | 'reserveBytes'> {
   /**
-   * An idempotency key, as in `TransactionOptions`, or a `WriteName`. A `WriteName` is cheaper for
-   * a long sequence of writes. The cluster remembers the newest 65,536 serial numbers of a session,
-   * and keeps a session for a day after its last write (`outstandingMax`, `sessionTtlMs`). A store
-   * on etcd does not support `WriteName`.
+   * Makes the write safe to retry: it takes effect only once, and a retry returns the first result.
+   * Pass an idempotency key of 1 to 1,000 bytes, which is remembered for a day by default, or `{
+   * session, serial }`, which is cheaper for a long sequence of writes. The cluster remembers the
+   * latest 65,536 serial numbers of a session (`outstandingMax`), and keeps a session for a day
+   * after its last write (`sessionTtlMs`). A store on etcd does not support `{ session, serial }`.
    */
   readonly once?: ((string | IdempotencyKey) & Partial<Record<keyof WriteName, never>>) | WriteName;
 }
 
-/** The options of `Atomic.commit`. */
+/** The options for committing an atomic write with `store.atomic().commit()`. */
 export interface CommitOptions extends WriteOptions, ReserveOptions {}
 
-/** Options for writes that help to free space in a full store. */
+/** Options that let a write proceed when the store is full, for example in order to free space. */
 export interface ReserveOptions {
   /**
    * The number of bytes that the call may add even if the store is full. The bytes come from
@@ -69,40 +73,48 @@ export interface ReserveOptions {
   readonly reserveBytes?: number;
 }
 
-/** An idempotency key with its options. */
+/** The object form of the `once` option: an idempotency key, with its TTL and other settings. */
 export interface IdempotencyKey {
-  /** A string of 1 to 1,000 bytes. */
+  /** The idempotency key, which identifies the write. A string of 1 to 1,000 bytes. */
   readonly key: string;
   /**
-   * The TTL of the idempotency key: how long a retry is recognized. An integer > 0. Default: a day.
+   * How long the store remembers the idempotency key, in milliseconds. A retry after that is
+   * applied again. An integer > 0. Default: a day.
    */
   readonly ttlMs?: number;
   /**
-   * Any value that describes the request, such as its body. A call with the same key but a
-   * different fingerprint rejects with `RAFT_INVALID_OPTION`, even if it is a transaction. If the
-   * first call and the retry both have a fingerprint, their arguments are not compared. Default:
-   * none.
+   * A value that describes the request, such as its body, to detect reuse of the key. A call with
+   * the same idempotency key but a different fingerprint rejects with `RAFT_INVALID_OPTION`, even
+   * if it is a transaction. If the first call and the retry both have a fingerprint, their
+   * arguments are not compared. Default: none.
    */
   readonly fingerprint?: Value;
-  /** Called before the call resolves if it was a duplicate and changed nothing. Default: none. */
+  /**
+   * Called if the write turns out to be a duplicate of an earlier one with the same key. The
+   * callback runs before the call resolves, and the duplicate changes nothing. Default: none.
+   */
   readonly onRepeat?: () => void;
 }
 
 /**
- * Identifies an idempotent write by a session name and a serial number. For example, an import
- * could use a file name and a line number. A retry must use the same pair.
+ * A session name and a serial number that identify a write, passed as `once` so that the write is
+ * applied only once. For example, an import could use a file name and a line number. A retry must
+ * use the same pair.
  */
 export interface WriteName {
-  /** The name of the session: a string of 1 to 1,024 bytes that no other application uses. */
+  /**
+   * A name for a sequence of idempotent writes, such as the name of a file being imported. A string
+   * of 1 to 1,024 bytes that no other application uses.
+   */
   readonly session: string;
   /**
-   * The serial number of the write in its session. Use the numbers roughly in order. An integer >
-   * 0.
+   * The serial number that identifies the write within its session. Use the numbers in roughly
+   * ascending order. An integer > 0.
    */
   readonly serial: number;
 }
 
-/** The options of a read. */
+/** The options that all reads accept, such as `get` and `entry`. */
 export interface ReadOptions extends CallOptions {
   /**
    * How fresh the result has to be.
@@ -115,13 +127,16 @@ export interface ReadOptions extends CallOptions {
    *   restarts.
    */
   readonly consistency?: Consistency;
-  /** Reads the state as of this revision. Default: the latest revision. */
+  /**
+   * Reads the data as it was at this store revision. The call rejects with `RAFT_COMPACTED` if that
+   * revision has been compacted. Default: the latest revision.
+   */
   readonly revision?: number;
 }
 
-/** The options of a range read. */
+/** The options of the range reads `entries`, `keys` and `count`. */
 export interface RangeOptions extends ReadOptions {
-  /** The maximum number of entries. An integer > 0. Default: all. */
+  /** The maximum number of entries to read from the range. An integer > 0. Default: all. */
   readonly limit?: number;
   /** Reads in descending key order. Default false. */
   readonly reverse?: boolean;
@@ -133,8 +148,8 @@ export interface RangeOptions extends ReadOptions {
  */
 export interface ExpiryOptions {
   /**
-   * The TTL: the key is deleted after this time, unless it is set again. The time keeps running
-   * while the store is closed. An integer > 0. Default: no TTL.
+   * The key's time to live (TTL) in milliseconds. The key is deleted after this time, unless it is
+   * set again. The time keeps running while the store is closed. An integer > 0. Default: no TTL.
    */
   readonly ttlMs?: number;
   /**
@@ -155,21 +170,23 @@ export interface SetOptions extends WriteOptions, ExpiryOptions {
   readonly ifAbsent?: boolean;
   /** Sets the key only if it exists. Cannot be combined with `ifAbsent` or `ifRevision`. */
   readonly ifPresent?: boolean;
-  /** Sets the key only if it has this revision; 0 means that the key must not exist. */
+  /** Sets the key only if it was last set at this revision. 0 means that the key must not exist. */
   readonly ifRevision?: number;
 }
 
 /** The options of `delete`. */
 export interface DeleteOptions extends WriteOptions {
-  /** Deletes the key only if it has this revision. Not allowed for a range. */
+  /**
+   * Deletes the key only if it was last set at this revision. Not allowed when deleting a range.
+   */
   readonly ifRevision?: number;
 }
 
 /** The options of `increment`. */
 export interface IncrementOptions extends WriteOptions {
   /**
-   * The TTL to set if the call creates the key. The expiry of an existing key is not changed. An
-   * integer > 0.
+   * The key's time to live in milliseconds, applied only if the increment creates the key. The
+   * expiry of an existing key is not changed. An integer > 0.
    */
   readonly ttlMs?: number;
 }
@@ -177,14 +194,15 @@ export interface IncrementOptions extends WriteOptions {
 /** The options of `watch`. */
 export interface WatchOptions {
   /**
-   * Yields the changes after this revision. Without this option, the watch yields every change that
-   * starts after the call, and possibly earlier ones that this client has not seen yet. The watch
-   * fails with `RAFT_INVALID_OPTION` if the store has not reached this revision.
+   * The store revision after which the watch starts reporting changes. Without this option, the
+   * watch reports every write that starts after the call, and possibly earlier ones that this
+   * client has not seen yet. The watch fails with `RAFT_INVALID_OPTION` if the store has not
+   * reached this revision.
    */
   readonly since?: number;
   /**
-   * Watches only through this node. No changes arrive while the node is partitioned. Default: the
-   * leader.
+   * The id of the only node to receive changes from. No changes arrive while that node is
+   * partitioned. Default: the leader.
    */
   readonly node?: NodeId;
   /** Aborts the watch, which then fails with the signal's reason. */
@@ -194,7 +212,8 @@ export interface WatchOptions {
 /** The options of `lease` and `lock`. */
 export interface LeaseOptions extends CallOptions, ReserveOptions {
   /**
-   * The TTL: how long the lease may outlive its thread or process. An integer > 0, default 10,000.
+   * The time to live of the lease or lock, in milliseconds. It expires at most this long after the
+   * thread or process that holds it exits. An integer > 0. Default: 10,000.
    */
   readonly ttlMs?: number;
 }

@@ -44,14 +44,19 @@ export type * from './lease.js';
 export type * from './store-options.js';
 export type { Consistency, Settled, Value };
 
-/** A key, as bytes or as a string, which is encoded in UTF-8. Keys are ordered by their bytes. */
+/**
+ * A key in the store: a string, which is encoded as UTF-8, or raw bytes. Keys are sorted by their
+ * bytes.
+ */
 export type Key = string | Uint8Array;
 
 /**
- * A range of keys, selected by a prefix, by bounds, or both. `{ prefix: '' }` selects all keys.
+ * A range of keys, selected by a `prefix`, by bounds (`gt`, `gte`, `lt`, `lte`), or by both. `{
+ * prefix: '' }` selects all keys.
  *
- * A bound that is `undefined` is rejected. If the range has a prefix, `entries`, `keys` and `count`
- * ignore such a bound instead, so that you can read the first page before you have a cursor.
+ * A bound that is explicitly `undefined` is rejected with `RAFT_INVALID_OPTION`. The exception is a
+ * range with a prefix that is passed to `entries`, `keys` or `count`: they ignore such a bound, so
+ * `{ prefix, gt: cursor }` also works for the first page, before you have a cursor.
  */
 export type KeyRange =
   | {
@@ -69,25 +74,26 @@ export type KeyRange =
     };
 
 /**
- * A range to read, which may include `limit`, `reverse` and `revision`. The call's options override
- * these fields.
+ * A key range for `entries`, `keys` or `count`, optionally with `limit`, `reverse` and `revision`.
+ * If the call's options set the same fields, the options take precedence.
  */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
-/** A key with its value, version and revisions. */
+/** A stored key with its value and metadata, as returned by `entry` and `entries`. */
 export interface StoreEntry<T = Value> {
   /** The key, as a string. */
   readonly key: string;
-  /** The value. */
+  /** The value that is stored under the key. */
   readonly value: T;
   /** The number of times the key has been set since it was created, starting at 1. */
   readonly version: number;
-  /** The revision that created the key. */
+  /** The store revision at which the key was created. */
   readonly createRevision: number;
-  /** The revision that last set the value. */
+  /** The store revision at which the key was last set. */
   readonly revision: number;
   /**
-   * The lease that the key is attached to. The key is deleted when the lease expires or is revoked.
+   * The id of the lease that the key is attached to, if any. The key is deleted when the lease
+   * expires or is revoked.
    */
   readonly leaseId: LeaseId | undefined;
 }
@@ -95,22 +101,22 @@ export interface StoreEntry<T = Value> {
 /** The fields common to all write results. */
 export interface WriteResult {
   /**
-   * False if a condition did not hold, in which case nothing was written. A failed condition is
-   * reported here and does not reject the call.
+   * Whether the write was applied. False if one of its conditions failed, in which case nothing was
+   * written. A failed condition does not reject the call.
    */
   readonly succeeded: boolean;
   /** The revision of the store after the write. */
   readonly revision: number;
   /**
-   * The index of the write in the Raft log, starting at 1. On etcd, or with an idempotency key in
-   * `once`, this is the revision instead.
+   * The index of the Raft log entry that contains the write, starting at 1. On etcd, and for a
+   * write with an idempotency key (`once`), this field holds the store revision instead.
    */
   readonly index: number;
 }
 
 /** The result of `set` and `setMany`. */
 export interface SetResult extends WriteResult {
-  /** The current entry, if a condition did not hold. Absent if the key does not exist. */
+  /** The key's current entry, if the write's condition failed and the key exists. */
   readonly entry?: StoreEntry;
 }
 
@@ -120,18 +126,18 @@ export interface DeleteResult extends WriteResult {
   readonly deleted: number;
   /** Whether any key was deleted. */
   readonly existed: boolean;
-  /** The current entry, if a condition did not hold. Absent if the key does not exist. */
+  /** The key's current entry, if the `ifRevision` condition failed and the key exists. */
   readonly entry?: StoreEntry;
 }
 
 /** The result of `cas`. `succeeded` is true if the key had the expected value. */
 export type CasResult = SetResult;
 
-/** The result of `Atomic.commit`. */
+/** The result of committing an atomic write with `store.atomic().commit()`. */
 export interface AtomicResult extends WriteResult {
   /**
-   * The current entries of the checked keys, if a check failed. An element is `undefined` if its
-   * key does not exist. Entries beyond the first 16 MiB have no value.
+   * The current entries of the checked keys, present if a check failed. An element is `undefined`
+   * if its key does not exist. Values are included only for the first 16 MiB of entries.
    */
   readonly entries?: readonly (StoreEntry | undefined)[];
 }
@@ -149,37 +155,46 @@ export interface SubmitResult<Result = Value> {
 }
 
 /**
- * A builder for writes that are applied together, and only if all checks pass. Nothing is sent
- * before `commit`.
+ * A builder for an atomic write, created by `store.atomic()`. Its writes are applied together, and
+ * only if all of its checks pass. Nothing is sent until you call `commit`.
  */
 export interface Atomic<V = Value> {
   /**
-   * Adds a check that a key has this revision. If `revision` is 0 or omitted, the key must not
-   * exist.
+   * Adds a condition to the atomic write: the key must have last been set at `revision`. If
+   * `revision` is 0 or omitted, the key must not exist.
    */
   check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
-  /** Adds a write that sets a key. */
+  /** Adds an operation to the atomic write that sets `key` to `value`. */
   set(key: Key, value: V, options?: ExpiryOptions): this;
-  /** Adds a write that deletes a key. */
+  /** Adds an operation to the atomic write that deletes `key`. */
   delete(key: Key): this;
-  /** Adds a write that adds `by` to the number at a key. Default: 1. */
+  /** Adds an operation to the atomic write that increments a numeric key by `by` (default 1). */
   increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
   /**
-   * Applies all writes in one revision, or none of them. Rejects as `set` does, and with
-   * `RAFT_INVALID_OPTION` if a key is written twice or there are more than 1,024 checks or writes
-   * (128 on etcd).
+   * Commits the atomic write: applies all of its operations in one revision, or none of them.
+   *
+   * If a check fails, the call resolves with `succeeded: false`. Rejects with `RAFT_INVALID_OPTION`
+   * if a key is written twice or there are more than 1,024 checks or writes (128 on etcd), with
+   * `RAFT_VALUE_TOO_LARGE` if the write is too large, and with `RAFT_TIMEOUT` after `timeoutMs`.
+   * `Store` lists the other error codes.
    */
   commit(options?: CommitOptions): Promise<AtomicResult>;
 }
 
-/** The view of the store that a transaction's callback receives for one attempt. */
+/**
+ * The `tx` argument of a `store.transaction()` callback, which reads and writes within the
+ * transaction. Each attempt of the transaction gets a new one.
+ */
 export interface Transaction<V = Value> {
   /**
-   * Reads a key. All reads of one attempt see the same revision, plus the attempt's own earlier
-   * writes.
+   * Reads a key within the transaction, and resolves to `undefined` if it does not exist. All reads
+   * of one attempt see the same store revision, plus the attempt's own earlier writes.
    */
   get<T = V>(key: Key): Promise<T | undefined>;
-  /** Reads several keys, as `get` does. Resolves to their values, in the order of the keys. */
+  /**
+   * Reads several keys within the transaction. Resolves to their values in the order of `keys`,
+   * with `undefined` for each key that does not exist.
+   */
   getMany<T = V>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
   /** Sets a key when the transaction commits. */
   set(key: Key, value: V, options?: ExpiryOptions): void;
@@ -206,7 +221,7 @@ export interface RevisionChanges<T = Value> {
 }
 
 /**
- * A replicated key-value store.
+ * A replicated key-value store. Open one with `openStore`.
  *
  * Keys can be up to 1,024 bytes long. docs/guide/values.md lists the supported values. A value can
  * have at most 1,000 levels of nesting and `valueBytesMax` encoded bytes. Values are encoded before
@@ -214,8 +229,8 @@ export interface RevisionChanges<T = Value> {
  * back as a `Uint8Array`.
  *
  * The revision is a single counter for the whole store, as in etcd. Each write increments it once,
- * however many keys it changes. Reads, and writes that change nothing, do not increment it. `lock`
- * also uses one revision, as its fencing token.
+ * however many keys it changes. Reads do not increment it, and neither do writes that set or delete
+ * no key. `lock` also uses one revision, as its fencing token.
  *
  * Any call can reject with the following codes. A call with an invalid argument changes nothing.
  *
@@ -238,7 +253,13 @@ export interface RevisionChanges<T = Value> {
  * (docs/guide/outcomes.md). Other concurrent calls may take effect in either order.
  */
 export interface Store<V = Value> extends AsyncDisposable {
-  /** Reads a key; resolves to `undefined` if it does not exist. Linearizable by default. */
+  /**
+   * Reads the value of a key.
+   *
+   * The read is linearizable by default: it reflects every write that was acknowledged before the
+   * call. Resolves to `undefined` if the key does not exist. Rejects with `RAFT_TIMEOUT` after
+   * `timeoutMs` (default 5,000), or with the signal's reason if the call is aborted.
+   */
   get<T = V>(key: Key, options?: ReadOptions): Promise<T | undefined>;
 
   /**
@@ -250,10 +271,16 @@ export interface Store<V = Value> extends AsyncDisposable {
    */
   peek<T = V>(key: Key): T | undefined;
 
-  /** Reads a key with its revisions; resolves to `undefined` if it does not exist. */
+  /**
+   * Reads a key's value together with its metadata (version, revisions and lease). Resolves to
+   * `undefined` if the key does not exist.
+   */
   entry<T = V>(key: Key, options?: ReadOptions): Promise<StoreEntry<T> | undefined>;
 
-  /** Reads several keys at one revision; resolves to their values, in the order of the keys. */
+  /**
+   * Reads several keys from one consistent revision of the store. Resolves to their values in the
+   * order of `keys`, with `undefined` for each key that does not exist.
+   */
   getMany<T = V>(keys: Iterable<Key>, options?: ReadOptions): Promise<(T | undefined)[]>;
 
   /**
@@ -266,17 +293,22 @@ export interface Store<V = Value> extends AsyncDisposable {
    */
   entries<T = V>(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<StoreEntry<T>>;
 
-  /** Iterates over the keys of a range, like `entries` but without the values. */
+  /**
+   * Iterates over the keys in a range, in key order and without their values. All keys come from
+   * one revision of the store.
+   */
   keys(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<string>;
 
-  /** Counts the keys that `keys` would yield. */
+  /** Counts the keys in a range, up to `limit` if one is given. */
   count(range?: ReadRange, options?: RangeOptions): Promise<number>;
 
   /**
    * Sets a key to a value.
    *
    * The write is linearizable, and is applied only once even if the client has to resend it.
-   * `undefined` is not allowed as a value, because `get` returns it for a missing key.
+   * `undefined` is not allowed as a value, because `get` returns it for a missing key. If a
+   * condition such as `ifAbsent` fails, the call resolves with `succeeded: false`. Rejects with
+   * `RAFT_TIMEOUT` after `timeoutMs` (default 5,000). `Store` lists the other error codes.
    *
    * @example
    * await store.set('session/7', { user: 'ann' }, { ttlMs: 30 * 60_000 });
@@ -284,8 +316,8 @@ export interface Store<V = Value> extends AsyncDisposable {
   set(key: Key, value: V, options?: SetOptions): Promise<SetResult>;
 
   /**
-   * Deletes a key, or all keys in a range. A range without any keys is not an error. Passing `{}`
-   * to delete everything is deprecated: use `{ prefix: '' }`.
+   * Deletes a key, or all keys in a range. It is not an error if there is nothing to delete.
+   * Passing `{}` to delete everything is deprecated: use `{ prefix: '' }`.
    */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 
@@ -367,10 +399,16 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): AsyncIterableIterator<RevisionChanges<T>>;
 
   /**
-   * Opens a lease. Keys that are set with its id are deleted when it is closed, is revoked or
-   * expires. The lease is kept alive automatically while the thread that opened it is running. In a
+   * Creates a lease. Keys that are set with its id as `leaseId` are deleted when the lease is
+   * closed, is revoked or expires.
+   *
+   * The lease is renewed automatically while the thread that created it is running. In an embedded
    * cluster it survives a blocked event loop. On etcd it expires if the thread is blocked for
    * `ttlMs`.
+   *
+   * @example
+   * await using lease = await store.lease();
+   * await store.set('worker/7', 'online', { leaseId: lease.id });
    */
   lease(options?: LeaseOptions): Promise<Lease>;
 
@@ -386,18 +424,23 @@ export interface Store<V = Value> extends AsyncDisposable {
   lock(name: string, options?: LeaseOptions): Promise<Lock>;
 
   /**
-   * Lists the locks that are held, by name. With more than 2,000 locks, the list is not a
-   * consistent snapshot.
+   * Lists the locks that are currently held, sorted by name. With more than 2,000 locks, the list
+   * is not a consistent snapshot.
    */
   locks(options?: CallOptions): Promise<LockInfo[]>;
 
   /**
    * Forcibly releases a lock. The holder's `signal` is aborted, and the next waiter acquires the
-   * lock. Resolves to false if nobody holds the lock, or if the holder has a different `token`.
+   * lock. Resolves to false if nobody holds the lock, or if `options.token` is set and is not the
+   * holder's fencing token.
    */
   breakLock(name: string, options?: BreakLockOptions): Promise<boolean>;
 
-  /** Discards the history before a revision. The store also limits its history automatically. */
+  /**
+   * Discards the store's history before `revision`. Reads and watches of earlier revisions then
+   * fail with `RAFT_COMPACTED`. Calling this is optional, because the store also limits its history
+   * automatically.
+   */
   compact(revision: number, options?: CallOptions): Promise<void>;
 
   /**

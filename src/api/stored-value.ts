@@ -28,7 +28,7 @@ export function unreadableAt(key: Key, error: unknown): RaftError {
   const why = error instanceof Error ? error.message : String(error);
   return new RaftError(
     known?.code ?? 'RAFT_VALUE_UNREADABLE',
-    `key ${JSON.stringify(text)}: ${why}`,
+    `Cannot read the key ${JSON.stringify(text)}. ${why}`,
     {
       cause: known?.cause ?? error,
       details: { ...known?.details, outcome: 'rejected', key: text },

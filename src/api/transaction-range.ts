@@ -10,7 +10,7 @@
  *     callback   a   b       d           the callback stops here
  *     guard    |-------------|           3 stored keys, none of them set after the revision
  */
-import { checkOption, flag, group, integer, invalidOption } from '../base/options/options.js';
+import { checkOption, flag, group, integer, optionError } from '../base/options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey } from '../protocol/once-keys.js';
 import {
@@ -44,6 +44,8 @@ export interface RangeQuery extends Order {
 
 export const noLimit: number = Number.MAX_SAFE_INTEGER;
 
+const orderFields: readonly (keyof Order)[] = ['limit', 'reverse'];
+
 const order = group<Order>(
   { limit: integer({ min: 1, default: noLimit }), reverse: flag(false) },
   {},
@@ -60,11 +62,14 @@ export function rangeQueryOf(
 ): RangeQuery {
   const { limit, reverse, revision, ...ends } = fieldsOfRange(range);
   if (revision !== undefined) {
-    throw invalidOption('revision', 'is given in a transaction', 'none: a run has one revision');
+    throw optionError(
+      'revision',
+      "'revision' cannot be used in a transaction, because all of its reads see the same revision.",
+    );
   }
   checkOption(order, '', options);
   const given = { limit: options?.limit ?? limit, reverse: options?.reverse ?? reverse };
-  return { ...checkOption(order, '', given), span: spanOfRange(ends, keys) };
+  return { ...checkOption(order, '', given), span: spanOfRange(ends, keys, orderFields) };
 }
 
 export class RangeRead {

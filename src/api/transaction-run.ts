@@ -18,12 +18,7 @@
  */
 
 import { isRaftError, type RaftError } from '../base/errors.js';
-import {
-  anyList,
-  checkOption,
-  invalidOption,
-  rejectExtraOptions,
-} from '../base/options/options.js';
+import { anyList, checkOption, optionError, rejectExtraOptions } from '../base/options/options.js';
 import { incrementAmount } from './atomic.js';
 import type {
   BalsaTransaction,
@@ -252,7 +247,10 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   delete(key: Key, extra?: never): void {
-    rejectExtraOptions(extra, 'only a key; for a condition, read the key first');
+    rejectExtraOptions(
+      extra,
+      'no options (for a conditional delete, read the key with tx.get() first)',
+    );
     const bytes = this.#keyOf(key);
     this.#write(nameOf(key, bytes), () => ({ kind: 'delete', span: spanOfKey(bytes) }));
   }
@@ -338,7 +336,11 @@ export class TransactionRun implements BalsaTransaction {
 
   #checkOpen(): void {
     if (!this.#isFinished) return;
-    throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
+    throw optionError(
+      'tx',
+      "'tx' was used after its transaction callback had finished. Await every call on 'tx' before " +
+        'the callback returns.',
+    );
   }
 
   #keyOf(key: Key): Uint8Array {
@@ -446,8 +448,11 @@ export class TransactionRun implements BalsaTransaction {
 }
 
 export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
-  const expected = `at most ${most} in one transaction of this store`;
-  return invalidOption(what, `are ${count}`, expected);
+  return optionError(
+    what,
+    `The transaction ${what} ${count}, but this store allows at most ${most} per transaction. ` +
+      'Split it into smaller transactions.',
+  );
 }
 
 function needsStore(written: Write | undefined): boolean {

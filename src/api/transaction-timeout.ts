@@ -27,21 +27,19 @@ export class Progress {
    */
   timedOut(timeoutMs: number): RaftError {
     const { runs } = this;
-    const times = runs === 1 ? 'once' : `${runs} times`;
-    const what = this.isCommitting ? 'its commit has no answer' : 'its code has not ended';
-    const message = `no end within ${timeoutMs} ms; the transaction ran ${times}`;
+    const attempts = runs === 1 ? '1 attempt' : `${runs} attempts`;
+    const awaited = this.isCommitting ? 'a response to its commit' : 'its callback to finish';
+    const message = `The transaction timed out after ${timeoutMs} ms (${attempts}) while waiting for ${awaited}.`;
     const [busiest] = [...(this.#conflicts ?? [])].sort(([, a], [, b]) => b - a);
     const details = { outcome: 'rejected', timeoutMs, runs } as const;
-    if (busiest === undefined) {
-      return new RaftError('RAFT_TIMEOUT', `${message}, and ${what}`, { details });
-    }
+    if (busiest === undefined) return new RaftError('RAFT_TIMEOUT', message, { details });
     const [key, conflicts] = busiest;
-    const why = `${key === undefined ? 'a range' : `the key ${describe(key)}`} after it had read it`;
+    const changed = key === undefined ? 'a key range' : `the key ${describe(key)}`;
     const count = conflicts === 1 ? 'once' : `${conflicts} times`;
     const advice = key === undefined ? adviceOn.range : adviceOn.key;
     return new RaftError(
       'RAFT_TIMEOUT',
-      `${message}: others changed ${why} (${count}), and now ${what}. ${advice}`,
+      `${message} It conflicted ${count} with other writes to ${changed} that it had read. ${advice}`,
       { details: { ...details, conflicts, ...(key !== undefined && { key }) } },
     );
   }
@@ -52,9 +50,10 @@ export class Progress {
  */
 const adviceOn = {
   key:
-    'To add to a number, call tx.increment and do not read the key. Otherwise let every writer ' +
-    'of that key use withLock, or read it before the transaction if an older value will do',
+    'To add to a number, call tx.increment() without reading the key. Otherwise, use withLock() ' +
+    'in every writer of that key, or read the key before the transaction if a stale value is ' +
+    'acceptable.',
   range:
-    'Read a smaller range, let every writer of that range use withLock, or read it before the ' +
-    'transaction if older values will do',
+    'Read a smaller range, use withLock() in every writer of that range, or read the range before ' +
+    'the transaction if stale values are acceptable.',
 } as const;

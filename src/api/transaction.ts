@@ -15,7 +15,7 @@
  */
 
 import { isRaftError, RaftError } from '../base/errors.js';
-import { callback, checkOption, invalidOption } from '../base/options/options.js';
+import { callback, checkOption, optionError } from '../base/options/options.js';
 import { isThenable } from '../base/runtime/promises.js';
 import type { Clock } from '../base/time/clock.js';
 import { Interruption } from '../base/time/interruption.js';
@@ -74,8 +74,10 @@ export function runTransaction<T>(
     const call = checkOption(engine.options.transaction, '', options);
     checkOption(callback, 'transaction', code);
     if (engine.nesting.isInside()) {
-      const found = 'begins within another one of the same store';
-      throw invalidOption('transaction', found, 'only calls of tx there');
+      throw optionError(
+        'transaction',
+        "Transactions cannot be nested. Inside a transaction, use its 'tx' argument.",
+      );
     }
     return new TransactionLoop(engine, call, code).result();
   } catch (error) {
@@ -184,7 +186,7 @@ class TransactionLoop<T> implements RunOwner {
   #begin(known: RunHints): TransactionRun {
     this.#interruption.throwIfReached();
     // `#write` is cleared only when the store has confirmed that nothing was written.
-    if (this.#write !== undefined) throw brokenCommit('may have written');
+    if (this.#write !== undefined) throw brokenCommit('may already have been applied');
     this.#run?.release();
     this.#run = new TransactionRun(this, known);
     this.#progress.runs += 1;
@@ -377,7 +379,8 @@ class TransactionLoop<T> implements RunOwner {
       (result) => {
         this.#progress.isCommitting = false;
         this.#hasResponse = true;
-        if (typeof result.succeeded !== 'boolean') throw brokenCommit('has no verdict');
+        if (typeof result.succeeded !== 'boolean')
+          throw brokenCommit('reported neither success nor failure');
         return result.succeeded
           ? this.#handleSuccess(run, result)
           : this.#handleConflict(run, guards, result);
@@ -460,7 +463,7 @@ class TransactionLoop<T> implements RunOwner {
 }
 
 function brokenCommit(found: string): RaftError {
-  const message = `a transaction cannot run again, because its commit ${found}`;
+  const message = `The transaction cannot be retried, because its previous commit ${found}.`;
   return new RaftError('RAFT_BROKEN_INVARIANT', message);
 }
 

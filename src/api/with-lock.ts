@@ -6,7 +6,7 @@
  * after the wrapper's pending writes have settled.
  */
 import { tryOrUndefined } from '../base/errors.js';
-import { callback, checkOption, copyOptions, invalidOption } from '../base/options/options.js';
+import { callback, checkOption, copyOptions, optionError } from '../base/options/options.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import { cleanUp } from '../base/time/clean-up.js';
 import type { Clock } from '../base/time/clock.js';
@@ -35,10 +35,10 @@ export async function withLock<T>(
 ): Promise<T> {
   checkOption(callback, 'code', code);
   if (outer.some((lock) => lock.name === name)) {
-    throw invalidOption(
+    throw optionError(
       'name',
-      `'${name}' is held by this code, which would wait for ever`,
-      'another lock',
+      `The lock '${name}' is already held by an enclosing withLock() call. Locks are not ` +
+        'reentrant, so acquiring it again would wait forever.',
     );
   }
   const beganMs = clock.nowMs();

@@ -7,7 +7,7 @@
  */
 
 import { RaftError, tryOrUndefined } from '../base/errors.js';
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { isThenable } from '../base/runtime/promises.js';
 import { codecNames } from '../protocol/once-record.js';
 import type { BalsaStore, StoreInfo } from './balsa-store.js';
@@ -84,14 +84,18 @@ export function bytesOfWrite(operation: StoreOperation | undefined): number {
 
 export function checkCount(what: string, count: number, most: number): void {
   if (count <= most) return;
-  const expected = `at most ${most} in one atomic write of this store`;
-  throw invalidOption(what, `are more than ${most}`, expected);
+  throw optionError(
+    what,
+    `Too many ${what} in one atomic operation: this store allows at most ${most}. Split the ` +
+      'operation into smaller ones.',
+  );
 }
 
 export function tooLarge(byteLengthMax: number): RaftError {
   return new RaftError(
     'RAFT_VALUE_TOO_LARGE',
-    `the request takes more than ${byteLengthMax} bytes; divide it, or use smaller values`,
+    `The request exceeds the size limit of ${byteLengthMax} bytes. Split it into several requests, ` +
+      'or use smaller values.',
     { details: { outcome: 'rejected', byteLengthMax } },
   );
 }

@@ -60,11 +60,12 @@ export function failureOf(
 ): unknown {
   const claimed = outcomeClaimedBy(reason);
   if (outcome === 'rejected' && claimed === 'rejected') return reason;
-  const known = outcome === 'unknown' ? 'may have been done' : 'was not done';
+  const subject = what === 'write' ? 'The write' : 'The membership change';
+  const known = outcome === 'unknown' ? 'may or may not have been applied' : 'was not applied';
   if (!isRaftError(reason)) {
     if (claimed === undefined) return reason;
     const options = { cause: reason, details: { outcome }, settle };
-    return new RaftError('RAFT_STOPPED', `the call was ended; this ${what} ${known}`, options);
+    return new RaftError('RAFT_STOPPED', `${subject} was aborted and ${known}.`, options);
   }
   const details = { ...reason.details, outcome };
   if (claimed === outcome) {
@@ -73,8 +74,8 @@ export function failureOf(
   }
   const message =
     claimed === 'unknown'
-      ? `this call ${known}, because another request failed: ${reason.message}`
-      : `${reason.message}; this ${what} ${known}`;
+      ? `This call ${known}, because another request failed: ${reason.message}`
+      : `${subject} ${known}. ${reason.message}`;
   return new RaftError(reason.code, message, { cause: reason, details, settle });
 }
 

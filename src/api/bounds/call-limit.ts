@@ -138,7 +138,9 @@ export class CallLimit {
     if (latest?.calls && latest.timeoutMs === timeoutMs && latest.signal === signal) return latest;
     const late = (): RaftError => {
       const details = { outcome: 'rejected', timeoutMs: timeoutMs ?? 0 } as const;
-      return new RaftError('RAFT_TIMEOUT', `no answer within ${timeoutMs} ms`, { details });
+      return new RaftError('RAFT_TIMEOUT', `The call timed out after ${timeoutMs} ms.`, {
+        details,
+      });
     };
     const deadline = new CallDeadline({ clock: callClock, signals: [signal], timeoutMs, late });
     this.#latest = { deadline, timeoutMs, signal, calls: 0 };

@@ -10,7 +10,7 @@
  *   `plan-execution.ts`).
  * - If such a write includes a move, `move-plan.ts` executes it.
  */
-import { anyList, checkOption, invalidOption, invalidValue } from '../../base/options/options.js';
+import { anyList, checkOption, invalidValue, optionError } from '../../base/options/options.js';
 import { incrementAmount } from '../atomic.js';
 import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';
@@ -51,7 +51,7 @@ type ExpiringOptions = api.WriteOptions & api.ExpiryOptions;
 type Swap = readonly [expected: Value | undefined, value: Value | undefined];
 type Entries = Iterable<readonly [key: Key, value: Value]>;
 
-const listOfKeys = anyList<unknown>('keys as strings');
+const listOfKeys = anyList<unknown>('string keys');
 
 /**
  * By the time a method returns, it has encoded its values and fixed its position in the order of
@@ -84,7 +84,10 @@ export class KeyWrites {
     const call = checkOption(engine.options.delete, '', options);
     const { ifRevision } = call;
     if (ifRevision !== undefined && isRange(target)) {
-      throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
+      throw optionError(
+        'ifRevision',
+        "'ifRevision' can be used only to delete a single key, not a range.",
+      );
     }
     const span = deletedSpanOf(target, engine);
     const operations = checkOf(span.start, ifRevision);
@@ -161,7 +164,10 @@ export class KeyWrites {
 
   atomic(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
     if (isOnceKey(call.once) && moveIn(operations)) {
-      throw invalidOption('once', 'is a key, and the write has a move', 'a check instead of it');
+      throw optionError(
+        'once',
+        "An idempotency key ('once') cannot be combined with move(). Use check() to guard the write instead.",
+      );
     }
     return this.#write('atomic', operations, call, (outcome) => outcome);
   }

@@ -10,7 +10,7 @@
  *                 ^                                     │
  *                 └─────────────────────────────────────┘
  */
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import { remainderOf, type WriteCall } from '../call-options.js';
 import { Contender } from '../contention.js';
@@ -56,8 +56,11 @@ const requestBytesMax = 1.5 * 2 ** 20;
 
 export function executeMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
   if (write.call.once) {
-    const found = 'names a session for a move that has to read its keys';
-    throw invalidOption('once', found, 'none while the host has a release before 0.4.0');
+    throw optionError(
+      'once',
+      'move() cannot be combined with once: { session, serial } while the process that hosts the ' +
+        "store runs a balsa release older than 0.4.0. Upgrade that process, or omit 'once'.",
+    );
   }
   const queued = { ...footprintOf(write), call: write.call, closing: engine.closing };
   return engine.order.run(queued, (call) => new MovePlan(engine, { ...write, call }, move).run());
@@ -115,8 +118,11 @@ class MovePlan {
     const checks = this.#checks.length + ofWrites + (this.#left().lock?.length ?? 0) + 2;
     const capacity = (operationsMax - Math.max(checks, this.#writes.length)) >> 1;
     if (capacity >= 1) return Math.min(capacity, this.#move.limit);
-    const expected = `at most ${operationsMax - 4} checks and ${operationsMax - 2} writes beside it`;
-    throw invalidOption('move', 'has no room in this atomic write', expected);
+    throw optionError(
+      'move',
+      'This atomic write has too many other operations to include move(). It can have at most ' +
+        `${operationsMax - 4} checks and ${operationsMax - 2} writes in addition to the move.`,
+    );
   }
 
   /**

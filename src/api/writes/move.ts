@@ -7,8 +7,8 @@ import {
   checkOption,
   group,
   integer,
-  invalidOption,
   type Option,
+  optionError,
 } from '../../base/options/options.js';
 import { beginsWith, isMovable, moveKeysMax, overlap } from '../../protocol/prefix.js';
 import type { Codec } from '../codec.js';
@@ -30,8 +30,11 @@ export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOpti
   const from = prefixOf(prefix, { name: 'prefix', keyBytesMax });
   const to = prefixOf(target, { name: 'to', keyBytesMax });
   if (overlap(from, to)) {
-    const found = `has the prefixes '${keyText(from)}' and '${keyText(to)}'`;
-    throw invalidOption('move', found, 'two of which neither begins with the other');
+    throw optionError(
+      'move',
+      `The source prefix '${keyText(from)}' and the target prefix '${keyText(to)}' of move() ` +
+        'overlap. Neither prefix may start with the other.',
+    );
   }
   return { kind: 'move', from, to, limit };
 }
@@ -40,8 +43,11 @@ export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOpti
 export function checkOutsideMove({ from, to }: Move, write: StoreOperation): void {
   const key = write.kind === 'delete' ? write.span.start : 'key' in write && write.key;
   if (!key || !(beginsWith(key, from) || beginsWith(key, to))) return;
-  const found = `'${keyText(key)}' is written under a prefix of the move`;
-  throw invalidOption('key', found, 'other writes outside of both prefixes');
+  throw optionError(
+    'key',
+    `The key '${keyText(key)}' cannot be written in the same atomic write as move(), because it ` +
+      'starts with the source or target prefix of the move.',
+  );
 }
 
 /** Returns the move among a write's operations, if any. A move is always last. */
@@ -65,6 +71,9 @@ export function movedValue(codec: Codec, bytes: Uint8Array): Value {
 function prefixOf(prefix: unknown, options: KeyOptions & { readonly name: string }): Uint8Array {
   const bytes = keyBytes(prefix, options);
   if (isMovable(bytes)) return bytes;
-  const found = 'covers keys that begin with the bytes ff ff ff';
-  throw invalidOption(options.name, found, 'another prefix; these keys are taken');
+  throw optionError(
+    options.name,
+    `The '${options.name}' argument of move() matches keys that start with the bytes ff ff ff, ` +
+      'which are reserved for balsa. Use a different prefix.',
+  );
 }

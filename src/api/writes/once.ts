@@ -7,7 +7,7 @@
  * reusing a key for a different write is detected.
  */
 import { RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import {
   argumentsHashOf,
   leavesKeyFree,
@@ -124,8 +124,11 @@ export class IdempotentCall {
   resultIn(first: OnceRecord): unknown {
     const other = this.#differenceFrom(first);
     if (other !== undefined) {
-      const found = `${JSON.stringify(this.once.name)} was used for a call of ${first.method}${other}`;
-      throw invalidOption('once', found, 'a key of its own for each write');
+      throw optionError(
+        'once',
+        `The idempotency key ${JSON.stringify(this.once.name)} was already used for a call to ` +
+          `${first.method}()${other}. Use a unique key for each write.`,
+      );
     }
     this.isDuplicate = true;
     return first.result;
@@ -139,10 +142,10 @@ export class IdempotentCall {
     if (method !== this.#method) return '';
     const own = this.once.fingerprint;
     if (fingerprint && own)
-      return isSame(fingerprint, own) ? undefined : ' with another fingerprint';
+      return isSame(fingerprint, own) ? undefined : ' with a different fingerprint';
     // A retried atomic write may have different checks, because the caller has read its keys again.
     if (method === 'atomic' || !print || !this.#argumentsHash) return undefined;
-    return isSame(print, this.#argumentsHash) ? undefined : ' with other arguments';
+    return isSame(print, this.#argumentsHash) ? undefined : ' with different arguments';
   }
 }
 

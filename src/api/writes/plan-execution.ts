@@ -13,7 +13,7 @@
  *                                  └──────────────────────────────────┘
  */
 import { isRaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { Clock } from '../../base/time/clock.js';
 import {
   leavesKeyFree,
@@ -100,8 +100,11 @@ export function executeWrite(engine: PlanEngine, write: CalledWrite): Promise<Ou
     needsResult: use !== undefined,
   });
   if (plan.reads.length > 0 && call.once && !use) {
-    const found = `names a session for a call of ${method} that has to read its key`;
-    throw invalidOption('once', found, "a key, such as once: 'order/7'");
+    throw optionError(
+      'once',
+      `This call to ${method}() has to read its key first, so it cannot use ` +
+        "once: { session, serial }. Use an idempotency key instead, such as once: 'order/7'.",
+    );
   }
   const footprint = footprintOf(write);
   const { range } = footprint;

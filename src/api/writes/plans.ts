@@ -148,7 +148,7 @@ export function areEqual(stored: Uint8Array, expected: Uint8Array, codec: Codec)
  */
 function noRanges(): RaftError {
   const message =
-    'the process that runs the store has a release of balsa before 0.4.0, which cannot commit a ' +
-    'transaction that has read a range; upgrade that process';
+    'The process that hosts the store runs a balsa release older than 0.4.0, which cannot commit ' +
+    'a transaction that reads a key range. Upgrade that process.';
   return new RaftError('RAFT_WRONG_SERVER', message, { details: { outcome: 'rejected' } });
 }
