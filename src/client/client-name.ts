@@ -24,6 +24,6 @@ export function isGeneratedName(name: string): boolean {
  * contain control characters.
  */
 export const clientIdOption: Option<string | undefined> = optional({
-  expected: 'a name of 1 to 100 characters, none of them a control character',
+  expected: 'a string of 1 to 100 characters, without control characters',
   accept: (id) => (typeof id === 'string' && /^\P{C}{1,100}$/u.test(id) ? id : undefined),
 });

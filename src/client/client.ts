@@ -13,29 +13,36 @@ import type { MachineSource, TypedMachineClient } from './typed-machine.js';
  */
 export interface Client<V = Value> extends BalsaStore<V> {
   /**
-   * The name by which faults target this client. This is the `id` passed to `connect`, or else `c`
-   * followed by a number. All handles to a client share its id.
+   * The client's id, which you can pass to fault injection methods such as `cluster.isolate()`.
+   * This is the `id` passed to `connect`, or else `c` followed by a number. All handles to a client
+   * share its id.
    */
   readonly id: string;
   /** Whether the client is closed, so that every call is rejected. */
   readonly isClosed: boolean;
   /** Counts of the client's pending work, and of its activity since it was opened. */
   readonly counters: ClientCounters;
-  /** The presumed leader, if one is known. Requests without a `node` option are sent there. */
+  /**
+   * The id of the node that this client believes to be the leader, if it knows one. Requests
+   * without a `node` option are sent there.
+   */
   readonly leaderId: string | undefined;
   /**
    * Resolves to a log index that covers every write acknowledged so far. A node that has applied
-   * the log up to this index reflects all of those writes (ReadIndex, dissertation §6.4). Rejects
-   * as `get` does.
+   * the log up to this index reflects all of those writes (ReadIndex, Raft dissertation §6.4).
+   * Rejects with `RAFT_TIMEOUT` after `timeoutMs`, for example if there is no quorum.
    */
   readIndex(options?: ReadOptions): Promise<number>;
   /**
-   * Returns a custom state machine by its name in `createCluster({ machines })`. Throws
-   * `RAFT_WRONG_MACHINE` if the cluster has none of that name. The `stateMachine` option has the
-   * name `''`.
+   * Returns a client for the custom state machine that has this name in `createCluster({ machines
+   * })`. Throws `RAFT_WRONG_MACHINE` if the cluster has none of that name. The state machine set by
+   * the `stateMachine` option has the name `''`.
    *
-   * With a type argument, as in `machine<typeof import('./ledger.js')>('ledger')`, commands,
-   * queries and results have the types of that state machine.
+   * With a type argument, commands, queries and results have the types of that state machine.
+   *
+   * @example
+   * const ledger = client.machine<typeof import('./ledger.js')>('ledger');
+   * const { result } = await ledger.submit({ from: 'ann', to: 'bob', cents: 500 });
    */
   machine<Source extends MachineSource = never>(
     name: string,
@@ -44,11 +51,23 @@ export interface Client<V = Value> extends BalsaStore<V> {
   // it checks overloads, it substitutes `any` for `Source`, which extends `undefined` just as
   // `never` does.
   machine<_Source extends MachineSource = never>(name: string): MachineClient;
-  /** Submits a command to the state machine set by the `stateMachine` option. */
+  /**
+   * Submits a command to the custom state machine set by the cluster's `stateMachine` option, and
+   * resolves to its result and log index. Rejects with `RAFT_WRONG_MACHINE` if that option is not
+   * set, and with `RAFT_MACHINE_FAILED` if the state machine throws.
+   */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
-  /** Queries the state machine set by the `stateMachine` option. */
+  /**
+   * Sends a read-only query to the custom state machine set by the cluster's `stateMachine` option,
+   * and resolves to its result. Rejects with `RAFT_WRONG_MACHINE` if that option is not set, and
+   * with `RAFT_MACHINE_FAILED` if the state machine throws.
+   */
   query(question: Value, options?: ReadOptions): Promise<Value>;
-  /** @deprecated Use `close`. */
+  /**
+   * Closes the client without waiting for it to finish closing.
+   *
+   * @deprecated Use `close`.
+   */
   stop(): void;
   /** Returns the one-line summary that `console.log(client)` prints. */
   toString(): string;
@@ -56,44 +75,52 @@ export interface Client<V = Value> extends BalsaStore<V> {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** A client of one custom state machine (`createCluster({ machines })`). */
+/**
+ * Sends commands and queries to one custom state machine. `client.machine(name)` returns one for
+ * each state machine in `createCluster({ machines })`.
+ */
 export interface MachineClient {
   /**
-   * Sends a command to the state machine and resolves to its result.
+   * Sends a command to the state machine, and resolves to its result and log index.
    *
-   * Like `set`, the call is linearizable and is applied exactly once. Rejects as `set` does, except
-   * for errors about keys. It also rejects with `RAFT_MACHINE_FAILED` in two cases: the state
-   * machine threw, so the command was not applied (outcome `rejected`); or the command was applied,
-   * but its result is too large or cannot be encoded (outcome `unknown`). `cause` is what the state
-   * machine threw, with its stack.
+   * The call is linearizable, and the command is applied exactly once. Like any write, it can
+   * reject with `RAFT_TIMEOUT`, `RAFT_OVERLOADED` or `RAFT_VALUE_TOO_LARGE`. It also rejects with
+   * `RAFT_MACHINE_FAILED` in two cases: the state machine threw, so the command was not applied
+   * (`details.outcome` is `rejected`); or the command was applied, but its result is too large or
+   * cannot be encoded (`details.outcome` is `unknown`). `cause` is what the state machine threw,
+   * with its stack.
    *
    * Each state machine has its own namespace of idempotency keys (`once`). A duplicate call gets
-   * the first call's result or error, and only its `fingerprint` is compared. The option `lock` is
-   * not allowed.
+   * the first call's result or error, and only its `fingerprint` is compared, not its command. The
+   * option `lock` is not allowed.
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /**
-   * Queries the state machine. Like `get`, the query is linearizable by default. Rejects as `get`
-   * does, and with `RAFT_MACHINE_FAILED` if the state machine threw or its result cannot be
-   * encoded. A custom state machine keeps no history, so the option `revision` has no effect.
+   * Sends a read-only query to the state machine, and resolves to its result.
+   *
+   * The query is linearizable by default. Rejects with `RAFT_TIMEOUT` after `timeoutMs`, and with
+   * `RAFT_MACHINE_FAILED` if the state machine threw or its result cannot be encoded. A custom
+   * state machine keeps no history, so the option `revision` has no effect.
    */
   query(question: Value, options?: ReadOptions): Promise<Value>;
 }
 
-/** The counters of a client since it was opened. */
+/** Diagnostic counters of a client: its pending work, and its activity since it was opened. */
 export interface ClientCounters {
-  /** Calls that have not settled yet. */
+  /** The number of calls that have not settled yet. */
   readonly pendingCalls: number;
-  /** Watches, scans and transactions that are still open. */
+  /** The number of watches, range reads and transactions that are still open. */
   readonly readers: number;
-  /** Batches sent, including retries. */
+  /** The number of requests sent to nodes, including retries. Each request is a batch of calls. */
   readonly attempts: number;
-  /** Attempts that are still waiting for a response. */
+  /** The number of requests that were sent to a node and are still waiting for a response. */
   readonly awaited: number;
-  /** How often a batch could not be sent because the ring buffer to its node was full. */
+  /**
+   * The number of times that a request had to wait because the send buffer to its node was full.
+   */
   readonly blocked: number;
-  /** Attempts that a node rejected. */
+  /** The number of requests that a node rejected. */
   readonly refusals: number;
-  /** Attempts that timed out without a response. */
+  /** The number of requests that timed out without a response from the node. */
   readonly silences: number;
 }

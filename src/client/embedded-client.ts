@@ -474,7 +474,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   override toString(): string {
     const { pendingCalls } = this.counters;
     if (this.isClosed) return 'Client (closed)';
-    return `Client: ${this.leaderId ?? 'nobody'} leads, ${pendingCalls} calls are pending`;
+    return `Client (leader: ${this.leaderId ?? 'unknown'}, pending calls: ${pendingCalls})`;
   }
 }
 

@@ -17,43 +17,57 @@ import type { Routing } from './routing/routing.js';
 type NoSpace = 'disk-full' | 'memory-full';
 
 /**
- * The error code and message text for each reason why a batch can fail. The text follows a node id.
+ * The error code and message text for each reason why a batch can fail. The text follows a node id,
+ * and completes the sentence.
  */
 const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [ErrorCode, string]>> =
   {
-    'not-leader': ['RAFT_NOT_LEADER', 'is not the leader'],
-    'no-leader': ['RAFT_NO_LEADER', 'knows no leader: there is no quorum, or an election goes on'],
-    overloaded: ['RAFT_OVERLOADED', 'has too much to do'],
-    'log-full': ['RAFT_LOG_FULL', 'has no room in its log'],
+    'not-leader': ['RAFT_NOT_LEADER', 'is not the leader.'],
+    'no-leader': [
+      'RAFT_NO_LEADER',
+      'reports no leader: either there is no quorum or an election is in progress.',
+    ],
+    overloaded: ['RAFT_OVERLOADED', 'is overloaded.'],
+    'log-full': ['RAFT_LOG_FULL', 'has no space left in its log.'],
     'disk-full': [
       'RAFT_OVERLOADED',
-      'has no room on the disk; delete a range of keys or the records of once, or free the disk',
+      'is out of disk space. Free some space on the disk, delete a range of keys, or delete the ' +
+        'idempotency records with store.delete(onceRange).',
     ],
     'memory-full': [
       'RAFT_OVERLOADED',
-      'has no room in its memory; delete keys, or the records of once',
+      'is out of memory. Delete some keys, or delete the idempotency records with store.delete(onceRange).',
     ],
-    'out-of-order': ['RAFT_NO_QUORUM', 'has not got an earlier write of this client yet'],
-    'in-doubt': ['RAFT_NO_QUORUM', 'took it and could not tell whether a quorum has it'],
-    'read-aborted': ['RAFT_NO_LEADER', 'lost its leader, or its leadership, during the read'],
-    malformed: ['RAFT_BROKEN_INVARIANT', 'and this client do not understand each other'],
-    transferring: ['RAFT_NOT_LEADER', 'is handing its leadership over'],
-    stopping: ['RAFT_NODE_DOWN', 'is stopping'],
+    'out-of-order': ['RAFT_NO_QUORUM', 'is still waiting for an earlier write from this client.'],
+    'in-doubt': [
+      'RAFT_NO_QUORUM',
+      'accepted the write but could not confirm that a quorum stored it.',
+    ],
+    'read-aborted': [
+      'RAFT_NO_LEADER',
+      'lost contact with the leader, or stopped being the leader, during the read.',
+    ],
+    malformed: [
+      'RAFT_BROKEN_INVARIANT',
+      'and this client exchanged a message that could not be decoded.',
+    ],
+    transferring: ['RAFT_NOT_LEADER', 'is transferring leadership to another node.'],
+    stopping: ['RAFT_NODE_DOWN', 'is shutting down.'],
     'wrong-machine': [
       'RAFT_WRONG_MACHINE',
-      'does not know this command, or has no custom state machine of that name',
+      'does not support this command, or has no custom state machine with the requested name.',
     ],
     'answer-too-large': [
       'RAFT_VALUE_TOO_LARGE',
-      'says that the values of these keys are more than one answer can hold; ask for fewer',
+      'cannot fit the values of all the requested keys into one response. Request fewer keys at a time.',
     ],
-    silent: ['RAFT_NO_QUORUM', 'did not answer: it has no quorum, or it cannot be heard'],
+    silent: ['RAFT_NO_QUORUM', 'did not respond: either it has no quorum or it is unreachable.'],
     deferred: [
       'RAFT_OVERLOADED',
-      'keeps too many long answers that their clients have not read yet; make fewer calls at once',
+      'is holding too many large responses that clients have not read yet. Make fewer concurrent calls.',
     ],
-    died: ['RAFT_NODE_DOWN', 'died'],
-    full: ['RAFT_OVERLOADED', 'does not read its mailbox, which is full'],
+    died: ['RAFT_NODE_DOWN', 'went down before it responded.'],
+    full: ['RAFT_OVERLOADED', 'is not reading incoming requests, and its request queue is full.'],
   };
 
 /**
@@ -67,7 +81,7 @@ export function timedOut(batch: Batch, known: AttemptFailure | undefined): RaftE
   const cause = last && causeOf(last);
   const code = last?.reason === 'log-full' ? 'RAFT_LOG_FULL' : 'RAFT_TIMEOUT';
   const why = cause ? cause.message : describeNoResponse(batch);
-  const message = `no answer within ${timeoutMs} ms; ${describeAttempts(batch)}; ${why}`;
+  const message = `${describeTimeout(batch)} ${why}`;
   return new RaftError(code, message, {
     ...(cause ? { cause } : {}),
     details: { outcome: batch.failedOutcome, timeoutMs, attempts: batch.delivery.attempts },
@@ -78,7 +92,7 @@ export function timedOut(batch: Batch, known: AttemptFailure | undefined): RaftE
  * The message prefix of the failure that is recorded for every node when a process can neither
  * connect to the host of its shared store (the process that runs the nodes) nor become the host.
  */
-export const lostHostPrefix = 'this process cannot reach its shared store: ';
+export const lostHostPrefix = 'This process cannot reach its shared store. ';
 
 /**
  * Errors that stop a process from hosting only temporarily: it may soon succeed, or another process
@@ -129,8 +143,9 @@ export function majorityLost(
     });
   }
   const message =
-    `${ids} failed, which leaves no majority; repair them and call restart, or in a shared store ` +
-    `wait for the host to do so; ${describeAttempts(batch)}; ${first?.nodeId}: ${first?.message}`;
+    `The cluster has no majority, because ${ids} failed. ${describeAttempts(batch)} Fix the cause ` +
+    'and call restart(), or, in a shared store, wait for the host process to restart the nodes. ' +
+    `${first?.nodeId} failed with: ${first?.message}`;
   return new RaftError('RAFT_NO_QUORUM', message, {
     cause,
     details: {
@@ -146,9 +161,10 @@ export function majorityLost(
  * responding, or was removed.
  */
 export function nodeDown(batch: Batch, nodeId: string, nodes: Pick<Routing, 'has'>): RaftError {
-  const fate = batch.delivery.attempts === 0 ? 'is down' : 'died before it answered';
+  const fate = batch.delivery.attempts === 0 ? 'is down' : 'went down before it responded';
   const what = nodes.has(nodeId) ? fate : 'was removed from the cluster';
-  return new RaftError('RAFT_NODE_DOWN', `${nodeId} ${what}; the call was for this node only`, {
+  const message = `${nodeId} ${what}. No other node was tried, because the call's 'node' option selects this one.`;
+  return new RaftError('RAFT_NODE_DOWN', message, {
     details: { outcome: batch.failedOutcome, nodeId },
   });
 }
@@ -157,7 +173,8 @@ export function nodeDown(batch: Batch, nodeId: string, nodes: Pick<Routing, 'has
 export function sessionExpired(batch: Batch): RaftError {
   return new RaftError(
     'RAFT_SESSION_EXPIRED',
-    `the cluster no longer knows what became of the write; ${describeAttempts(batch)}`,
+    'The cluster no longer remembers the result of this write, because its record in the ' +
+      `client's session has expired. ${describeAttempts(batch)}`,
     { details: { outcome: batch.failedOutcome } },
   );
 }
@@ -198,11 +215,12 @@ export function noSpace(
 export function storeFull(usage: Buffer, note = ''): RaftError {
   const advice =
     usage.length < 32
-      ? "delete keys, or raise storeBytesMax, whose default follows a container's memory limit"
+      ? "Delete some keys or raise 'storeBytesMax'. In a container, its default depends on the memory limit."
       : adviceOnRecords(usage);
   return new RaftError(
     'RAFT_OVERLOADED',
-    `the store holds as much as it may (storeBytesMax, the number of keys, or its disk); ${advice}${note && `. ${note}`}`,
+    "The store is full: it has reached 'storeBytesMax', the maximum number of keys, or the " +
+      `capacity of its disk. ${advice}${note && ` ${note}`}`,
     { details: { outcome: 'rejected', resource: 'store' } },
   );
 }
@@ -216,10 +234,11 @@ function adviceOnRecords(usage: Buffer): string {
     usage.readDoubleLE(at),
   );
   return (
-    `the records of once are ${count} of its ${keys} keys, and ${byteLength} of its ${bytes} ` +
-    `bytes. ${onceSizingAdvice({ count, byteLength })} To free space immediately, delete other ` +
-    'keys, or delete the records with store.delete(onceRange) or "balsa delete --once-records". ' +
-    'A retry of a write whose record was deleted is applied again'
+    `Idempotency records (from the 'once' option) account for ${count} of its ${keys} keys and ` +
+    `${byteLength} of its ${bytes} bytes. ${onceSizingAdvice({ count, byteLength })} To free ` +
+    'space immediately, delete other keys, or delete the records with store.delete(onceRange) or ' +
+    '"balsa delete --once-records". If you retry a write after its record is deleted, it is ' +
+    'applied again.'
   );
 }
 
@@ -228,7 +247,7 @@ function adviceOnRecords(usage: Buffer): string {
  * changed; see `state-machine/machine-host.ts`.
  */
 export function machineThrew(message: string, cause?: Error): RaftError {
-  return new RaftError('RAFT_MACHINE_FAILED', `the state machine threw: ${message}`, {
+  return new RaftError('RAFT_MACHINE_FAILED', `The state machine threw an error: ${message}`, {
     ...(cause && { cause }),
     details: { outcome: 'rejected' },
   });
@@ -239,14 +258,23 @@ export function machineThrew(message: string, cause?: Error): RaftError {
  * delivered to the caller.
  */
 export function resultLost(message: string, revision: number): RaftError {
-  const text =
-    message === storedPromiseResult
-      ? mustBeSynchronous('apply')
-      : `done, but its result is lost: ${message}`;
-  return new RaftError('RAFT_MACHINE_FAILED', text, {
+  return new RaftError('RAFT_MACHINE_FAILED', describeLostResult(message), {
     details: { outcome: 'unknown' },
     settle: async () => ({ done: true, revision }),
   });
+}
+
+/** Rewords the reason that the nodes stored, whose text must be the same in every release. */
+function describeLostResult(stored: string): string {
+  if (stored === storedPromiseResult) return mustBeSynchronous('apply');
+  const [, size, limit] = /^it has (.+) encoded bytes; at most (\d+) are sent/.exec(stored) ?? [];
+  if (size === undefined) {
+    return `The command was applied, but its result cannot be returned: ${stored}`;
+  }
+  return (
+    `The command was applied, but its result is too large to return: it has ${size} bytes when ` +
+    `encoded, and the limit is ${limit}. Use query() to read large results.`
+  );
 }
 
 /**
@@ -256,20 +284,36 @@ export function resultLost(message: string, revision: number): RaftError {
 export function namesFull(): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
-    'the store remembers as many names of sessions as it can; use one session for many writes, ' +
-      'or a shorter sessionTtlMs',
+    'The store has reached its limit on named sessions (once: { session, serial }). Use one ' +
+      "session for many writes, or set a shorter 'sessionTtlMs'.",
     { details: { outcome: 'rejected' } },
   );
 }
 
-function describeAttempts(batch: Batch): string {
-  const { failedOutcome } = batch;
+function describeTimeout(batch: Batch): string {
   const { attempts } = batch.delivery;
-  if (attempts === 0) return 'it was never sent';
+  const start = `${subjectOf(batch)} timed out after ${batch.options.timeoutMs} ms`;
+  if (attempts === 0) return `${start} and was never sent.`;
+  return `${start} (${attempts === 1 ? '1 attempt' : `${attempts} attempts`})${outcomeClause(batch)}.`;
+}
+
+function describeAttempts(batch: Batch): string {
+  const { attempts } = batch.delivery;
+  if (attempts === 0) return `${subjectOf(batch)} was never sent.`;
   const times = attempts === 1 ? 'once' : `${attempts} times`;
-  if (batch.options.isRead) return `it was sent ${times}`;
-  const outcome = failedOutcome === 'unknown' ? 'it may have been done' : 'it was not done';
-  return `it was sent ${times} and ${outcome}`;
+  return `${subjectOf(batch)} was sent ${times}${outcomeClause(batch)}.`;
+}
+
+function subjectOf({ options }: Batch): string {
+  return options.isRead ? 'The read' : 'The write';
+}
+
+/** Returns the end of a sentence about a write, or nothing for a read. */
+function outcomeClause({ options, failedOutcome }: Batch): string {
+  if (options.isRead) return '';
+  return failedOutcome === 'unknown'
+    ? ' and may or may not have been applied'
+    : ' and was not applied';
 }
 
 /** Returns the batch's most recent failure. An attempt still in flight counts as unanswered. */
@@ -279,7 +323,7 @@ function lastFailureOf(batch: Batch): AttemptFailure | undefined {
 }
 
 function describeNoResponse(batch: Batch): string {
-  return batch.delivery.attempts === 0 ? 'no node is alive' : 'nobody answered';
+  return batch.delivery.attempts === 0 ? 'No node is running.' : 'No node responded.';
 }
 
 function causeOf({ nodeId, reason }: AttemptFailure): RaftError {

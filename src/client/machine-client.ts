@@ -11,7 +11,7 @@ import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import { rejectSoon } from '../api/store-errors.js';
 import { IdempotentCall } from '../api/writes/once.js';
 import { RaftError } from '../base/errors.js';
-import { invalidOption } from '../base/options/options.js';
+import { describe, nameAdvice, optionError } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
 import { submitRules } from '../protocol/custom-machine.js';
 import { onceSessionPrefix } from '../protocol/once-keys.js';
@@ -46,7 +46,11 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
   function sendWithOptions(command: Value, options: WriteOptions): Promise<SubmitResult> {
     const { once, lock, timeoutMs, signal, node } = caller.check(options);
     if (lock !== undefined) {
-      throw invalidOption('lock', 'is given for a custom machine', 'its token within the command');
+      throw optionError(
+        'lock',
+        "submit() does not support the 'lock' option. Include the lock's fencing token in the " +
+          'command instead, and check it in the state machine.',
+      );
     }
     if (!isOnceKey(once)) return send(command, { timeoutMs, signal, node, once });
     const call = { timeoutMs, signal, node };
@@ -88,8 +92,11 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
 function sessionForOldHost({ name, fingerprint, onRepeat }: OnceKey): CommitCall['once'] {
   if (!fingerprint && !onRepeat) return { session: onceSessionPrefix + name, serial: 1 };
   const option = fingerprint ? 'once.fingerprint' : 'once.onRepeat';
-  const expected = 'none while the host has a release before 0.6.0';
-  throw invalidOption(option, 'is given for a custom machine', expected);
+  throw optionError(
+    option,
+    `submit() does not support '${option}' while the process that hosts the store runs a balsa ` +
+      'release older than 0.6.0. Upgrade that process, or omit the option.',
+  );
 }
 
 /**
@@ -102,9 +109,23 @@ function encodable(value: Value): Value {
 
 /** Returns the error for a state machine name that the cluster does not have. */
 export function noMachine(name: string, known: readonly string[]): RaftError {
-  const which = name === '' ? 'no stateMachine' : `no state machine '${name}'`;
-  const names = known.filter((name) => name !== '').join(', ') || 'none';
-  return new RaftError('RAFT_WRONG_MACHINE', `this cluster has ${which}; machines: ${names}`, {
-    details: { outcome: 'rejected' },
-  });
+  const names = known.filter((name) => name !== '');
+  const message = name === '' ? describeNoDefault(names) : describeUnknown(name, names);
+  return new RaftError('RAFT_WRONG_MACHINE', message, { details: { outcome: 'rejected' } });
+}
+
+function describeNoDefault(names: readonly string[]): string {
+  const advice =
+    names.length === 0
+      ? 'Set that option to use submit() and query().'
+      : `Use machine(name) to select one of its named state machines: ${names.join(', ')}.`;
+  return `This cluster was created without the 'stateMachine' option. ${advice}`;
+}
+
+function describeUnknown(name: unknown, names: readonly string[]): string {
+  const advice =
+    names.length === 0
+      ? "This cluster has no named state machines. Register them with the 'machines' option."
+      : nameAdvice(typeof name === 'string' ? name : '', names);
+  return `Unknown state machine ${describe(name)}. ${advice}`;
 }

@@ -18,9 +18,9 @@ import {
   checkOption,
   flag,
   group,
-  invalidOption,
   type Option,
   optional,
+  optionError,
   text,
 } from '../base/options/options.js';
 import { openBroadcastChannel } from '../base/runtime/engine.js';
@@ -32,34 +32,47 @@ import { clientIdOption } from './client-name.js';
 import { EmbeddedClient } from './embedded-client.js';
 import { type ClientPort, openClient, portOption } from './port.js';
 
-/** Selects the cluster to connect to, and how long to wait for it to be created. */
+/** The options of `connect`: which cluster to connect to, and how long to wait for it to exist. */
 export interface ConnectOptions extends WaitOptions {
-  /** The `name` that was passed to `createCluster`. Default: the only cluster of the process. */
+  /**
+   * The name of the cluster to connect to, as passed to `createCluster`. Default: the only cluster
+   * in the process.
+   */
   readonly name?: string;
   /**
-   * Opens a separate client with this name, so that faults can target it. For example:
-   * `cluster.isolate('worker')`. The name has 1 to 100 characters, and must differ from those of
-   * nodes, roles and open clients. Default: a handle to the client of this thread, whose id is `c`
-   * and a number.
+   * Opens a separate client with this id, so that injected faults can target it. For example:
+   * `cluster.isolate('worker')`. The id has 1 to 100 characters, and must not be a node id, a role
+   * such as `leader`, or the id of an open client. Default: a handle to this thread's shared
+   * client, whose id is `c` and a number.
    */
   readonly id?: string;
   /**
-   * The same option as in `openStore`. A value that differs from the cluster's opens a separate
-   * client. Default: the cluster's setting.
+   * Whether calls keep retrying through transient faults, with no default timeout. A value that
+   * differs from the cluster's `retry` option opens a separate client. Default: the cluster's
+   * setting.
    */
   readonly retry?: boolean;
 }
 
 /**
- * Opens a client named `options.id`, so that faults can target it. Rejects as `connect(port)` does.
+ * Opens a client of the cluster that `port` came from (`cluster.port()`), with its own `id` or
+ * `retry` setting. An `id` lets injected faults target the client.
+ *
+ * Rejects with `RAFT_INVALID_OPTION` for an invalid argument or an id that is in use, with
+ * `RAFT_STOPPED` if the cluster is closed, and with `RAFT_OVERLOADED` if about 1,000 clients are
+ * already open.
+ *
+ * @example
+ * await using client = await connect(await cluster.port(), { id: 'worker' });
  */
 export function connect<V = Value>(
   port: ClientPort,
   options: Pick<ConnectOptions, 'id' | 'retry'>,
 ): Promise<Client<V>>;
 /**
- * Opens a client of a cluster in this thread. Given a port, it connects to that port's cluster.
- * Otherwise it finds a cluster that is open in any thread of this process.
+ * Opens a store client in the calling thread, for a cluster that runs in this process. Given the
+ * result of `cluster.port()`, it connects to that cluster. Otherwise it finds a cluster that is
+ * open in any thread of this process.
  *
  * Without a port or an `id`, a thread has one client per cluster, and each call returns a new
  * handle to it. Closing a handle leaves the others open. A client keeps the process alive only
@@ -105,12 +118,12 @@ const own = { id: clientIdOption, retry: optional(flag(false)) };
 const ownOption = group<Pick<ConnectRequest, 'id' | 'retry'>>(own, {});
 
 export const connectRequestOption: Option<ConnectRequest> = group<ConnectRequest>(
-  { ...waitOptions, name: optional(text('a name')), ...own },
+  { ...waitOptions, name: optional(text('a cluster name')), ...own },
   {},
 );
 
 const targetOption: Option<ClientPort | ConnectRequest> = {
-  expected: 'what cluster.port() resolves to, or an object with options',
+  expected: 'the result of cluster.port(), or an options object',
   accept: (target, name) =>
     portOption.accept(target, name) ?? connectRequestOption.accept(target, name),
 };
@@ -192,7 +205,7 @@ class OpenClusters {
 
   async connect({ name, id, retry, ...limit }: ConnectRequest): Promise<EmbeddedClient> {
     const example = name === undefined ? '' : `{ name: '${name}' }`;
-    const what = `a createCluster(${example}) in any thread of this process`;
+    const what = `a call to createCluster(${example}) in any thread of this process`;
     const wait = { wake: (): void => {} };
     this.#waits.add(wait);
     try {
@@ -250,9 +263,12 @@ class OpenClusters {
     }
     if (matching.some(({ client }) => client === undefined)) return undefined;
     if (matching.length < 2) return matching[0] && { ...matching[0] };
-    const names = matching.map((one) => one.name ?? 'one without a name').join(', ');
-    const expected = 'one of them; give each a name of its own: createCluster({ name })';
-    throw invalidOption('name', `fits ${matching.length} clusters (${names})`, expected);
+    const names = matching.map((one) => one.name ?? 'unnamed').join(', ');
+    throw optionError(
+      'name',
+      `connect() found ${matching.length} matching clusters in this process (${names}). Give each ` +
+        'a unique name with createCluster({ name }), and select one with connect({ name }).',
+    );
   }
 
   async #open(cluster: KnownCluster): Promise<void> {

@@ -22,8 +22,9 @@ import { FailureBoard } from './routing/failure-board.js';
 import type { ClientSetup } from './setup.js';
 
 /**
- * Cloneable connection details with which any thread can open clients of a cluster. A port can be
- * used any number of times within the process.
+ * The connection details of a cluster, as returned by `cluster.port()`. Send this object to a
+ * worker thread and pass it to `connect` there. It can be used any number of times within the
+ * process.
  */
 export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly guest: GuestPort;
@@ -51,17 +52,18 @@ export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly memoryReads?: boolean;
 }
 
-/** Options that apply to all clients opened with a port. */
+/** The options of `cluster.port()`, which apply to every client that is opened with the port. */
 export interface PortOptions {
   /**
    * Whether the port's clients read directly from the leader's shared memory. If false, each read
-   * is sent to a node, as it would be over a network, and `peek` throws. Default true.
+   * is sent to a node, as it would be over a network, and `peek` throws. Default: true.
    */
   readonly memoryReads?: boolean;
   /**
-   * How long clients wait for a response before they resend a call. The wait is at most a third of
-   * the call's timeout, and restarts when the leader reports that a write is still being
-   * replicated. Raise it if the client's own link is slow. An integer, default 500.
+   * How long clients wait for a response before they resend a call, in milliseconds. The wait is at
+   * most a third of the call's timeout, and restarts when the leader reports that a write is still
+   * being replicated. Raise it if the link between the client and the nodes is slow. An integer >
+   * 0. Default: 500.
    */
   readonly resendMs?: number;
 }
@@ -145,12 +147,15 @@ async function openOnce(
     };
   });
   if (client === undefined)
-    throw new RaftError('RAFT_BROKEN_INVARIANT', 'the guest has no behavior');
+    throw new RaftError(
+      'RAFT_BROKEN_INVARIANT',
+      'The connection to the cluster was opened, but no client was created for it.',
+    );
   return client;
 }
 
 export const portOption: Option<ClientPort> = {
-  expected: 'what cluster.port() resolves to',
+  expected: 'the result of cluster.port()',
   accept: (port) => {
     const { guest, members, failures, stores = [] } = (port ?? {}) as Partial<ClientPort>;
     const isRead = isShared(members) && [failures ?? [], stores].flat().every(isShared);

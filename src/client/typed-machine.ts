@@ -7,7 +7,10 @@
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import type { Machine, MachineFactory } from '../protocol/custom-machine.js';
 
-/** The type of a state machine's module, its `createStateMachine`, or the machine itself. */
+/**
+ * The type argument of `client.machine<Source>()`: the type of a custom state machine, of its
+ * `createStateMachine` function, or of the module that exports that function.
+ */
 export type MachineSource = Machine | MachineFactory | { createStateMachine: MachineFactory };
 
 /**
@@ -17,9 +20,15 @@ export type MachineSource = Machine | MachineFactory | { createStateMachine: Mac
  * `query` do not compile.
  */
 export interface TypedMachineClient<Source extends MachineSource> {
-  /** The typed form of `MachineClient.submit`. */
+  /**
+   * Sends a command to the state machine, and resolves to its result and log index. The command and
+   * result have the types of the state machine's `apply` method.
+   */
   readonly submit: IfSynchronous<Source, Submits<CallsOf<Source, 'apply'>>>;
-  /** The typed form of `MachineClient.query`. */
+  /**
+   * Sends a read-only query to the state machine, and resolves to its result. The query and result
+   * have the types of the state machine's `query` method.
+   */
   readonly query: IfSynchronous<Source, Queries<CallsOf<Source, 'query'>>>;
 }
 

@@ -16,7 +16,7 @@ import { stopped } from '../../api/store-errors.js';
 import { tooLarge } from '../../api/write-limits.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
 import { commandsMaxOf } from '../../protocol/custom-machine.js';
@@ -281,7 +281,11 @@ export class Batcher {
    */
   #admit(code: number): void {
     if (this.#isEncoding) {
-      throw invalidOption('value', 'called the client while it was read', 'one that does not');
+      throw optionError(
+        'value',
+        'The store was called while it was encoding a value, for example from a getter of that ' +
+          'value. Values must not call the store when they are read.',
+      );
     }
     if (this.freeCalls <= 0) throw this.#overloaded();
     if (mayBeLong(code)) this.#requests.outstandingOf(this.options).admit();

@@ -28,7 +28,7 @@ export function unsupportedByHost(batch: Batch, hostFormat: number): RaftError |
 
 function tooOld(): RaftError {
   const message =
-    'the process that runs the store has an earlier release of balsa, which does not know this ' +
-    'kind of write; upgrade that process';
+    'The process that hosts the store runs an older balsa release, which does not support this ' +
+    'kind of write. Upgrade that process.';
   return new RaftError('RAFT_WRONG_MACHINE', message, { details: { outcome: 'rejected' } });
 }

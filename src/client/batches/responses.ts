@@ -12,7 +12,7 @@ import { type Codec, codecs } from '../../api/codec.js';
 import type { Key, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
 import { RaftError } from '../../base/errors.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
@@ -232,10 +232,10 @@ export function mismatchedEntry({ bytes }: DecodedResponse, codec: Codec): Store
   if (entry === undefined || entry.value !== undefined) return entry;
   // The node left the value out, which happens when many conditions on large values fail in one
   // batch.
-  const message = `'${entry.key}' was not changed, and its value does not fit into the answer`;
-  throw new RaftError('RAFT_VALUE_TOO_LARGE', `${message}; make fewer calls at once`, {
-    details: { outcome: 'rejected' },
-  });
+  const message =
+    `The key '${entry.key}' was not changed because the write's condition failed, and its current ` +
+    'value did not fit into the response. Make fewer concurrent calls.';
+  throw new RaftError('RAFT_VALUE_TOO_LARGE', message, { details: { outcome: 'rejected' } });
 }
 
 /**
@@ -259,19 +259,29 @@ function errorOf(batch: Batch, response: DecodedResponse): RaftError | undefined
     default:
       if (code >= outcome.ok && code <= outcome.keyTooLong) return undefined;
       // This client does not know the outcome code.
-      return new RaftError('RAFT_BROKEN_INVARIANT', `outcome ${outcomeName(code)}`, {
-        details: { outcome: batch.failedOutcome },
-      });
+      return new RaftError(
+        'RAFT_BROKEN_INVARIANT',
+        `A node responded with an unexpected result code: ${outcomeName(code)}.`,
+        {
+          details: { outcome: batch.failedOutcome },
+        },
+      );
   }
 }
 
 function abandonedBySettle(): RaftError {
-  const message = 'settle() has given this write up; repeat it with a new number';
+  const message =
+    'This write will never be applied, because error.settle() cancelled an earlier attempt with ' +
+    "the same session and serial number. Retry it with a new serial number in 'once'.";
   return new RaftError('RAFT_SESSION_EXPIRED', message, { details: { outcome: 'rejected' } });
 }
 
 function serialReused(): RaftError {
-  return invalidOption('once', 'names another write', 'a number of its own for each write');
+  return optionError(
+    'once',
+    "The session and serial number in 'once' were already used for a different write. Use a new " +
+      'serial number for each write.',
+  );
 }
 
 /** Decodes the value of a key. If that fails, the error names the key. */

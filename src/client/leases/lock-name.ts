@@ -3,7 +3,7 @@ import { type KeyOptions, keyBytes } from '../../api/key-range.js';
 import { checkOption, text } from '../../base/options/options.js';
 import { isWellFormed } from '../../protocol/text.js';
 
-const lockName = text('the name of a lock');
+const lockName = text('a lock name (a non-empty string)');
 
 /**
  * Returns `name`, or throws if it is not a valid lock name. On etcd the name is the prefix of a

@@ -117,10 +117,11 @@ export class MemoryReads {
 
   /** Explains, for an error message, why a read returned `unreadable`. */
   get unreadableReason(): string {
-    if (this.#reader === undefined) return 'this client does not read shared memory';
+    if (this.#reader === undefined) return "this client has no access to the nodes' shared memory";
     if (!this.#reader.isOpen) return 'the keys are in the memory of another process';
-    if (this.#reader.isCutOff) return 'a fault has cut this client off from the nodes';
-    return 'no leader can be read now: there is an election, or a node has just started';
+    if (this.#reader.isCutOff)
+      return 'an injected fault has disconnected this client from the nodes';
+    return 'no leader is available (an election is in progress, or a node has just started)';
   }
 
   /** Returns the value of a key at revision `past`, or `unreadable`. */
