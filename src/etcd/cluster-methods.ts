@@ -24,8 +24,8 @@ export function stubClusterMethods(store: object): void {
     const value = (): never => {
       throw new RaftError(
         'RAFT_WRONG_SERVER',
-        `${method}() needs a cluster in this process; this store is an etcd in other processes, ` +
-          'which has tools of its own: etcdctl, and those of its machines',
+        `${method}() is available only on an embedded cluster, but this store is connected to ` +
+          'etcd. Manage etcd with etcdctl, or with the tools of the machines that it runs on.',
         { details: { outcome: 'rejected' } },
       );
     };

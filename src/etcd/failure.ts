@@ -37,11 +37,14 @@ interface ErrorPattern {
   readonly advice?: string;
 }
 
-export const needsMajority = 'a majority of the members has to run and to be connected';
-const checkUser = 'check username and password, and the roles of the user';
-const sizeLimit = 'etcd accepts 1.5 MiB in one write, unless --max-request-bytes says otherwise';
+export const needsMajority =
+  'A majority of the etcd members must be running and able to reach each other.';
+const checkUser = "Check the 'username' and 'password' options, and the user's roles in etcd.";
+const sizeLimit =
+  'By default, etcd limits a write to 1.5 MiB. Write less data, or raise its --max-request-bytes.';
 const wrongPort =
-  'is this the client port of an etcd, and are credentials given if, and only if, it has TLS?';
+  "Check that this is etcd's client port. Set the 'credentials' option if etcd uses TLS, and " +
+  'omit it otherwise.';
 
 /** The names of the etcd errors that the store recognizes. */
 export type EtcdErrorName =
@@ -62,7 +65,7 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
   noUser: {
     text: /^user name is empty$/,
     code: 'RAFT_ACCESS_DENIED',
-    advice: 'this etcd has authentication enabled: give a username and a password',
+    advice: "This etcd cluster requires authentication. Set the 'username' and 'password' options.",
   },
   badUser: {
     text: /^authentication failed, invalid user ID or password$/,
@@ -76,9 +79,9 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     text: /^too many operations in txn request$/,
     code: 'RAFT_INVALID_OPTION',
     advice:
-      'divide the write: etcd accepts 128 checked keys and 128 written ones, unless --max-txn-ops ' +
-      'says otherwise; a key that is read, incremented or set with keepTtl is a checked one, once ' +
-      'and exactlyOnce each take one of both kinds, and each lock takes a check',
+      'Split the write into smaller ones. By default (--max-txn-ops), etcd allows 128 checks and ' +
+      '128 writes per request. Each lock, and each key that is read, incremented or set with ' +
+      "'keepTtl', uses one check. 'once' and 'exactlyOnce' each use one check and one write.",
   },
   invalid: {
     text: /^(?:duplicate key given in txn request|too large lease TTL)$/,
@@ -100,17 +103,17 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     text: /^mvcc: database space exceeded$/,
     code: 'RAFT_OVERLOADED',
     advice:
-      'reads, compact() and delete() without a condition still work: delete what can go (other ' +
-      'ranges leave out the records of once, which are onceRange), compact to the newest ' +
-      'revision, run "etcdctl defrag --cluster", and then "etcdctl alarm disarm". If you use ' +
-      'queues, "balsa queue list" shows how many jobs they keep',
+      'etcd is full, but reads, compact() and unconditional delete() still work. To recover, ' +
+      'delete the keys that you do not need, compact to the latest revision, run "etcdctl defrag ' +
+      '--cluster", and then run "etcdctl alarm disarm". Idempotency records are deleted only by ' +
+      'delete(onceRange). If you use queues, "balsa queue list" shows how many jobs they hold.',
   },
   corrupt: {
     text: /^corrupt cluster$/,
     code: 'RAFT_STORAGE_CORRUPT',
     advice:
-      'the members of etcd have different data, and refuse all writes: replace the member that ' +
-      '"etcdctl alarm list" names, and then run "etcdctl alarm disarm"',
+      'The etcd members have inconsistent data, so they reject all writes. Replace the member ' +
+      'that "etcdctl alarm list" reports, and then run "etcdctl alarm disarm".',
   },
 };
 
@@ -123,7 +126,7 @@ const hints: readonly ErrorPattern[] = [
   {
     text: /certificate|altnames|self.signed|CERT_|wrong version number/i,
     code: 'RAFT_WRONG_SERVER',
-    advice: 'check the option credentials',
+    advice: "Check the TLS settings in the 'credentials' option.",
   },
   { text: /Protocol error/, code: 'RAFT_WRONG_SERVER', advice: wrongPort },
   {
@@ -137,7 +140,7 @@ const hints: readonly ErrorPattern[] = [
   {
     text: /does not implement|unknown (?:method|service)|Received HTTP status code/,
     code: 'RAFT_WRONG_SERVER',
-    advice: 'this is not an etcd of version 3.4 or newer',
+    advice: 'The server at this address is not etcd 3.4 or newer.',
   },
   // The server closed the connection immediately.
   { text: /Failed to connect/, code: 'RAFT_NODE_DOWN', isTransient: true, advice: wrongPort },
@@ -206,9 +209,11 @@ export function classifyFailure(
   const row: ErrorPattern | undefined = answer
     ? etcdErrors[answer]
     : hints.find(({ text }) => text.test(details));
+  const reason = simplifyDetails(details).replace(/[.\s]+$/, '');
+  const summary = `The request to etcd at ${address} failed: ${reason}.`;
   const error = new RaftError(
     row?.code ?? finalStatuses[status] ?? 'RAFT_NO_QUORUM',
-    [`${address}: ${simplifyDetails(details)}`, row?.advice, proxyNote].filter(Boolean).join('; '),
+    [summary, row?.advice, proxyNote].filter(Boolean).join(' '),
     { details: { outcome: 'rejected', nodeId: address, ...(answer && { answer }) } },
   );
   return {
@@ -225,7 +230,7 @@ export function classifyFailure(
 function detailsOf(failure: unknown): GrpcFailure {
   const { code, details } = (failure ?? {}) as Partial<GrpcFailure>;
   if (typeof details === 'string' && typeof code === 'number') return failure as GrpcFailure;
-  return { code: -1, details: failure ? packError(failure).message : 'no answer' };
+  return { code: -1, details: failure ? packError(failure).message : 'no response' };
 }
 
 /** Shortens a grpc-js error text by removing internal details that are of no use to the user. */
@@ -235,5 +240,5 @@ function simplifyDetails(details: string): string {
     .replace(/\w+:error:\w+:SSL routines:\w*:([^:]+):.*$/s, 'TLS: $1')
     .replace(/ \(\d{4}-[^)]*\)/, '')
     .replace(/\.? Resolution note: .*$/, '')
-    .replace(/^Deadline exceeded after .*/, 'no answer');
+    .replace(/^Deadline exceeded after .*/, 'no response');
 }

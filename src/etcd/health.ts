@@ -93,13 +93,16 @@ async function probeMember(
 }
 
 function problemIn(address: string, status: MemberProbe['status']): RaftError | undefined {
-  if (status?.leader === '0') return new RaftError('RAFT_NO_LEADER', `${address} knows no leader`);
+  const member = `The etcd member at ${address}`;
+  if (status?.leader === '0')
+    return new RaftError('RAFT_NO_LEADER', `${member} reports no leader.`);
   if (!status?.error) return undefined;
   const code = status.error.includes('NOSPACE') ? 'RAFT_OVERLOADED' : 'RAFT_STORAGE_CORRUPT';
-  return new RaftError(code, `${address} reports ${status.error.trim()}`);
+  return new RaftError(code, `${member} reports an error: ${status.error.trim()}`);
 }
 
 function neverStarted(id: string): MemberProbe {
-  const problem = new RaftError('RAFT_NODE_DOWN', `member ${id} was added, and has never started`);
+  const message = `The etcd member ${id} was added to the cluster but has never started.`;
+  const problem = new RaftError('RAFT_NODE_DOWN', message);
   return { address: id, status: undefined, hasAnswered: false, problem };
 }

@@ -9,7 +9,7 @@
  */
 import { isEmptySpan, keyText } from '../api/key-range.js';
 import type { KeySpan } from '../api/operation.js';
-import { invalidOption } from '../base/options/options.js';
+import { optionError } from '../base/options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey, onceEnd } from '../protocol/once-keys.js';
 import type { ResolvedEtcdOptions } from './options.js';
@@ -62,7 +62,10 @@ export class KeySpace {
       Buffer.compare(key.subarray(0, reservedPrefix.length), reservedPrefix) === 0 &&
       !isOnceRecordKey(key)
     ) {
-      throw invalidOption('key', 'begins with the bytes ff ff ff', 'another one; these are taken');
+      throw optionError(
+        'key',
+        'Keys that start with the bytes ff ff ff are reserved for balsa. Use a different key.',
+      );
     }
     return this.#withPrefix(key);
   }

@@ -83,8 +83,8 @@ export class NewestRevision implements Disposable {
 /** Creates the error for a watch whose history was lost. `revision` is etcd's current revision. */
 export function restoredError(revision: number): RaftError {
   const message =
-    'etcd has lost revisions that this client has seen: it was restored from a backup, or ' +
-    `replaced; read the range again, and go on from revision ${revision}`;
+    'etcd has lost revisions that this client had already seen, because it was restored from a ' +
+    `backup or replaced. Read the range again, and continue from revision ${revision}.`;
   const details = { outcome: 'rejected', revision, isRestored: true } as const;
   return new RaftError('RAFT_COMPACTED', message, { details });
 }

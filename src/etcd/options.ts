@@ -14,28 +14,33 @@ import {
   type Option,
   type OptionTable,
   optional,
+  optionError,
   text,
 } from '../base/options/options.js';
 
 /** The TLS certificates and key for connecting to etcd, all in PEM format. */
 export interface EtcdCredentials {
   /**
-   * The CA certificate that signed the members' certificates. Default: the CAs that Node.js trusts.
+   * The CA certificate that signed the etcd servers' certificates. Default: the CAs that Node.js
+   * trusts.
    */
   readonly rootCertificate?: string | Uint8Array;
-  /** The client certificate, for members that require one (`--client-cert-auth`). */
+  /** The client certificate, for etcd servers that require one (`--client-cert-auth`). */
   readonly certChain?: string | Uint8Array;
-  /** The private key of `certChain`. Specify both or neither. */
+  /** The private key of the client certificate in `certChain`. Specify both or neither. */
   readonly privateKey?: string | Uint8Array;
 }
 
 /** Options for how `openStore` connects to an external etcd and stores its data there. */
 export interface EtcdOptions {
-  /** Connects with TLS; `{}` is enough for a certificate that Node.js trusts. Default: no TLS. */
+  /**
+   * The TLS settings for connecting to etcd. `{}` enables TLS for a server certificate that Node.js
+   * trusts. Default: no TLS.
+   */
   readonly credentials?: EtcdCredentials;
   /** The etcd user name, if etcd has authentication enabled. */
   readonly username?: string;
-  /** The password of `username`. Specify both or neither. */
+  /** The password of the etcd user in `username`. Specify both or neither. */
   readonly password?: string;
   /** A namespace that is prepended to all keys in etcd and hidden from the application. */
   readonly prefix?: string;
@@ -45,34 +50,35 @@ export interface EtcdOptions {
    */
   readonly codec?: CodecName;
   /**
-   * The timeout for `openStore` and for calls without `timeoutMs`. An integer > 0, default 5,000.
+   * The timeout in milliseconds for `openStore` and for calls without `timeoutMs`. An integer > 0.
+   * Default: 5,000.
    */
   readonly requestTimeoutMs?: number;
   /**
-   * Retries calls through transient faults, such as a lost member. Each call takes effect exactly
-   * once, because this option enables `exactlyOnce`. A call keeps retrying until its own `signal`
-   * or `timeoutMs` stops it. Default false.
+   * Retries calls through transient faults, such as the loss of an etcd member. Each call takes
+   * effect exactly once, because this option enables `exactlyOnce`. A call keeps retrying until its
+   * own `signal` or `timeoutMs` stops it. Default: false.
    */
   readonly retry?: boolean;
   /**
-   * The maximum encoded size of a value, or of all values in one write. etcd does not report its
-   * own limit, `--max-request-bytes`, so set this option to match it. 64 to 256 MiB. Default 10
-   * MiB. That default is the largest limit that etcd recommends.
+   * The maximum encoded size in bytes of a value, or of all values in one write. etcd does not
+   * report its own limit, `--max-request-bytes`, so set this option to match it. The range is 64
+   * bytes to 256 MiB. Default: 10 MiB. That default is the largest limit that etcd recommends.
    */
   readonly valueBytesMax?: number;
   /**
-   * The maximum encoded size of all writes that one client may have in flight. Further writes
-   * reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is an
-   * eighth of the memory limit, shared by all stores in a thread.
+   * The maximum encoded size in bytes of all writes that one client may have in flight. Further
+   * writes reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default
+   * is an eighth of the memory limit, shared by all stores in a thread.
    */
   readonly outstandingBytesMax?: number;
   /** The maximum number of open watches per client. 1 to 8,388,608, default 250,000. */
   readonly watchesMax?: number;
   /**
-   * Adds an idempotency key to each write. This makes retries safe, and lets `error.settle()`
-   * determine whether a write was applied. Without the key, a write has an unknown outcome if its
-   * member is lost. With the key, a write takes longer; docs/benchmarks.md has figures. Default
-   * false.
+   * Adds an idempotency key to each write automatically. This makes retries safe, and lets
+   * `error.settle()` determine whether a write was applied. Without it, a write has an unknown
+   * outcome if the connection to etcd is lost while it is in flight. With it, writes take longer;
+   * docs/benchmarks.md has figures. Default: false.
    */
   readonly exactlyOnce?: boolean;
   /**
@@ -115,7 +121,7 @@ export interface ResolvedEtcdOptions extends ClientLimits {
 }
 
 const pem: Option<Buffer | undefined> = {
-  expected: 'the text of a PEM file',
+  expected: 'the contents of a PEM file',
   default: undefined,
   accept: (given) => {
     if (typeof given !== 'string' && !ArrayBuffer.isView(given)) return undefined;
@@ -129,10 +135,17 @@ const pem: Option<Buffer | undefined> = {
  * otherwise.
  */
 function together<T>(other: unknown, name: string, option: Option<T>): Option<T | undefined> {
-  const { expected, accept } = option;
-  return other === undefined
-    ? { expected: `a ${name} beside it`, default: undefined, accept: () => undefined }
-    : { expected: `${expected}, because ${name} is given`, accept };
+  const { expected } = option;
+  // The message never shows the value, which is a password or a private key.
+  const reject = (own: string): never => {
+    const message = `The options '${name}' and '${own}' must be used together. Set both or neither.`;
+    throw optionError(own, message);
+  };
+  if (other === undefined) return { expected, default: undefined, accept: (_, own) => reject(own) };
+  return {
+    expected,
+    accept: (given, own) => (given === undefined ? reject(own) : option.accept(given, own)),
+  };
 }
 
 const credentials = group<Certificates>({
@@ -142,15 +155,22 @@ const credentials = group<Certificates>({
 });
 
 const onWithRetry: Option<boolean> = {
-  expected: 'true beside retry, or nothing',
+  expected: 'true',
   default: true,
-  accept: (given) => (given === true ? given : undefined),
+  accept: (given, name) => {
+    if (given !== false) return given === true ? given : undefined;
+    throw optionError(
+      name,
+      `'${name}' cannot be false when 'retry' is true, because a retried write could then be ` +
+        `applied twice. Omit '${name}', or turn off 'retry'.`,
+    );
+  },
 };
 
 export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> = {
   credentials: optional(credentials),
-  username: optional(text('the name of a user')),
-  password: ({ username }) => together(username, 'username', text('the password of the user')),
+  username: optional(text('a non-empty string')),
+  password: ({ username }) => together(username, 'username', text('a non-empty string')),
   prefix: {
     expected: 'a string',
     default: '',
@@ -175,7 +195,7 @@ const host = /^(?:[\w.-]+|\[[\da-f:.]+\])(?::(\d{1,5}))?$/i;
 
 const url: Option<readonly string[]> = {
   expected:
-    'etcd://HOST:PORT, or several members as in etcd://HOST:PORT,HOST:PORT; or a path such as ./data',
+    'a URL such as etcd://HOST:PORT or etcd://HOST:PORT,HOST:PORT, or a directory such as ./data',
   accept: (target) => {
     const list = /^etcd:\/\/([^/]+)\/?$/.exec(String(target))?.[1]?.split(',') ?? [''];
     const isKnown = list.every((address) => {

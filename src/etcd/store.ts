@@ -168,7 +168,7 @@ export class EtcdStore extends StoreMethods {
   /** Always throws, because a synchronous read needs the data to be in this process's memory. */
   peek<T = Value>(key: Key): T | undefined {
     keyBytes(key, this.common);
-    throw tryGet('this store is an etcd in other processes, and cannot answer at once');
+    throw tryGet('the data is on an etcd server');
   }
 
   /**

@@ -315,8 +315,10 @@ export class Connection {
   }
 
   #slotTimeoutError({ timeoutMs }: CheckedCall, last: RaftError | undefined): RaftError {
-    const why = `it has waited behind ${this.limits.requestsMax} requests; make fewer calls at once`;
-    return new RaftError('RAFT_TIMEOUT', `no answer within ${timeoutMs} ms; ${why}`, {
+    const message =
+      `The call timed out after ${timeoutMs} ms while queued behind ${this.limits.requestsMax} ` +
+      'other requests to etcd. Make fewer concurrent calls.';
+    return new RaftError('RAFT_TIMEOUT', message, {
       ...(last && { cause: last }),
       details: { outcome: 'rejected', timeoutMs },
     });
@@ -334,9 +336,9 @@ export class Connection {
     const { problem, areAllUnusable } = this.#members;
     if (areAllUnusable && problem) return problem;
     const known = [last, problem].flatMap((error) => error?.message ?? []);
-    const why = [...new Set(known)].join('; ') || 'no member has answered';
+    const why = [...new Set(known)].join(' ') || 'No etcd member responded.';
     const cause = last ?? problem;
-    return new RaftError('RAFT_TIMEOUT', `no answer within ${timeoutMs} ms; ${why}`, {
+    return new RaftError('RAFT_TIMEOUT', `The call timed out after ${timeoutMs} ms. ${why}`, {
       ...(cause && { cause }),
       details: { outcome: 'rejected', timeoutMs, attempts },
     });

@@ -3,7 +3,7 @@
  * TLS, HTTP proxies, keepalive and reconnection.
  */
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { Certificates } from '../options.js';
 import { type ChannelSource, type GrpcChannel, LocalChannel } from '../transport/channel.js';
 import type { Target } from '../transport/protocol.js';
@@ -60,8 +60,10 @@ export class Dialer implements ChannelSource {
       'grpc.max_receive_message_length': answerBytesMax ?? -1,
     };
     const variable = proxyVariables.find((one) => process.env[one]);
-    const use = httpProxy ? 'is used, unless no_proxy names the host' : 'needs httpProxy: true';
-    this.proxyNote = variable && `the proxy in ${variable} ${use}`;
+    const use = httpProxy
+      ? 'is used unless no_proxy lists the host'
+      : "is ignored unless 'httpProxy' is true";
+    this.proxyNote = variable && `The proxy in the environment variable ${variable} ${use}.`;
   }
 
   /** Opens a connection that moves to a worker thread if a test installs fake timers. */
@@ -83,7 +85,9 @@ function tlsOf(grpc: GrpcPackage, host: string, given: Certificates): ChannelCre
       checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
     });
   } catch (cause) {
-    const expected = 'a certChain and the privateKey that belongs to it';
-    throw invalidOption('credentials', `cannot be used (${cause})`, expected, cause);
+    const message =
+      `The TLS 'credentials' cannot be used (${cause}). Check that 'privateKey' is the key of the ` +
+      "certificate in 'certChain'.";
+    throw optionError('credentials', message, cause);
   }
 }

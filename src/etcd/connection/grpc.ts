@@ -3,7 +3,7 @@
  * applications must be able to run and be bundled without it.
  */
 import type * as Grpc from '@grpc/grpc-js';
-import { RaftError } from '../../base/errors.js';
+import { packError, RaftError } from '../../base/errors.js';
 import { builtFile } from '../../built-file.js';
 import { chooseThread, needsThread } from '../transport/switching-channel.js';
 
@@ -22,14 +22,50 @@ export async function loadGrpc(
   try {
     return await load();
   } catch (error) {
-    const why = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
-    throw new RaftError(
-      'RAFT_GRPC_MISSING',
-      'a store on etcd needs the optional package @grpc/grpc-js, which cannot be loaded; ' +
-        `npm install @grpc/grpc-js (${why})`,
-      { cause: error },
+    const reason = reasonOf(error);
+    const message =
+      'Connecting to etcd requires the optional package @grpc/grpc-js, ' +
+      `${adviceFor(reason)} Cause: ${reason}`;
+    throw new RaftError('RAFT_GRPC_MISSING', message, { cause: error });
+  }
+}
+
+/** The message with which this file and the shims in `build/grpc/` report a failed import. */
+const notBundled = 'the bundle does not contain it';
+
+/** Returns the first line of a load error. The shims wrap every error, so it looks inside theirs. */
+function reasonOf(error: unknown): string {
+  const { message, cause } = packError(error);
+  const text = message === notBundled && cause ? cause.message : message;
+  return text.split('\n', 1)[0] ?? '';
+}
+
+/**
+ * Whether the package itself was not found, as opposed to failing while it loaded. Node.js and
+ * bundlers word this differently, but all of them quote the name that they could not resolve.
+ */
+function isMissing(reason: string): boolean {
+  return reason === notBundled || /["'](?:@grpc\/grpc-js|#grpc[\w-]*)["']/.test(reason);
+}
+
+function adviceFor(reason: string): string {
+  if (isMissing(reason)) {
+    return (
+      'which was not found. Run "npm install @grpc/grpc-js", and rebuild your application if it ' +
+      'is bundled.'
     );
   }
+  if (/^Dynamic require of |^require is not defined/.test(reason)) {
+    return (
+      'which cannot run inside this ES module bundle because it calls require(). Mark it as ' +
+      'external in your bundler (for esbuild, --external:@grpc/grpc-js), and install it where the ' +
+      'bundle runs.'
+    );
+  }
+  return (
+    'which failed to load. If your application is bundled, mark the package as external. ' +
+    'Otherwise, reinstall it and its dependencies.'
+  );
 }
 
 /**
@@ -51,7 +87,7 @@ async function importGrpc(): Promise<GrpcPackage> {
     const found = (await import('#grpc')) as GrpcPackage | Importer;
     const grpc = 'importByName' in found ? await found.importByName() : found;
     // Next.js with webpack substitutes an empty module for a missing optional package.
-    if (grpc.Client === undefined) throw new Error('the bundle does not contain it');
+    if (grpc.Client === undefined) throw new Error(notBundled);
     return grpc;
   } catch (error) {
     // Jest runs files in a VM context where `import()` is unavailable.
@@ -64,8 +100,9 @@ async function importGrpc(): Promise<GrpcPackage> {
     // A bundle cannot resolve the alias, but the package may be installed next to the bundle.
     try {
       return await import(/* webpackIgnore: true */ /* @vite-ignore */ name);
-    } catch {
-      throw error;
+    } catch (second) {
+      // If the package is there but fails to load, that is the error that the user has to fix.
+      throw isMissing(reasonOf(error)) && !isMissing(reasonOf(second)) ? second : error;
     }
   }
 }

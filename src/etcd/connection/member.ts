@@ -192,7 +192,7 @@ export class EtcdMember {
     const response = decode(responseName, received) as ResponseOf<Method>;
     // An empty message would otherwise decode as a transaction whose comparisons failed.
     if (keyMethods.has(method) && response.header === undefined) {
-      throw new Error('the answer is not from etcd: it has no header');
+      throw new Error('the response has no header, so it did not come from etcd');
     }
     this.#redials.reset();
     return response;
@@ -220,7 +220,7 @@ export class EtcdMember {
     const response = etcdErrorIn(failure);
     if (response === 'badToken' || response === 'noUser') this.login.expire(metadata);
     if (response !== undefined) this.#redials.reset();
-    return Object.assign(failure ?? new Error('no answer'), { requestBytes: request.length });
+    return Object.assign(failure ?? new Error('no response'), { requestBytes: request.length });
   }
 }
 
@@ -251,7 +251,7 @@ function renew(
     }
   });
   stream.on('error', end);
-  stream.on('end', () => end(new Error('the stream has ended without an answer')));
+  stream.on('end', () => end(new Error('the stream ended without a response')));
   for (const request of requests) stream.write(encode('LeaseRequest', request));
   return stream;
 }

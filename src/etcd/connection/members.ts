@@ -80,7 +80,7 @@ export class Members {
     const problems = this.#probeResults.flatMap(({ problem }) => problem ?? []);
     const [first] = problems;
     if (problems.length < 2 || first === undefined) return first;
-    const message = problems.map((problem) => problem.message).join('; ');
+    const message = problems.map((problem) => problem.message).join(' ');
     return new RaftError(first.code, message, { details: first.details });
   }
 
@@ -129,7 +129,7 @@ export class Members {
     // The leader's response is enough. Other members may be slow, or never respond.
     const leading = probes.map(async (probe) => {
       const { member, isBest } = await probe;
-      if (!isBest) throw new Error('it does not lead');
+      if (!isBest) throw new Error('This etcd member is not the leader.');
       return member;
     });
     try {
@@ -188,17 +188,17 @@ function probeResultOf(status: ResponseOf<'status'>, member: EtcdMember): ProbeR
   const { version, leader, header, isLearner } = status;
   member.id = header?.memberId;
   if (compareTo(version, oldestMinor) < 0) {
-    const why = `this is etcd ${version || 'of an unknown version'}; 3.4 or newer is needed`;
+    const why = `runs ${version ? `version ${version}` : 'an unknown version'}, but balsa requires etcd 3.4 or newer.`;
     return { member, problem: problemOf(member, 'RAFT_WRONG_SERVER', why), isPermanent: true };
   }
   if (compareTo(version, newestMinor) > 0) warnOf(version);
   if (isLearner) {
-    const why = 'it is a learner, which serves no client; name a member that votes';
+    const why = 'is a learner, which does not serve clients. Put a voting member in the URL.';
     return { member, problem: problemOf(member, 'RAFT_NOT_LEADER', why) };
   }
   // etcd reports the leader id '0' if the member knows no leader.
   if (leader !== '0') return { member, leader, isBest: leader === member.id };
-  const why = `it knows no leader; ${needsMajority}`;
+  const why = `reports no leader. ${needsMajority}`;
   return { member, problem: problemOf(member, 'RAFT_NO_LEADER', why) };
 }
 
@@ -215,12 +215,12 @@ function warnOf(version: string): void {
   if (hasWarned) return;
   hasWarned = true;
   const message =
-    `etcd ${/^[\d.]+/.exec(version)} is newer than 3.${newestMinor}, the newest that this release ` +
-    'of balsa was tested with; test your program on it, or upgrade balsa';
+    `etcd ${/^[\d.]+/.exec(version)} is newer than 3.${newestMinor}, the latest version that this ` +
+    'balsa release was tested with. Test your application against it, or upgrade balsa.';
   process.emitWarning(message, { code: 'BALSA_ETCD_UNTESTED' });
 }
 
 function problemOf({ address }: EtcdMember, code: ErrorCode, why: string): RaftError {
   const details = { outcome: 'rejected', nodeId: address } as const;
-  return new RaftError(code, `${address}: ${why}`, { details });
+  return new RaftError(code, `The etcd member at ${address} ${why}`, { details });
 }

@@ -6,7 +6,7 @@
  * object; writes that are guarded by the lock look it up with `keyOfLock`.
  */
 import type { Lease, Lock } from '../../api/store.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { LockKey } from './wait-queue.js';
 
 const keys = new WeakMap<Lock, LockKey>();
@@ -43,5 +43,9 @@ export class HeldLock implements Lock {
 export function keyOfLock(lock: Lock): LockKey {
   const key = keys.get(lock);
   if (key) return key;
-  throw invalidOption('lock', 'is of another store, or a copy', 'what `lock()` has given');
+  throw optionError(
+    'lock',
+    "The lock in the 'lock' option is a copy or belongs to another store. Pass the object that " +
+      "this store's lock() returned.",
+  );
 }

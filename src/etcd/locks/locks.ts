@@ -38,7 +38,7 @@ export interface LockParts {
   readonly lease: (call: CheckedLease) => Promise<Lease>;
 }
 
-const lockName = text('the name of a lock');
+const lockName = text('a lock name (a non-empty string)');
 /** The longest `/LEASE_ID`. A lock's name must leave space for it within the key length limit. */
 const longestSuffix = `/${'f'.repeat(16)}`;
 /**

@@ -206,8 +206,9 @@ export class LockQueue {
 
 function notInQueueError(): RaftError {
   const message =
-    'the key of this caller is in etcd, but a read of the keys of its lock does not show it, so ' +
-    'nobody can tell who holds the lock; connect without a proxy, to a version in docs/etcd/README.md';
+    "Cannot determine who holds the lock: this caller's lock key exists in etcd, but is missing " +
+    "from a range read of the lock's keys. Connect to etcd directly instead of through a proxy, " +
+    'and use a supported etcd version (see docs/etcd/README.md).';
   return new RaftError('RAFT_WRONG_SERVER', message, { details: { outcome: 'rejected' } });
 }
 

@@ -153,7 +153,8 @@ function read(input: Input, message: MessageName, end: number): Fields {
     if (field.isMany) (fields[field.name] as unknown[]).push(value);
     else fields[field.name] = value;
   }
-  if (input.at !== end) throw new RangeError('a part of the message is longer than the whole');
+  if (input.at !== end)
+    throw new RangeError('a protobuf field extends past the end of its message');
   return fields;
 }
 
@@ -242,14 +243,14 @@ class Input {
       value |= BigInt(byte & 127) << BigInt(7 * count);
       if (byte < 128) return BigInt.asUintN(64, value);
     }
-    throw new RangeError('a number has no end');
+    throw new RangeError('a protobuf varint has too many bytes');
   }
 
   /** Reads a length prefix, and returns the offset at which that field ends. */
   end(): number {
     const length = this.number();
     if (!(length >= 0 && this.at + length <= this.#bytes.length)) {
-      throw new RangeError('a part of the message is longer than the whole');
+      throw new RangeError('a protobuf field extends past the end of its message');
     }
     return this.at + length;
   }
@@ -265,12 +266,12 @@ class Input {
     else if (wireType === lengthDelimitedType) this.at = this.end();
     // Fixed 64-bit and 32-bit fields, which etcd does not currently send.
     else if (wireType === 1 || wireType === 5) this.at += wireType === 1 ? 8 : 4;
-    else throw new RangeError(`a message has no field of type ${wireType}`);
+    else throw new RangeError(`a protobuf field has the unsupported wire type ${wireType}`);
   }
 
   #next(): number {
     const byte = this.#bytes[this.at];
-    if (byte === undefined) throw new RangeError('the message is not complete');
+    if (byte === undefined) throw new RangeError('the protobuf message is truncated');
     this.at += 1;
     return byte;
   }

@@ -294,7 +294,7 @@ export async function oldestRevision(
   { signal, timeoutMs }: CheckedCall,
 ): Promise<number> {
   const { clock } = connection;
-  const late = (): Error => timedOut('the oldest revision', timeoutMs);
+  const late = (): Error => timedOut('etcd to report its oldest revision', timeoutMs);
   using deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late });
   // etcd reveals that revision only when it cancels a watch that starts before it.
   const create = { ...space.emptySpan, startRevision: 1 };

@@ -83,10 +83,14 @@ export async function withAttempts<T>(write: (attempts: WriteAttempts) => Promis
 function unknowableSettle(reason: unknown, isRepeatable: boolean): Settle {
   const code = isRaftError(reason) ? reason.code : 'RAFT_STOPPED';
   const advice = isRepeatable
-    ? 'it does no harm to repeat the call'
-    : 'a store that is opened with exactlyOnce: true can find out';
+    ? 'It is safe to retry the call.'
+    : 'To make that possible for future writes, open the store with exactlyOnce: true.';
   return async () => {
     const details = { outcome: 'unknown' } as const;
-    throw new RaftError(code, `the outcome stays unknown; ${advice}`, { details });
+    throw new RaftError(
+      code,
+      `settle() cannot determine whether the write was applied. ${advice}`,
+      { details },
+    );
   };
 }

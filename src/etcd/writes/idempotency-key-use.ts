@@ -117,7 +117,9 @@ export class IdempotencyKeyUse {
 }
 
 function keysExpiredError(cause?: unknown): RaftError {
-  const message = 'the outcome stays unknown: the idempotency keys of this client have ended';
+  const message =
+    "It is no longer possible to determine whether the write was applied, because this client's " +
+    'idempotency keys in etcd have expired.';
   const details = { outcome: 'unknown' } as const;
   return new RaftError('RAFT_SESSION_EXPIRED', message, { cause, details });
 }

@@ -10,7 +10,7 @@
  * conflict, and no history is needed.
  */
 
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { OperationOf } from '../connection/transaction-parts.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
@@ -57,7 +57,10 @@ export function stateOf(
 /** Throws `RAFT_INVALID_OPTION` if a write with range guards needs more than `most` comparisons. */
 export function checkComparisons(count: number, most: number): void {
   if (count <= most) return;
-  const found = `need at least ${count} checks on etcd, one for each range and each key in it`;
-  const expected = `at most ${most} in a transaction that writes; read less, or keep a counter`;
-  throw invalidOption('reads', found, expected);
+  throw optionError(
+    'reads',
+    `The transaction reads too many keys for etcd. Its commit needs at least ${count} checks (one ` +
+      `for each range and each key in it), but the limit is ${most}. Read fewer keys, or keep a ` +
+      'counter instead of counting a range.',
+  );
 }
