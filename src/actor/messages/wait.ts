@@ -48,8 +48,7 @@ export class Wait {
     });
     const late = (): RaftError => {
       const details = { outcome: 'unknown', nodeId: name, timeoutMs: timeoutMs ?? 0 } as const;
-      const message =
-        `The request to ${name} timed out after ${timeoutMs} ms. ` + 'It may still be executed.';
+      const message = `The request to ${name} timed out after ${timeoutMs} ms, but may still run.`;
       return new RaftError('RAFT_TIMEOUT', message, { details });
     };
     const onReach = (reason: unknown): void => this.reject(reason);

@@ -39,8 +39,7 @@ export function checkFramework(name: Framework): void {
 export function unsupportedVersionError(name: Framework, version: string): RaftError {
   const { min, max } = frameworkMajors[name];
   const majors = min === max ? max : `${min} to ${max}`;
-  const problem =
-    `balsa's adapter requires ${name} version ${majors}, ` + `but found version ${version}.`;
+  const problem = `balsa's adapter requires ${name} ${majors}, but found version ${version}.`;
   return optionError(name, `${problem} Run "npm install ${name}@${max}".`);
 }
 

@@ -88,8 +88,7 @@ export function legacyWorkerError(
   { pid }: WorkerRecord,
   feature: string,
 ): RaftError {
-  const worker =
-    `Queue ${JSON.stringify(name)} has a worker that runs ` + `balsa 0.4.0 (process ${pid})`;
+  const worker = `Queue ${JSON.stringify(name)} has a balsa 0.4.0 worker (process ${pid})`;
   const message =
     `${worker}, which does not support '${feature}'. ` +
     'Close or upgrade all 0.4.0 workers first.';

@@ -43,8 +43,7 @@ function checked(options: unknown): object {
   // Unknown options are allowed alongside a range, because Level passes them to listeners and
   // plugins.
   if (unknownOption !== undefined && !ends.some((end) => end in fields)) {
-    const problem =
-      `Unknown option ${describe(unknownOption)} for ` + 'clear(), so nothing was deleted.';
+    const problem = `Unknown option ${describe(unknownOption)} for clear(). Nothing was deleted.`;
     throw optionError(unknownOption, `${problem} ${nameAdvice(unknownOption, names)}`);
   }
   const { limit } = fields;

@@ -316,8 +316,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   }
 
   #timeOut(timeoutMs: number): void {
-    const message =
-      `Job ${this.stored.id} did not finish within its ` + `'timeoutMs' of ${timeoutMs} ms.`;
+    const message = `Job ${this.stored.id} did not finish within ${timeoutMs} ms ('timeoutMs').`;
     const reason = new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
     this.#fail(reason, { hasGrace: true });
     this.#abort(reason);
