@@ -92,7 +92,7 @@ export async function startGateway(
   } catch (error) {
     // A store that is not shared must also work where a socket cannot be created.
     if (context.data.access !== 'private')
-      throw storageFailure(error, 'making a socket', folder.path);
+      throw storageFailure(error, 'creating a socket', folder.path);
   }
   return gateway;
 }
@@ -252,14 +252,14 @@ class Gateway implements Behavior, ConnectionOwner {
   #handleNodeFrame(connection: ClientConnection, frame: FrameReader): boolean {
     const { kind, actor, incarnation, correlationId } = frame;
     const { owner } = connection;
-    if (owner === undefined) throw protocolError('no hello');
+    if (owner === undefined) throw protocolError('a request before the handshake');
     if (kind === clientFrame.hold) {
       this.#holds.receive(owner, frame);
       return true;
     }
-    if (!this.#announcedActors.has(actor)) throw protocolError('a frame for no node');
+    if (!this.#announcedActors.has(actor)) throw protocolError('a message for an unknown node');
     if (kind !== clientFrame.write && kind !== clientFrame.read && kind !== clientFrame.watch) {
-      throw protocolError(`a frame of kind ${kind}`);
+      throw protocolError(`a message of the unknown type ${kind}`);
     }
     const response = kind === clientFrame.read ? this.#memory.response(frame) : undefined;
     if (response !== undefined && this.#mayTrustMemory) {
@@ -307,7 +307,8 @@ class Gateway implements Behavior, ConnectionOwner {
 
   /** Handles a notice from a client. Returns false if it must wait. */
   #handleNotice(connection: ClientConnection, frame: FrameReader): boolean {
-    if (frame.end - frame.start > noticeBytesMax) throw protocolError('a notice that is too long');
+    if (frame.end - frame.start > noticeBytesMax)
+      throw protocolError('a control message that is too long');
     const notice = readNotice<ClientNotice>(frame);
     const { owner } = connection;
     if (owner === undefined) this.#welcome(connection, notice);
@@ -318,7 +319,7 @@ class Gateway implements Behavior, ConnectionOwner {
       this.#clients.delete(owner);
       this.#owners.left(owner);
       connection.close();
-    } else throw protocolError('a notice of an unknown kind');
+    } else throw protocolError('a control message of an unknown type');
     return true;
   }
 

@@ -213,7 +213,11 @@ export class OperatorCalls {
       const failure = this.#failures.failureOf(id);
       const board = new GaugeBoard(memory.gauges, this.#members);
       const gauges = board.read();
-      if (gauges === undefined) throw new RaftError('RAFT_OVERLOADED', `${id} cannot be seen now`);
+      if (gauges === undefined)
+        throw new RaftError(
+          'RAFT_OVERLOADED',
+          `The status of ${id} cannot be read right now. Try again.`,
+        );
       const facts: NodeFacts = {
         id,
         incarnation: startsOf(row, incarnation),
@@ -245,7 +249,12 @@ export class OperatorCalls {
   ): Promise<ReturnType<OperatorMethods['readExport']>> {
     const { id, exporter } = caller;
     // The operator may have started the export on a previous host, which has since exited.
-    if (exporter === undefined) throw new RaftError('RAFT_NODE_DOWN', 'this export has ended');
+    if (exporter === undefined) {
+      const message =
+        'The snapshot export is no longer in progress, possibly because the process that hosted ' +
+        'the store exited. Start the export again.';
+      throw new RaftError('RAFT_NODE_DOWN', message);
+    }
     const limit = { timeoutMs: requestMsMax, signal };
     const part = await this.#callNode(exporter, ['readExport', id], limit);
     const { name, bytes, isLast } = part;

@@ -67,15 +67,15 @@ export class GatewayReception {
    */
   admit(notice: ClientNotice, others: number): asserts notice is Hello {
     const { access, clusterId, settings } = this.#record;
-    if (notice.kind !== 'hello') throw protocolError('no hello');
+    if (notice.kind !== 'hello') throw protocolError('a request before the handshake');
     const isApplication = notice.isOperator !== true;
     if (isApplication && access !== 'shared') throw notShared(this.#record);
     checkAgreement({ protocol: protocolFor(notice), clusterId, settings }, notice);
     const { owner } = notice;
     if (typeof owner !== 'string' || !isPeerOwner(owner))
-      throw protocolError('a hello without a name');
+      throw protocolError('a handshake without a valid client name');
     if (others < clientsMax) return;
-    const message = `${clientsMax} clients are connected to the store; close some of them`;
+    const message = `The shared store has reached its limit of ${clientsMax} connected clients. Close some of them.`;
     throw new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
   }
 
@@ -115,7 +115,7 @@ export class GatewayReception {
   ): boolean {
     const { calls } = connection;
     if (calls.size >= this.#callsMax) return false;
-    if (!Array.isArray(args) || calls.has(id)) throw protocolError('a call that cannot be read');
+    if (!Array.isArray(args) || calls.has(id)) throw protocolError('a malformed call');
     const ending = new AbortController();
     calls.set(id, ending);
     const result =
@@ -138,8 +138,8 @@ export class GatewayReception {
 function notShared({ access, pid }: GatewayRecord): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOCKED',
-    `process ${pid} has opened the directory for itself; expected ` +
-      'openStore({ dataDir, shared: true }) in every process',
+    `Process ${pid} has opened the data directory for its exclusive use. To share the store, use ` +
+      'openStore({ dataDir, shared: true }) in every process.',
     { details: { pid, isCommand: access === 'command' } },
   );
 }

@@ -81,7 +81,8 @@ export class Relay {
     if (link === undefined || incarnation === 0) return true;
     const isRequest = kind !== clientFrame.watch;
     const topic = isRequest ? 0 : topicOf(frame);
-    if (topic === undefined || topic >= topicsOfClient) throw protocolError('an unknown topic');
+    if (topic === undefined || topic >= topicsOfClient)
+      throw protocolError('a message for an invalid watch id');
     const isRead = kind === clientFrame.read;
     const { relayedMax, relayedReadsMax } = this.#limits;
     const isFull =
@@ -90,7 +91,8 @@ export class Relay {
     const id = isRequest ? (this.#lastId % requestIdMax) + 1 : frame.correlationId;
     const body = bytesIn(frame);
     if (!link.begin('bulk', kind, body.length, id, incarnation)) {
-      if (link.refusal === 'too-large') throw protocolError('a frame that no node takes');
+      if (link.refusal === 'too-large')
+        throw protocolError('a message that is too large to forward to a node');
       return link.refusal === 'dead' || this.#block(connection, frame);
     }
     link.bytes.set(body, link.offset);

@@ -62,7 +62,7 @@ export class GatewayCalls {
     signal?.throwIfAborted();
     if (this.#isClosed) throw stopped('rejected');
     if (Buffer.byteLength(JSON.stringify([method, args])) > noticeBytesMax - 64) {
-      const message = `a call of more than ${noticeBytesMax} bytes`;
+      const message = `The request to the process that hosts the store exceeds the size limit of ${noticeBytesMax} bytes.`;
       throw new RaftError('RAFT_VALUE_TOO_LARGE', message, { details: { outcome: 'rejected' } });
     }
     let id = 0;
@@ -73,7 +73,7 @@ export class GatewayCalls {
       this.#take(id)?.reject(reason);
       this.#connection?.sendNotice({ kind: 'cancel', id });
     };
-    const message = `the process that runs the store did not answer within ${timeoutMs} ms`;
+    const message = `The process that hosts the store did not respond within ${timeoutMs} ms.`;
     using _deadline = new CallDeadline({
       clock: this.#clock,
       signals: [signal],
@@ -124,7 +124,7 @@ export class GatewayCalls {
 }
 
 function hostEnded(): RaftError {
-  return new RaftError('RAFT_NODE_DOWN', 'the process that ran the store has ended or closed it', {
-    details: { outcome: 'unknown' },
-  });
+  const message =
+    'The process that hosted the store exited or closed the store before it responded.';
+  return new RaftError('RAFT_NODE_DOWN', message, { details: { outcome: 'unknown' } });
 }

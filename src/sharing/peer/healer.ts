@@ -96,7 +96,7 @@ export class Healer implements Disposable {
       const dying = {
         nodeId,
         code: 'RAFT_NODE_DOWN',
-        message: `the thread of ${nodeId} keeps dying`,
+        message: `The worker thread of ${nodeId} keeps crashing.`,
       };
       return failures.failureOf(nodeId) ?? (this.#dying.has(nodeId) ? dying : []);
     });

@@ -85,7 +85,8 @@ export class HostConnection {
         this.#guarded(() => {
           if (!this.#reader.peek()) return;
           const notice = this.#reader.kind === noticeKind ? this.#notice() : undefined;
-          if (notice?.kind !== 'welcome') throw protocolError('an answer that is no welcome');
+          if (notice?.kind !== 'welcome')
+            throw protocolError('an unexpected response to the handshake');
           checkAgreement(notice, hello);
           this.#reader.skip();
           this.#isWelcomed = true;
@@ -151,7 +152,9 @@ export class HostConnection {
       read();
     } catch (error) {
       const isTooLong = isRaftError(error, 'RAFT_VALUE_TOO_LARGE') && !this.#isWelcomed;
-      this.#rejection = isTooLong ? protocolError('an answer that is no frame') : (error as Error);
+      this.#rejection = isTooLong
+        ? protocolError('a malformed response to the handshake')
+        : (error as Error);
       this.close();
     }
   }

@@ -194,7 +194,11 @@ export class HostSearch {
     if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') return 'nobody';
     if (error.code === 'EAGAIN' || error.code === 'ECONNRESET') return 'later';
     if (error.code !== 'EACCES') {
-      throw storageFailure(error, 'connecting to its host', dirname(folder.path));
+      throw storageFailure(
+        error,
+        'connecting to the process that hosts the store',
+        dirname(folder.path),
+      );
     }
     // A killed process may have left a socket that is read-only or belongs to another user.
     if (!(await this.#plan.directory.isInUse())) return 'nobody';
@@ -241,7 +245,7 @@ export class HostSearch {
     } catch (error) {
       if (!isRaftError(error, 'RAFT_STORAGE_LOCKED') || error.details['isUnproven']) {
         checkCluster();
-        throw storageFailure(error, 'taking it', dirname(folder.path));
+        throw storageFailure(error, 'locking the directory', dirname(folder.path));
       }
       this.#locked = undefined;
       if (!isOperator) await requestYield(folder);
@@ -286,23 +290,23 @@ export class HostSearch {
 function withoutGateway(folder: SocketFolder): RaftError {
   const directory = dirname(folder.path);
   const message =
-    `${directory} is in use by a process that has no socket there; ` +
-    'it runs an earlier release of balsa, or it is still opening the store';
+    `${directory} is in use by a process that does not accept connections. That process is either ` +
+    'still opening the store or running an older balsa release.';
   return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }
 
 function denied(folder: SocketFolder, cause: unknown): RaftError {
   const directory = dirname(folder.path);
   const message =
-    `${directory} is in use by a process whose socket this user may not write to; ` +
-    'expected the user of that process, or root';
+    `${directory} is in use by another process, and the current user has no permission to connect ` +
+    'to its socket. Run as the same user as that process, or as root.';
   const details = { outcome: 'rejected', directory } as const;
   return new RaftError('RAFT_ACCESS_DENIED', message, { cause, details });
 }
 
 function noHost(folder: SocketFolder): RaftError {
   const directory = dirname(folder.path);
-  return new RaftError('RAFT_NODE_DOWN', `no cluster answers in ${directory}`, {
+  return new RaftError('RAFT_NODE_DOWN', `No running cluster was found in ${directory}.`, {
     details: { directory },
   });
 }
@@ -310,7 +314,7 @@ function noHost(folder: SocketFolder): RaftError {
 function hostTimedOut(folder: SocketFolder, timeoutMs: number): RaftError {
   const directory = dirname(folder.path);
   const message =
-    `the process that has ${directory} did not answer within ${timeoutMs} ms; ` +
-    'it is frozen, or it is still opening the store';
+    `The process that hosts the store in ${directory} did not respond within ${timeoutMs} ms. ` +
+    'It is either frozen or still opening the store.';
   return new RaftError('RAFT_TIMEOUT', message, { details: { directory, timeoutMs } });
 }

@@ -99,6 +99,6 @@ export async function openLivenessSocket(
     return livenessSocket;
   } catch (error) {
     withdraw();
-    throw storageFailure(error, 'making a socket', directory);
+    throw storageFailure(error, 'creating a socket', directory);
   }
 }

@@ -81,7 +81,9 @@ export class FrameReader implements FrameHead, ByteRange {
     if (at + headerBytes > this.#filled) return false;
     const bodyBytes = bytes.readUInt32LE(at);
     if (bodyBytes > this.bodyBytesMax) {
-      const message = `a frame of ${bodyBytes} bytes; expected at most ${this.bodyBytesMax}`;
+      const message =
+        `A message on the shared store's socket is too large: it has ${bodyBytes} bytes, and the ` +
+        `limit is ${this.bodyBytesMax}.`;
       throw new RaftError('RAFT_VALUE_TOO_LARGE', message);
     }
     if (at + headerBytes + bodyBytes > this.#filled) return false;

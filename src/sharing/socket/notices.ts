@@ -17,7 +17,7 @@
 import type { CodecName } from '../../api/codec.js';
 import { type ErrorRecord, RaftError } from '../../base/errors.js';
 import type { MemberRow } from '../../base/memory/member-table.js';
-import { invalidOption } from '../../base/options/options.js';
+import { optionError } from '../../base/options/options.js';
 import type { NodeFailure } from '../../client/routing/failure-board.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import type { Configuration } from '../../raft/index.js';
@@ -167,15 +167,20 @@ export function readNotice<Notice>({ bytes, start, end }: ByteRange): Notice {
   } catch {
     // The error below is more helpful than the parser's.
   }
-  throw protocolError('a notice that cannot be read');
+  throw protocolError('a malformed control message');
 }
 
 export function protocolError(found: string): RaftError {
-  return new RaftError('RAFT_WRONG_SERVER', `${found}; expected the protocol of balsa`);
+  return new RaftError(
+    'RAFT_WRONG_SERVER',
+    `Received ${found} on the store's socket. The process at the other end does not follow ` +
+      "balsa's protocol.",
+  );
 }
 
 export function storeReplaced(): RaftError {
-  const message = 'the data was removed or replaced while this store was open; open it again';
+  const message =
+    'The data directory was removed or replaced while this store was open. Open the store again.';
   return new RaftError('RAFT_STORAGE_LOST', message);
 }
 
@@ -208,16 +213,19 @@ export function checkAgreement(
   if (!(host.protocol >= oldest && host.protocol <= newest)) {
     throw new RaftError(
       'RAFT_WRONG_SERVER',
-      `the process that runs the store speaks version ${host.protocol} of the protocol, and this ` +
-        `one version ${newest}; run the same release of balsa in all processes`,
+      `The process that hosts the store uses protocol version ${host.protocol}, but this process ` +
+        `uses version ${newest}. Run the same balsa release in all processes.`,
     );
   }
   if ((guest.clusterId ?? host.clusterId) !== host.clusterId) throw storeReplaced();
   for (const [name, value] of Object.entries(host.settings)) {
     const own: unknown = Object(guest.settings)[name];
     if (own === undefined || textOf(own) === textOf(value)) continue;
-    const expected = `${textOf(value)}, as in the process that runs the store`;
-    throw invalidOption(name, `is ${textOf(own)}`, expected);
+    throw optionError(
+      name,
+      `The option '${name}' is ${textOf(own)} in this process, but ${textOf(value)} in the process ` +
+        'that hosts the store. Use the same value in all processes.',
+    );
   }
 }
 

@@ -72,8 +72,9 @@ export class PipeGuard {
     // retries.
     tryOrUndefined(() => this.publish());
     throw denied(
-      'the process that runs the store admits only those who have read the key in its folder ' +
-        '.sockets; expected a user who may read the data directory, and a release after 0.2.0',
+      'The process that hosts the store rejected the connection, because the client did not ' +
+        "present the key from the data directory's .sockets folder. Run the client as a user who " +
+        'can read the data directory, with a balsa release newer than 0.2.0.',
     );
   }
 }
@@ -89,8 +90,8 @@ export function isSecret(given: unknown, secret: string): boolean {
  */
 export function unauthenticatedHost({ path }: SocketFolder): RaftError {
   return denied(
-    `the named pipe of ${dirname(path)} belongs to a process that does not have that directory; ` +
-      'end that process',
+    `The named pipe for ${dirname(path)} is owned by a process that could not prove that it has ` +
+      'access to that directory. Stop that process.',
   );
 }
 
