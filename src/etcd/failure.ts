@@ -105,8 +105,9 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     advice:
       'etcd is full, but reads, compact() and unconditional delete() still work. To recover, ' +
       'delete the keys that you do not need, compact to the latest revision, run "etcdctl defrag ' +
-      '--cluster", and then run "etcdctl alarm disarm". Idempotency records are deleted only by ' +
-      'delete(onceRange). If you use queues, "balsa queue list" shows how many jobs they hold.',
+      '--cluster", and then run "etcdctl alarm disarm". To delete idempotency records, use ' +
+      'delete(onceRange), because other ranges exclude them. If you use queues, ' +
+      '"balsa queue list" shows how many jobs they hold.',
   },
   corrupt: {
     text: /^corrupt cluster$/,

@@ -33,7 +33,7 @@ export async function loadGrpc(
 /** The message with which this file and the shims in `build/grpc/` report a failed import. */
 const notBundled = 'the bundle does not contain it';
 
-/** Returns the first line of a load error. The shims wrap every error, so it looks inside theirs. */
+/** Returns the first line of a load error, or of its cause if a shim wrapped it. */
 function reasonOf(error: unknown): string {
   const { message, cause } = packError(error);
   const text = message === notBundled && cause ? cause.message : message;

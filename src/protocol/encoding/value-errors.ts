@@ -52,8 +52,8 @@ export function undefinedValue(): RaftError {
  */
 export function valueTooLarge(size: { byteLength: number; valueBytesMax: number }): RaftError {
   const { byteLength, valueBytesMax } = size;
-  // Nodes store the first wording when a state machine's result exceeds that limit, so every release
-  // must use the same words for it.
+  // Nodes store the first wording when a state machine's result exceeds that limit, so every
+  // release must use the same words for it.
   const message =
     valueBytesMax === anyValueBytesMax
       ? `a value of at least ${byteLength} bytes; at most ${valueBytesMax} are allowed (valueBytesMax)`
