@@ -237,8 +237,7 @@ function messageOf(thrown: unknown, causes: number): string {
   const { message, errors, cause = errors?.[0] } = Object(thrown);
   if (typeof message !== 'string') return inspectText(thrown, thrownLimits);
   const why = cause === undefined || causes === 0 ? '' : messageOf(cause, causes - 1);
-  const separator = message.endsWith('.') ? ' Cause: ' : ': ';
-  return message.includes(why) ? message : [message, why].filter(Boolean).join(separator);
+  return message.includes(why) ? message : [message, why].filter(Boolean).join(': ');
 }
 
 /**
