@@ -144,7 +144,11 @@ function together<T>(other: unknown, name: string, option: Option<T>): Option<T 
   if (other === undefined) return { expected, default: undefined, accept: (_, own) => reject(own) };
   return {
     expected,
-    accept: (given, own) => (given === undefined ? reject(own) : option.accept(given, own)),
+    accept: (given, own) => {
+      const accepted = given === undefined ? reject(own) : option.accept(given, own);
+      if (accepted === undefined) throw optionError(own, `'${own}' must be ${expected}.`);
+      return accepted;
+    },
   };
 }
 
@@ -196,7 +200,12 @@ const host = /^(?:[\w.-]+|\[[\da-f:.]+\])(?::(\d{1,5}))?$/i;
 const url: Option<readonly string[]> = {
   expected:
     'a URL such as etcd://HOST:PORT or etcd://HOST:PORT,HOST:PORT, or a directory such as ./data',
-  accept: (target) => {
+  accept: (target, name) => {
+    if (String(target).includes('@')) {
+      // The message must not repeat the URL.
+      const advice = "Pass them as the 'username' and 'password' options instead.";
+      throw optionError(name, `An etcd URL cannot contain credentials. ${advice}`);
+    }
     const list = /^etcd:\/\/([^/]+)\/?$/.exec(String(target))?.[1]?.split(',') ?? [''];
     const isKnown = list.every((address) => {
       const port = host.exec(address)?.[1] ?? standardPort;
