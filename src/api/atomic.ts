@@ -76,7 +76,7 @@ export class AtomicWrite implements BalsaAtomic {
     extra?: never,
   ): this {
     return this.#collect(() => {
-      rejectExtraOptions(extra, 'no second argument (call check() once for each key)');
+      rejectExtraOptions(extra, 'check() takes only one argument. Call it once for each key.');
       if (typeof condition !== 'object' || condition === null) {
         throw invalidValue('check', condition, 'an object of the form { key, revision }');
       }
@@ -99,7 +99,10 @@ export class AtomicWrite implements BalsaAtomic {
 
   delete(key: Key, extra?: never): this {
     return this.#write(key, (bytes) => {
-      rejectExtraOptions(extra, 'no options (to add a condition, call check({ key, revision }))');
+      rejectExtraOptions(
+        extra,
+        'delete() takes no options in an atomic write. To add a condition, call check({ key, revision }).',
+      );
       return { kind: 'delete', span: spanOfKey(bytes) };
     });
   }
@@ -113,7 +116,7 @@ export class AtomicWrite implements BalsaAtomic {
 
   move<T>(range: MoveRange, to: Key, extra?: never): MovingAtomic<Value, T> {
     this.#collect(() => {
-      rejectExtraOptions(extra, 'only a range and a target prefix as the arguments of move()');
+      rejectExtraOptions(extra, 'move() takes no options. Pass only a range and a target prefix.');
       if (this.#move) {
         throw optionError('move', 'move() can be called only once in each atomic write.');
       }

@@ -249,7 +249,7 @@ export class TransactionRun implements BalsaTransaction {
   delete(key: Key, extra?: never): void {
     rejectExtraOptions(
       extra,
-      'no options (for a conditional delete, read the key with tx.get() first)',
+      'tx.delete() takes no options. For a conditional delete, read the key with tx.get() first.',
     );
     const bytes = this.#keyOf(key);
     this.#write(nameOf(key, bytes), () => ({ kind: 'delete', span: spanOfKey(bytes) }));

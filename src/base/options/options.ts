@@ -108,10 +108,10 @@ export function copyOptions<T extends object>(given: T, names: readonly string[]
  * Throws if an options object is passed to a function that takes none. An extra index or key, as
  * `forEach` passes to its callback, is ignored.
  */
-export function rejectExtraOptions(extra: unknown, expected: string): void {
+export function rejectExtraOptions(extra: unknown, message: string): void {
   if (typeof extra !== 'object' || extra === null || ArrayBuffer.isView(extra)) return;
   if (isRecord(extra) && Object.keys(extra).length === 0) return;
-  throw invalidValue('the second argument', extra, expected);
+  throw optionError('the second argument', message);
 }
 
 /**

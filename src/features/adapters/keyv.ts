@@ -16,9 +16,11 @@ import {
   anyList,
   checkOption,
   checkOptions,
+  describe,
   invalidValue,
   rejectExtraOptions,
 } from '../../base/options/options.js';
+import { suggestion } from '../../base/options/similar-names.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import type { Entries } from './entries/entries.js';
 import { Placement, type PlacementOptions, placementOptions } from './entries/placement.js';
@@ -348,10 +350,12 @@ function optionsIn(options: unknown): PlacementOptions {
   const given: KeyvStoreOptions = Object(options);
   const hasOwn = typeof options === 'object' && ('timeoutMs' in given || 'bytesMax' in given);
   const { timeoutMs, bytesMax, ...others } = hasOwn ? given : {};
-  const expected =
-    "an object with only 'timeoutMs' and 'bytesMax' ('namespace' and " +
-    "'ttl' are options of Keyv itself)";
-  rejectExtraOptions(hasOwn ? others : options, expected);
+  const [unknown = ''] = Object.keys(hasOwn ? others : given);
+  const advice =
+    suggestion(unknown, ['timeoutMs', 'bytesMax']) ??
+    "Expected an object with 'timeoutMs' or 'bytesMax'. Pass 'namespace' and 'ttl' to Keyv itself.";
+  const problem = unknown === '' ? 'Invalid options' : `Unknown option ${describe(unknown)}`;
+  rejectExtraOptions(hasOwn ? others : options, `${problem}. ${advice}`);
   return checkOptions(placementOptions, { timeoutMs, bytesMax });
 }
 
