@@ -89,7 +89,7 @@ function sectionsOf(
 /** A benchmark has only its question here. docs/benchmarks.md has its method. */
 function paragraphsOf(command: Command): string[] {
   const paragraphs = command.description().split('\n\n');
-  const isBenchmark = command.parent?.name() === 'bench' && paragraphs[0] === command.summary();
+  const isBenchmark = command.parent?.name() === 'bench' && paragraphs[0]?.endsWith('?');
   return isBenchmark ? paragraphs.slice(0, 1) : paragraphs;
 }
 
