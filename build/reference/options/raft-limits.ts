@@ -44,7 +44,8 @@ function rangeOf(name: string): string {
   try {
     resolveOptions({ ...sample, [name]: -1 });
   } catch (error) {
-    const [, range = ''] = / must be (.*), not /.exec((error as Error).message) ?? [];
+    const [, range] = / must be (.*), but is /.exec((error as Error).message) ?? [];
+    if (range === undefined) throw new Error(`Found no range for '${name}'.`, { cause: error });
     const expected = range.replace('of at least', 'from');
     return ends.reduce((text, [found, meaning]) => text.replace(found, meaning), expected);
   }
