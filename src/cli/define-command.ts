@@ -94,11 +94,19 @@ export class ValueFlag extends Flag {
 
 /** Formats a flag's help: "number of nodes (an integer from 1 to 9; default: 3)". */
 function helpOf({ help, expected, default: defaultValue }: Setting<unknown>): string {
-  // A default that has no single value is described at the end of the help text.
-  const match = / \(default: (.*)\)$|[;,] (?:by default|default:?) (.*)$/.exec(help);
-  const shown = match?.[1] ?? match?.[2] ?? defaultValue;
+  const [text, stated] = splitDefault(help);
+  const shown = stated ?? defaultValue;
   const defaultHint = shown === undefined ? '' : `; default: ${shown}`;
-  return `${help.slice(0, match?.index)} (${expected}${defaultHint})`;
+  return `${text} (${expected}${defaultHint})`;
+}
+
+/**
+ * Splits a flag's help into its text and the default that it states at its end, if any. A help
+ * states a default in words when no single value stands for it.
+ */
+export function splitDefault(help: string): [text: string, stated: string | undefined] {
+  const match = / \(default: (.*)\)$|[;,] (?:by default|default:?) (.*)$/.exec(help);
+  return [help.slice(0, match?.index), match?.[1] ?? match?.[2]];
 }
 
 /**

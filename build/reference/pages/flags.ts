@@ -1,6 +1,6 @@
 /** The flags of a command as a table. Those that several commands share are described once. */
 import type { Command, Option as Flag } from 'commander';
-import { ValueFlag } from '../../../src/cli/define-command.js';
+import { splitDefault, ValueFlag } from '../../../src/cli/define-command.js';
 import { choiceInWords, rangeInWords, valueInWords } from '../options/wording.js';
 import { code, escaped } from './markdown.js';
 
@@ -54,10 +54,4 @@ function defaultOf(flag: Flag): string | undefined {
   return typeof value === 'number' && setting
     ? valueInWords(flag.attributeName(), value)
     : code(`${value}`);
-}
-
-/** A help may tell a default that no value stands for. */
-function splitDefault(help: string): [rest: string, stated: string | undefined] {
-  const match = / \(default: (.*)\)$|[;,] (?:by default|default:?) (.*)$/.exec(help);
-  return [help.slice(0, match?.index), match?.[1] ?? match?.[2]];
 }
