@@ -34,7 +34,7 @@ const options = {
   ),
   rate: { ...settings.rate, help: 'sets per second in the tail part', default: 100_000 },
   seconds: setting(
-    'seconds per measurement in the calls, machine, tail and speed parts (for speed, summed over all rounds)',
+    'seconds per measurement in the calls, machine and tail parts, and in total for speed',
     decimal({ min: 0.1, max: 600, default: 5 }),
   ),
   rounds: setting(

@@ -78,7 +78,7 @@ const onOrOff = optional(oneOf<Switch>(['on', 'off']));
 export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<PointOptions[Name]> } =
   {
     virtualTime: setting(
-      'run in the simulator, where results depend only on the flags and --seed, and CPU time is not modelled',
+      'run in the simulator: results depend only on the flags and --seed, and CPU time is not modelled',
       flag(false),
     ),
     nodes: settings.nodes,
@@ -153,7 +153,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       optional(oneOf<ReadMode>(['memory', 'read-index', 'lease', 'stale'])),
     ),
     rate: setting(
-      'fixed number of calls per second, each timed from when it was made, but from no later ' +
+      'fixed number of calls per second: each is timed from when it was made, but from no later ' +
         'than 2 ms after its scheduled start; by default each response triggers the next call, ' +
         'except that --virtual-time with --fault makes 100 writes per second unless ' +
         '--outstanding is given',

@@ -132,7 +132,7 @@ const directory: Option<string> = {
 
 export const durability: { readonly [Name in keyof Durability]: Setting<Durability[Name]> } = {
   dataDir: {
-    help: "store the data on disk, in a temporary subdirectory of this directory (or of the system's temporary directory)",
+    help: "store the data on disk: in a temporary subdirectory of this directory, or of the system's temporary directory if none is given",
     isBare: true,
     ...optional(directory),
   },

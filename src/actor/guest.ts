@@ -91,7 +91,8 @@ export const guestLeft = 'guest-left';
  *
  * @example
  * const guest = await openGuest(workerData.port);
- * const total = await guest.context.ask(workerData.counter, { kind: 'read' });
+ * const counter = actorRef<{ read: () => number }>(workerData.counterId);
+ * const total = await guest.context.ask(counter, { kind: 'read' });
  * await guest.close();
  */
 export function openGuest(

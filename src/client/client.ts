@@ -115,9 +115,7 @@ export interface ClientCounters {
   readonly attempts: number;
   /** The number of requests that were sent to a node and are still waiting for a response. */
   readonly awaited: number;
-  /**
-   * The number of times that a request had to wait because the send buffer to its node was full.
-   */
+  /** The number of times that a request waited because the send buffer to its node was full. */
   readonly blocked: number;
   /** The number of requests that a node rejected. */
   readonly refusals: number;

@@ -62,8 +62,8 @@ export interface EtcdOptions {
   readonly retry?: boolean;
   /**
    * The maximum encoded size in bytes of a value, or of all values in one write. etcd does not
-   * report its own limit, `--max-request-bytes`, so set this option to match it. The range is 64
-   * bytes to 256 MiB. Default: 10 MiB. That default is the largest limit that etcd recommends.
+   * report its own limit, `--max-request-bytes`, so set this option to match it. etcd recommends
+   * at most 10 MiB. The range is 64 bytes to 256 MiB. Default: 10 MiB.
    */
   readonly valueBytesMax?: number;
   /**

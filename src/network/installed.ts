@@ -51,7 +51,9 @@ export interface PartitionOptions {
    */
   readonly mode?: PartitionMode;
   /**
-   * The name of the partition in lists of faults. Names need not be unique. Default: 'partition'.
+   * The name of the partition in lists of faults. Names need not be unique. Default: `isolate` for
+   * `isolate()`, and otherwise `partition` and the shape's kind, such as `partition halves`. In
+   * `simulate`, the default is always `partition`.
    */
   readonly name?: string;
 }
@@ -59,7 +61,12 @@ export interface PartitionOptions {
 /** The validators and defaults for `PartitionOptions`. */
 export const partitionOptions: OptionTable<Required<PartitionOptions>> = {
   mode: { ...oneOf<PartitionMode>(['drop', 'hold']), default: 'drop' },
-  name: { ...text('a name'), default: 'partition' },
+  name: {
+    ...text('a name'),
+    default: 'partition',
+    // `Cluster` passes a more specific name.
+    defaultInWords: "`isolate`, or `partition` and the shape's kind, such as `partition halves`",
+  },
 };
 
 /** The callbacks through which a handle queries and removes its faults. */

@@ -206,9 +206,7 @@ export interface ElectionStatus {
 
 /** A vote request that a node rejected. */
 export interface VoteRefusal {
-  /**
-   * The number of vote requests that the node has rejected since it started, including this one.
-   */
+  /** The number of vote requests that the node rejected since it started, including this one. */
   readonly count: number;
   /** The node that requested the vote. */
   readonly candidate: NodeId;

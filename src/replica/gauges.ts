@@ -49,8 +49,8 @@ const counts = {
   /** The number of client request batches that the node has forwarded to the leader. */
   forwarded: 0,
   /**
-   * The number of Raft messages that the node could not send, because the link was full or the peer
-   * was down. Raft treats them as lost.
+   * The number of Raft messages that the node could not send. This happens when the link is full or
+   * the peer is down, and Raft treats such messages as lost.
    */
   messagesRefused: 0,
   /** The number of client requests that are waiting for a response from the node. */

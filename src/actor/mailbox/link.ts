@@ -327,8 +327,8 @@ export class LinkWriter {
   }
 
   /**
-   * Whether the message from the last `begin` is relayed by the supervisor, which can inject
-   * network faults, instead of going directly to the receiver.
+   * Whether the supervisor relays the message from the last `begin`. A relayed message is subject
+   * to injected network faults, while other messages go directly to the receiver.
    */
   get isDetoured(): boolean {
     return this.#isRouted;

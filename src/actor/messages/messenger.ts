@@ -64,8 +64,8 @@ export interface MessengerCounters {
    */
   readonly answersDropped: number;
   /**
-   * The number of binary messages that a `messageActor` dropped because they were not sent with
-   * `tell` or `ask`.
+   * The number of binary messages that a `messageActor` dropped. It drops every message that was
+   * not sent with `tell` or `ask`.
    */
   readonly unhandled: number;
 }

@@ -70,9 +70,9 @@ export type ActorName = string | ActorId;
 export class Supervisor implements AsyncDisposable {
   /** The scheduler for the actors that run in the supervisor's own thread. */
   readonly loop: Loop;
-  /** The shared memory of this supervisor's actors, which tracks their liveness and their clock. */
+  /** The shared memory that tracks the liveness and the clock of this supervisor's actors. */
   readonly space: Space;
-  /** The mailbox for the messages that are sent to the supervisor, or that it relays for others. */
+  /** The mailbox for messages that the supervisor receives or relays for others. */
   readonly mailbox: Mailbox;
   /** The messenger that implements `tell` and `ask`. */
   readonly messenger: Messenger;

@@ -24,7 +24,7 @@ export interface Option<T> {
   /** The value to use when none is given. An option without a default is required. */
   readonly default?: T;
   /**
-   * Describes the default in the reference docs when its value differs between machines or runs.
+   * Describes the default in the reference docs when it differs between machines, runs or calls.
    */
   readonly defaultInWords?: string;
   /**

@@ -27,7 +27,8 @@ export interface Clock {
   nowMs(): number;
 
   /**
-   * Calls `callback` once, after at least `delayMs` (ms >= 0, fractions allowed, no upper limit).
+   * Calls `callback` once, after at least `delayMs` milliseconds. The delay can be fractional or
+   * zero, and has no upper limit.
    *
    * A pending timer keeps the process alive unless `keepsAlive` is false. Disposing the timer
    * cancels the callback, and is also allowed after it has fired. Throws a `RangeError` if the

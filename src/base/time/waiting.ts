@@ -10,9 +10,7 @@ import { type Clock, sleep } from './clock.js';
 
 /** The timeout and abort signal for a call that waits. */
 export interface WaitOptions {
-  /**
-   * The timeout after which the call rejects with `RAFT_TIMEOUT`. Ms > 0, default 10,000.
-   */
+  /** The timeout in ms, after which the call rejects with `RAFT_TIMEOUT`. Default: 10,000. */
   readonly timeoutMs?: number;
   /** A signal that cancels the wait. The call then rejects with the signal's reason. */
   readonly signal?: AbortSignal;

@@ -43,10 +43,7 @@ const jsonValue: Option<Json> = {
 
 const options = {
   timeout: setting('the time limit for each history, in seconds', checkSeconds),
-  initial: setting(
-    'the initial value of every key (by default, keys do not exist)',
-    optional(jsonValue),
-  ),
+  initial: setting('the initial value of every key (default: no key exists)', optional(jsonValue)),
   html: setting('where to write an HTML timeline of the histories', optional(text('a file'))),
 };
 

@@ -67,8 +67,8 @@ Examples:
       integer({ min: 1, max: 86_400_000, default: 30_000 }),
     ),
     allowStale: setting(
-      'if a complete backup is not possible, export the newest available state, ' +
-        'unless the file already holds a newer one',
+      'export the newest available state if a complete backup is not possible; ' +
+        'a file that holds a newer state is not replaced',
       flag(false),
     ),
     ...machineFlags,

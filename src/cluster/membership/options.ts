@@ -15,9 +15,7 @@ import { nodeIdLengthMax } from '../../storage/memory/layout.js';
 
 /** The timeout and abort signal of a membership change. */
 export interface ChangeLimit {
-  /**
-   * The timeout after which the change rejects with `RAFT_TIMEOUT`. Ms > 0, default 60,000.
-   */
+  /** The timeout in ms, after which the change rejects with `RAFT_TIMEOUT`. Default: 60,000. */
   readonly timeoutMs?: number;
   /** A signal that aborts the membership change, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;

@@ -14,7 +14,8 @@ import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
  */
 export interface DiskFaults {
   /**
-   * The random seed that decides when disk faults occur. An integer from 0 to 2^32 - 1, default 0.
+   * The random seed that decides when disk faults occur. If several nodes are selected, each gets
+   * its own seed, counting up from this one. Default: the cluster's seed.
    */
   readonly seed?: number;
   /**
@@ -28,7 +29,7 @@ export interface DiskFaults {
    */
   readonly fullChance?: number;
   /**
-   * The disk's free space from now on, in bytes. >= 0. A write that grows a file uses up this
+   * The disk's free space from now on, in bytes. A write that grows a file uses up this
    * space, or throws `ENOSPC` if too little is left. Removing a file returns its space. Default:
    * that of the real disk.
    */
@@ -37,7 +38,7 @@ export interface DiskFaults {
   readonly flipChance?: number;
   /** The probability that a write silently lands at the wrong offset in its file. */
   readonly misdirectChance?: number;
-  /** The maximum number of writes that are silently corrupted; >= 0. Default: no limit. */
+  /** The maximum number of writes that are silently corrupted. Default: no limit. */
   readonly silentMax?: number;
   /** The probability that a write or sync stalls for `stallMs`. */
   readonly stallChance?: number;

@@ -119,8 +119,8 @@ Exit codes:
   0    the history is linearizable
   1    the history is not linearizable, or the nodes' states differ at the end
   2    the command line is invalid, or a file cannot be written
-  3    inconclusive: the check ran out of time or memory, no call succeeded, or none of the
-       faults in --nemesis was injected`,
+  3    the run is inconclusive: the check ran out of time or memory, no call succeeded,
+       or none of the faults in --nemesis was injected`,
   run,
 });
 
