@@ -131,7 +131,7 @@ export function testOnce(fact: Fact): void {
 
       await t.throwsAsync(call({ key, fingerprint: { amount: 11 } }, key), {
         code: 'RAFT_INVALID_OPTION',
-        message: /another fingerprint/,
+        message: /with a different fingerprint/,
       });
       // The fingerprint stands for the arguments, which may have the time in them.
       t.deepEqual(await call({ key, fingerprint: { amount: 10 } }, 'later'), first);
