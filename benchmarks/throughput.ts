@@ -60,7 +60,7 @@ export const throughput: Benchmark = benchmark({
   drawings: [
     {
       ...{ name: 'throughput', title: 'Operations per second', scale: 'linear', show: count },
-      marks: ({ opsPerSecond }) => ({ 'a second': opsPerSecond }),
+      marks: ({ opsPerSecond }) => ({ 'per second': opsPerSecond }),
     },
     {
       ...{ name: 'latency', title: 'Operation latency', scale: 'log', show: micros },

@@ -33,7 +33,7 @@ test('counters fail their check after a lost update, and after a double one', as
 
     const counters = await committed(store, { keys: 2, atOnce: 3 });
 
-    const message = `the counters add up to ${sum} after 3 commits`;
+    const message = `The counters add up to ${sum}, but 3 increments were committed.`;
     await t.throwsAsync(counters.verify(), { message });
   }
 });

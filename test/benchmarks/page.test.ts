@@ -56,7 +56,7 @@ test('the README gets the ratios of the page, which are not quotients of medians
   const readme = withSpeeds(emptyReadme, page);
 
   t.regex(readme, /^\| on disk, 64 in flight \| [\d,]+ \| [\d.]+ .s \| [\d.]+ ms \|$/m);
-  t.regex(readme, /balsa has 1\.50 of its speed .* and 1\.50 for 64/);
+  t.regex(readme, /balsa reaches 1\.50 times its throughput .* and 1\.50 times with 64/);
   t.regex(readme, /^a\n<!-- speed -->\n\n\|.* Node\.js v[\d.]+\n\n<!-- end of speed -->\nb\n$/s);
   t.true(readme.includes(`Node.js ${process.version}.`));
 });
@@ -110,7 +110,7 @@ test('one-node and three-node results each appear next to their Redis run, above
   const text = textOf('processes', { '1 node': speeds(200, 80), '3 nodes': speeds(50, 100) });
 
   t.deepEqual(text.match(/^\| [^-].*/gm), [
-    '| what | 1 node | Redis | ratio | 3 nodes | Redis | ratio |',
+    '| measurement | 1 node | Redis | ratio | 3 nodes | Redis | ratio |',
     '| sets, 64 in flight | 200 | 80 | 2.50 | 50 | 100 | 0.50 |',
   ]);
   t.true(text.endsWith('. Run `bench 1 node` and `bench 3 nodes`.'));
@@ -124,7 +124,7 @@ test('another store is compared with balsa in memory or on disk, whichever it is
   const stores = [...own, store('Map', 0.3), store('SQLite', 1_000), { name: 'lmdb (failed)' }];
 
   t.deepEqual(textOf('compare', { all: { stores } }).match(/^\| [^-].*/gm), [
-    '| store | balsa | one set | one get | sets at once | gets at once |',
+    '| store | balsa | one set | one get | concurrent sets | concurrent gets |',
     '| Map | in memory | 0.003 | 1 | 1 | 0.003 |',
     '| SQLite | on disk | 2 | 1 | 1 | 2 |',
     '| lmdb (failed) | on disk |  |  |  |  |',

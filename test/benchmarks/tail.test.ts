@@ -30,5 +30,7 @@ test('a stall that stops the loop, too, counts for every set that was due meanwh
 test('a tail latency measurement fails if one of its sets fails', async (t) => {
   const store = storeWith(() => Promise.reject(new Error('full')));
 
-  await t.throwsAsync(latenciesAtRate(store, input), { message: 'sets failed with Error: full' });
+  await t.throwsAsync(latenciesAtRate(store, input), {
+    message: "Some of the benchmark's writes failed with Error: full.",
+  });
 });

@@ -35,18 +35,20 @@ test('a trace file has big-endian keys, of which the first ones are read', (t) =
 test('a file that is not a trace is rejected with the reason', (t) => {
   const directory = directoryOf(t);
   const refuses = (path: string, why: string): void => {
-    const message = RegExp(`^--trace is .*, which ${why}; expected a file of 32-bit`);
+    const message = RegExp(
+      `^The --trace file .* ${why}\\. Pass an uncompressed binary file of 32-bit`,
+    );
     t.throws(() => readTrace(path), { code: 'RAFT_INVALID_OPTION', message });
   };
 
-  refuses(directory, 'is no regular file');
+  refuses(directory, 'is not a regular file');
   refuses(join(directory, 'none'), 'cannot be read \\(ENOENT\\)');
   for (const [why, bytes] of [
     ['is empty', ''],
-    ['is text', '1\n2\n'],
+    ['is a text file', '1\n2\n'],
     ['is compressed', gzipSync('keys')],
     ['is compressed', Buffer.from('fd377a585a000004', 'hex')],
-    ['has 6 bytes, no multiple of 4', Buffer.alloc(6)],
+    ['has a size of 6 bytes, which is not a multiple of 4', Buffer.alloc(6)],
   ] as const) {
     writeFileSync(join(directory, 'file'), bytes);
     refuses(join(directory, 'file'), why);
