@@ -29,7 +29,7 @@ test.serial('the sync policy follows the option, and the table shows it', async 
   t.is(ended.exitCode, 0);
   // Where the lines break depends on the length of the folder's path.
   t.regex(ended.stdout.replace(/\s+/g, ' '), / nodes 1, .*, syncPolicy none,/);
-  t.regex(ended.stdout, /^ {2}disk +\w+.*; by itself 4 KiB written and synced in/m);
+  t.regex(ended.stdout, /^ {2}disk +\w+.*; a raw 4 KiB write and sync takes/m);
 });
 
 test.serial('a second Ctrl-C, which waits for nothing, leaves no directory either', async (t) => {
@@ -67,11 +67,8 @@ test.serial(
     const { exitCode, stdout, stderr } = await balsa(args, { preload: 'low-capacity' });
 
     t.deepEqual({ exitCode, stdout }, { exitCode: 2, stdout: '' });
-    t.regex(
-      stderr,
-      /^balsa: RAFT_INVALID_OPTION: --data-dir is on a disk with 0 MiB free; [^\n]*\n$/,
-    );
-    t.regex(stderr, /; expected 96 MiB at least\n$/);
+    t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: The disk has only 0 MiB free, [^\n]*\n$/);
+    t.regex(stderr, /, but the benchmark needs 96 MiB\. .* --data-dir\.\n$/);
     t.deepEqual(readdirSync(folder), []);
   },
 );

@@ -57,7 +57,7 @@ test.serial('where etcd is not installed the comparison is skipped, with a word'
     balsa(['bench', '--peers', 'etcd', '--json'], { env }),
   ]);
 
-  const why = 'etcd is not installed (on Debian: apt-get install etcd-server)';
+  const why = 'etcd is not installed. On Debian, run "apt-get install etcd-server".';
   t.deepEqual(text, { exitCode: 0, stdout: `skipped: ${why}\n`, stderr: '' });
   t.is(json.exitCode, 0);
   t.deepEqual(JSON.parse(json.stdout), { skipped: why });
@@ -69,7 +69,7 @@ test.serial('balsa bench report says that etcd was not measured, and why', async
 
   const ended = await balsa(args, { env: { PATH: folderFor(t) } });
 
-  t.deepEqual(ended, { exitCode: 0, stdout: `${file} is written\n`, stderr: '' });
+  t.deepEqual(ended, { exitCode: 0, stdout: `Wrote ${file}\n`, stderr: '' });
   const page = readFileSync(file, 'utf8');
   t.regex(
     page,
@@ -82,7 +82,7 @@ test.serial('an etcd that cannot be run is distinguished from one that is missin
   const ended = await withScript(t, 'echo no such luck >&2; exit 7');
 
   t.is(ended.exitCode, 1);
-  t.regex(ended.stderr, /^balsa: etcd cannot be run: .*no such luck\n$/);
+  t.regex(ended.stderr, /^balsa: Cannot run etcd: .*no such luck\n$/);
 });
 
 test.serial('a member that does not start is named, with what it said', async (t) => {
@@ -90,7 +90,10 @@ test.serial('a member that does not start is named, with what it said', async (t
 
   t.is(ended.exitCode, 1);
   t.is(ended.stdout, '');
-  t.regex(ended.stderr, /^balsa: member m\d of etcd ended with 3: panic: no room\n$/);
+  t.regex(
+    ended.stderr,
+    /^balsa: etcd member m\d exited unexpectedly \(exit code 3\): panic: no room\n$/,
+  );
 });
 
 test.serial('ports that somebody took meanwhile are tried anew, three times', async (t) => {
@@ -99,7 +102,10 @@ test.serial('ports that somebody took meanwhile are tried anew, three times', as
   const ended = await withScript(t, script);
 
   t.is(ended.exitCode, 1);
-  t.regex(ended.stderr, /^balsa: member m\d of etcd ended with 1: bind: address already in use\n$/);
+  t.regex(
+    ended.stderr,
+    /^balsa: etcd member m\d exited unexpectedly \(exit code 1\): bind: address already in use\n$/,
+  );
   // The end of one member is that of the others, which may have said nothing yet.
   const tries = [...ended.seen.matchAll(/\/([123])\/m\d (\S+)$/gm)];
   t.deepEqual([...new Set(tries.map(([, attempt]) => attempt))].sort(), ['1', '2', '3']);
@@ -172,7 +178,7 @@ withEtcd('what was acknowledged has to be in etcd', async (t) => {
   const { exitCode, stdout, stderr } = await withH2load(t, 'FAILED=0');
 
   t.is(exitCode, 1);
-  t.regex(stderr, /^balsa: etcd did 0 writes and acknowledged \d+\n$/);
+  t.regex(stderr, /^balsa: etcd acknowledged \d+ writes but applied only 0\.\n$/);
   t.like(JSON.parse(stdout).etcd, { done: 0 });
 });
 
@@ -181,8 +187,11 @@ withEtcd('the comparison is aborted if h2load or its requests fail', async (t) =
   const refused = await withH2load(t, 'FAILED=4');
 
   t.deepEqual([broken.exitCode, refused.exitCode], [1, 1]);
-  t.regex(broken.stderr, /^balsa: h2load: no such option\n$/);
-  t.is(refused.stderr, 'balsa: h2load: 4 calls failed\n');
+  t.regex(broken.stderr, /^balsa: The load generator h2load failed: no such option\n$/);
+  t.is(
+    refused.stderr,
+    'balsa: The load generator h2load failed: 4 of its requests to etcd failed.\n',
+  );
 });
 
 interface InTheMiddle extends Running {
@@ -248,7 +257,7 @@ withEtcd('a killed member aborts the comparison with an error that names it', as
 
   t.is(exitCode, 1);
   t.false(stdout.includes('{'));
-  t.regex(stderr, /^balsa: member m2 of etcd ended with SIGKILL: [^\n]+\n$/);
+  t.regex(stderr, /^balsa: etcd member m2 exited unexpectedly \(signal SIGKILL\): [^\n]+\n$/);
   t.is(membersIn(running.folder).size, 0);
   t.deepEqual(readdirSync(running.folder), []);
 });

@@ -98,7 +98,7 @@ soak('without a terminal, the table is plain text and there is no progress bar',
   t.is(ended.stderr, '');
   t.false(ended.stdout.includes('\u001b'));
   t.regex(ended.stdout, /^ {2}operations\/s +[\d,]+\n {2}ratio +[\d,]+\.\d\d\n {2}p50 /m);
-  t.regex(ended.stdout, /acknowledged writes, 0 lost; equal digests on all nodes\n\n/);
+  t.regex(ended.stdout, /acknowledged writes, 0 lost; all nodes have the same state\n\n/);
   t.regex(ended.stdout, /\n {2}balsa bench ratios .+\n {2}balsa bench growth .+\n/);
 });
 
@@ -106,7 +106,10 @@ test.serial('more clients than calls is an option out of range', async (t) => {
   const ended = await bench('--outstanding', '2', '--clients', '3');
 
   t.is(ended.exitCode, 2);
-  t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --outstanding is '2'; expected at least/);
+  t.regex(
+    ended.stderr,
+    /^balsa: RAFT_INVALID_OPTION: --outstanding is 2, but each of the 3 clients needs at least/,
+  );
 });
 
 /** Even their smallest runs are long, so the files with their names make these checks on the way. */
@@ -136,15 +139,15 @@ soak('balsa bench report has a section with the command of each example', async 
 
   const ended = await bench('report', 'reelection', '--runs', '1', '--tiny', '--out', file);
 
-  t.deepEqual(ended, { exitCode: 0, stdout: `${file} is written\n`, stderr: '' });
+  t.deepEqual(ended, { exitCode: 0, stdout: `Wrote ${file}\n`, stderr: '' });
   const page = readFileSync(file, 'utf8');
   t.regex(page, /^# Benchmarks\n/);
   t.regex(page, /\nMeasured at commit \S+ in 1 run: .+, \d+ cores?, \d+ GiB, .+, Node\.js v\d+/);
-  t.regex(page, /\n## How many terms does it take to have a leader again\?\n/);
-  t.regex(page, /\n\| {2}\| failed \| .* \| command \|\n/);
+  t.regex(page, /\n## How many terms does it take to elect a new leader\?\n/);
+  t.regex(page, /\n\| {2}\| failed nodes \| .* \| command \|\n/);
   const command = 'balsa bench reelection --fault crash --nodes 4 --failed 1 --trials 1';
-  t.regex(page, new RegExp(`\n\\| threads ended \\| 1 \\|.* \`${command}\` \\|`));
-  t.regex(page, /\n!\[Terms until a node leads again\]\(plots\/reelection\.svg\)\n/);
+  t.regex(page, new RegExp(`\n\\| crashed \\| 1 \\|.* \`${command}\` \\|`));
+  t.regex(page, /\n!\[Terms until a new leader is elected\]\(plots\/reelection\.svg\)\n/);
   const plot = readFileSync(join(directory, 'plots', 'reelection.svg'), 'utf8');
   // The caption is wrapped to fit a phone.
   const unwrapped = plot.replace(/<\/text>\n<text [^>]*>/g, ' ');
@@ -176,8 +179,11 @@ soak('a section of balsa bench report that fails does not stop the next one', as
 
   const ended = await balsa(words, { env: { PATH: directory } });
 
-  t.like(ended, { exitCode: 1, stdout: `${file} is written\n` });
-  t.regex(ended.stderr, /^balsa: the section etcd is not renewed: 'balsa bench etcd .*no luck\n$/s);
+  t.like(ended, { exitCode: 1, stdout: `Wrote ${file}\n` });
+  t.regex(
+    ended.stderr,
+    /^balsa: The section 'etcd' was not updated\. The command "balsa bench etcd .*no luck\n$/s,
+  );
   t.deepEqual(readFileSync(file, 'utf8').match(/(?<=Run `balsa bench )\w+/g), ['mailbox']);
 });
 
@@ -185,7 +191,7 @@ test.serial('balsa bench report finds out first that its file cannot be written'
   const ended = await bench('report', '--out', '/nowhere/at/all.md');
 
   t.is(ended.exitCode, 2);
-  t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --out cannot be written: ENOENT/);
+  t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: Cannot write the --out output: ENOENT/);
 });
 
 test.serial('balsa bench changes fails if a seed does, and names the first', async (t) => {
@@ -199,7 +205,10 @@ test.serial('balsa bench changes fails if a seed does, and names the first', asy
   const ended = await bench('changes', '--seeds', '3', '--json');
 
   t.is(ended.exitCode, 1);
-  t.is(ended.stderr, 'balsa: seed 2 failed; run balsa sim replay 2 --changes\n');
+  t.is(
+    ended.stderr,
+    'balsa: Seed 2 failed. To reproduce it, run "balsa sim replay 2 --changes".\n',
+  );
   t.deepEqual(JSON.parse(ended.stdout).failedSeeds, [2, 3]);
 });
 
@@ -210,6 +219,6 @@ soak('what the cluster forgets is found, and the run has failed', async (t) => {
   const ended = await bench(...args, '--json');
 
   t.is(ended.exitCode, 1);
-  t.regex(ended.stderr, /^balsa: wrong values at key0\n$/);
+  t.regex(ended.stderr, /^balsa: Wrong values were read back from: key0\.\n$/);
   t.true(JSON.parse(ended.stdout).verified.lost > 0);
 });

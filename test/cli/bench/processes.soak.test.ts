@@ -119,5 +119,7 @@ test('a participant detects a key that has a stale value', async (t) => {
 
   for (const [key, value] of earlier) kept.set(key, value);
 
-  await t.throwsAsync(participant.verify(), { message: /lacks its last write/ });
+  await t.throwsAsync(participant.verify(), {
+    message: /does not have the value that was last written/,
+  });
 });

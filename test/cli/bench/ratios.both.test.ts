@@ -127,11 +127,11 @@ soak('balsa bench report passes the other build on, and does not show its folder
 });
 
 const wrongFolders = [
-  [undefined, /missing', which does not exist; expected the folder of a clone/],
-  ['{', /', which has no package\.json of balsa; expected/],
-  ['null', /', which has no package\.json of balsa; expected/],
-  [JSON.stringify({ ...manifest, name: 'oak' }), /', which has no package\.json of balsa; /],
-  [JSON.stringify(manifest), /', which lacks \.\/index\.mjs; expected a build: run npm ci there/],
+  [undefined, /missing' does not exist\. Pass a clone/],
+  ['{', /' does not contain balsa's package\.json\. Pass/],
+  ['null', /' does not contain balsa's package\.json\. Pass/],
+  [JSON.stringify({ ...manifest, name: 'oak' }), /' does not contain balsa's package\.json\. /],
+  [JSON.stringify(manifest), /' does not contain \.\/index\.mjs\. Run "npm ci" there/],
 ] as const;
 
 test.serial('a directory without a balsa build is rejected before any measurement', async (t) => {
@@ -144,7 +144,7 @@ test.serial('a directory without a balsa build is rejected before any measuremen
       const { exitCode, stderr } = await balsaHere(['bench', ...words, ...against]);
 
       t.is(exitCode, 2);
-      t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: --against is '/);
+      t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: The --against directory '/);
       t.regex(stderr, says);
     }
   }
@@ -152,11 +152,15 @@ test.serial('a directory without a balsa build is rejected before any measuremen
 
 const failures = [
   ['throws', "throw new Error('no luck')", /index\.mjs failed: Error: no luck\n$/],
-  ['is killed', "process.kill(process.pid, 'SIGKILL')", /its process ended with SIGKILL\n$/],
+  [
+    'is killed',
+    "process.kill(process.pid, 'SIGKILL')",
+    /The process exited \(signal SIGKILL\)\.\n$/,
+  ],
   [
     'loses keys',
     'return { set() {}, count: () => 7 }',
-    /failed: Error: the store has 7 keys; expected 1000\n$/,
+    /failed: Error: The store contains 7 keys, but should contain 1000\.\n$/,
   ],
 ] as const;
 

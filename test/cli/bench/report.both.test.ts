@@ -43,15 +43,15 @@ test('a browser prints the PDF, and leaves nothing else @slow', async (t) => {
   const { said, error, files } = await printWith(t, printing);
 
   t.is(error, undefined);
-  t.is(said, '/paper.pdf is written\n');
+  t.is(said, 'Wrote /paper.pdf\n');
   t.deepEqual(files, ['paper.pdf']);
 });
 
-test('without a browser, no PDF is written and a one-sentence message says so', async (t) => {
+test('without a browser, no PDF is written and a one-line message says so', async (t) => {
   const { said, error, files } = await printWith(t, undefined);
 
   t.is(error, undefined);
-  t.regex(said, /^There is no PDF: install Chromium or Chrome, .*\n$/);
+  t.regex(said, /^No PDF was written, .* Install Chromium or Chrome, .*\n$/);
   t.deepEqual(files, []);
 });
 
@@ -59,7 +59,7 @@ test('a browser that fails is quoted, and leaves no half PDF', async (t) => {
   const { error, files } = await printWith(t, `${printing}\necho no display >&2; exit 3`);
 
   t.is(error?.code, 'RAFT_INVALID_OPTION');
-  t.is(error?.message, '--pdf cannot be written: no display');
+  t.is(error?.message, 'Cannot write the --pdf output: no display');
   t.deepEqual(files, []);
 });
 
@@ -78,9 +78,9 @@ soak('a report has a summary, its chapters, and how to repeat it', async (t) => 
   t.is(ended.exitCode, 0, ended.stderr);
   const page = readFileSync(html, 'utf8');
   t.regex(page, /^<!doctype html>/);
-  t.regex(page, /No promise was broken/);
+  t.regex(page, /No guarantee was violated/);
   // The score of the mutation tests was recorded; the swarm was run now.
-  t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs that were put into a copy of balsa/);
+  t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs deliberately injected into a copy of balsa/);
   t.regex(page, /Recorded earlier: npm run mutation on .*mutation-tests\.json has the commits/);
   t.regex(page, /<code>balsa sim --seeds \d+\.\.\d+<\/code>/);
   t.regex(page, /<code>balsa report museum --length quick --seed \d+<\/code>/);
@@ -96,12 +96,12 @@ test('what cannot be written is found out before anything is measured', async (t
   const same = await balsaHere(['report', '--html', other, '--pdf', other]);
 
   t.is(nowhere.exitCode, 2);
-  t.regex(nowhere.stderr, /RAFT_INVALID_OPTION: --html cannot be written: ENOENT/);
+  t.regex(nowhere.stderr, /RAFT_INVALID_OPTION: Cannot write the --html output: ENOENT/);
   t.is(taken.exitCode, 2);
   t.is(readFileSync(other, 'utf8'), 'my notes');
-  t.regex(same.stderr, /expected another file than --html/);
+  t.regex(same.stderr, /--pdf and --html both name .* Use two different files/);
   t.is(unknown.exitCode, 2);
-  t.regex(unknown.stderr, /'everything'; expected some of correctness, scripts, /);
+  t.regex(unknown.stderr, /Unknown chapter 'everything'\. Expected one of correctness, scripts, /);
 });
 
 test('the summary says which promise was broken, and text stays text', (t) => {
@@ -113,7 +113,7 @@ test('the summary says which promise was broken, and text stays text', (t) => {
 
   const page = documentOf([chapter, { ...chapter, title: 'Fast', hasPassed: true }], front);
 
-  t.regex(page, /A promise was broken\. See: Correct &lt;b&gt;\.</);
+  t.regex(page, /A guarantee was violated\. See: Correct &lt;b&gt;\.</);
   t.regex(page, /January 1, 1970/);
   t.regex(page, /<p>&lt;script&gt;<\/p>/);
   t.false(page.includes('<script>'));
@@ -138,6 +138,6 @@ test('a report with an undecided check does not say that all is well', (t) => {
 
   t.regex(
     documentOf([{ ...chapter, isUndecided: true }], front),
-    /A check is undecided. See: Faults/,
+    /A check was inconclusive\. See: Faults/,
   );
 });

@@ -37,26 +37,27 @@ const refused: Record<string, RegExp> = {
   '--delay-ms 1,': /commas only between values/,
   '--keys 1.000,5': /without a dot/,
   '--loss-rate 0,1': /--loss-rate is '1'/,
-  '--nodes 3,3': /each value once/,
-  '--nodes 1,2,3,4,5,6 --keys 1,2,3,4,5,6 --rate 1,2,3,4,5,6': /216 points; expected at most 200/,
-  '--nodes 5,3 --threads 4': /--threads is '4'/,
-  '--nodes 5,3 --pair-delay-ms n5=1': /one or two of n1, n2, n3/,
+  '--nodes 3,3': /contains a duplicate value/,
+  '--nodes 1,2,3,4,5,6 --keys 1,2,3,4,5,6 --rate 1,2,3,4,5,6':
+    /216 combinations, but the limit is 200/,
+  '--nodes 5,3 --threads 4': /--threads \(4\) cannot be greater than --nodes \(3\)/,
+  '--nodes 5,3 --pair-delay-ms n5=1': /unknown node 'n5'\. Expected one of n1, n2, n3\./,
   '--pair-delay-ms 40': /NODE=MS/,
-  '--pair-delay-ms n3=1,n3=40': /once; a list is written as n3=1,40/,
-  '--pair-delay-ms n1-n2=1,n2-n1=40': /once; a list/,
-  '--leader n4': /--leader is 'n4'/,
-  '--fault crash-n1@1s': /before the end at 0.1 s/,
-  '--fault crash-n1@0': /with its time/,
-  '--fault crash-n4@0s': /a fault of n1, n2, n3, follower/,
-  '--fault flood@0s': /isolate-WHO/,
-  '--fault heal@0s': /an earlier fault/,
+  '--pair-delay-ms n3=1,n3=40': /repeats n3\. .* a list such as n3=1,40/,
+  '--pair-delay-ms n1-n2=1,n2-n1=40': /repeats n1-n2\. .* a list/,
+  '--leader n4': /Unknown node 'n4' in --leader/,
+  '--fault crash-n1@1s': /the run ends at 0\.1 s/,
+  '--fault crash-n1@0': /has no valid time/,
+  '--fault crash-n4@0s': /Unknown node 'n4' .* one of n1, n2, n3, follower/,
+  '--fault flood@0s': /isolate-NODE/,
+  '--fault heal@0s': /no active fault to end/,
   '--fault isolate-leader@0s --nodes 1': /possible with --nodes 1/,
   '--fault crash-minority@0s --nodes 2': /possible with --nodes 2/,
-  '--announce-crashes': /a crash in --fault/,
-  '--machine a.js': /--workload beside it/,
-  '--workload nowhere.js': /a file that exists/,
-  '--csv /nowhere/a.csv': /--csv cannot be written/,
-  '--html /nowhere/a.html': /--html cannot be written/,
+  '--announce-crashes': /without a crash\. Add one to --fault/,
+  '--machine a.js': /--machine requires --workload/,
+  '--workload nowhere.js': /the path of an existing file/,
+  '--csv /nowhere/a.csv': /Cannot write the --csv output/,
+  '--html /nowhere/a.html': /Cannot write the --html output/,
 };
 
 test.serial(
@@ -91,7 +92,7 @@ test.serial(
     t.true(far.spread.latencyMicros.p50.min >= 10_000);
     t.regex(far.notes.join(), /Reads use ReadIndex/);
     t.regex(readFileSync(csv, 'utf8'), /^nodes,.*\n3,.*,true\n3,.*,true\n$/);
-    t.regex(readFileSync(html, 'utf8'), /<svg.*theoretical bound.*<\/html>\n$/s);
+    t.regex(readFileSync(html, 'utf8'), /<svg.*theoretical minimum.*<\/html>\n$/s);
     t.notRegex(readFileSync(html, 'utf8'), /NaN|undefined|<script|href=|src=/);
   },
 );
@@ -114,7 +115,7 @@ soak('heal keeps the network delay, and a run with a permanent crash is verified
 
 soak('the advice for a slow network works, with a distant leader', async (t) => {
   const flags = '--pair-delay-ms n3=100 --leader n3 --warmup 0.1';
-  const [, advice] = /add (--.*)\n$/.exec((await bench(flags)).stderr);
+  const [, advice] = /add (--.*)\.\n$/.exec((await bench(flags)).stderr);
 
   const report = await reportOf(`${flags} ${advice}`);
 
@@ -150,7 +151,7 @@ test.serial('a workload reaches one machine with and without its name @slow', as
   };
 
   t.deepEqual(JSON.parse((await run('counter')).stdout).errors, {});
-  t.regex((await run('wrong')).stderr, /machines: counter; expected store.machine\('counter'\)/);
+  t.regex((await run('wrong')).stderr, /Use store\.machine\('counter'\).*machines: counter/);
 });
 
 soak('a machine that is not deterministic fails the run', async (t) => {
@@ -167,9 +168,9 @@ soak('a machine that is not deterministic fails the run', async (t) => {
 
 soak('a workload that cannot make a call is rejected', async (t) => {
   const modules = {
-    'export const call = 1': /default export is no function/,
+    'export const call = 1': /default export is not a function/,
     'export default (': /Unexpected end/,
-    'export default () => {}': /returned no promise/,
+    'export default () => {}': /must return a promise/,
     'export default (store) => store.submit(1)': /with --machine/,
   };
   for (const [text, says] of Object.entries(modules)) {
@@ -215,7 +216,11 @@ soak('a module that prints does not spoil the JSON', async (t) => {
 
 for (const [what, text, says] of [
   ['never loads', 'await new Promise(() => {})', /never settles/],
-  ['forgets an await', 'export default async (store) => { store.submit(1) }', /an await/],
+  [
+    'forgets an await',
+    'export default async (store) => { store.submit(1) }',
+    /must await each of its calls/,
+  ],
 ] as const) {
   soak(`a module that ${what} gives a one-line error`, async (t) => {
     const { exitCode, stderr } = await withWorkload(t, text);

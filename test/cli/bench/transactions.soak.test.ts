@@ -55,6 +55,9 @@ test.serial('a store that loses a transaction fails the run, and is named', asyn
   const ended = await balsa(tiny, { env });
 
   t.like(ended, { exitCode: 1, stdout: '' });
-  t.regex(ended.stderr, /^balsa: lmdb, .*: the counters add up to 0 after [\d,]+ commits\n$/);
+  t.regex(
+    ended.stderr,
+    /^balsa: lmdb, .*: The counters add up to 0, but [\d,]+ increments were committed\.\n$/,
+  );
   t.deepEqual(readdirSync(env.TMPDIR), []);
 });

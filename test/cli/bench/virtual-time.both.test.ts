@@ -169,9 +169,10 @@ test.serial(
 
 /** Flags that cannot work, and the part of the error that fixes them. */
 const hopeless: Record<string, RegExp> = {
-  '--nodes 3': /take no time.* such as (--delay-ms 1)/,
-  '--nodes 1 --delay-ms 5': /take no time.* such as (--sync-ms 1)/,
-  '--delay-ms 5 --read-ratio 1 --read-mode lease': /reads that take no time.*(--client-delay-ms 1)/,
+  '--nodes 3': /take less than \S+ ms.* such as (--delay-ms 1)/,
+  '--nodes 1 --delay-ms 5': /take less than \S+ ms.* such as (--sync-ms 1)/,
+  '--delay-ms 5 --read-ratio 1 --read-mode lease':
+    /reads that take less than \S+ ms.*(--client-delay-ms 1)/,
   '--delay-ms 5 --loss-rate 0.5,0.9': /loses 90%.* add (--election-timeout-ms \d+)/,
   '--bytes-per-second 10000 --election-timeout-ms 20': /or (--bytes-per-second \d+) or more/,
   '--delay-ms 40 --inflight-entries-max 1 --entry-bytes-max 4096 --value-bytes 1500 --outstanding 2000':
@@ -232,7 +233,7 @@ test.serial('the timers and random numbers of a workload are simulated @slow', a
 });
 
 for (const [what, text, says] of [
-  ['never waits', 'export default async () => {}', /take no time/],
+  ['never waits', 'export default async () => {}', /take less than \S+ ms/],
   [
     'reads a file',
     `import { readFile } from 'node:fs/promises'; export default () => readFile('w.mjs')`,

@@ -43,7 +43,7 @@ soak(
     t.deepEqual(failures[0], {
       script: 'bad',
       run: 1,
-      failure: `line 1 is '${unknown.trimEnd()} '; expected 'y'`,
+      failure: `Line 1 of the output is '${unknown.trimEnd()} ', but 'y' was expected.`,
     });
   },
 );
@@ -62,13 +62,13 @@ soak('the report is a table for people, and TAP or JUnit on request', async (t) 
     /^script +runs {2}passed {2}transcripts {2}errors {2}elections +median +max\n/,
   );
   t.regex(table.stdout, /\nbad +1 +0 +1 +0 +0 +\d/);
-  t.regex(table.stdout, /\nfree \(no expectation\) +1 +1 /);
-  t.regex(table.stdout, /\n\nbad, run 1: line 1 is '\*\*\* Unknown .*'; expected '<&"/);
+  t.regex(table.stdout, /\nfree \(no \.expected file\) +1 +1 /);
+  t.regex(table.stdout, /\n\nbad, run 1: Line 1 of the output is '\*\*\* Unknown .*', but '<&"/);
   t.true(tap.stdout.startsWith('TAP version 14\n1..3\nnot ok 1 - bad, run 1\n  ---\n  message: "'));
   t.true(tap.stdout.endsWith('  ...\nok 2 - free, run 1\nok 3 - good, run 1\n'));
   const xml = await readFile(junit, 'utf8');
   t.true(xml.includes('<testsuites name="balsa chi batch" tests="3" failures="1">'));
-  t.true(xml.includes("expected '&lt;&amp;&quot;\ufffd&gt;'\"/>"), xml);
+  t.true(xml.includes("but '&lt;&amp;&quot;\ufffd&gt;' was expected.\"/>"), xml);
   t.regex(xml, /<testcase classname="good" name="good, run 1" time="\d+\.\d{3}"\/>/);
 });
 
@@ -93,7 +93,10 @@ soak(
       scripts.map(({ passed }: { passed: number }) => passed),
       [1, 1, 0],
     );
-    t.regex(failures[0].failure, /^exit code 255: ERROR: Option nodes must be one string/);
+    t.regex(
+      failures[0].failure,
+      /^The script exited with code 255: ERROR: Option nodes must be a single string/,
+    );
   },
 );
 
@@ -152,7 +155,7 @@ soak('a run that does not end in time fails, with what it had printed until then
 
   t.is(ended.exitCode, 1);
   const [failure] = JSON.parse(ended.stdout).failures;
-  t.is(failure.failure, 'did not finish within 2 s');
+  t.is(failure.failure, 'The script did not finish within 2 s.');
   const printed = 'No messages in message queue.\nSIGINT received\n';
   t.is(await readFile(join(out, 'slow.1.out'), 'utf8'), printed);
 });
@@ -177,15 +180,18 @@ soak('Ctrl-C during a batch stops all runs and leaves no process behind', async 
 });
 
 for (const [args, says] of [
-  ['/nowhere/at/all', 'RAFT_INVALID_SCRIPT: the folder /nowhere/at/all does not exist'],
-  ['package.json', 'RAFT_INVALID_SCRIPT: the folder package.json cannot be read (ENOTDIR)'],
-  ['src', 'RAFT_INVALID_SCRIPT: there are no scripts (*.chi) in src'],
+  ['/nowhere/at/all', 'RAFT_INVALID_SCRIPT: The directory /nowhere/at/all does not exist'],
+  ['package.json', 'RAFT_INVALID_SCRIPT: The directory package.json cannot be read (ENOTDIR)'],
+  ['src', 'RAFT_INVALID_SCRIPT: There are no scripts (*.chi) in src'],
   ['x --repeat 0', "RAFT_INVALID_OPTION: --repeat is '0'; expected an integer from 1 to"],
   ['x --parallel 65', "RAFT_INVALID_OPTION: --parallel is '65'; expected an integer from 1"],
   ['x --timeout 0', "RAFT_INVALID_OPTION: --timeout is '0'; expected a number from 0.1 to 86,400"],
-  ['x --tap --json', 'RAFT_INVALID_OPTION: --tap and --json both write to standard output'],
-  ['x --nope', "unknown option '--nope'; see balsa --help"],
-  ['', "missing required argument 'dir'; see balsa --help"],
+  [
+    'x --tap --json',
+    'RAFT_INVALID_OPTION: --tap cannot be combined with --json, because both write',
+  ],
+  ['x --nope', "Unknown option '--nope'. Expected one of --repeat, --parallel"],
+  ['', `Missing required argument 'dir'. See "balsa chi batch --help".`],
 ] as const) {
   test(`balsa chi batch ${args} prints a one-line error and exits with code 2`, async (t) => {
     const words = ['chi', 'batch', ...args.split(' ')].filter((word) => word !== '');
@@ -209,7 +215,10 @@ for (const option of ['--junit', '--transcripts']) {
 
     t.is(exitCode, 2);
     t.is(stdout, '');
-    t.regex(stderr, new RegExp(`^balsa: RAFT_INVALID_OPTION: ${option} cannot be written: .*\n$`));
+    t.regex(
+      stderr,
+      new RegExp(`^balsa: RAFT_INVALID_OPTION: Cannot write the ${option} output: .*\n$`),
+    );
   });
 }
 
@@ -219,5 +228,5 @@ test('an invalid expectation is rejected before anything runs', async (t) => {
   const { exitCode, stderr } = await inProcess(runCommandLine, ['chi', 'batch', folder.path]);
 
   t.is(exitCode, 2);
-  t.regex(stderr, /a\.expected:1: '%% perhaps' is no directive\n$/);
+  t.regex(stderr, /a\.expected:1: Unknown directive '%% perhaps'\. Expected one of .*\n$/);
 });

@@ -74,7 +74,11 @@ test('the options of balsa-chistributed are those of the tool, all of them and n
 const configurations: readonly (readonly [name: string, content: string, says: string])[] = [
   ['without nodes', 'node-executable: x\n', 'does not include required option nodes'],
   ['with nodes that are null', 'nodes:\n', 'Option nodes must have a value'],
-  ['with a list', 'nodes: [a, b]\n', 'Option nodes must be one string: names separated by white'],
+  [
+    'with a list',
+    'nodes: [a, b]\n',
+    'Option nodes must be a single string of node names separated by',
+  ],
   ['that is a list', '- a\n', 'is not valid YAML'],
   ['that is no YAML', '{{\n', 'is not valid YAML'],
 ];
@@ -164,8 +168,8 @@ soak(
       ['empty.chi', 'is empty'],
       [
         'binary.chi',
-        'cannot be read: line 1 is not text in UTF-8, UTF-16 or Windows-1252; ' +
-          'save the file as UTF-8',
+        'cannot be read: Line 1 is not valid UTF-8, UTF-16 or Windows-1252 text. ' +
+          'Save the file as UTF-8.',
       ],
     ]) {
       const ended = await tool(['--run', `${script}`], options);
@@ -278,7 +282,10 @@ soak(
 
     const { stdout, stderr } = await balsa(['chi', '-c', 'nodes=a b'], { input: lines.join('\n') });
 
-    t.is(stderr, 'WARNING: b cannot read this requestVote: term is "x"; expected an integer\n');
+    t.is(
+      stderr,
+      'WARNING: b ignored this invalid requestVote message: term is "x"; expected an integer\n',
+    );
     const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
     t.true(Number(term) > 40, stdout);
   },

@@ -34,10 +34,10 @@ for (const [line, said] of [
   ['fail_node --nodes a', /no such option: --nodes/],
   ['create_partition -n p -p a, b', /No such node/],
   ['remove_partition -n p', /no partition with this name/],
-  ['drop a', /the word a, which belongs to no option/],
+  ['drop a', /its argument a does not belong to an option/],
   ['load missing.chi', /does not exist/],
-  ['set -n a -k k -v “two words”', /words” is ignored, because the line has the curly quote “/],
-  ['set -n a –k k', /the dash –; write - instead/],
+  ['set -n a -k k -v “two words”', /words” was ignored, because the line has a curly quote \(“\)/],
+  ['set -n a –k k', /a typographic dash \(–\) instead of a hyphen \(-\)/],
 ] as const) {
   test(`balsa run fails on the line ${line} and reports its location`, async (t) => {
     const folder = folderWith(t, { 'a.chi': `start -n a\nstart -n b\n${line}\n` });
@@ -69,7 +69,7 @@ test('a batch fails for a mistake that no expectation shows, and without command
   const { exitCode, stdout } = await batch(folder);
 
   t.is(exitCode, 1);
-  t.regex(stdout, /free\.chi:1: .*\n.*hidden\.chi:1: .*\n.*idle\.chi: there is no command/);
+  t.regex(stdout, /free\.chi:1: .*\n.*hidden\.chi:1: .*\n.*idle\.chi: The script has no commands/);
 });
 
 test('a batch fails for a fault that does less than it names', async (t) => {
@@ -82,7 +82,10 @@ test('a batch fails for a fault that does less than it names', async (t) => {
   const { exitCode, stdout } = await batch(folder);
 
   t.is(exitCode, 1);
-  t.regex(stdout, /nobody\.chi:5: .* cuts no link\n.*stray\.chi:5: the node b belongs to no/);
+  t.regex(
+    stdout,
+    /nobody\.chi:5: .* does not separate any nodes.*\n.*stray\.chi:5: Node b was ignored/,
+  );
 });
 
 test('an expectation with a misspelt name is rejected', async (t) => {
@@ -90,7 +93,7 @@ test('an expectation with a misspelt name is rejected', async (t) => {
     const ended = await batch(folderWith(t, { 'basic.chi': 'show_queue', [name]: 'x' }));
 
     t.is(ended.exitCode, 2);
-    t.regex(ended.stderr, /expected the name basic\.expected/);
+    t.regex(ended.stderr, /rename the file to basic\.expected/);
   }
 });
 
@@ -112,7 +115,7 @@ test('a difference that nobody can see is named', async (t) => {
 
   t.regex(
     stdout,
-    /white space differs.*\n.*form of Unicode.*\n.*codes for colours.*\n.*the end and U\+00AD/,
+    /whitespace differs.*\n.*normalization form.*\n.*colour codes.*\n.*end of text vs\. U\+00AD/,
   );
 });
 
@@ -123,5 +126,5 @@ test('balsa migrate reads options in their saved encoding, or rejects them with 
   const ended = await balsaHere(['migrate', '--from', file, '--to', 'x', '--to-options', file]);
 
   t.is(ended.exitCode, 2);
-  t.regex(ended.stderr, /line 2 is not valid JSON: it has a comma after the last item/);
+  t.regex(ended.stderr, /Line 2 is not valid JSON: it has a trailing comma/);
 });

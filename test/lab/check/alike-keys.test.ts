@@ -4,11 +4,15 @@ import { operationsOf } from '../../../src/lab/check/operation.js';
 const long = 'k'.repeat(80);
 
 for (const [invoked, completed, ending] of [
-  ['café', 'cafe\u0301', 'character 4: U+0065 and U+00E9, in two forms of Unicode'],
-  ['a', '\u0430', 'character 1: U+0430 and U+0061'],
-  ['a', 'a\u200b', 'character 2: U+200B and the end'],
-  [`${long}1`, `${long}2`, 'character 81: U+0032 and U+0031'],
-  ['a', 'b', '(line 1)'],
+  [
+    'café',
+    'cafe\u0301',
+    'character 4 (U+0065 vs. U+00E9) because they use different Unicode normalization forms.',
+  ],
+  ['a', '\u0430', 'character 1 (U+0430 vs. U+0061).'],
+  ['a', 'a\u200b', 'character 2 (U+200B vs. end of text).'],
+  [`${long}1`, `${long}2`, 'character 81 (U+0032 vs. U+0031).'],
+  ['a', 'b', "on line 1. Both events must have the same 'op' and 'key'."],
 ]) {
   test(`the error for the completion of another key ends with ${ending}`, (t) => {
     const events = [

@@ -123,21 +123,65 @@ test('values of EDN are equal only if they are the same', (t) => {
 
 const write = map([0, 'invoke', 'write', 1]);
 const refused: readonly (readonly [what: string, text: string, message: RegExp])[] = [
-  ['a vector that is cut off', `\n[${write}\n`, /^line 2 begins a list that lacks its closing ]/],
-  ['a map that is cut off', `${write}\n{:process 0`, /^line 2 begins an event that lacks/],
-  ['a key without a value', `${write}\n{:process}`, /^line 2 .* a key without a value/],
-  ['a transaction', map([0, 'invoke', 'txn', []]), /^line 1 has f ":txn"; expected read, write/],
-  ['a cas of one value', map([0, 'invoke', 'cas', 1]), /^line 1 .* expected \[old new\]/],
-  ['a misspelt field', write.replace(':value', ':val'), /^line 1 has a write without a value/],
-  ['a misspelt nemesis', write.replace('0', ':nemsis'), /^line 1 has process ":nemsis"/],
-  ['a misspelt type', '0 :invoke :read nil\n0 :okay :read 1', /^line 2 has type "okay"/],
-  ['half a line of a log', 'INFO  jepsen.util - 0 :invoke', /^line 1 is .* expected a process/],
-  ['a damaged row', '0 :invoke :read nil\n0 ok :read 1', /^line 2 is "0 ok :read 1"/],
-  ['a read without its key', '0 :invoke :read [1 nil]\n0 :ok :read 1', /^line 2 .*\[key value\]/],
-  ['a read of another key', '0 :invoke :read [1 nil]\n0 :ok :read [2 1]', /^line 2 completes/],
-  ['curly quotes', '\n{“process”: 0}', /^line 2 .* curly quote “; write " instead/],
-  ['a table', 'process,type,f\n0,invoke,read', /^line 1 is "process,type,f"; expected an event/],
-  ['endless brackets', `{:a ${'['.repeat(100_000)}}`, /^line 1 .* nested more than 500/],
+  [
+    'a vector that is cut off',
+    `\n[${write}\n`,
+    /^Line 2 starts a list that is missing its closing ']'/,
+  ],
+  [
+    'a map that is cut off',
+    `${write}\n{:process 0`,
+    /^Line 2 starts an event that is missing its closing brace/,
+  ],
+  ['a key without a value', `${write}\n{:process}`, /^Line 2 .* a key without a value/],
+  [
+    'a transaction',
+    map([0, 'invoke', 'txn', []]),
+    /^Line 1 has an unsupported 'f' field \(":txn"\)\. .*: read, write/,
+  ],
+  [
+    'a cas of one value',
+    map([0, 'invoke', 'cas', 1]),
+    /^Line 1 .* Expected a pair of the form \[old new\]/,
+  ],
+  [
+    'a misspelt field',
+    write.replace(':value', ':val'),
+    /^Line 1 has a write without a 'value' field/,
+  ],
+  [
+    'a misspelt nemesis',
+    write.replace('0', ':nemsis'),
+    /^Line 1 has an invalid 'process' field \(":nemsis"\)/,
+  ],
+  [
+    'a misspelt type',
+    '0 :invoke :read nil\n0 :okay :read 1',
+    /^Line 2 has an invalid 'type' field \("okay"\)/,
+  ],
+  [
+    'half a line of a log',
+    'INFO  jepsen.util - 0 :invoke',
+    /^Line 1 is not a complete .* Expected a process/,
+  ],
+  [
+    'a damaged row',
+    '0 :invoke :read nil\n0 ok :read 1',
+    /^Line 2 is not a complete Jepsen operation: "0 ok :read 1"/,
+  ],
+  ['a read without its key', '0 :invoke :read [1 nil]\n0 :ok :read 1', /^Line 2 .*\[key value\]/],
+  ['a read of another key', '0 :invoke :read [1 nil]\n0 :ok :read [2 1]', /^Line 2 completes/],
+  [
+    'curly quotes',
+    '\n{“process”: 0}',
+    /^Line 2 .* curly quote \(“\) instead of a straight quote \("\)/,
+  ],
+  [
+    'a table',
+    'process,type,f\n0,invoke,read',
+    /^Line 1 is not in a known format: "process,type,f"\. Expected a JSON or EDN event/,
+  ],
+  ['endless brackets', `{:a ${'['.repeat(100_000)}}`, /^Line 1 .* nested more than 500/],
 ];
 
 for (const [what, text, message] of refused) {

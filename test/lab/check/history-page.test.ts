@@ -148,7 +148,7 @@ test('the history of a whole store is one diagram, which explains why a result i
   t.is(page.text('keys'), '');
   t.regex(page.text('sentence'), /until “count {} = 2” of process 9/);
   page.fire('view', 'pointermove', { clientX: 600, clientY: 89 });
-  t.is(page.lines('detail').at(-1), 'there is no place for it; it had to return 1');
+  t.is(page.lines('detail').at(-1), 'there is no place for it; it should have returned 1');
 });
 
 test('an empty history has a page, too', async (t) => {

@@ -63,7 +63,7 @@ test('a file without line breaks is rejected long before it has been read comple
 
   await t.throwsAsync(readHistory(endless()), {
     code: 'RAFT_INVALID_HISTORY',
-    message: /^line 1 has more than \d+ characters/,
+    message: /^Line 1 is longer than the limit of \d+ characters/,
   });
   t.true(chunks < 100);
 });
@@ -128,43 +128,75 @@ test('an operation without completion is one of unknown outcome, and so is one w
 });
 
 const wrong: readonly (readonly [problem: string, text: string, message: RegExp])[] = [
-  ['no JSON', `${invoke}\nset x`, /^line 2 cannot be read as JSON/],
-  ['a line that was cut off', `${invoke}\n${ok.slice(0, 20)}`, /^line 2 cannot be read as JSON/],
-  ['no object', `${invoke}\n[]`, /^line 2 is \[\]; expected an object/],
-  ['null', 'null', /^line 1 is "null"; expected an event in JSON or EDN/],
-  ['no process', invoke.replace('"process":0,', ''), /has no process; expected an integer/],
-  ['a process that is none', invoke.replace(':0', ':"a"'), /has process "a"; expected an integer/],
-  ['an unknown type', invoke.replace('invoke', 'call'), /has type "call"; expected invoke, ok/],
-  ['an unknown op', invoke.replace('set', 'put'), /has op "put"; expected get, set, cas, delete/],
-  ['a key that is none', invoke.replace('"x"', '1'), /has key 1; expected a string/],
-  ['a fraction of a nanosecond', invoke.replace('"time":1', '"time":1.5'), /has time 1.5/],
-  ['no time', invoke.replace(',"time":1', ''), /has no time/],
-  ['a set of null', invoke.replace('"value":1', '"value":null'), /has value of a set null/],
-  ['a set of nothing', invoke.replace('"value":1,', ''), /has no value of a set/],
-  ['a cas without expected', invoke.replace('set', 'cas'), /has no expected of a cas/],
+  ['no JSON', `${invoke}\nset x`, /^Line 2 is not valid JSON/],
+  ['a line that was cut off', `${invoke}\n${ok.slice(0, 20)}`, /^Line 2 is not valid JSON/],
+  ['no object', `${invoke}\n[]`, /^Line 2 is not an event: expected an object, found \[\]/],
+  ['null', 'null', /^Line 1 is not in a known format: "null"\. Expected a JSON or EDN event/],
+  [
+    'no process',
+    invoke.replace('"process":0,', ''),
+    /has no 'process' field\. Expected an integer/,
+  ],
+  [
+    'a process that is none',
+    invoke.replace(':0', ':"a"'),
+    /invalid 'process' field \("a"\)\. Expected an integer/,
+  ],
+  [
+    'an unknown type',
+    invoke.replace('invoke', 'call'),
+    /invalid 'type' field \("call"\)\. Expected one of invoke, ok/,
+  ],
+  [
+    'an unknown op',
+    invoke.replace('set', 'put'),
+    /invalid 'op' field \("put"\)\. Expected one of get, set, cas, delete/,
+  ],
+  [
+    'a key that is none',
+    invoke.replace('"x"', '1'),
+    /invalid 'key' field \(1\)\. Expected a string/,
+  ],
+  [
+    'a fraction of a nanosecond',
+    invoke.replace('"time":1', '"time":1.5'),
+    /invalid 'time' field \(1\.5\)/,
+  ],
+  ['no time', invoke.replace(',"time":1', ''), /has no 'time' field/],
+  ['a set of null', invoke.replace('"value":1', '"value":null'), /sets a key to null/],
+  ['a set of nothing', invoke.replace('"value":1,', ''), /has no 'value' field in its set event/],
+  [
+    'a cas without expected',
+    invoke.replace('set', 'cas'),
+    /has no 'expected' field in its cas event/,
+  ],
   [
     'a get that gives nothing',
     `${invoke.replace('set', 'get')}\n${ok.replace('set', 'get')}`,
-    /^line 2 has no value of a get/,
+    /^Line 2 has no 'value' field in its get event/,
   ],
   [
     'a delete that gives a number',
     `${invoke.replace('set', 'delete')}\n${ok.replace('"set"', '"delete","value":7')}`,
-    /^line 2 has value of a delete 7/,
+    /^Line 2 has an invalid 'value' field \(7\) in its delete event/,
   ],
-  ['a completion of nothing', ok, /^line 1 completes set "x", but process 0 has no open/],
-  ['two completions', `${invoke}\n${ok}\n${ok}`, /^line 3 completes set "x"/],
+  [
+    'a completion of nothing',
+    ok,
+    /^Line 1 completes set "x", but process 0 has no operation in progress/,
+  ],
+  ['two completions', `${invoke}\n${ok}\n${ok}`, /^Line 3 completes set "x"/],
   [
     'two open operations',
     `${invoke}\n${invoke}`,
-    /^line 2 is a second open operation of process 0/,
+    /^Line 2 invokes an operation at time 1, while process 0 is still running/,
   ],
-  ['another op', `${invoke}\n${ok.replace('set', 'delete')}`, /^line 2 completes delete "x", but/],
-  ['another key', `${invoke}\n${ok.replace('"x"', '"y"')}`, /^line 2 completes set "y", but/],
+  ['another op', `${invoke}\n${ok.replace('set', 'delete')}`, /^Line 2 completes delete "x", but/],
+  ['another key', `${invoke}\n${ok.replace('"x"', '"y"')}`, /^Line 2 completes set "y", but/],
   [
     'a completion before its invocation',
     `${invoke}\n${ok.replace('"time":2', '"time":0')}`,
-    /^line 2 completes set "x", but process 0 has no open operation at 0/,
+    /^Line 2 completes set "x", but process 0 has no operation in progress at time 0/,
   ],
 ];
 
@@ -180,7 +212,7 @@ test('bytes that are not valid text are rejected', async (t) => {
 
   await t.throwsAsync(() => read(bytes), {
     code: 'RAFT_INVALID_HISTORY',
-    message: /^line 2 is not text/,
+    message: /^Line 2 is not valid UTF-8, UTF-16 or Windows-1252 text/,
   });
 });
 
@@ -233,7 +265,7 @@ test('a number that a double cannot represent is rejected, as two could compare 
               .replace(/"time":1}$/, `"time":${time}}`),
             1,
           ),
-        { code: 'RAFT_INVALID_HISTORY', message: /line 1 .*the number .* is too large/ },
+        { code: 'RAFT_INVALID_HISTORY', message: /Line 1 .*the number .* is too large/ },
       );
     }
   }
@@ -270,6 +302,6 @@ test('events passed by an application are validated like the lines of a file', (
 
   t.throws(() => operationsOf([invocation, completion]), {
     code: 'RAFT_INVALID_HISTORY',
-    message: /^line 2 has type "OK"; expected invoke, ok, fail, info$/,
+    message: /^Line 2 has an invalid 'type' field \("OK"\)\. Did you mean 'ok'\?$/,
   });
 });

@@ -119,11 +119,17 @@ test('a call that would be skipped by mistake is rejected, and so is an invalid 
 
   t.notThrows(() => check(read));
   for (const [change, message] of [
-    [{ outcome: undefined }, /^calls\[0\] has the outcome undefined; expected ok, fail or info$/],
-    [{ outcome: 'OK' }, /has the outcome 'OK'/],
-    [{ invokedAt: '2' }, /has invokedAt '2'; expected a time/],
-    [{ completedAt: undefined }, /is ok with completedAt undefined; expected a time >= 2/],
-    [{ completedAt: 1 }, /is ok with completedAt 1; expected a time >= 2/],
+    [
+      { outcome: undefined },
+      /^calls\[0\] has an invalid 'outcome' \(undefined\)\. Expected ok, fail or info\.$/,
+    ],
+    [{ outcome: 'OK' }, /invalid 'outcome' \('OK'\)/],
+    [{ invokedAt: '2' }, /invalid 'invokedAt' \('2'\)\. Expected a timestamp/],
+    [
+      { completedAt: undefined },
+      /invalid 'completedAt' \(undefined\)\. A successful call .* 'invokedAt' \(2\)/,
+    ],
+    [{ completedAt: 1 }, /invalid 'completedAt' \(1\)\. A successful call .* 'invokedAt' \(2\)/],
   ] as const) {
     t.throws(() => check({ ...read, ...change }), { code: 'RAFT_INVALID_HISTORY', message });
   }

@@ -79,7 +79,10 @@ test('the verdict blames the retry, and cites the first response', async (t) => 
   const { keys } = await checkHistory(operationsOf(historyOf([paid, [pay, { value: 2 }]])));
 
   t.is(keys[0]?.stuck[0]?.line, 3);
-  t.regex(keys[0]?.reason ?? '', /same named write as 'increment "x" by 1 = 1' .*\(line 1\)/);
+  t.regex(
+    keys[0]?.reason ?? '',
+    /an attempt of the same write as 'increment "x" by 1 = 1' .*\(line 1\)/,
+  );
 });
 
 test('an idempotent write is linearized once, as the call that got the first response', async (t) => {

@@ -81,7 +81,8 @@ test('pipes, redirections and external programs are rejected with one line each 
 
   t.is(stdout, '');
   t.is(stderr.split('\n').length, lines.length + 1);
-  for (const line of stderr.trimEnd().split('\n')) t.regex(line, /^ERROR: .+ is not available/);
+  for (const line of stderr.trimEnd().split('\n'))
+    t.regex(line, /^ERROR: .*balsa does not support .+\.$/);
 });
 
 test('start says nothing when the node is up, and accepts free words (§4)', async (t) => {
@@ -139,7 +140,7 @@ test('a node that dies during startup ends the run with status 0 (§1, §4)', as
   });
 
   t.is(run.stdout, 'Node node-1 crashed on startup\nCannot continue. Exiting.\n');
-  t.is(run.stderr, 'WARNING: Node node-1 has crashed (no memory)\n');
+  t.is(run.stderr, 'WARNING: Node node-1 has crashed: no memory\n');
   t.is(run.exitCode, 0);
   t.is(run.ended, 'node-crashed');
 });
@@ -156,7 +157,7 @@ test('a node not up in time has failed, and runs when it is up later (§7.5)', a
   t.is(stdout, 'Node node-1 is running but in a failed state\n');
   t.is(
     stderr,
-    'WARNING: Node node-1 was not up within 4.5 s\n' +
+    'WARNING: Node node-1 did not start within 4.5 s.\n' +
       exception('ChistributedException', 'Node node-1 cannot be failed because it is not running'),
   );
   t.is(elapsedMs, 14_500);

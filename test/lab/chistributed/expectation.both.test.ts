@@ -97,16 +97,18 @@ test('a line that looks like a directive is escaped with the prefix %% line', (t
   t.is(expectation.firstMismatch(text('%% end', '', 'x %% end')), undefined);
 });
 
+const known = 'Expected one of %% any order, %% either, %% or, %% end, %% line TEXT.';
+
 for (const [lines, says] of [
-  [['a', '%% maybe'], "x.expected:2: '%% maybe' is no directive"],
-  [['%%'], "x.expected:1: '%%' is no directive"],
-  [['%% end'], "x.expected:1: '%% end' closes no block"],
-  [['a', '%% or'], "x.expected:2: '%% or' closes no block"],
-  [['%% any order', 'a'], "x.expected:1: '%% any order' is not closed"],
-  [['a', '%% either', 'b', '%% or'], "x.expected:2: '%% either' is not closed"],
+  [['a', '%% maybe'], `x.expected:2: Unknown directive '%% maybe'. ${known}`],
+  [['%%'], `x.expected:1: Unknown directive '%%'. ${known}`],
+  [['%% end'], "x.expected:1: '%% end' has no matching '%% either' or '%% any order' before it."],
+  [['a', '%% or'], "x.expected:2: '%% or' has no matching '%% either' before it."],
+  [['%% any order', 'a'], "x.expected:1: '%% any order' has no matching '%% end'."],
+  [['a', '%% either', 'b', '%% or'], "x.expected:2: '%% either' has no matching '%% end'."],
   [
     ['%% any order', '%% either', '%% end', '%% end'],
-    'x.expected:2: a block of any order holds lines only',
+    "x.expected:2: An '%% any order' block cannot contain other directives.",
   ],
 ] as const) {
   test(`an expectation is rejected: ${says}`, (t) => {

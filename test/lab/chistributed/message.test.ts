@@ -69,7 +69,10 @@ test('a cluster that does not support injected messages reports that in one line
   t.is(stdout, '');
   t.is(
     stderr,
-    exception('ChistributedException', 'send_msg can send get and set to this cluster, not hi'),
+    exception(
+      'ChistributedException',
+      'On this cluster, send_msg supports only get and set, not hi.',
+    ),
   );
 });
 

@@ -97,8 +97,10 @@ test('delay and drop apply to all messages or those of one node, and reject inva
     'link {"lossRate":0.5,"between":{"from":["node-2"],"to":"nodes","bothWays":true}}',
     'close',
   ]);
-  const needsTime = 'ERROR: delay needs -t SECONDS from 0 to 86400; 0 ends it\n';
-  t.is(stderr, `${needsTime.repeat(3)}ERROR: drop needs -r RATE from 0 to 1; 0 ends it\n`);
+  const needsTime =
+    'ERROR: The delay command needs -t SECONDS, from 0 to 86400. Use 0 for no delay.\n';
+  const needsRate = 'ERROR: The drop command needs -r RATE, from 0 to 1. Use 0 to stop dropping.\n';
+  t.is(stderr, needsTime.repeat(3) + needsRate);
   t.is(stdout, 'No such node: node-9\n');
 });
 
@@ -143,8 +145,10 @@ test('the seed can be set until the cluster is there', async (t) => {
   ]);
 
   t.is(stdout, 'Seed: 7\nSeed: 7\n');
-  const needsWhole = 'ERROR: seed needs -s N, an integer from 0 to 4294967295\n';
-  const late = 'ERROR: seed comes too late: the cluster has its seed by now\n';
+  const needsWhole =
+    'ERROR: The seed command needs -s N, where N is an integer from 0 to 4294967295.\n';
+  const late =
+    'ERROR: The seed cannot be changed once the cluster exists. Make "seed -s" the first command.\n';
   t.is(stderr, needsWhole.repeat(2) + late);
 });
 

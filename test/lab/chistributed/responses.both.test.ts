@@ -201,7 +201,10 @@ test('--wait gives up after 30 s and prints a line to standard error (§9)', asy
     'show_queue',
   ]);
 
-  t.is(stderr, 'WARNING: GET id=1 was not answered within 30 s; going on\n');
+  t.is(
+    stderr,
+    'WARNING: GET id=1 got no response within 30 s. Continuing without waiting any longer.\n',
+  );
   t.is(stdout, 'No messages in message queue.\n');
   t.is(elapsedMs, 30_000);
 });
@@ -219,7 +222,10 @@ test('a response that arrives after --wait has given up is still printed', async
     },
   );
 
-  t.is(stderr, 'WARNING: GET id=1 was not answered within 1 s; going on\n');
+  t.is(
+    stderr,
+    'WARNING: GET id=1 got no response within 1 s. Continuing without waiting any longer.\n',
+  );
   t.is(stdout, 'ERROR: GET id=1 failed (k=A): No such key: A\n');
 });
 
@@ -258,7 +264,10 @@ test('the end of a script stops waiting for responses after the timeout, and rep
     { prepare: ({ scripted }) => scripted.set('A', () => new Promise(() => {})) },
   );
 
-  t.is(stderr, 'WARNING: 2 requests were not answered within 30 s; going on\n');
+  t.is(
+    stderr,
+    'WARNING: 2 requests got no response within 30 s. Continuing without waiting any longer.\n',
+  );
   t.is(exitCode, 0);
 });
 

@@ -28,7 +28,7 @@ test('CRLF changes nothing in what a script does', async (t) => {
 });
 
 const noText =
-  'cannot be read: line 1 is not text in UTF-8, UTF-16 or Windows-1252; save the file as UTF-8';
+  'cannot be read: Line 1 is not valid UTF-8, UTF-16 or Windows-1252 text. Save the file as UTF-8.';
 
 /** What is wrong, what stands in the file, what is said about it. */
 const unusable: readonly (readonly [string, string | Uint8Array, string])[] = [
@@ -170,7 +170,7 @@ soak('scripts that load themselves, once or twice a time, come to an end', async
     const run = await transcribe({ script });
 
     t.is(run.exitCode, 0);
-    t.regex(run.stderr, /self\.chi was not loaded: scripts load each other without end/);
+    t.regex(run.stderr, /self\.chi was not loaded, because .* load each other in a cycle/);
   }
 });
 

@@ -94,10 +94,11 @@ test('people’s commands work on simulated nodes, too', async (t) => {
 
 test('what a partition holds back is shown', async (t) => {
   const { text } = await run(
-    `${startAll}create_partition -p p a\nwait -t 1\nshow_queue\nremove_partition -p p --deliver`,
+    `${startAll}create_partition -n p -p a\nwait -t 1\nshow_queue\nremove_partition -n p --deliver`,
   );
 
-  t.notRegex(text, /not available/);
+  t.regex(text, /^[abc] -> [abc]: \w+$/m);
+  t.notRegex(text, /does not support/);
 });
 
 test('other seeds elect others @slow', async (t) => {
@@ -114,9 +115,12 @@ test('the log reports starts, elections, faults and crashes', async (t) => {
     `${startAll}create_partition -n p -p ${leader}\nwait -t 3\nremove_partition -n p\ncrash -n ${leader}`,
   );
 
-  const beginning = `a connected.*${leader} campaigns for term 1.*${leader} leads term 1.*'p' is in force`;
-  t.regex(log, new RegExp(`${beginning}.*leads term 2.*'p' is healed.*${leader} is down`, 's'));
-  t.regex(log, new RegExp(`${leader} leads no more`));
+  const beginning = `a connected.*${leader} started an election for term 1.*${leader} became leader in term 1.*'p' is active`;
+  t.regex(
+    log,
+    new RegExp(`${beginning}.*became leader in term 2.*'p' was healed.*${leader} is down`, 's'),
+  );
+  t.regex(log, new RegExp(`${leader} stepped down`));
 });
 
 test('logs shows the entry that a leader could not commit', async (t) => {

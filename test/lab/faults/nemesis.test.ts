@@ -91,18 +91,18 @@ test('faults begin and end according to the plan, and the active ones are report
     '90 disks of n3 work',
   ]);
   t.deepEqual(told.slice(0, 4), [
-    'begins: n2 and n3 have crashed',
-    'begins: n2 and n3 have crashed; n3 is cut off from n1 and n2',
-    'ends: n2 and n3 have crashed',
+    'begins: n2 and n3 crashed',
+    'begins: n2 and n3 crashed; n3 is cut off from n1 and n2',
+    'ends: n2 and n3 crashed',
     'ends: ',
   ]);
   t.deepEqual(
     nemesis.completed.map(({ name, atMs, untilMs }) => [name, untilMs - atMs]),
     [
       ['n3 is cut off from n1 and n2', 10],
-      ['n2 and n3 have crashed', 30],
-      ['n1 stands still', 10],
-      ['the leader is asked to hand over to n2', 0],
+      ['n2 and n3 crashed', 30],
+      ['n1 is paused', 10],
+      ['the leader is asked to transfer leadership to n2', 0],
       ['the disk of n3 is full', 10],
     ],
   );
@@ -233,6 +233,7 @@ test('nemeses are named on the command line', (t) => {
   t.deepEqual(parseNemesis('--nemesis', 'member'), memberNames);
   t.throws(() => parseNemesis('--nemesis', 'pause,fire'), {
     code: 'RAFT_INVALID_OPTION',
-    message: /^--nemesis has 'fire'; expected all, none, or a list of partition, one-way/,
+    message:
+      /^Unknown fault 'fire' in --nemesis\. Expected one of partition, one-way.*, all, none\.$/,
   });
 });

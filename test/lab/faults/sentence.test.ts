@@ -38,8 +38,8 @@ test('each cut is described once, even if no two nodes can reach the same set of
 });
 
 test('a link that is cut one way leaves one end deaf', (t) => {
-  t.is(partitionText({ kind: 'one-way', from: 'n1', to: 'n2' }), 'n2 hears nothing from n1');
-  t.is(partitionText({ kind: 'one-way', from: 'n1' }), 'n2, n3, n4 and n5 hear nothing from n1');
+  t.is(partitionText({ kind: 'one-way', from: 'n1', to: 'n2' }), 'n2 receives nothing from n1');
+  t.is(partitionText({ kind: 'one-way', from: 'n1' }), 'n2, n3, n4 and n5 receive nothing from n1');
 });
 
 test('the node that leads is called the leader if it is named', (t) => {
@@ -50,7 +50,7 @@ test('the node that leads is called the leader if it is named', (t) => {
   t.is(faultSentence(full, { ...victims, leaderId: 'n2' }), 'the disk of the leader n2 is full');
   const pause: FaultSpec = { kind: 'pause', nodes: 'all' };
   const two = { nodes: ['n1', 'n2'], links: [], leaderId: 'n2' };
-  t.is(faultSentence(pause, two), 'n1 and n2 (leader) stand still');
+  t.is(faultSentence(pause, two), 'n1 and n2 (leader) are paused');
 });
 
 test('a fault of links says which messages it changes, and how', (t) => {
@@ -61,12 +61,12 @@ test('a fault of links says which messages it changes, and how', (t) => {
   t.is(textOf({ lossRate: 0.3 }), '30 % of messages are lost');
   t.is(
     textOf({ delayMs: 200, between: { ...between, bothWays: true } }),
-    'all messages between n1 and n2 take 200 ms longer',
+    'all messages between n1 and n2 are delayed by 200 ms',
   );
   t.is(textOf({ lossRate: 1, between }), 'all messages from n1 to n2 are lost');
   t.is(
     textOf({ duplicateRate: 0.5, reorderRate: 0.1, between: 'everyone' }),
-    '50 % of messages of nodes and clients arrive twice and 10 % lose their order',
+    '50 % of messages of nodes and clients arrive twice and 10 % are reordered',
   );
 });
 
@@ -98,10 +98,10 @@ test('a fault of the host says what has happened to it', (t) => {
   t.deepEqual(
     faults.map((fault) => faultSentence(fault, { nodes: [], links: [] })),
     [
-      'the calendar has jumped 3 days back',
-      'thread 2 of the clients has ended',
-      'the process has ended',
-      'the machine reboots',
+      'the wall clock jumped 3 days back',
+      'client thread 2 exited',
+      'the process exited',
+      'the machine rebooted',
     ],
   );
 });
@@ -121,23 +121,23 @@ test('every other fault has a sentence for one node and for several', (t) => {
     faults.map((fault) => faultSentence(fault, { nodes, links: [] }));
 
   t.deepEqual(textsOf(['n1']), [
-    'n1 stands still',
-    'n1 has crashed',
-    'the disk of n1 fails at times',
+    'n1 is paused',
+    'n1 crashed',
+    'the disk of n1 fails intermittently',
     'the disk of n1 is slow',
-    'the disk of n1 changes what it writes',
-    'the clock of n1 has jumped 200 ms back',
-    'n1 has crashed, and the disk has lost everything',
-    'n1 is told to campaign',
+    'the disk of n1 silently corrupts writes',
+    'the clock of n1 jumped 200 ms back',
+    'n1 crashed, and its disk lost all data',
+    'n1 is told to start an election',
   ]);
   t.deepEqual(textsOf(['n1', 'n3']), [
-    'n1 and n3 stand still',
-    'n1 and n3 have crashed',
-    'the disks of n1 and n3 fail at times',
+    'n1 and n3 are paused',
+    'n1 and n3 crashed',
+    'the disks of n1 and n3 fail intermittently',
     'the disks of n1 and n3 are slow',
-    'the disks of n1 and n3 change what they write',
-    'the clocks of n1 and n3 have jumped 200 ms back',
-    'n1 and n3 have crashed, and the disks have lost everything',
-    'n1 and n3 are told to campaign',
+    'the disks of n1 and n3 silently corrupt writes',
+    'the clocks of n1 and n3 jumped 200 ms back',
+    'n1 and n3 crashed, and their disks lost all data',
+    'n1 and n3 are told to start an election',
   ]);
 });

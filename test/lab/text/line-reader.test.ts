@@ -25,11 +25,31 @@ test('files that were joined lose all their byte order marks', (t) => {
 });
 
 const unreadable: readonly (readonly [what: string, bytes: Buffer, message: RegExp])[] = [
-  ['two encodings', Buffer.from('\xc3\xa9\na\n\xe9', 'latin1'), /^line 3 is not UTF-8, but line 1/],
-  ['UTF-16 added to UTF-8', Buffer.from('a\nb\0\n\0'), /^line 2 is not text/],
-  ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /^line 1 is not text/],
-  ['half a code unit', Buffer.from([0xff, 0xfe, 0x61]), /^line 1 ends in half a character/],
-  ['half a character', Buffer.from('\ufeff\n\ud83d', 'utf16le'), /^line 2 has half a character/],
+  [
+    'two encodings',
+    Buffer.from('\xc3\xa9\na\n\xe9', 'latin1'),
+    /^Line 3 is not encoded as UTF-8, but line 1/,
+  ],
+  [
+    'UTF-16 added to UTF-8',
+    Buffer.from('a\nb\0\n\0'),
+    /^Line 2 is not valid UTF-8, UTF-16 or Windows-1252/,
+  ],
+  [
+    'UTF-32',
+    Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]),
+    /^Line 1 is not valid UTF-8, UTF-16 or Windows-1252/,
+  ],
+  [
+    'half a code unit',
+    Buffer.from([0xff, 0xfe, 0x61]),
+    /^Line 1 ends in the middle of a UTF-16 character/,
+  ],
+  [
+    'half a character',
+    Buffer.from('\ufeff\n\ud83d', 'utf16le'),
+    /^Line 2 .* an unpaired surrogate/,
+  ],
 ];
 
 for (const [what, bytes, message] of unreadable) {
@@ -39,12 +59,12 @@ for (const [what, bytes, message] of unreadable) {
 }
 
 for (const [json, message] of [
-  ['{\n"password": “secret”}', /^line 2 is not valid JSON: it has the curly quote “/],
-  ['{\n"password": "secret",\n}', /^line 2 .* comma after the last item$/],
-  ['{\n\n// secret\n}', /^line 3 .* no comments$/],
-  ['{\n"ca": "C:\\secret"}', /^line 2 .* single backslash$/],
-  ["{'password': 'secret'}", /^line 1 .* need double quotes$/],
-  ['{"a": "secret"\n"b": 2}', /^line 2 .* a comma or a bracket/],
+  ['{\n"password": “secret”}', /^Line 2 is not valid JSON: it has a curly quote \(“\)/],
+  ['{\n"password": "secret",\n}', /^Line 2 .* a trailing comma\.$/],
+  ['{\n\n// secret\n}', /^Line 3 .* comments are not allowed\.$/],
+  ['{\n"ca": "C:\\secret"}', /^Line 2 .* unescaped backslash\.$/],
+  ["{'password': 'secret'}", /^Line 1 .* must be in double quotes\.$/],
+  ['{"a": "secret"\n"b": 2}', /^Line 2 .* a comma or a bracket/],
 ] as const) {
   test(`the JSON ${JSON.stringify(json)} is rejected with line and cause, and is not quoted`, (t) => {
     t.notRegex(t.throws(() => parseDocument(json), { message }).message, /secret/);

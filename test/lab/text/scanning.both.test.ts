@@ -13,11 +13,13 @@ soak('millions of characters in a string or a gap overflow no stack', async (t) 
   t.true(parseEdn(gap + quoted).value === long);
   t.is(parseJson(`[${quoted},9007199254740993,1e100]`)[1], 9007199254740993n);
   t.deepEqual(await readHistory([Buffer.from(`[\n${gap}]`)]), []);
-  t.throws(() => parseDocument(`[${quoted},]`), { message: /comma after the last/ });
+  t.throws(() => parseDocument(`[${quoted},]`), { message: /trailing comma/ });
 });
 
 test('a duplicate name in options or in an EDN map is rejected', (t) => {
-  t.throws(() => parseDocument('{"a":{"b":1},\n"a":2}'), { message: 'line 2 repeats "a"' });
-  t.throws(() => parseEdn('{:value 1 :value 2}'), { message: /twice/ });
+  t.throws(() => parseDocument('{"a":{"b":1},\n"a":2}'), {
+    message: 'Line 2 repeats the key "a". A key may appear only once in an object.',
+  });
+  t.throws(() => parseEdn('{:value 1 :value 2}'), { message: /duplicate key/ });
   t.deepEqual(parseDocument('{"a":{"a":"a","b":":"},"b":1}'), { a: { a: 'a', b: ':' }, b: 1 });
 });

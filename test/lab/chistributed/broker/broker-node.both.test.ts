@@ -125,9 +125,12 @@ test('a request that cannot be served gets a response with the reason', async (t
 
   t.regex(await ask(null, '1'), /^key is .*; expected a well-formed text/);
   t.regex(await ask({ a: 1 }, '1'), /^key is .*; expected a well-formed text/);
-  t.regex(await ask('k'.repeat(2_000), '1'), /^a key of 2000 bytes/);
+  t.regex(await ask('k'.repeat(2_000), '1'), /^The key is too long: it has 2000 bytes/);
   t.regex(await ask('\ud800', '1'), /^key is .*d800.*; expected a well-formed text/);
-  t.regex(await ask('k', 'x'.repeat(2 ** 20)), /^a value of at least \d+ bytes/);
+  t.regex(
+    await ask('k', 'x'.repeat(2 ** 20)),
+    /^The value is too large: it has at least \d+ bytes/,
+  );
 });
 
 soak(

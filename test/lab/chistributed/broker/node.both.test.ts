@@ -26,7 +26,7 @@ test.serial('without the package the error says what to install', async (t) => {
   const error = await t.throwsAsync(loadZeromq(() => Promise.reject(cause)));
 
   t.like(error, { code: 'RAFT_ZEROMQ_MISSING', cause });
-  t.regex(error?.message ?? '', /Cannot find package 'zeromq'\); npm install zeromq@6$/);
+  t.regex(error?.message ?? '', /"npm install zeromq@6".*: Cannot find package 'zeromq'$/);
 });
 
 soak('every node gets and sets; a failed one errs and catches up', async (t) => {
@@ -166,8 +166,8 @@ soak(
     t.is(stdout, '');
     t.regex(stderr, /^\d+\.\d{3} b connected to the broker$/m);
     t.regex(stderr, /b term \d+: (leader|follower of a)$/m);
-    t.regex(stderr, /b asked \{"type":"set","id":1,"key":"k","value":"1"\}$/m);
-    t.regex(stderr, /b answers \{"type":"setResponse","id":\d+,"key":"k","value":"1"\}$/m);
+    t.regex(stderr, /b received the request \{"type":"set","id":1,"key":"k","value":"1"\}$/m);
+    t.regex(stderr, /b responded with \{"type":"setResponse","id":\d+,"key":"k","value":"1"\}$/m);
   },
 );
 
@@ -181,7 +181,10 @@ soak('a node that loses its broker reports it and exits with 1', async (t) => {
   for (const { ended } of nodes) {
     const { exitCode, stderr } = await ended;
     t.is(exitCode, 1);
-    t.regex(stderr, /^balsa-node: RAFT_NODE_DOWN: the broker went away \(tcp:.*\)\n$/);
+    t.regex(
+      stderr,
+      /^balsa-node: RAFT_NODE_DOWN: Lost the connection to .* broker \(tcp:.*\)\.\n$/,
+    );
   }
 });
 
@@ -192,19 +195,22 @@ soak('a node that finds no broker reports it and exits with 1', async (t) => {
   ]);
 
   t.is(exitCode, 1);
-  t.regex(stderr, /^balsa-node: RAFT_NODE_DOWN: no broker was found within 5000 ms \(tcp:.*\)\n$/);
+  t.regex(
+    stderr,
+    /^balsa-node: RAFT_NODE_DOWN: Could not connect to .* broker within 5000 ms \(tcp:.*\)\.\n$/,
+  );
 });
 
 const router = ['--router-endpoint', 'tcp://127.0.0.1:9'];
 const unusable: readonly (readonly [string, readonly string[], RegExp])[] = [
-  ['nothing', [], /--node-name is missing; see balsa-node --help/],
-  ['no endpoints', ['--node-name', 'a'], /--pub-endpoint is missing/],
-  ['a name at the end', ['--node-name'], /--node-name has no value/],
-  ['a name that is empty', ['--node-name='], /--node-name has no value/],
+  ['nothing', [], /--node-name is required\. See "balsa-node --help"/],
+  ['no endpoints', ['--node-name', 'a'], /--pub-endpoint is required/],
+  ['a name at the end', ['--node-name'], /--node-name needs a value/],
+  ['a name that is empty', ['--node-name='], /--node-name needs a value/],
   [
     'a name without an end',
     ['--node-name', 'a'.repeat(65), '--pub-endpoint', 'tcp://127.0.0.1:9', ...router],
-    /--node-name is longer than 64/,
+    /The node name a{65} exceeds the limit of 64 characters/,
   ],
 ];
 
