@@ -26,7 +26,9 @@ export class RequestGuard {
   readonly #hosts: readonly string[];
 
   constructor(port: number) {
-    this.#hosts = [`127.0.0.1:${port}`, `localhost:${port}`];
+    const names = ['127.0.0.1', 'localhost'];
+    // Browsers omit HTTP's default port.
+    this.#hosts = [...names.map((name) => `${name}:${port}`), ...(port === 80 ? names : [])];
   }
 
   /** Returns why a request must be rejected, or `undefined` if it is allowed. */

@@ -1,5 +1,6 @@
 import test, { type ExecutionContext } from 'ava';
 import type { Viewer } from '../../../src/lab/live/broadcaster.js';
+import { RequestGuard } from '../../../src/lab/live/request-guard.js';
 import { PageServer, type ServerParts } from '../../../src/lab/live/server.js';
 import { until } from '../../support/until.js';
 import { type Asked, ask, begin, pathOf } from './request.js';
@@ -136,4 +137,17 @@ test('a port that is in use is named', async (t) => {
     code: 'RAFT_INVALID_OPTION',
     message: `port ${port} is in use; expected a free port, or 0 for any`,
   });
+});
+
+test('on port 80, the Host header may omit the port, as browsers do', (t) => {
+  const statusOf = (port: number, host: string): number | undefined => {
+    const guard = new RequestGuard(port);
+    const request = { headers: { host, origin: `http://${host}` } };
+    return guard.check(request, new URLSearchParams({ token: guard.token }))?.status;
+  };
+
+  for (const host of ['127.0.0.1', 'localhost', 'localhost:80'])
+    t.is(statusOf(80, host), undefined);
+  t.is(statusOf(80, 'other.example'), 403);
+  t.is(statusOf(4_000, 'localhost'), 403);
 });
