@@ -1,7 +1,7 @@
 /**
  * The web dashboard's event list. It shows the notable events of a cluster recording, such as
- * elections and faults, as sentences with the newest first. Clicking one seeks playback to its
- * time.
+ * elections and faults, as sentences in chronological order. It scrolls to keep the current event
+ * in view, unless the user has scrolled away. Clicking an event seeks playback to its time.
  */
 import { timeText } from '../../src/lab/recording/lanes.js';
 import { element, make, makeButton } from './elements.js';
@@ -15,11 +15,15 @@ export class EventList {
   #first: NotableEvent | undefined;
   #count = 0;
   #at = -1;
+  /** The last line at or before the playback time. */
+  #current: HTMLElement | undefined;
   readonly #list = element('events');
   readonly #seek: (at: number) => void;
 
   constructor(seek: (at: number) => void) {
     this.#seek = seek;
+    // The list shrinks when the console grows.
+    new ResizeObserver(() => this.#reveal()).observe(this.#list);
   }
 
   /** Adds any new events, and marks those later than the playback time `at`. */
@@ -29,18 +33,35 @@ export class EventList {
     this.#first = notableEvents[0];
     const isSame = this.#count === notableEvents.length && this.#at === at;
     if (isSame) return;
+    const before = this.#current;
+    const isFollowing = !before?.isConnected || this.#overflowOf(before) < before.offsetHeight;
     // Keep the existing lines, because one of them may have the focus.
     for (const happening of notableEvents.slice(
       Math.max(this.#count, notableEvents.length - linesMax),
     )) {
-      this.#list.prepend(this.#lineOf(happening));
+      this.#list.append(this.#lineOf(happening));
     }
     this.#count = notableEvents.length;
     this.#at = at;
-    while (this.#list.childElementCount > linesMax) this.#list.lastElementChild?.remove();
+    while (this.#list.childElementCount > linesMax) this.#list.firstElementChild?.remove();
     for (const line of this.#list.children as Iterable<HTMLElement & Element>) {
-      line.classList.toggle('later', Number(line.dataset['at']) > at);
+      const isLater = line.classList.toggle('later', Number(line.dataset['at']) > at);
+      if (!isLater) this.#current = line;
     }
+    if (isFollowing && this.#current !== before) this.#reveal();
+  }
+
+  /** Scrolls the list, but not the page, until the current line is in view. */
+  #reveal(): void {
+    const line = this.#current;
+    if (line === undefined) return;
+    const scrollTop = this.#list.scrollTop + Math.max(0, this.#overflowOf(line));
+    this.#list.scrollTop = Math.min(line.offsetTop, scrollTop);
+  }
+
+  /** Returns how many pixels a line extends below the visible part of the list. */
+  #overflowOf({ offsetTop, offsetHeight }: HTMLElement): number {
+    return offsetTop + offsetHeight - this.#list.scrollTop - this.#list.clientHeight;
   }
 
   #lineOf({ at, text, kind }: NotableEvent): HTMLElement {

@@ -56,6 +56,7 @@ export class RecordingSummary {
    */
   readonly load: [number[], number[], (number | null)[], (number | null)[]] = [[], [], [], []];
   readonly #faultOf = new Map<string, FaultSpan>();
+  readonly #down = new Set<string>();
   readonly #narrator = new MemberNarrator();
 
   add(events: readonly RecordedEvent[]): void {
@@ -72,6 +73,8 @@ export class RecordingSummary {
         this.#recordRole(event, at);
         break;
       case 'election':
+        // A simulation or playback ends a crashed leader's term with a step, just before the crash.
+        if (event.step === 'stepped down' && this.#down.has(event.id)) break;
         this.notableEvents.push({ at, text: electionText(event), kind: 'election' });
         break;
       case 'refusal':
@@ -142,6 +145,8 @@ export class RecordingSummary {
    * Updates the leadership periods. A period lasts for as long as the node believes it is leader.
    */
   #recordRole({ id, term, role, state }: NodeEvent, at: number): void {
+    if (state === 'down') this.#down.add(id);
+    else this.#down.delete(id);
     const leads = role === 'leader' && (state === 'running' || state === 'paused');
     if (leads) this.#leaderTerms.lead(id, term, at);
     else this.#leaderTerms.end(id, at);

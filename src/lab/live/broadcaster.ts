@@ -11,7 +11,7 @@ import { systemClock, type Timer } from '../../base/time/clock.js';
 import type { RecordedEvent } from '../recording/recording.js';
 import { Projector } from '../recording/scene.js';
 import type { ObservedCluster } from './live-cluster.js';
-import { recordCluster } from './recorder.js';
+import { type ActiveRecording, recordCluster } from './recorder.js';
 
 /** How much of the recording is retained. */
 const retentionMs = 300_000;
@@ -34,7 +34,8 @@ export class Broadcaster implements Disposable {
   readonly #options: BroadcasterOptions;
   readonly #viewers = new Set<Viewer>();
   #recording = new Projector();
-  #recorder: Disposable | undefined;
+  readonly #crashing = new Set<string>();
+  #recorder: ActiveRecording | undefined;
   #startedMs = 0;
   #graceTimer: Timer | undefined;
 
@@ -48,7 +49,10 @@ export class Broadcaster implements Disposable {
     if (this.#recorder !== undefined) return;
     this.#recording = new Projector();
     this.#startedMs = systemClock.nowMs();
-    this.#recorder = recordCluster(this.#cluster, { onEvents: (events) => this.#add(events) });
+    this.#recorder = recordCluster(this.#cluster, {
+      onEvents: (events) => this.#add(events),
+      crashing: this.#crashing,
+    });
   }
 
   /**
@@ -73,9 +77,29 @@ export class Broadcaster implements Disposable {
     return systemClock.nowMs() - this.#startedMs;
   }
 
-  /** Adds an event with the current time. The event is dropped if no recording is in progress. */
-  add(updates: Update): void {
-    if (this.#recorder !== undefined) this.#add([{ at: this.nowMs, ...updates } as RecordedEvent]);
+  /** Adds events with the current time. They are dropped if no recording is in progress. */
+  add(...updates: Update[]): void {
+    if (this.#recorder === undefined) return;
+    const at = this.nowMs;
+    this.#add(updates.map((update) => ({ at, ...update }) as RecordedEvent));
+  }
+
+  /** Records an instantaneous fault that the status does not show, after all earlier events. */
+  addFault(fault: string, text: string): void {
+    this.#recorder?.flush();
+    const event = { kind: 'fault', fault, text, nodes: [], links: [], isCut: false } as const;
+    this.add({ ...event, isOver: false }, { ...event, isOver: true });
+  }
+
+  /**
+   * Records a node as down from now until the returned handle is disposed. A killed node stops
+   * immediately, but its status changes only when its thread's exit is reported, which can be after
+   * the other nodes have elected a new leader.
+   */
+  markCrashing(node: string): Disposable {
+    this.#crashing.add(node);
+    this.#recorder?.flush();
+    return { [Symbol.dispose]: () => void this.#crashing.delete(node) };
   }
 
   [Symbol.dispose](): void {

@@ -162,9 +162,12 @@ export class Controls implements AsyncDisposable {
       case 'resume':
         await cluster.resume([node]);
         return `${node} goes on.`;
-      case 'crash':
+      case 'crash': {
+        // A host in another process reports a kill immediately, and may also reject the command.
+        using _crashing = cluster.presence ? undefined : this.#broadcaster.markCrashing(node);
         await cluster.crash([node], { restart: false, announce: !this.#isDemonstration });
         return this.#recordFault(`crash ${node}`);
+      }
       case 'restart':
         await this.#restart(node);
         return `${node} runs again.`;
@@ -172,6 +175,7 @@ export class Controls implements AsyncDisposable {
         return this.#recordFault(nameOfFault(await cluster.isolate([node])));
       case 'lead': {
         const { signal } = this.#ending;
+        this.#broadcaster.addFault(`transfer ${node}`, `Leadership transfer to ${node} requested`);
         await cluster.transferLeadership(node, { timeoutMs: transferTimeoutMs, signal });
         return `${node} leads.`;
       }

@@ -36,6 +36,13 @@ import { summarizeMessage } from './message-summary.js';
 export interface RecordingOptions {
   /** Receives each batch of new events, sorted by `at`, the ms since the recording began. */
   readonly onEvents: (events: readonly RecordedEvent[]) => void;
+  /** Nodes to record as down, although their status does not say so yet. Default: none. */
+  readonly crashing?: ReadonlySet<string>;
+}
+
+export interface ActiveRecording extends Disposable {
+  /** Samples the status and emits all buffered events now, instead of at the next poll. */
+  flush(): void;
 }
 
 /** The polling interval. */
@@ -54,13 +61,17 @@ const logTimeoutMs = 1_000;
  * @example
  * using recording = recordCluster(cluster, { onEvents: (events) => projector.add(events) });
  */
-export function recordCluster(cluster: ObservedCluster, options: RecordingOptions): Disposable {
+export function recordCluster(
+  cluster: ObservedCluster,
+  options: RecordingOptions,
+): ActiveRecording {
   return new Recorder(cluster, options);
 }
 
-class Recorder implements Disposable {
+class Recorder implements ActiveRecording {
   readonly #cluster: ObservedCluster;
   readonly #onEvents: RecordingOptions['onEvents'];
+  readonly #crashing: RecordingOptions['crashing'];
   readonly #startedMs = systemClock.nowMs();
   readonly #listeners: readonly Disposable[];
   readonly #calls: CallWatch;
@@ -84,9 +95,10 @@ class Recorder implements Disposable {
   #measured: Measure;
   #timer: Timer | undefined;
 
-  constructor(cluster: ObservedCluster, { onEvents }: RecordingOptions) {
+  constructor(cluster: ObservedCluster, { onEvents, crashing }: RecordingOptions) {
     this.#cluster = cluster;
     this.#onEvents = onEvents;
+    this.#crashing = crashing;
     // Each log request adds an abort listener, and there may be more than ten nodes.
     setMaxListeners(0, this.#ending.signal);
     this.#measured = measure(cluster);
@@ -110,6 +122,12 @@ class Recorder implements Disposable {
     this.#calls[Symbol.dispose]();
   }
 
+  flush(): void {
+    if (this.#ending.signal.aborted) return;
+    this.#sampleStatus();
+    this.#emitPending();
+  }
+
   readonly #poll = (): void => {
     this.#sampleStatus();
     const { nodes } = this.#cluster.status();
@@ -119,13 +137,13 @@ class Recorder implements Disposable {
     this.#messages = 0;
     if (this.#polls % pollsPerMeasure === 0) this.#measure();
     this.#pending.push(...this.#calls.take(this.#startedMs));
-    this.#flush();
+    this.#emitPending();
     if (this.#ending.signal.aborted) return;
     this.#timer = systemClock.setTimer(pollEveryMs, this.#poll, { keepsAlive: false });
   };
 
   /** Emits the buffered events in time order. Times never go backwards between batches. */
-  #flush(): void {
+  #emitPending(): void {
     if (this.#pending.length === 0) return;
     const events = this.#pending.map((event) => {
       return { ...event, at: Math.max(inMicros(event.at), this.#lastEmittedAt) };
@@ -163,15 +181,20 @@ class Recorder implements Disposable {
     }
   }
 
-  /** Samples the members, node status and faults, and buffers an event for each change. */
+  /**
+   * Samples the members, node status and faults, and buffers an event for each change. One sample
+   * can contain both a fault and the election that it caused, so election steps come last.
+   */
   #sampleStatus(): void {
     const at = this.#now;
-    const status = this.#cluster.status();
+    const { nodes, configuration } = this.#cluster.status();
+    const withCrash = (node: NodeStatus): NodeStatus =>
+      this.#crashing?.has(node.id) ? { ...node, state: 'down' } : node;
+    const status = { nodes: nodes.map(withCrash), configuration };
     this.#sampleMembers(at, status);
     const { hopMs } = this.#cluster;
     this.#emitIfChanged('pace', at, { kind: 'pace', hopMs });
     for (const node of status.nodes) this.#emitIfChanged(`node ${node.id}`, at, eventOf(node));
-    this.#emitSteps(at, status);
     const { absence } = this.#cluster;
     const faults = absence ? absenceOf(absence) : faultsOf(this.#cluster.faults, status);
     for (const [fault, event] of this.#faults) {
@@ -184,6 +207,7 @@ class Recorder implements Disposable {
       this.#pending.push({ kind: 'fault', at, fault, ...event, isOver: false });
     }
     this.#faults = faults;
+    this.#emitSteps(at, status);
   }
 
   /**

@@ -66,10 +66,10 @@ export class TopView {
   readonly #recentEvents: { readonly at: number; readonly text: string }[] = [];
   readonly #loads: number[] = [];
   /**
-   * The names of the active faults, so that each is listed only once. A fault is reported again
+   * When each active fault began, so that it is listed only once. A fault is reported again
    * whenever a membership change alters the links it affects.
    */
-  readonly #faults = new Set<string>();
+  readonly #faults = new Map<string, number>();
 
   constructor(nodes: readonly string[]) {
     this.#recording = new Projector([], nodes);
@@ -84,9 +84,11 @@ export class TopView {
     this.#recording.add(events);
     for (const event of events) {
       if (event.kind === 'fault') {
+        const begunAt = this.#faults.get(event.fault);
         if (event.isOver) this.#faults.delete(event.fault);
-        else if (this.#faults.has(event.fault)) continue;
-        else this.#faults.add(event.fault);
+        else if (begunAt === undefined) this.#faults.set(event.fault, event.at);
+        // An instantaneous fault has no separate line for its end.
+        if (event.isOver ? begunAt === event.at : begunAt !== undefined) continue;
       }
       const texts = event.kind === 'members' ? this.#narrator.describe(event) : [eventText(event)];
       for (const text of texts) if (text) this.#recentEvents.push({ at: event.at, text });
@@ -120,7 +122,6 @@ export class TopView {
     ];
     const recentEvents = this.#recentEvents
       .slice(-Math.max(0, space - upper.length))
-      .reverse()
       .map(({ at, text }): Part[] => [[`${(at / 1_000).toFixed(1).padStart(7)} s  `], [text]]);
     const shown = [...upper, ...(space > upper.length ? recentEvents : [])].slice(0, space);
     return [...shown.map((line) => painted(line, columns)), ...footer];

@@ -1,0 +1,119 @@
+/** A recording lists each fault before the election that it caused. */
+import test, { type ExecutionContext } from 'ava';
+import { createCluster } from '../../../src/index.js';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
+import { Controls } from '../../../src/lab/live/controls.js';
+import type { LiveCluster } from '../../../src/lab/live/live-cluster.js';
+import type { ClusterEvent } from '../../../src/status/event.js';
+import { steadyCluster } from './steady-cluster.js';
+import { Viewer } from './viewer.js';
+
+/** Records a cluster as the demo dashboard does. */
+function watch(t: ExecutionContext, cluster: LiveCluster) {
+  const broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
+  t.teardown(() => broadcaster[Symbol.dispose]());
+  // The recorder's timer does not keep the process alive.
+  const keepAlive = setInterval(() => {}, 1_000);
+  t.teardown(() => clearInterval(keepAlive));
+  const viewer = new Viewer();
+  broadcaster.show(viewer.watch);
+  /** Resolves to the faults and election steps up to the first election that is won. */
+  const untilElected = async (): Promise<string[]> => {
+    await viewer.finds('election', ({ step }) => step === 'won');
+    return viewer.events.flatMap((event) => {
+      if (event.kind === 'election') return event.step;
+      return event.kind === 'fault' ? `${event.isOver ? 'end of ' : ''}${event.fault}` : [];
+    });
+  };
+  return { controls: new Controls(cluster, broadcaster, { isDemonstration: true }), untilElected };
+}
+
+/** A cluster whose state changes only between two polls, as that of another process does. */
+function polledCluster(before: object) {
+  const node = (id: string) => ({ id, state: 'running', currentTerm: 1, incarnation: 1 });
+  const nodes = [{ ...node('n1'), ...before }, node('n2')];
+  const handle = { [Symbol.dispose]: () => {} };
+  const cluster = {
+    nodes: ['n1', 'n2'],
+    faults: [],
+    hopMs: 0,
+    status: () => ({ nodes, configuration: { voters: cluster.nodes, learners: [] } }),
+    traffic: () => [],
+    log: () => new Promise(() => {}),
+    reports: { report: () => new Promise(() => {}) },
+    onMessage: () => handle,
+    onAny: (listener: (event: ClusterEvent) => void) => {
+      cluster.elect = () => {
+        Object.assign(nodes[1], { role: 'leader', currentTerm: 2 });
+        listener({ kind: 'leader-elected', nodeId: 'n2', term: 2, at: 0 });
+      };
+      return handle;
+    },
+  };
+  return { cluster, n1: nodes[0] };
+}
+
+const partition = { name: 'partition', effect: { kind: 'partition', links: [], mode: 'drop' } };
+
+for (const { cause, before = {}, after = {}, faults = [], first } of [
+  { cause: 'a crash', after: { state: 'down' }, first: /^crash n1/ },
+  { cause: 'a pause', after: { state: 'paused' }, first: /^pause n1/ },
+  { cause: 'a partition', faults: [partition], first: /^partition/ },
+  { cause: 'a restart', before: { state: 'down' }, after: { state: 'running' }, first: /^end of/ },
+]) {
+  test(`${cause} precedes an election that the same poll reports`, async (t) => {
+    const { cluster, n1 } = polledCluster(before);
+    const { untilElected } = watch(t, cluster);
+
+    Object.assign(n1, after);
+    cluster.faults = faults;
+    cluster.elect();
+
+    const [one, other] = (await untilElected()).slice(-2);
+    t.regex(one, first);
+    t.is(other, 'won');
+  });
+}
+
+test('a crash precedes the election, even if the thread is slow to exit', async (t) => {
+  const { cluster, n1 } = polledCluster({ role: 'leader' });
+  const { controls, untilElected } = watch(t, cluster);
+  // The status of a killed node is `running` until its thread has exited.
+  cluster.crash = async () => {
+    cluster.elect();
+    n1.state = 'down';
+  };
+
+  await controls.execute({ order: 'crash', node: 'n1' });
+
+  t.deepEqual(await untilElected(), ['crash n1', 'won']);
+});
+
+test.serial('a crash precedes the election, even if the main thread is busy @slow', async (t) => {
+  await using cluster = await createCluster();
+  await cluster.set('x', 1);
+  const node = await cluster.waitForLeader();
+  const { controls, untilElected } = watch(t, cluster);
+
+  // Responses wake the main thread, which then receives the election before the thread's exit.
+  await controls.execute({ order: 'load', isOn: true });
+  await cluster.set('x', 2);
+  const crashing = controls.execute({ order: 'crash', node });
+  // One second is several election timeouts.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
+  await crashing;
+
+  t.is((await untilElected())[0], `crash ${node}`);
+  await controls[Symbol.asyncDispose]();
+});
+
+test.serial('a transfer follows earlier faults, and precedes its election @slow', async (t) => {
+  await using cluster = await steadyCluster({ size: 3 });
+  const [node, paused] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+  const { controls, untilElected } = watch(t, cluster);
+
+  await controls.execute({ order: 'pause', node: paused });
+  await controls.execute({ order: 'lead', node });
+
+  t.deepEqual((await untilElected()).slice(0, 2), [`pause ${paused}`, `transfer ${node}`]);
+});
