@@ -56,7 +56,7 @@ export async function showRecording(page: Page, recording: Recording): Promise<v
 /** Scrubs to a moment of the recording, as a person does. */
 export async function scrubTo(page: Page, at: number): Promise<void> {
   // The slider gets its range with the first picture.
-  await page.getByRole('slider', { name: 'Moment' }).and(page.locator('[max]')).fill(String(at));
+  await page.getByRole('slider', { name: 'Timeline' }).and(page.locator('[max]')).fill(String(at));
   // The next picture shows the moment.
   await page.evaluate('new Promise(requestAnimationFrame)');
 }

@@ -26,14 +26,14 @@ withBrowser('the page opens on the lanes of the clients, and their text stays te
 
   const lanes = page.locator('#lanes');
   const text = String(await lanes.textContent());
-  t.regex(text, /commit \[set 'x', 1; set '<img src=x>', 2\].*\[set 'inside', 3\].*is paused/);
+  t.regex(text, /\[set\('x', 1\); set\('<img src=x>', 2\)\].*\[set\('inside', 3\)\].*is paused/);
   t.is(await page.locator('img').count(), 0);
   t.is(await page.evaluate('document.documentElement.scrollWidth'), 390);
   const [above, below] = [await lanes.boundingBox(), await page.locator('#ring').boundingBox()];
   t.true(above.y < below.y);
   t.false(text.includes("'early/0'"));
   await page.getByRole('button', { name: 'Show earlier rows' }).click();
-  await lanes.getByText("get 'early/0'").waitFor();
+  await lanes.getByText("get('early/0')").waitFor();
 });
 
 withBrowser(
@@ -58,11 +58,11 @@ withBrowser(
     const repeats = page.locator('.card.is-repeat');
     t.deepEqual(await repeats.locator('.lane').allTextContents(), ['bob', 'bob', 'bob']);
     t.deepEqual(await repeats.locator('.result').allTextContents(), [
-      '→ repeat, nothing changed',
-      '→ repeat, nothing changed',
-      "→ 'receipt' (repeat, nothing changed)",
+      '→ duplicate, nothing changed',
+      '→ duplicate, nothing changed',
+      "→ 'receipt' (duplicate, nothing changed)",
     ]);
-    await page.locator('#events').getByText("'receipt' (repeat, nothing changed)").waitFor();
+    await page.locator('#events').getByText("'receipt' (duplicate, nothing changed)").waitFor();
     t.regex(await page.locator('#lanes').textContent(), /lock: \[ { name: 'cron', token: \d+ } \]/);
     for (const id of ['#lanes', '#events', '#moment']) {
       t.regex(await page.locator(id).textContent(), /40:00:00\.\d/, id);

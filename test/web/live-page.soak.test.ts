@@ -1,7 +1,7 @@
 /** The page of a live cluster, with its server. The page controls real nodes. */
 import type { ExecutionContext } from 'ava';
 import type { Locator, Page } from 'playwright-core';
-import type { Cluster } from '../../src/index.js';
+import { type Cluster, createCluster } from '../../src/index.js';
 import { dashboard } from '../../src/lab/live/index.js';
 import { lineWith, start } from '../cli/balsa.js';
 import { steadyCluster } from '../lab/live/steady-cluster.js';
@@ -17,7 +17,7 @@ async function openLive(t: ExecutionContext): Promise<{ cluster: Cluster; page: 
   const { url } = await dashboard(cluster);
   const page = await open(t);
   await page.goto(url);
-  await page.getByRole('heading', { name: /^n\d leads term \d+\.$/ }).waitFor();
+  await page.getByRole('heading', { name: /^n\d is the leader in term \d+\.$/ }).waitFor();
   return { cluster, page };
 }
 
@@ -32,7 +32,7 @@ async function openCommand(t: ExecutionContext, words: readonly string[]): Promi
   const page = await open(t, { viewport: { width: 1366, height: 768 } });
   await page.goto(url);
   if (words.includes('--data-dir')) await press(page, 'Cluster');
-  await page.getByRole('heading', { name: /^n\d leads term \d+\.$/ }).waitFor();
+  await page.getByRole('heading', { name: /^n\d is the leader in term \d+\.$/ }).waitFor();
   return page;
 }
 
@@ -70,18 +70,19 @@ for (const { words, heights } of [
   withBrowser(`${command} starts with clients at work, and fits 1366×768`, async (t) => {
     const page = await openCommand(t, words);
     await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
-    await press(page, 'Crash the leader');
-    await press(page, 'Is it linearizable?');
+    await press(page, 'Crash leader');
+    await press(page, 'Check linearizability');
     await page.locator('#verdict.linearizable').waitFor();
     const buttons = [
-      ...['Crash the leader', 'Isolate the leader', 'Heal everything', 'Let it lead', 'Run'],
-      ...['Add a node', 'Stop clients', 'Is it linearizable?'],
+      ...['Crash leader', 'Isolate leader', 'Heal all', 'Transfer leadership', 'Run'],
+      'Crash leader in slow motion',
+      ...['Add node', 'Stop clients', 'Check linearizability'],
     ].map((name) => [name, page.getByRole('button', { name, exact: true })] as const);
     const parts = {
       ...Object.fromEntries(buttons),
       verdict: page.locator('#verdict'),
       logs: page.locator('#logs'),
-      'the third line of What happened': page.locator('#events li').nth(2),
+      'the third line of the event log': page.locator('#events li').nth(2),
     };
 
     for (const height of heights) {
@@ -97,9 +98,9 @@ withBrowser('with a data directory there are disks to hurt, and no clients unask
   await page.getByRole('textbox', { name: 'Command' }).fill('keys');
   await press(page, 'Run');
 
-  await page.getByRole('log').getByText('there are none').waitFor();
+  await page.getByRole('log').getByText('No keys found.').waitFor();
   t.true(await page.getByRole('button', { name: 'Start clients' }).isVisible());
-  t.true(await page.getByRole('group', { name: 'Make its disk' }).isVisible());
+  t.true(await page.getByRole('group', { name: 'Disk fault' }).isVisible());
 });
 
 withBrowser('after a crash of the leader, the console asks a node that runs', async (t) => {
@@ -112,17 +113,17 @@ withBrowser('after a crash of the leader, the console asks a node that runs', as
   await page.getByRole('textbox', { name: 'Command' }).fill('set x 1');
   await press(page, 'Run');
 
-  await page.getByRole('log').getByText('done, revision').waitFor();
-  // Once as a fault in force, and once under "What happened".
+  await page.getByRole('log').getByText('OK (revision').waitFor();
+  // Once as a fault in force, and once in the event log.
   t.is(await page.getByText(`${leaderId} is down`).count(), 2);
-  t.false(await page.getByRole('group', { name: 'Make its disk' }).isVisible());
+  t.false(await page.getByRole('group', { name: 'Disk fault' }).isVisible());
 });
 
 withBrowser('a click kills the leader, and the page shows the next one', async (t) => {
   const { cluster, page } = await openLive(t);
   const { leaderId: first, currentTerm } = cluster.status();
 
-  await press(page, 'Crash the leader');
+  await press(page, 'Crash leader');
   await page.getByRole('button', { name: `${first} down` }).waitFor();
   const leader = page.getByRole('button', { name: /^n\d leader term \d+$/ });
   await leader.waitFor();
@@ -131,7 +132,7 @@ withBrowser('a click kills the leader, and the page shows the next one', async (
   const [, next, term] = /^(n\d)leaderterm (\d+)$/.exec(text ?? '') ?? [];
   t.not(next, first);
   t.true(Number(term) > currentTerm);
-  await page.getByRole('heading', { name: `${next} leads term ${term}.` }).waitFor();
+  await page.getByRole('heading', { name: `${next} is the leader in term ${term}.` }).waitFor();
 });
 
 withBrowser(
@@ -156,7 +157,7 @@ withBrowser(
 
     t.is(cluster.faults.length, 4);
     await page.waitForFunction(`${cutPixels} > 0`);
-    await press(page, 'Heal everything');
+    await press(page, 'Heal all');
     await page
       .getByRole('button', { name: /^Heal: / })
       .first()
@@ -176,20 +177,25 @@ withBrowser('the keyboard alone cuts a link', async (t) => {
   t.is(cluster.faults.length, 1);
 });
 
-withBrowser('the past of a live cluster can be seen, and Now leads back', async (t) => {
-  const { cluster, page } = await openLive(t);
-  const { leaderId, currentTerm } = cluster.status();
-  const before = page.getByRole('heading', { name: `${leaderId} leads term ${currentTerm}.` });
-  await press(page, 'Crash the leader');
-  await before.waitFor({ state: 'detached' });
+withBrowser(
+  'the past of a live cluster can be seen, and Live returns to the present',
+  async (t) => {
+    const { cluster, page } = await openLive(t);
+    const { leaderId, currentTerm } = cluster.status();
+    const before = page.getByRole('heading', {
+      name: `${leaderId} is the leader in term ${currentTerm}.`,
+    });
+    await press(page, 'Crash leader');
+    await before.waitFor({ state: 'detached' });
 
-  await page.getByRole('slider', { name: 'Moment' }).press('Home');
-  await before.waitFor();
-  await press(page, 'Now');
+    await page.getByRole('slider', { name: 'Timeline' }).press('Home');
+    await before.waitFor();
+    await press(page, 'Live');
 
-  await before.waitFor({ state: 'detached' });
-  t.not(cluster.status().leaderId, leaderId);
-});
+    await before.waitFor({ state: 'detached' });
+    t.not(cluster.status().leaderId, leaderId);
+  },
+);
 
 withBrowser('the console queries a node, and shows the response as plain text', async (t) => {
   const { cluster, page } = await openLive(t);
@@ -221,10 +227,10 @@ withBrowser('the page shows whether the history that clients saw was linearizabl
   await press(page, 'Start clients');
   await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
 
-  await press(page, 'Is it linearizable?');
+  await press(page, 'Check linearizability');
 
   await page
-    .getByText(/^Yes: [\d,]+ calls?, all linearizable$/)
+    .getByText(/^Linearizable: [\d,]+ calls? checked$/)
     .first()
     .waitFor();
   t.pass();
@@ -237,14 +243,14 @@ withBrowser('buttons add, promote and remove nodes, and a rejection is reported'
   page.on('dialog', (dialog) => void dialog.accept());
   const settled = (): Promise<void> => page.locator('#change:empty').waitFor({ state: 'attached' });
 
-  await press(page, 'Add a learner');
+  await press(page, 'Add learner');
   await page.getByRole('button', { name: /^n2 learner/ }).click();
   await settled();
   await press(page, 'Promote n2');
   await settled();
   t.deepEqual(cluster.status().configuration.voters, ['n1', 'n2']);
   await press(page, 'Remove n2');
-  await page.getByRole('button', { name: 'n2 is removed' }).waitFor();
+  await page.getByRole('button', { name: 'n2 was removed' }).waitFor();
   await settled();
   // The chosen node is gone, so the first one is chosen.
   await press(page, 'Remove n1');
@@ -260,11 +266,11 @@ withBrowser('a lost connection is reported, and the page reconnects', async (t) 
 
   // The browser has to connect anew, and cannot.
   await page.reload();
-  await page.getByText('The connection is lost. Trying again…').waitFor();
+  await page.getByText('Connection lost. Reconnecting…').waitFor();
   isRefused = false;
 
-  await page.getByText('live', { exact: true }).waitFor();
-  await page.getByRole('heading', { name: /^n\d leads term/ }).waitFor();
+  await page.locator('#connection').getByText('Live', { exact: true }).waitFor();
+  await page.getByRole('heading', { name: /^n\d is the leader in term/ }).waitFor();
   t.pass();
 });
 
@@ -281,29 +287,67 @@ withBrowser('a read-only page offers no way to make changes, and shows keys as t
   await page.keyboard.press('Enter');
   await page.getByText('<b id="bold"> = ').waitFor();
 
-  const offered = await page.locator('main button:visible').allTextContents();
+  const offered = await page.locator(':is(#toolbar, main) button:visible').allTextContents();
   t.deepEqual(
     offered.filter((text) => !/^\s*n\d|^\s*\d/.test(text)),
     ['Run'],
   );
   t.false(await page.locator('#dial').isVisible());
   t.is(await page.locator('#bold, #picture').count(), 0);
-  t.is(await page.locator('#connection').textContent(), 'live, only looking');
+  t.is(await page.locator('#connection').textContent(), 'Live (read-only)');
 });
 
-withBrowser('the demonstration finds a crashed leader by an election timer', async (t) => {
-  const page = await openCommand(t, []);
-  const speed = page.locator('#pace input');
-  await speed.fill(String(Number(await speed.getAttribute('max')) - 2));
-  await page
-    .getByText(/per hop/)
-    .first()
-    .waitFor();
+withBrowser('one click shows an election in slow motion, and one click ends it', async (t) => {
+  await using cluster = await createCluster();
+  const page = await open(t);
+  await page.goto((await dashboard(cluster)).url);
+  const button = page.getByRole('button', { name: 'Crash leader in slow motion' });
+  await page.getByRole('heading', { name: /is the leader/ }).waitFor();
 
-  await press(page, 'Crash the leader');
+  await button.click();
 
-  // A node that is told of the crash skips the pre-vote.
-  await t.notThrowsAsync(page.locator('.node[data-condition="pre-candidate"]').first().waitFor());
+  await page.locator('#toolbar.slow').getByText('Slow motion: 500 ms per message').waitFor();
+  // A node that is notified of the crash skips the pre-vote, so this shows that a timer ran out.
+  await page.locator('.node[data-condition="pre-candidate"]').first().waitFor();
+  t.is(await button.getAttribute('aria-disabled'), 'true');
+  await page.getByRole('heading', { name: /is the leader/ }).waitFor();
+  t.regex(
+    await page.locator('#events').textContent(),
+    /is down.*started an election.*became leader/,
+  );
+  await press(page, 'Back to normal speed');
+  await page.locator('#toolbar:not(.slow)').waitFor();
+  t.is(cluster.hopMs, 0);
+});
+
+withBrowser('the speed control runs from slow on the left to normal on the right', async (t) => {
+  const { cluster, page } = await openLive(t);
+  const slider = page.getByRole('slider', { name: 'Speed' });
+
+  await slider.press('Home');
+  await page.locator('#toolbar.slow').waitFor();
+  t.is(cluster.hopMs, 2_000);
+  await slider.press('End');
+  await page.locator('#toolbar:not(.slow)').waitFor();
+  t.is(cluster.hopMs, 0);
+});
+
+withBrowser('the event log has the space of the empty console, and shows its end', async (t) => {
+  const { cluster, page } = await openLive(t);
+  const heightOf = async (id: string) => (await page.locator(id).boundingBox())?.height ?? 0;
+  const before = await heightOf('#events');
+  t.true(before > 4 * (await heightOf('#console')));
+
+  await page.getByRole('textbox', { name: 'Command' }).fill('watch x');
+  await press(page, 'Run');
+  await page.getByRole('log').getByText('Watching x').waitFor();
+  for (let value = 1; value <= 30; value += 1) await cluster.set('x', value);
+  const last = page.locator('#events li:last-child:not(.later)', { hasText: 'x = 30' });
+  await last.waitFor();
+
+  t.true((await heightOf('#events')) < before);
+  const [list, line] = [await page.locator('#events').boundingBox(), await last.boundingBox()];
+  t.true(line.y + line.height <= list.y + list.height + 1);
 });
 
 withBrowser('the help, which fills a phone, has a button that closes it', async (t) => {

@@ -28,11 +28,11 @@ withBrowser('scrubbing back shows who led then, and in which term', async (t) =>
   await showRecording(page, sampleRecording());
 
   await scrubTo(page, 13_700);
-  await headlineIs(page, 'n3 leads term 6.');
+  await headlineIs(page, 'n3 is the leader in term 6.');
   t.is(await page.getByRole('button', { name: 'n1 down term 5' }).count(), 1);
   await scrubTo(page, 5_000);
 
-  await headlineIs(page, 'n2 leads term 4.');
+  await headlineIs(page, 'n2 is the leader in term 4.');
   t.is(await page.getByRole('button', { name: 'n1 follower term 4' }).count(), 1);
 });
 
@@ -42,16 +42,16 @@ soakWithBrowser(
     const page = await open(t);
     await showRecording(page, sampleRecording());
     await scrubTo(page, 5_000);
-    await headlineIs(page, 'n2 leads term 4.');
+    await headlineIs(page, 'n2 is the leader in term 4.');
 
-    await page.getByRole('button', { name: 'To the next event' }).press('Enter');
+    await page.getByRole('button', { name: 'Next event' }).press('Enter');
     const faults = page.getByRole('list', { name: 'Faults' });
     await faults.getByText('n2 and n4 are cut off from n1, n3 and n5').waitFor();
-    await page.getByRole('button', { name: 'n3 leads term 6' }).press('Enter');
-    await headlineIs(page, 'n3 leads term 6.');
-    await page.getByRole('slider', { name: 'Moment' }).press('Home');
+    await page.getByRole('button', { name: 'n3 became leader in term 6' }).press('Enter');
+    await headlineIs(page, 'n3 is the leader in term 6.');
+    await page.getByRole('slider', { name: 'Timeline' }).press('Home');
 
-    await headlineIs(page, 'Nobody leads.');
+    await headlineIs(page, 'No leader.');
     t.pass();
   },
 );
@@ -63,7 +63,7 @@ soakWithBrowser(
     await showRecording(page, sampleRecording());
 
     await scrubTo(page, 10_600);
-    await headlineIs(page, 'n1 leads term 5.');
+    await headlineIs(page, 'n1 is the leader in term 5.');
 
     const text = await page.getByRole('row', { name: /^n4/ }).textContent();
     t.regex(
@@ -103,16 +103,16 @@ soakWithBrowser(
       return [...lines, (await Promise.all(counts)).join(' ')];
     };
 
-    t.deepEqual(await seenAt(5_000), [`Voters n1 n3 ${name} 2 needed`, '3 3']);
+    t.deepEqual(await seenAt(5_000), [`Voters n1 n3 ${name} quorum: 2`, '3 3']);
     t.deepEqual(await seenAt(3_000), [
-      'Old voters n1 n2 n3 2 needed',
-      `New voters n1 n3 ${name} 2 needed`,
+      'Old voters n1 n2 n3 quorum: 2',
+      `New voters n1 n3 ${name} quorum: 2`,
       '4 4',
     ]);
-    t.deepEqual(await seenAt(2_000), ['Voters n1 n2 n3 2 needed', `Learners ${name}`, '4 4']);
+    t.deepEqual(await seenAt(2_000), ['Voters n1 n2 n3 quorum: 2', `Learners ${name}`, '4 4']);
     t.is(await page.getByRole('button', { name: `${name} learner term 1` }).count(), 1);
-    t.deepEqual(await seenAt(500), ['Voters n1 n2 n3 2 needed', '3 3']);
-    t.is(await page.getByRole('button', { name: 'n2 is removed' }).count(), 1);
+    t.deepEqual(await seenAt(500), ['Voters n1 n2 n3 quorum: 2', '3 3']);
+    t.is(await page.getByRole('button', { name: 'n2 was removed' }).count(), 1);
     t.is(await page.locator('img').count(), 0);
   },
 );
@@ -144,7 +144,7 @@ soakWithBrowser('nothing is cut off on a narrow screen', async (t) => {
   await showRecording(page, { title: `${title}-`.repeat(12), events, nodes });
 
   await scrubTo(page, 13_700);
-  await headlineIs(page, 'n3 leads term 6.');
+  await headlineIs(page, 'n3 is the leader in term 6.');
 
   const outside = await page.locator('body *:not(.unseen, svg *)').evaluateAll((all) => {
     const isOutside = (each: (typeof all)[number]): boolean => {
@@ -172,7 +172,7 @@ soakWithBrowser(
     await offline.setContent(text);
     await scrubTo(offline, 10_600);
 
-    await headlineIs(offline, 'n1 leads term 5.');
+    await headlineIs(offline, 'n1 is the leader in term 5.');
     t.is(download.suggestedFilename(), 'seats.html');
     t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
   },
@@ -194,7 +194,7 @@ soakWithBrowser('a recording is opened from a file, and any other file is reject
   const choose = async (type: keyof typeof files): Promise<void> => {
     const buffer = Buffer.from(files[type]);
     const file = { name: `x.${type}`, mimeType: 'text/plain', buffer };
-    await page.getByLabel('A recording to open').setInputFiles(file);
+    await page.getByLabel('Recording file').setInputFiles(file);
   };
 
   for (const type of ['json', 'html', 'earlier'] as const) {
@@ -204,8 +204,46 @@ soakWithBrowser('a recording is opened from a file, and any other file is reject
   }
   for (const type of ['txt', 'damaged'] as const) {
     await choose(type);
-    await page.getByText(`x.${type} is not a recording of a cluster.`).waitFor();
+    await page.getByText(`x.${type} is not a cluster recording.`).waitFor();
   }
 
   t.is(page.url(), address);
 });
+
+soakWithBrowser('a recording has a playback speed from slow to fast, and no faults', async (t) => {
+  const page = await open(t);
+  await showRecording(page, sampleRecording());
+  const slider = page.getByRole('slider', { name: 'Playback speed' });
+
+  await slider.press('Home');
+  await page.getByText('Slow motion: 1,000× slower').waitFor();
+  await slider.press('End');
+  await page.getByText('Fast forward: 10× faster').waitFor();
+
+  t.deepEqual(await page.locator('#toolbar button:visible').allTextContents(), [
+    'Back to normal speed',
+  ]);
+});
+
+withBrowser(
+  'the event log of a simulation lists nothing before the crash of a leader',
+  async (t) => {
+    const page = await open(t);
+    const crash = { kind: 'fault', fault: '1', text: 'n1 crashed', nodes: ['n1'], links: [] };
+    // The simulator and playback record a crash in this order.
+    const events = [
+      { ...nodeAt(0, 'n1'), role: 'leader' },
+      { ...nodeAt(10, 'n1'), state: 'down' },
+      { at: 10, kind: 'election', id: 'n1', term: 1, step: 'stepped down' },
+      { at: 10, ...crash, isCut: false, isOver: false },
+      { at: 20, kind: 'election', id: 'n2', term: 2, step: 'won' },
+    ];
+    await showRecording(page, { title: 'x', nodes: ['n1', 'n2'], events });
+    await scrubTo(page, 20);
+
+    t.deepEqual(await page.locator('#events span').allTextContents(), [
+      'n1 crashed',
+      'n2 became leader in term 2',
+    ]);
+  },
+);

@@ -1,7 +1,7 @@
 /**
  * A short recording with all that a page can show: two elections, a partition, a conflict, a crash.
  *
- * `n2` leads term 4. It is cut off together with `n4`, and goes on writing entries that never
+ * `n2` is the leader in term 4. It is cut off together with `n4`, and goes on writing entries that never
  * commit. Meanwhile `n1` wins term 5. After the partition the two give up what they had written.
  */
 import type {

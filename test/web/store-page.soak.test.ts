@@ -23,7 +23,7 @@ async function attach(
   const [url = ''] = /http:\S+/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
   const page = await open(t, look);
   await page.goto(url);
-  await page.getByRole('heading', { name: /^Process \d+ hosts/ }).waitFor();
+  await page.getByRole('heading', { name: /keys? in the store/ }).waitFor();
   return page;
 }
 
@@ -82,13 +82,16 @@ withBrowser(
     t.deepEqual([value, ttl], [`'${markup}'`, '2 h']);
     t.like(await rowsOf(page, 'jobs'), [['b'], [`a${markup}`, `'${markup}'`, `Error: ${markup}`]]);
     t.like(await rowsOf(page, 'queues'), [[markup, '0', '0', '0', '2']]);
-    t.deepEqual((await rowsOf(page, 'queues'))[0].slice(8, 10), ['0', '4 at a time, 100 in 1 min']);
+    t.deepEqual((await rowsOf(page, 'queues'))[0].slice(8, 10), [
+      '0',
+      '4 at a time, 100 per 1 min',
+    ]);
     t.like(await rowsOf(page, 'schedules'), [
       [markup, markup, '0 3 1 1 * (Europe/Berlin)', 'never'],
     ]);
-    t.deepEqual((await rowsOf(page, 'caches'))[0].slice(3, 5), ['1 MiB', '50.0 %']);
+    t.deepEqual((await rowsOf(page, 'caches'))[0].slice(3, 5), ['1 MiB', '50.0%']);
     t.like(await rowsOf(page, 'locks'), [[markup]]);
-    t.like(await rowsOf(page, 'space'), [['Data'], ['Keys'], ['Memory of n1'], ['Disk of n1']]);
+    t.like(await rowsOf(page, 'space'), [['Data'], ['Keys'], ['Memory (n1)'], ['Disk (n1)']]);
     await page
       .getByRole('button', { name: `Error: ${markup}` })
       .first()
@@ -109,29 +112,29 @@ withBrowser('with --write, buttons change the data, and none makes a fault', asy
   };
 
   // A question that nobody answers counts as no.
-  await page.getByRole('button', { name: /^Break the lock/ }).click();
-  await press(/^Retry the job b/, 'The job waits again.');
+  await page.getByRole('button', { name: /^Break lock/ }).click();
+  await press(/^Retry job b/, 'The job was queued to run.');
   t.is((await cluster.locks()).length, 1);
   page.on('dialog', (dialog) => void dialog.accept());
-  await press(/^Retry all/, '1 job waits again.');
+  await press(/^Retry all/, 'Retried 1 job.');
   await page.getByRole('button', { name: /^2 waiting/ }).click();
-  await press(/^Remove the job a/, 'The job is removed.');
-  await press(/^Pause the queue/, 'The queue is paused.');
+  await press(/^Remove job a/, 'The job was removed.');
+  await press(/^Pause queue/, 'The queue was paused.');
   await page
     .locator('#queues')
     .getByText(/^paused/)
     .waitFor();
-  await press(/^Clear the cache/, 'The cache is cleared.');
-  await press(/^Delete </, 'The key is deleted.');
-  await press(/^Break the lock/, 'The lock is broken.');
+  await press(/^Clear cache/, 'The cache was cleared.');
+  await press(/^Delete </, 'The key was deleted.');
+  await press(/^Break lock/, 'The lock was broken.');
 
-  await page.getByText('No lock is held.').waitFor();
+  await page.getByText('No locks are held.').waitFor();
   await until(() => lock.signal.aborted);
   t.like(await queue.counts(), { waiting: 1, failed: 0 });
   t.is(await cluster.count({ prefix: '<' }), 0);
   t.true(await queue.isPaused());
   await page.getByRole('button', { name: 'Cluster' }).click();
-  await page.getByRole('heading', { name: /leads term/ }).waitFor();
+  await page.getByRole('heading', { name: /is the leader in term/ }).waitFor();
   t.is(await page.locator('.for-orders:visible, #dial:visible').count(), 0);
 });
 
@@ -148,22 +151,24 @@ withBrowser(
     });
     const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
     await press('Cluster');
-    await page.getByRole('heading', { name: /leads term/ }).waitFor();
+    await page.getByRole('heading', { name: /is the leader in term/ }).waitFor();
 
     const names = [
       'Pause',
       'Crash',
-      'Crash the leader',
-      'full',
-      'fail',
-      'Add a node',
+      'Crash leader',
+      'Crash leader in slow motion',
+      'Full',
+      'I/O errors',
+      'Add node',
       'Start clients',
     ];
     for (const name of names) await press(name);
     await page.locator('#dial').fill('2');
     await cluster.set('still', 'works');
     t.deepEqual([questions.length, cluster.nodes, cluster.hopMs], [names.length + 1, ['n1'], 0]);
-    t.regex(questions[0], /^Pause the node n1\? .*ALL WRITES OF YOUR PROGRAM STOP/);
+    t.regex(questions[0], /^Pause node n1\? .*WRITES WILL STOP/);
+    t.regex(questions[3], /^Delay every message .*\n\nCrash node n1\? .*WRITES WILL STOP/);
 
     isSure = true;
     await press('Pause');
@@ -188,19 +193,19 @@ withBrowser(
     page.on('dialog', (dialog) => void dialog.accept());
     const press = (name: string) => page.getByRole('button', { name }).click();
 
-    await press('1 worker of exports');
-    await page.getByRole('dialog').getByText(`process ${process.pid}, since`).waitFor();
+    await press('1 worker for exports');
+    await page.getByRole('dialog').getByText(`PID ${process.pid}, started`).waitFor();
     await press('Close');
     await press('1 active in exports');
     await page.locator('#jobs').getByText(markup).waitFor();
-    await press('Cancel the job big');
+    await press('Cancel job big');
     await press('1 delayed in exports');
-    await press('Run the job later now');
+    await press('Run job later now');
     await press('1 completed in exports');
     await page.locator('#jobs').getByText('later.csv').waitFor();
 
     const heads = await page.locator('#jobs th:visible').allTextContents();
-    t.deepEqual(heads.slice(0, 4), ['Job', 'Data', 'Result', 'Failures']);
+    t.deepEqual(heads.slice(0, 4), ['Job', 'Data', 'Result', 'Failed attempts']);
     t.is(await queue.job('big'), undefined);
   },
 );
@@ -258,15 +263,15 @@ withBrowser(
     const [[, holder, waiters]] = await rowsOf(page, 'locks');
     const names = [second, third].map(({ pid }) => `${pid} shares-store.js`).sort();
     t.deepEqual([host, guest].map(([pid, name]) => `${pid} ${name}`).sort(), names);
-    t.deepEqual([host[2], guest[2], own[2]], ['host', 'guest', 'this dashboard']);
+    t.deepEqual([host[2], guest[2], own[2]], ['host', 'client', 'this dashboard']);
     t.deepEqual(hosts, [`${host[0]} shares-store.js`, `${first.pid} shares-store.js`]);
     t.regex(`${time} ${cause} ${downtime}`, /\d\d:\d\d:\d\d crash (\d|unknown)/);
     t.deepEqual([holder, waiters.slice('1: '.length)].sort(), names);
 
     await Promise.all([kill(second), kill(third)]);
-    await page.getByRole('heading', { name: 'No process runs this cluster.' }).waitFor();
+    await page.getByRole('heading', { name: 'No process is running this cluster.' }).waitFor();
     const { pid } = await startSharing(t, dataDir);
-    await page.getByRole('heading', { name: `Process ${pid} hosts` }).waitFor();
+    await page.locator('#takeovers').getByText(`${pid} shares-store.js`).waitFor();
     t.is((await rowsOf(page, 'takeovers'))[0][3], `${pid} shares-store.js`);
   },
 );

@@ -32,7 +32,7 @@ export async function takeStorePicture(browser: Browser, path: string): Promise<
     const [url = ''] = /http:\S+/.exec(await start('../../src/cli/main.js', ...words)) ?? [];
     const page = await browser.newPage({ viewport: { width: 1366, height: 1_000 } });
     await page.goto(url);
-    await page.getByText(/a second, median/).waitFor();
+    await page.getByText(/per second, median/).waitFor();
     await page.getByText('no mailbox ann').waitFor();
     await page.locator('#queues').getByText('≈').first().waitFor();
     await page.screenshot({ path });

@@ -26,14 +26,14 @@ await using served = await dashboard(cluster);
 const browser = await chromium.launch({ executablePath });
 const watching = await browser.newPage();
 await watching.goto(served.url);
-await watching.getByRole('heading', { name: /leads term/ }).waitFor();
+await watching.getByRole('heading', { name: /is the leader in term/ }).waitFor();
 const asked = await stage(cluster);
 
 mkdirSync(directory, { recursive: true });
 for (const { name, ...look } of pictures) {
   const page = await browser.newPage(look);
   await page.goto(served.url);
-  await page.getByRole('heading', { name: /leads term/ }).waitFor();
+  await page.getByRole('heading', { name: /is the leader in term/ }).waitFor();
   await page.getByRole('combobox', { name: 'Node' }).selectOption(asked);
   await run(page, 'get seats/4');
   await run(page, 'get seats/5');

@@ -79,6 +79,6 @@ async function post<Result>(
     if (!response.ok) return { isDone: false, text: (await response.text()).trim() };
     return (await response.json()) as Result;
   } catch {
-    return { isDone: false, text: 'The server does not answer.' };
+    return { isDone: false, text: 'The dashboard server is not responding.' };
   }
 }

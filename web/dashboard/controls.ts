@@ -16,6 +16,8 @@ import { pair } from './ring-shape.js';
 export interface ControlListeners {
   readonly order: (order: Order) => void;
   readonly choose: (choice: Choice) => void;
+  /** Crashes the leader in slow motion. */
+  readonly watchElection: () => void;
 }
 
 export class ControlPanel {
@@ -29,12 +31,9 @@ export class ControlPanel {
   constructor(listeners: ControlListeners) {
     this.#listeners = listeners;
     for (const [id, orderOf] of Object.entries(this.#orders())) {
-      element(id).addEventListener('click', () => {
-        // Use `aria-disabled`, because with `disabled` the button would lose focus at every
-        // election.
-        if (element(id).getAttribute('aria-disabled') !== 'true') listeners.order(orderOf());
-      });
+      onClick(id, () => listeners.order(orderOf()));
     }
+    onClick('watch-election', listeners.watchElection);
   }
 
   /** Resets the panel for a new recording. */
@@ -55,7 +54,7 @@ export class ControlPanel {
       button.dataset['peer'] = name;
       return button;
     });
-    element('peers').replaceChildren(make('span', 'Its link to'), ...peers);
+    element('peers').replaceChildren(make('span', 'Select link to'), ...peers);
   }
 
   choose(choice: Choice): void {
@@ -84,14 +83,11 @@ export class ControlPanel {
     setText(element('chosen-text'), text);
     setText(element('crash'), node?.state === 'down' ? 'Restart' : 'Crash');
     setText(element('pause'), node?.state === 'paused' ? 'Resume' : 'Pause');
-    for (const id of ['crash-leader', 'isolate-leader']) {
+    for (const id of ['watch-election', 'crash-leader', 'isolate-leader']) {
       element(id).setAttribute('aria-disabled', String(leadersOf(scene.nodes).length === 0));
     }
     setText(element('clients'), scene.hasClients ? 'Stop clients' : 'Start clients');
-    setText(
-      element('clients-text'),
-      scene.hasClients ? 'Three read and write.' : 'They write keys of their own.',
-    );
+    setText(element('clients-text'), scene.hasClients ? '3 clients running' : 'No clients running');
     this.#showFaults(scene);
   }
 
@@ -148,6 +144,13 @@ export class ControlPanel {
   }
 }
 
+function onClick(id: string, act: () => void): void {
+  element(id).addEventListener('click', () => {
+    // Use `aria-disabled`, because with `disabled` the button would lose focus at every election.
+    if (element(id).getAttribute('aria-disabled') !== 'true') act();
+  });
+}
+
 function nodeText(node: NodeEvent | undefined, members: MembersEvent): string {
   if (node === undefined) return '';
   const { leaderId, id, lastLogIndex, failure } = node;
@@ -158,7 +161,7 @@ function nodeText(node: NodeEvent | undefined, members: MembersEvent): string {
 function linkText({ traffic }: Scene, [a, b]: readonly [string, string]): string {
   const rateOf = (from: string, to: string): string => {
     const link = traffic.find((each) => each.from === from && each.to === to);
-    return `${Math.round(link?.perSecond ?? 0).toLocaleString('en')} a second from ${from}`;
+    return `${Math.round(link?.perSecond ?? 0).toLocaleString('en')}/s from ${from}`;
   };
   return `Messages: ${rateOf(a, b)}, ${rateOf(b, a)}`;
 }

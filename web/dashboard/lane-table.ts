@@ -37,7 +37,7 @@ export class LaneTable {
     this.#body.replaceChildren();
     if (lanes === undefined) return;
     setText(element('failure'), lanes.failure);
-    const heads = ['time', ...lanes.names].map((name) => make('th', name));
+    const heads = ['Time', ...lanes.names].map((name) => make('th', name));
     for (const head of heads) head.scope = 'col';
     element('lane-names').replaceChildren(...heads);
     element('lanes').style.setProperty('--lanes', String(lanes.names.length));
@@ -61,7 +61,7 @@ export class LaneTable {
       this.#seek(row.at);
       element('cluster').scrollIntoView();
     });
-    button.title = 'Shows the nodes at this moment';
+    button.title = 'Show the nodes at this time';
     time.append(button);
     const cells = names.map((name, lane) => {
       const cell = make('td', '', row.hurt.includes(lane) ? 'hurt' : '');

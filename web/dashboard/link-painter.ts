@@ -202,7 +202,7 @@ export class LinkPainter {
    */
   #drawLabel(name: string, { x, y }: Point): void {
     const { pen, useColour, measure } = this.#brush;
-    const text = name.replace(/Response$/, ' answer');
+    const text = name.replace(/Response$/, ' response');
     const width = measure(text, 11) + 6;
     const left = [x + 9, x - 9 - width].find((side) => this.#isFree({ left: side, width, y }));
     if (left === undefined) return;

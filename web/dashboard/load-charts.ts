@@ -46,7 +46,7 @@ export class LoadCharts {
   ): void {
     const { callsPerSecond = 0, p50Ms = null, p99Ms = null } = scene.load ?? {};
     setText(element('calls'), Math.round(callsPerSecond).toLocaleString('en'));
-    setText(element('latency-name'), scene.load?.isOfLeader ? 'Writes' : 'Latency');
+    setText(element('latency-name'), scene.load?.isOfLeader ? 'Write latency' : 'Latency');
     setText(element('median'), msText(p50Ms));
     setText(element('slowest'), msText(p99Ms));
     // Quantize the time to about half a pixel, because a smaller move would not be visible.

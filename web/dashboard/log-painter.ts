@@ -177,7 +177,7 @@ export class LogPainter {
  * entry.
  */
 function changeText({ text }: LogEntry): string | undefined {
-  if (text.startsWith('joint: ')) return 'joint phase';
+  if (text.startsWith('joint: ')) return 'joint config';
   return text.startsWith('voters ') ? text.replace(/^.*, (?=learners )/s, '') : undefined;
 }
 

@@ -15,7 +15,7 @@ import { Surface } from './surface.js';
 const headHeight = 22;
 const rowHeight = 36;
 
-const aboutLogs = 'A numbered list of writes. Each box is an entry.';
+const aboutLogs = 'Each box is a log entry.';
 
 interface Row {
   readonly name: string;

@@ -77,7 +77,7 @@ export class MemberPanel {
   #change(order: NodeChange): void {
     const node = this.#node;
     if (node === undefined) return;
-    const question = `${verbs[order]} ${node}? Its files are deleted, and it cannot come back.`;
+    const question = `${verbs[order]} ${node}? Its data files will be deleted, and it cannot rejoin the cluster.`;
     if (this.hasDisks && order !== 'promote' && !confirm(question)) return;
     void this.#order({ order, node }, `${verbs[order].slice(0, -1)}ing ${node}…`);
   }
@@ -109,7 +109,7 @@ function lineOf(title: string, names: readonly string[], members: MembersEvent):
     line.append(' ', chip);
   }
   if (names !== members.learners) {
-    line.append(' ', make('span', `${majorityOf(names.length)} needed`, 'note'));
+    line.append(' ', make('span', `quorum: ${majorityOf(names.length)}`, 'note'));
   }
   return line;
 }

@@ -13,10 +13,12 @@
 import { confirmationFor } from '../../src/lab/recording/fault-confirmation.js';
 import {
   headline,
+  leadersOf,
   remarksOf,
   rolesExplained,
   subline,
   termExplained,
+  verdictText,
 } from '../../src/lab/recording/headline.js';
 import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.js';
 import { jointExplained, learnerExplained } from '../../src/lab/recording/members.js';
@@ -33,7 +35,7 @@ import { MemberPanel } from './member-panel.js';
 import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
 import { readRecording, saveRecording } from './recording-file.js';
-import { RecordingSummary, verdictText } from './recording-summary.js';
+import { RecordingSummary } from './recording-summary.js';
 import { type Choice, Ring } from './ring.js';
 import { SpeedSlider } from './speed-slider.js';
 import { StorePage } from './store/store-page.js';
@@ -47,6 +49,11 @@ const spareMs = 60_000;
 
 /** Text is updated ten times per second. Only the ring is redrawn on every animation frame. */
 const textMs = 100;
+
+/** The message delay for watching an election, which then takes about five seconds. */
+const electionHopMs = 500;
+
+const timerExplained = 'Each orange arc is an election timer counting down.';
 
 const given = JSON.parse(element('data').textContent ?? '') as PageData;
 let { recording, isLive } = given;
@@ -72,7 +79,7 @@ const cut = (links: readonly (readonly [string, string])[]): void => {
   order(...links.map((between): Order => ({ order: 'link', between, fault: 'cut' })));
 };
 const ring = new Ring({ choose, cut });
-const controls = new ControlPanel({ choose, order });
+const controls = new ControlPanel({ choose, order, watchElection });
 const panel = new MemberPanel({ send, isConfirmed });
 const prompt = new Prompt(send);
 const rows = new LogRows();
@@ -111,7 +118,7 @@ function open(next: PageData): void {
   setText(element('title'), recording.title);
   document.body.classList.toggle('live', isLive);
   element('back').hidden = isLive || connection === undefined;
-  if (!isLive) setText(element('connection'), recording.leftOut ?? 'recorded');
+  if (!isLive) setText(element('connection'), recording.leftOut ?? 'Recording');
   showAccess();
   panel.hasDisks = next.hasDisks ?? false;
   prompt.open();
@@ -170,14 +177,17 @@ function onEvents(events: readonly RecordedEvent[], isNew: boolean): void {
 function showConnection(isThere: boolean): void {
   isConnected = isThere;
   document.body.classList.toggle('lost', !isThere);
-  const live = { read: 'live, only looking', write: 'live, may change data', control: 'live' }[
-    access
-  ];
-  setText(element('connection'), isThere ? live : 'The connection is lost. Trying again…');
+  const live = { read: 'Live (read-only)', write: 'Live (read-write)', control: 'Live' }[access];
+  setText(element('connection'), isThere ? live : 'Connection lost. Reconnecting…');
 }
 
 async function send(order: Order): Promise<OrderResult> {
-  return (await connection?.order(order)) ?? { isDone: false, text: 'This recording has ended.' };
+  return (
+    (await connection?.order(order)) ?? {
+      isDone: false,
+      text: 'A recording does not accept commands.',
+    }
+  );
 }
 
 /**
@@ -191,10 +201,27 @@ function isConfirmed(...orders: Order[]): boolean {
 
 /** Sends commands, and shows the reason if one is rejected. Their effects arrive as events. */
 function order(...orders: Order[]): void {
-  if (!isConfirmed(...orders)) return;
+  if (isConfirmed(...orders)) void sendInOrder(orders);
+}
+
+/** Sends commands one after another, and stops at the first that is rejected. */
+async function sendInOrder(orders: readonly Order[]): Promise<void> {
   for (const one of orders) {
-    void send(one).then(({ isDone, text }) => setText(element('refusal'), isDone ? '' : text));
+    const { isDone, text } = await send(one);
+    setText(element('refusal'), isDone ? '' : text);
+    if (!isDone) return;
   }
+}
+
+/** Returns to the present, slows down the cluster unless it is slow already, and crashes its leader. */
+function watchElection(): void {
+  const { nodes, hopMs } = projector.sceneAt(projector.endsAt);
+  const [leader] = leadersOf(nodes);
+  playhead.isFollowing = true;
+  if (leader === undefined) return;
+  const crash: Order = { order: 'crash', node: leader.id };
+  if (hopMs >= electionHopMs) order(crash);
+  else order({ order: 'pace', hopMs: electionHopMs }, crash);
 }
 
 function choose(choice: Choice): void {
@@ -247,6 +274,8 @@ function renderFrame(screenMs: number): void {
 function updatePanels(scene: Scene, end: number): void {
   const span = { from: startTime(), to: end };
   setText(element('headline'), headline(scene));
+  const hasTimers = scene.hopMs > 0 && scene.timers.size > 0;
+  setText(element('term'), hasTimers ? timerExplained : termExplained);
   // Omit active faults from this line, because they have their own list.
   setText(element('subline'), scene.faults.size === 0 ? subline(scene) : remarksOf(scene));
   rows.show(scene);
@@ -265,7 +294,7 @@ function showTime({ at, hopMs, lastCall }: Scene, end: number): void {
   scrub.max = String(end);
   scrub.value = String(at);
   // Use a constant label during playback, or a screen reader would announce every change of time.
-  const moment = isFollowing ? 'now' : isPlaying ? 'playing' : momentText(at);
+  const moment = isFollowing ? 'live' : isPlaying ? 'playing' : momentText(at);
   scrub.setAttribute('aria-valuetext', moment);
   setText(element('moment'), isFollowing ? '' : `${momentText(at)} of ${momentText(end)}`);
   // Hide the last call during playback, when calls change too quickly to read.
@@ -275,11 +304,11 @@ function showTime({ at, hopMs, lastCall }: Scene, end: number): void {
   );
   document.body.classList.toggle('past', isLive && !isFollowing);
   element('now').hidden = !isLive;
-  element('play').setAttribute('aria-label', isPlaying ? 'Stop' : 'Play');
+  element('play').setAttribute('aria-label', isPlaying ? 'Pause playback' : 'Play');
   element('play').classList.toggle('playing', isPlaying);
   // On a live cluster the slider slows down the cluster itself, which requires `control` access.
-  element('pace').hidden = isFollowing && access !== 'control';
-  speedSlider.show(isFollowing, { hopMs, slowness: 1 / rate });
+  const canChange = !isFollowing || access === 'control';
+  speedSlider.show({ isLive: isFollowing, canChange, hopMs, slowness: 1 / rate });
 }
 
 function showVerdict({ verdict }: Scene): void {
@@ -332,7 +361,6 @@ element('check').addEventListener('click', () => {
   });
 });
 
-setText(element('term'), termExplained);
 for (const [role, meaning] of Object.entries(rolesExplained)) {
   element('roles').append(make('dt', role), make('dd', meaning));
 }

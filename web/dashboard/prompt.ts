@@ -43,8 +43,8 @@ export class Prompt {
   /** Rebuilds the node selector. The current selection is kept if that node still exists. */
   arrange(nodes: readonly string[]): void {
     const { value } = this.#node;
-    const options = nodes.map((name) => new Option(`only ${name}`, name));
-    this.#node.replaceChildren(new Option('any node', ''), ...options);
+    const options = nodes.map((name) => new Option(`Only ${name}`, name));
+    this.#node.replaceChildren(new Option('Any node', ''), ...options);
     if (nodes.includes(value)) this.#node.value = value;
   }
 

@@ -55,7 +55,7 @@ export async function readRecording(file: File): Promise<Recording> {
   } catch {
     // The error is reported below.
   }
-  throw new Error(`${file.name} is not a recording of a cluster.`);
+  throw new Error(`${file.name} is not a cluster recording.`);
 }
 
 /** Checks the overall shape of a recording, but not every field. May throw on malformed input. */

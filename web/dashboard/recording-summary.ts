@@ -5,7 +5,7 @@
  * strip, the event list and the load charts are drawn from it.
  */
 
-import { electionText } from '../../src/lab/recording/headline.js';
+import { electionText, verdictText } from '../../src/lab/recording/headline.js';
 import { type LeaderTerm, LeaderTerms } from '../../src/lab/recording/leader-terms.js';
 import { MemberNarrator } from '../../src/lab/recording/members.js';
 import type {
@@ -13,9 +13,7 @@ import type {
   MembersEvent,
   NodeEvent,
   RecordedEvent,
-  VerdictEvent,
 } from '../../src/lab/recording/recording.js';
-import { counted } from '../shared/words.js';
 
 /** A time interval. */
 interface Span {
@@ -81,7 +79,7 @@ export class RecordingSummary {
         this.notableEvents.push({ at, text: event.text, kind: 'election' });
         break;
       case 'fault': {
-        const text = event.isOver ? `Over: ${event.text}` : event.text;
+        const text = event.isOver ? `Ended: ${event.text}` : event.text;
         const before = this.#faultOf.get(event.fault);
         // An active fault is reported again when its links change because a node joined or left.
         if (before !== undefined && !event.isOver) break;
@@ -113,7 +111,7 @@ export class RecordingSummary {
         this.notableEvents.push({ at, text: verdictText(event), kind: 'verdict' });
         break;
       case 'failure':
-        this.notableEvents.push({ at, text: `The test fails: ${event.text}`, kind: 'failure' });
+        this.notableEvents.push({ at, text: `The test failed: ${event.text}`, kind: 'failure' });
         break;
       default:
         break;
@@ -151,9 +149,4 @@ export class RecordingSummary {
     if (leads) this.#leaderTerms.lead(id, term, at);
     else this.#leaderTerms.end(id, at);
   }
-}
-
-export function verdictText({ verdict, operations, reason }: VerdictEvent): string {
-  if (verdict === 'linearizable') return `Yes: ${counted(operations, 'call')}, all linearizable`;
-  return `${verdict === 'illegal' ? 'No' : 'Not known'}: ${reason}`;
 }

@@ -1,23 +1,27 @@
 /**
- * The web dashboard's speed slider. While the page follows a live cluster, the slider slows down
- * the cluster itself by delaying every message. Otherwise it sets the playback speed of the
- * recording.
+ * The web dashboard's speed control: a slider from slow to fast, the current speed in words, and a
+ * button that returns to normal speed. While the page follows a live cluster, it slows down the
+ * cluster itself by delaying every message. Otherwise it sets the playback speed of the recording.
  */
 import { element, setText } from './elements.js';
 
-/**
- * The slider's steps for a live cluster: the delay per message in milliseconds. 0 is full speed.
- */
-const hops = [0, 50, 100, 250, 500, 1_000, 2_000];
+/** The steps for a live cluster: the delay per message in milliseconds. 0 is normal speed. */
+const hops = [2_000, 1_000, 500, 250, 100, 50, 0];
 
-/**
- * The slider's steps for playback: how many times slower than real time the recording is played.
- */
-const slownesses = [0.1, 1, 2, 5, 10, 100, 1_000];
+/** The steps for playback: how many times slower than real time the recording is played. */
+const slownesses = [1_000, 100, 10, 5, 2, 1, 0.1];
 
 export interface SpeedSliderListeners {
   readonly pace: (hopMs: number) => void;
   readonly slow: (times: number) => void;
+}
+
+interface Speed {
+  /** Whether the speed is that of a live cluster (`hopMs`) rather than of playback (`slowness`). */
+  readonly isLive: boolean;
+  readonly canChange: boolean;
+  readonly hopMs: number;
+  readonly slowness: number;
 }
 
 export class SpeedSlider {
@@ -26,44 +30,51 @@ export class SpeedSlider {
 
   constructor({ pace, slow }: SpeedSliderListeners) {
     this.#input.max = String(hops.length - 1);
-    this.#input.addEventListener('input', () => this.#showLabel());
-    this.#input.addEventListener('change', () => {
-      const position = Number(this.#input.value);
-      if (this.#isLive) pace(hops[position] ?? 0);
-      else slow(slownesses[position] ?? 1);
+    this.#input.addEventListener('input', () => this.#showLabel(this.#selected));
+    this.#input.addEventListener('change', () => (this.#isLive ? pace : slow)(this.#selected));
+    element('normal-speed').addEventListener('click', () => {
+      if (this.#isLive) pace(0);
+      else slow(1);
+      // The clicked button is about to be hidden, so move the focus.
+      this.#input.focus();
     });
   }
 
-  /**
-   * Moves the slider to the current speed: `hopMs` for a live cluster, or `slowness` for playback.
-   */
-  show(isLive: boolean, { hopMs, slowness }: { hopMs: number; slowness: number }): void {
+  /** Shows the current speed, and highlights the toolbar during slow motion. */
+  show({ isLive, canChange, hopMs, slowness }: Speed): void {
     this.#isLive = isLive;
     // Don't move the slider while the user is dragging it.
     if (this.#input.matches(':active')) return;
-    const position = isLive
-      ? hops.findLastIndex((each) => each <= hopMs)
-      : slownesses.findLastIndex((each) => each <= slowness);
-    this.#input.value = String(Math.max(0, position));
-    this.#showLabel();
+    const [steps, value, normal] = isLive ? [hops, hopMs, 0] : [slownesses, slowness, 1];
+    this.#input.value = String(steps.findIndex((step) => step <= value));
+    this.#showLabel(value);
+    setText(element('dial-name'), isLive ? 'Speed' : 'Playback speed');
+    element('toolbar').classList.toggle('slow', value > normal);
+    element('pace').hidden = !canChange && value === normal;
+    element('slider').hidden = !canChange;
+    element('speed').hidden = value === normal;
+    element('normal-speed').hidden = !canChange || value === normal;
   }
 
-  #showLabel(): void {
-    const position = Number(this.#input.value);
-    const text = this.#isLive
-      ? hopText(hops[position] ?? 0)
-      : slownessText(slownesses[position] ?? 1);
+  /** The delay or slowness at the slider's position. */
+  get #selected(): number {
+    return (this.#isLive ? hops : slownesses)[Number(this.#input.value)] as number;
+  }
+
+  #showLabel(value: number): void {
+    const text = this.#isLive ? hopText(value) : slownessText(value);
     setText(element('speed'), text);
     this.#input.setAttribute('aria-valuetext', text);
   }
 }
 
 function hopText(hopMs: number): string {
-  if (hopMs === 0) return 'real time';
-  return hopMs < 1_000 ? `${hopMs} ms per hop` : `${hopMs / 1_000} s per hop`;
+  if (hopMs === 0) return 'Normal speed';
+  return `Slow motion: ${hopMs < 1_000 ? `${hopMs} ms` : `${hopMs / 1_000} s`} per message`;
 }
 
 function slownessText(times: number): string {
-  if (times === 1) return 'as it happened';
-  return times < 1 ? `${1 / times} times faster` : `${times.toLocaleString('en')} times slower`;
+  if (times === 1) return 'Normal speed';
+  if (times < 1) return `Fast forward: ${1 / times}× faster`;
+  return `Slow motion: ${Math.round(times).toLocaleString('en')}× slower`;
 }

@@ -293,7 +293,7 @@ export class Chart {
   }
 
   get #laneNames(): readonly string[] {
-    return this.#lanes.leaders.map((leader) => `${leader} leads`);
+    return this.#lanes.leaders.map((leader) => `leader ${leader}`);
   }
 
   #drawLaneNames({ useColour, write }: Brush): void {

@@ -30,24 +30,24 @@ export function operationDetail(
   const lines = [`${client}, ${timeText(invoked)}${end}, line ${line}`];
   if (outcome !== 'ok') lines.push(error === null ? outcome : `${outcome}: ${error}`);
   const last = order.at(-1)?.effect?.values[1] ?? 'absent';
-  const why = reason ?? `in the order that the dots show the value is ${last}`;
+  const why = reason ?? `after the operations marked with dots, the value is ${last}`;
   const noPlace =
     verdict === 'unknown'
-      ? 'no place was found for it in time'
-      : `there is no place for it; ${why}`;
+      ? 'the check stopped before linearizing this operation'
+      : `cannot be linearized: ${why}`;
   if (isStuck) lines.push(noPlace);
   else if (effect !== undefined) {
     const [before, after] = effect.values;
-    lines.push(`takes effect as number ${effect.number} of ${order.length}`);
-    if (key !== null)
-      lines.push(`the value ${before === after ? `is ${after}` : `${before} → ${after}`}`);
-  } else if (outcome === 'info') lines.push('not needed to explain the rest');
+    lines.push(`position ${effect.number} of ${order.length} in the linearization`);
+    if (key !== null) lines.push(`value: ${before === after ? after : `${before} → ${after}`}`);
+  } else if (outcome === 'info')
+    lines.push('left out of the linearization: it may never have taken effect');
   const during = bands
     .filter(({ begun, until }) => {
       return begun <= (done ?? Infinity) && invoked <= (until ?? Infinity);
     })
     .map(({ name }) => name);
-  if (during.length > 0) lines.push(`during ${during.join('; ')}`);
+  if (during.length > 0) lines.push(`active faults: ${during.join('; ')}`);
   return { title, lines, wrong: isStuck ? noPlace : undefined };
 }
 
@@ -72,7 +72,7 @@ export function clusterDetail(position: number, timeline: Timeline): Detail | un
 
 function factsOf({ bands, reigns }: Timeline): Fact[] {
   const leaders = reigns.map(({ leader, term, ...span }) => {
-    return { ...span, name: `${leader} leads term ${term}` };
+    return { ...span, name: `${leader} is the leader in term ${term}` };
   });
   return [...leaders, ...bands];
 }

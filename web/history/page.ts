@@ -17,7 +17,7 @@ const element = (id: string): HTMLElement => document.getElementById(id) as HTML
 const { keys } = JSON.parse(element('data').textContent ?? '') as { keys: readonly PageKey[] };
 const [view, detail] = [element('view'), element('detail')];
 const nothing: PageKey = {
-  history: 'An empty history',
+  history: 'Empty history',
   key: '',
   verdict: 'linearizable',
   exhausted: null,
@@ -38,16 +38,16 @@ function summaryText(): string {
   const count = counted(operations.length, 'operation');
   const explained = linearization.length.toLocaleString('en');
   if (verdict === 'linearizable') {
-    return `${count}. The dots show an order that explains all of them.`;
+    return `${count}. The dots show a valid linearization order.`;
   }
   if (verdict === 'unknown') {
     const missing = exhausted ?? 'time';
-    return `${count}. There was not enough ${missing} to tell; ${explained} were placed.`;
+    return `${count}. The check ran out of ${missing} after linearizing ${explained} of them.`;
   }
   const [client, , , , label, line] = operations[stuck[0] ?? 0] ?? [];
   return (
-    `${count}. ${explained} can be explained, as the dots show, until “${label}” of ${client} ` +
-    `returned (line ${line}): there is no place for it.`
+    `${count}. The dots show a valid order for ${explained} of them, but “${label}” by ${client} ` +
+    `(line ${line}) cannot be linearized.`
   );
 }
 
@@ -64,8 +64,8 @@ function show(next: PageKey): void {
   element('verdict').style.color = `var(--${verdict})`;
   element('sentence').textContent = summaryText();
   element('wrong').hidden = stuck.length === 0;
-  element('wrong').textContent = isOpen ? 'What was not placed' : 'Where it goes wrong';
-  element('stuck').textContent = isOpen ? 'not placed' : 'no place for it';
+  element('wrong').textContent = isOpen ? 'Go to where the check stopped' : 'Go to violation';
+  element('stuck').textContent = isOpen ? 'undecided' : 'cannot be linearized';
   showClusterEvents();
   chart.showAll();
   if (verdict === 'illegal' && operations.length > 60) showViolation();
@@ -77,7 +77,7 @@ function showClusterEvents(): void {
   const { bands, reigns } = chart.timeline;
   const counts = [counted(bands.length, 'fault'), counted(reigns.length, 'leader')];
   element('story').hidden = story.length === 0;
-  element('count').textContent = `The cluster: ${counts.join(', ')}`;
+  element('count').textContent = `Cluster events: ${counts.join(', ')}`;
   element('events').textContent = '';
   for (const fact of story) {
     const line = document.createElement('li');
@@ -144,7 +144,7 @@ function fillKeys(): void {
   const isOne = new Set(keys.map(({ history }) => history)).size === 1;
   for (const [number, { history, key: name, verdict }] of keys.entries()) {
     const option = document.createElement('option');
-    const text = name === null ? 'the whole store' : JSON.stringify(name);
+    const text = name === null ? 'all keys' : JSON.stringify(name);
     const label = text.length > 60 ? `${text.slice(0, 59)}…` : text;
     option.value = String(number);
     option.textContent =

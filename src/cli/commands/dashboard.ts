@@ -28,41 +28,41 @@ import type { Terminal } from '../terminal/terminal.js';
 
 const options = {
   nodes: setting(
-    'nodes of the cluster, by default 3 or those of --data-dir',
+    'number of nodes (default: 3, or the number stored in --data-dir)',
     optional(clusterSize),
   ),
-  port: setting('port of the dashboard, 0 for a free one', portOption),
+  port: setting('port to listen on; 0 picks a free port', portOption),
   dataDir: setting(
-    'where the nodes keep their data; without it they have no disks that could fail',
+    'data directory of the cluster to show; without it, an in-memory demo cluster is started',
     optional(text('a directory')),
   ),
-  seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
+  seed: setting('random seed that makes election timeouts repeatable', optional(clusterSeed)),
   open: setting('open the dashboard in a browser', flag(false)),
-  write: setting('allow changes of the data in --data-dir, but no faults', flag(false)),
+  write: setting('allow changing the data in --data-dir, but not injecting faults', flag(false)),
   control: controlFlag,
 };
 
 export const dashboardCommand: CommandMaker = define({
   name: 'dashboard',
-  summary: 'see a store and its cluster in the browser, and inject faults',
+  summary: 'view a store and its cluster in the browser, and inject faults',
   description:
-    'Runs a cluster and serves a page that shows it: who leads, the logs, and in slow motion ' +
-    'every message. On the page you can crash, pause and cut off nodes, and read and write. ' +
-    'A few clients are at work when the page opens; with --data-dir they wait for a button. ' +
-    'If another process runs the cluster in --data-dir, the page attaches to it and shows its ' +
-    'processes, space, queues, caches, locks and keys first. It only looks, unless --write lets ' +
-    'it retry jobs and change other data. --control also allows faults, and the page asks ' +
-    'before each. It gives a closed directory up when a program starts. ' +
-    'Only programs on this machine reach the page, and only with the address that is printed. ' +
-    'Ctrl-C stops the dashboard, and a cluster that this command runs.',
+    'Serves a web page that shows a cluster: its leader, its logs and, in slow motion, every ' +
+    'message. Without --data-dir, the command starts a demo cluster with three clients, where ' +
+    'you can crash, pause and isolate nodes, and read and write keys. With --data-dir, it ' +
+    'attaches to the application that uses the directory, and also shows its processes, ' +
+    'capacity, queues, caches, locks and keys. The page is then read-only, unless you pass ' +
+    '--write to change data or --control to also inject faults, each after a confirmation. If ' +
+    'no application is running, the command runs the cluster itself until one starts. The page ' +
+    'is reachable only from this machine, and only with the printed URL. Ctrl-C stops the ' +
+    'dashboard and any cluster that the command started.',
   options,
   examples: `
 Examples:
-  balsa dashboard --open
-  balsa dashboard --nodes 5 --port 4000
-  balsa dashboard --data-dir data
-  balsa dashboard --data-dir data --write
-  balsa dashboard --data-dir data --control`,
+  balsa dashboard --open                     open a demo cluster in the browser
+  balsa dashboard --nodes 5 --port 4000      use five nodes and a fixed port
+  balsa dashboard --data-dir data            view your application's store
+  balsa dashboard --data-dir data --write    also retry jobs and delete keys
+  balsa dashboard --data-dir data --control  also inject faults`,
   run: async (flags, terminal) => {
     const { port, dataDir, open } = flags;
     // Check the port first, so that a failed start does not leave a new cluster in the directory.
@@ -82,9 +82,9 @@ Examples:
 type Flags = ValuesOf<typeof options>;
 
 const abilities: Readonly<Record<Access, string>> = {
-  read: 'only looks; --write allows changes of the data',
-  write: 'can change its data, but injects no faults',
-  control: 'can change it and inject faults',
+  read: 'is read-only (use --write to allow data changes)',
+  write: 'can change data, but cannot inject faults',
+  control: 'can change data and inject faults',
 };
 
 function accessOf({ write, control }: Flags, otherwise: Access): Access {
@@ -137,14 +137,16 @@ async function showDirectory(
   await using _page = await showLivePage(cluster, page, terminal);
   const may = abilities[handover.access];
   const introductions = {
-    other: `Another process runs this cluster. The page ${may}.`,
-    own: 'This command runs the cluster, until a program wants the directory.',
-    copy: `This command cannot run ${dataDir} as it is. The page only looks, at a copy.`,
+    other: `Attached to the process that runs this cluster. The dashboard ${may}.`,
+    own: 'This command runs the cluster until an application opens the data directory.',
+    copy: `This command cannot run the cluster in ${dataDir} directly, so the dashboard shows a read-only copy.`,
   };
   stdout.write(`${printable(introductions[source])}\n`);
   const reportHandover = (): void => {
     if (source === 'other' || signal.aborted) return;
-    stdout.write(`From now on the page follows the process that runs this cluster. It ${may}.\n`);
+    stdout.write(
+      `Switching to the application that now runs this cluster. The dashboard ${may}.\n`,
+    );
   };
   if (left.aborted) reportHandover();
   else left.addEventListener('abort', reportHandover);

@@ -39,7 +39,7 @@ export async function showLivePage(
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {
     void openBrowser(page.url).then((isOpen) => {
-      if (!isOpen) stdout.write('No browser could be started. Open the address yourself.\n');
+      if (!isOpen) stdout.write('Could not start a browser. Open the URL above manually.\n');
     });
   }
   return page;
@@ -50,7 +50,7 @@ export function untilInterrupted({
   stdout,
   signal,
 }: Pick<Terminal, 'stdout' | 'signal'>): Promise<void> {
-  stdout.write('Ctrl-C ends it.\n');
+  stdout.write('Press Ctrl-C to stop.\n');
   return new Promise((resolve) => {
     if (signal.aborted) resolve();
     else signal.addEventListener('abort', () => resolve(), { once: true });

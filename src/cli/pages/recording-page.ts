@@ -12,7 +12,7 @@ import type { Recording } from '../../lab/recording/recording.js';
 import { writeOutput } from '../output-file.js';
 
 export const pageSetting: Setting<string | undefined> = setting(
-  'write a page that shows the cluster in a browser',
+  'write a recording of the run to this HTML file, for viewing in a browser',
   optional(text('a file')),
 );
 

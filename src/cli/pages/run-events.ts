@@ -64,7 +64,10 @@ export async function readEvents(directory: string): Promise<RecordedEvent[]> {
     if (line.trim() === '') return [];
     const event = tryOrUndefined(() => JSON.parse(line.trim()) as RecordedEvent | null);
     if (typeof event?.kind === 'string') return event;
-    const advice = 'remove the line, or the file';
-    throw new RaftError('RAFT_INVALID_TAPE', `${fileName}: line ${at + 1} is no event; ${advice}`);
+    const advice = 'Remove that line, or delete the file.';
+    throw new RaftError(
+      'RAFT_INVALID_TAPE',
+      `Line ${at + 1} of ${fileName} is not a valid event. ${advice}`,
+    );
   });
 }

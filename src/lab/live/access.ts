@@ -51,12 +51,14 @@ export function checkAccess(
   const isRead = order.order === 'call' && !isWrite(order.line);
   if (isRead || access === 'control' || (access === 'write' && isDataOrder)) return;
   if (access === 'read' && granted !== 'read') {
-    const message = 'This page only looks, at a copy of the directory. Start its program first.';
+    const message =
+      'The dashboard is showing a read-only copy of the data directory. To make changes, start the application that uses it.';
     throw new RaftError('RAFT_ACCESS_DENIED', message);
   }
-  const now = access === 'read' ? 'This page only looks.' : 'This page only changes data.';
+  const now =
+    access === 'read' ? 'The dashboard is read-only.' : 'The dashboard can only change data.';
   const advice = isDataOrder
-    ? 'Start it with --write to change data, or with --control for faults, too.'
-    : 'Start it with --control to change the cluster.';
+    ? 'Restart it with --write to change data, or with --control to also inject faults.'
+    : 'Restart it with --control to inject faults or change the cluster.';
   throw new RaftError('RAFT_ACCESS_DENIED', `${now} ${advice}`);
 }

@@ -61,8 +61,8 @@ const latencyEveryMs = 250;
 const latencyMsMax = 500;
 
 const oldHostMessage =
-  'The host runs balsa 0.3.0 or earlier, and cannot show this. Upgrade that program.';
-const unresponsiveMessage = 'The process of this cluster does not answer';
+  'The host process runs balsa 0.3.0 or earlier, which does not provide this information. Upgrade balsa in that application.';
+const unresponsiveMessage = 'The process that runs this cluster is not responding';
 /** The fault state of a healthy cluster. */
 const healthy: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };
 
@@ -236,7 +236,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
 
   get #attached(): Attachment {
     if (this.#attachment !== undefined) return this.#attachment;
-    throw new RaftError('RAFT_NODE_DOWN', this.absence ?? 'the cluster is not attached', {
+    throw new RaftError('RAFT_NODE_DOWN', `${this.absence ?? 'Not connected to the cluster'}.`, {
       details: { outcome: 'rejected' },
     });
   }
@@ -406,5 +406,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
 function absenceReasonOf(error: unknown): string {
   if (isRaftError(error, 'RAFT_TIMEOUT')) return unresponsiveMessage;
   const isGone = isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_STOPPED');
-  return isGone ? 'No process runs this cluster' : String((error as Error).message);
+  if (isGone) return 'No process is running this cluster';
+  // Like the description of a fault, the reason has no final full stop.
+  return String((error as Error).message).replace(/\.$/, '');
 }

@@ -74,7 +74,7 @@ export class CallWatch implements Disposable {
     return ended.map(({ call, begunMs, endedMs }) => ({
       kind: 'call',
       at: endedMs - startedMs,
-      client: 'program',
+      client: 'application',
       text: textOf(call),
       begunAt: begunMs - startedMs,
       outcome: outcomeOf(call),

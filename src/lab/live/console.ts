@@ -8,7 +8,7 @@
  */
 
 import { RaftError, tryOrUndefined } from '../../base/errors.js';
-import { describe } from '../../base/options/options.js';
+import { describe, nameAdvice } from '../../base/options/options.js';
 import { jsonText } from '../../base/print/json-text.js';
 import type { LiveStore } from './live-cluster.js';
 
@@ -73,8 +73,12 @@ export class Console implements Disposable {
   get #help(): string {
     return help
       .split('\n')
-      .filter((line) => !(this.#isReadOnly() && isWrite(line)))
+      .filter((line) => this.#isOffered(line))
       .join('\n');
+  }
+
+  #isOffered(line: string): boolean {
+    return !(this.#isReadOnly() && isWrite(line));
   }
 
   /**
@@ -84,12 +88,16 @@ export class Console implements Disposable {
   async run(node: string | undefined, line: string): Promise<string> {
     const { name, argumentText } = splitCommand(line);
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
-    if (command === undefined)
-      throw invalidInput(`there is no '${name}'; the commands are\n${this.#help}`);
+    if (command === undefined) {
+      const names = Object.keys(this.#commands).filter((one) => this.#isOffered(one));
+      throw invalidInput(`Unknown command ${describe(name)}. ${nameAdvice(name, names)}`);
+    }
     const [word = ''] = /^(?:"(?:[^"\\]|\\.)*"|\S+)/.exec(argumentText) ?? [];
     const rest = argumentText.slice(word.length).trim();
     if (rest !== '' && ['get', 'delete', 'keys', 'watch'].includes(name)) {
-      throw invalidInput(`${name} takes one key; put one with spaces in double quotes`);
+      throw invalidInput(
+        `The ${name} command takes one key. If the key contains spaces, put it in double quotes.`,
+      );
     }
     const at = node === undefined ? {} : { node };
     return await command({ at, key: word.startsWith('"') ? parseKey(word) : word, rest });
@@ -106,19 +114,19 @@ export class Console implements Disposable {
     help: () => this.#help,
     get: async ({ at, key }) => {
       const value = await this.#cluster.get(requireKey(key), { ...at, timeoutMs });
-      return value === undefined ? `${key} is not there` : valueText(value);
+      return value === undefined ? `Key ${key} does not exist.` : valueText(value);
     },
     set: async ({ at, key, rest }) => {
-      if (rest === '') throw invalidInput(`set ${key} needs a value`);
+      if (rest === '') throw invalidInput(`The value is missing. Use "set KEY VALUE".`);
       const { revision } = await this.#cluster.set(requireKey(key), parse(rest), {
         ...at,
         timeoutMs,
       });
-      return `done, revision ${revision}`;
+      return `OK (revision ${revision})`;
     },
     delete: async ({ at, key }) => {
       const { existed } = await this.#cluster.delete(requireKey(key), { ...at, timeoutMs });
-      return existed ? 'done' : `${key} was not there`;
+      return existed ? 'OK' : `Key ${key} does not exist.`;
     },
     increment: async ({ at, key, rest }) => {
       const by = rest === '' ? 1 : Number(rest);
@@ -128,7 +136,7 @@ export class Console implements Disposable {
     watch: ({ at, key }) => this.#watch(at, requireKey(key)),
     unwatch: () => {
       this[Symbol.dispose]();
-      return 'done';
+      return 'Stopped all watches.';
     },
   };
 
@@ -138,18 +146,20 @@ export class Console implements Disposable {
     for await (const entry of this.#cluster.entries({ prefix: withoutStar(key) }, options)) {
       lines.push(`${entry.key} = ${valueText(entry.value)}`);
     }
-    if (lines.length === keysMax) lines.push(`These are the first ${keysMax}.`);
-    return lines.join('\n') || 'there are none';
+    if (lines.length === keysMax) lines.push(`Showing the first ${keysMax} keys.`);
+    return lines.join('\n') || 'No keys found.';
   }
 
   #watch(at: Call['at'], key: string): string {
     const name = at.node === undefined ? key : `${key} at ${at.node}`;
-    if (this.#watched.has(name)) return `${name} is watched already`;
+    if (this.#watched.has(name)) return `Already watching ${name}.`;
     if (this.#watched.size >= watchesMax)
-      throw invalidInput(`${watchesMax} watches are open already`);
+      throw invalidInput(
+        `The console is limited to ${watchesMax} watches. Run "unwatch" to stop them.`,
+      );
     this.#watched.add(name);
     void this.#follow(name, { at, key });
-    return 'changes appear under "What happened"';
+    return `Watching ${name}. Changes appear in the event log.`;
   }
 
   async #follow(name: string, { at, key }: Omit<Call, 'rest'>): Promise<void> {
@@ -166,13 +176,14 @@ export class Console implements Disposable {
     } catch (error) {
       if (signal.aborted) return;
       this.#watched.delete(name);
-      this.#onChange(`watch ${name}`, `ended: ${(error as Error).message}`);
+      this.#onChange(`watch ${name}`, `The watch stopped: ${(error as Error).message}`);
     }
   }
 }
 
 function requireKey(key: string): string {
-  if (key === '') throw invalidInput('the key is missing');
+  if (key === '')
+    throw invalidInput('The key is missing. Run "help" to see the syntax of each command.');
   return key;
 }
 
@@ -183,7 +194,7 @@ function withoutStar(key: string): string {
 function parseKey(word: string): string {
   const key = parse(word);
   if (typeof key === 'string') return key;
-  throw invalidInput(`${word} is no key`);
+  throw invalidInput(`${word} is not a valid key. A quoted key must be a JSON string.`);
 }
 
 /** Parses text as JSON, or returns it unchanged if it is not valid JSON. */

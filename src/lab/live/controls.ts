@@ -50,7 +50,7 @@ export interface ControlOptions {
   readonly handover?: { readonly signal: AbortSignal; readonly access: Access } | undefined;
   /**
    * If true, nodes detect a crash by election timeout, as in the Raft paper. By default they are
-   * notified immediately.
+   * notified immediately, except in slow motion, whose purpose is to show the election.
    */
   readonly isDemonstration?: boolean | undefined;
 }
@@ -161,23 +161,24 @@ export class Controls implements AsyncDisposable {
         return this.#recordFault(`pause ${node}`);
       case 'resume':
         await cluster.resume([node]);
-        return `${node} goes on.`;
+        return `Resumed ${node}.`;
       case 'crash': {
         // A host in another process reports a kill immediately, and may also reject the command.
         using _crashing = cluster.presence ? undefined : this.#broadcaster.markCrashing(node);
-        await cluster.crash([node], { restart: false, announce: !this.#isDemonstration });
+        const announce = !this.#isDemonstration && cluster.hopMs === 0;
+        await cluster.crash([node], { restart: false, announce });
         return this.#recordFault(`crash ${node}`);
       }
       case 'restart':
         await this.#restart(node);
-        return `${node} runs again.`;
+        return `Restarted ${node}.`;
       case 'isolate':
         return this.#recordFault(nameOfFault(await cluster.isolate([node])));
       case 'lead': {
         const { signal } = this.#ending;
         this.#broadcaster.addFault(`transfer ${node}`, `Leadership transfer to ${node} requested`);
         await cluster.transferLeadership(node, { timeoutMs: transferTimeoutMs, signal });
-        return `${node} leads.`;
+        return `${node} is now the leader.`;
       }
       default:
         return assertNever(order);
@@ -215,7 +216,7 @@ export class Controls implements AsyncDisposable {
     if (this.#cluster.options.dataDir === undefined) {
       throw new RaftError(
         'RAFT_INVALID_OPTION',
-        `${node} keeps its data in memory. It has no disk.`,
+        `Cannot inject a disk fault, because ${node} keeps its data in memory.`,
       );
     }
     if (fault === 'sound') return this.#heal(`disk ${node}`);
@@ -226,7 +227,7 @@ export class Controls implements AsyncDisposable {
   /** Records a fault as injected by this dashboard, and returns a sentence that describes it. */
   #recordFault(fault: string): string {
     this.#ownFaults.add(fault);
-    const { text = 'done' } = this.#faults.get(fault) ?? {};
+    const { text = 'The fault was injected' } = this.#faults.get(fault) ?? {};
     return `${text}.`;
   }
 
@@ -238,17 +239,17 @@ export class Controls implements AsyncDisposable {
     const fault = this.#cluster.faults.find((each) => nameOfFault(each) === name);
     if (fault !== undefined) {
       await fault.release();
-      return 'Healed.';
+      return 'The fault was healed.';
     }
     const [, what, node = ''] = /^(pause|crash|disk) (.*)$/s.exec(name) ?? [];
-    if (!this.#cluster.nodes.includes(node)) return 'It is over already.';
+    if (!this.#cluster.nodes.includes(node)) return 'The fault is no longer active.';
     if (what === 'pause') return this.#applyToNode(node, 'resume');
     if (what === 'crash') return this.#applyToNode(node, 'restart');
     const { state } = this.#cluster.status().nodes.find(({ id }) => id === node) ?? {};
     // A node that stopped because of a disk fault gets a healthy disk when it restarts.
     if (state === 'down') return this.#applyToNode(node, 'restart');
     await this.#cluster.disk([node], {});
-    return `the disk of ${node} is sound.`;
+    return `${node}'s disk is healthy again.`;
   }
 
   async #healAll(): Promise<string> {
@@ -256,19 +257,19 @@ export class Controls implements AsyncDisposable {
     const rest = [...this.#faults.keys()];
     const healed = await allSettled(rest.map((fault) => this.#heal(fault)));
     for (const result of healed) if (result.status === 'rejected') throw result.reason;
-    return 'All faults are healed.';
+    return 'All faults were healed.';
   }
 
   #setLoad(isOn: boolean): string {
     if (isOn) this.#clients.start();
     else this.#clients.stop();
-    return isOn ? 'Clients read and write.' : 'The clients have stopped.';
+    return isOn ? 'Started the demo clients.' : 'Stopped the demo clients.';
   }
 
   async #setPace(hopMs: number): Promise<string> {
     // The new setting replaces the previous one, so the old handle needs no disposal.
     this.#slowMotion = await this.#cluster.slowMotion({ hopMs });
-    return hopMs === 0 ? 'The cluster runs in real time.' : `Each message takes ${hopMs} ms.`;
+    return hopMs === 0 ? 'The cluster runs at normal speed.' : `Each message takes ${hopMs} ms.`;
   }
 
   async #check(): Promise<string> {
@@ -276,7 +277,7 @@ export class Controls implements AsyncDisposable {
     if (checkResult === undefined) {
       throw new RaftError(
         'RAFT_INVALID_OPTION',
-        'No clients have read or written. Start them first.',
+        'There are no recent calls to check. Start the clients first.',
       );
     }
     const { sinceMs, ...verdict } = checkResult;

@@ -13,10 +13,10 @@ import {
   checkOptions,
   flag,
   integer,
-  invalidOption,
   invalidValue,
   type Option,
   type OptionTable,
+  optionError,
 } from '../../base/options/options.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Json } from '../check/json.js';
@@ -32,22 +32,22 @@ import { StoreView } from './store/store-view.js';
 
 /** Options for `dashboard`. */
 export interface DashboardOptions {
-  /** The port to listen on; 0 picks a free one. 0 to 65,535, default 0. */
+  /** The dashboard's TCP port, from 0 to 65,535. 0 picks a free port. Default: 0. */
   readonly port?: number;
   /**
-   * What the page may do: only read, also change data, or also inject faults. Use `write` in
-   * production: the page can then retry jobs and delete keys, but cannot stop a node. Default:
-   * `control`.
+   * What dashboard users are allowed to do. `read` only shows the cluster and its data. `write`
+   * also allows data changes, such as retrying jobs and deleting keys. `control` also allows fault
+   * injection and membership changes, so avoid it in production. Default: `control`.
    */
   readonly access?: 'read' | 'write' | 'control';
   /**
-   * Starts three demo clients when the page opens, so that there is traffic to see. They write
-   * their own keys to this cluster and delete them later. Default: false; a button starts them.
+   * Whether to start three demo clients when the dashboard is opened. They generate traffic by
+   * writing temporary keys to the cluster. Requires `access: 'control'`. Default: false.
    */
   readonly hasClients?: boolean;
   /**
-   * Keeps recording while no page is open. A page that opens later then shows what happened
-   * earlier. Default: false.
+   * Whether to record cluster events even while no browser has the dashboard open. A browser that
+   * connects later can then replay the last five minutes. Default: false.
    */
   readonly isAlwaysRecording?: boolean;
   /** @deprecated Use `isAlwaysRecording`, which means the same. */
@@ -67,13 +67,13 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
 /** A running dashboard server. It closes automatically when its cluster closes. */
 export interface Dashboard extends AsyncDisposable {
   /**
-   * The address to open in a browser on this machine. Keep it secret: anyone who has it can do what
-   * `access` allows.
+   * The dashboard's URL, to open in a browser on this machine. Keep it secret: it contains a token
+   * that grants everything that the `access` option allows.
    */
   readonly url: string;
   /**
-   * Stops the server and heals the faults that the page injected. Membership changes made from the
-   * page are not undone.
+   * Stops the dashboard server and heals any faults that were injected through it. Changes to the
+   * data and to the membership are not undone.
    */
   close(): Promise<void>;
 }
@@ -99,10 +99,13 @@ export async function dashboard(
   const { port, access, hasClients } = checked;
   const isAlwaysRecording = checked.isAlwaysRecording || checked.isAlwaysFilming;
   if (typeof cluster?.onMessage !== 'function') {
-    throw invalidValue('cluster', cluster, 'what createCluster resolves to');
+    throw invalidValue('cluster', cluster, 'a Cluster from createCluster()');
   }
   if (hasClients && access !== 'control') {
-    throw invalidOption('hasClients', `is given beside the access ${access}`, 'the access control');
+    throw optionError(
+      'hasClients',
+      `'hasClients' requires 'access' to be 'control', but it is '${access}'.`,
+    );
   }
   // This call serves only to reject if the cluster is closed.
   await cluster.port();
@@ -121,7 +124,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
   const { port, hasClients, isAlwaysRecording, handover, isStoreFirst = false } = options;
   const isAttached = (): boolean => handover?.signal.aborted === true;
   const access: Access = handover && isAttached() ? handover.access : options.access;
-  const title = cluster.options.name ?? 'A live cluster';
+  const title = cluster.options.name ?? 'balsa';
   const data: PageData = {
     recording: { title, nodes: cluster.nodes, events: [] },
     isLive: true,

@@ -168,8 +168,8 @@ function renamed(store: LiveStore, keyOf: (key: string) => string): Store {
 
 function reasonOf(key: KeyResult | undefined): string {
   if (key === undefined || key.verdict === 'linearizable') return '';
-  if (key.verdict === 'unknown') return 'there was not enough time or memory to find out';
+  if (key.verdict === 'unknown') return 'the checker ran out of time or memory';
   const [culprit] = key.stuck;
-  const what = culprit === undefined ? '' : `there is no place for '${fullLabelOf(culprit)}'`;
+  const what = culprit === undefined ? '' : `no valid order includes '${fullLabelOf(culprit)}'`;
   return [what, key.reason ?? ''].filter((part) => part !== '').join(': ');
 }

@@ -28,17 +28,17 @@ export async function changeMembers(
     if (!isRaftError(error)) throw error;
     const { code, details } = error;
     const what = order.order === 'add' ? 'add a node' : `${order.order} ${order.node}`;
-    const failure = details.outcome === 'unknown' ? 'may still' : 'did not';
-    const message = `The cluster ${failure} ${what}: ${reasonOf(error, order)}.`;
+    const failure = details.outcome === 'unknown' ? 'The cluster may still' : 'Could not';
+    const message = `${failure} ${what}. ${reasonOf(error, order)}`;
     throw new RaftError(code, message, { cause: error, details });
   }
 }
 
 /** Rewords errors that name an API argument, which would mean nothing to a dashboard user. */
 function reasonOf({ details: { option }, message }: RaftError, { order }: MemberOrder): string {
-  if (option === 'who' && order === 'remove') return 'it is the only voter';
-  if (option === 'name' && order === 'promote') return 'it is no learner';
-  return option === 'size' ? message.replace(/^.*; expected/, 'it can have') : message;
+  if (option === 'who' && order === 'remove') return 'It is the only voter.';
+  if (option === 'name' && order === 'promote') return 'It is not a learner.';
+  return message;
 }
 
 async function change(
@@ -51,16 +51,16 @@ async function change(
     case 'add': {
       const learner = order.isLearner ?? false;
       const id = await cluster.addNode(undefined, { learner, ...limit });
-      return `${id} is a ${learner ? 'learner' : 'voter'}.`;
+      return `Added ${id} as a ${learner ? 'learner' : 'voter'}.`;
     }
     case 'promote':
       await cluster.promoteNode(order.node, limit);
-      return `${order.node} is a voter.`;
+      return `Promoted ${order.node} to a voter.`;
     case 'replace':
-      return `${await cluster.replaceNode([order.node], limit)} has replaced ${order.node}.`;
+      return `Replaced ${order.node} with ${await cluster.replaceNode([order.node], limit)}.`;
     case 'remove':
       await cluster.removeNode([order.node], limit);
-      return `${order.node} is removed.`;
+      return `Removed ${order.node}.`;
     default:
       return assertNever(order);
   }

@@ -82,7 +82,7 @@ function tablesFor(nodes: readonly string[]): Tables {
 
 function pairOf(nodes: readonly string[]): Option<readonly [string, string]> {
   return {
-    expected: `two of ${nodes.join(', ')}`,
+    expected: `a list of two different nodes out of ${nodes.join(', ')}`,
     accept: (pair) => {
       if (!Array.isArray(pair) || pair.length !== 2) return undefined;
       const [from, to] = pair;

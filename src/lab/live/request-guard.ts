@@ -34,13 +34,18 @@ export class RequestGuard {
   /** Returns why a request must be rejected, or `undefined` if it is allowed. */
   check(request: IncomingMessage, query: URLSearchParams): Denial | undefined {
     const { host = '', origin, 'sec-fetch-site': site, 'sec-fetch-mode': mode } = request.headers;
-    if (!this.#hosts.includes(host)) return forbidden('this server has another name');
+    if (!this.#hosts.includes(host)) {
+      return forbidden('The Host header does not match. Open the URL that the dashboard printed');
+    }
     const isOwnPage = origin === undefined || origin === `http://${host}`;
     // Browsers report where a request comes from. Another site may only navigate here, by a link.
     const isFromElsewhere = (site === 'cross-site' || site === 'same-site') && mode !== 'navigate';
-    if (!isOwnPage || isFromElsewhere) return forbidden('the request comes from another site');
+    if (!isOwnPage || isFromElsewhere)
+      return forbidden('The dashboard does not accept requests from other sites');
     if (this.#isToken(query.get('token') ?? '')) return undefined;
-    return forbidden('the token in the address is wrong. Open the address that was printed last');
+    return forbidden(
+      'The token in the URL is missing or wrong. Open the URL that the dashboard printed most recently',
+    );
   }
 
   #isToken(given: string): boolean {
@@ -50,5 +55,5 @@ export class RequestGuard {
 }
 
 function forbidden(why: string): Denial {
-  return { status: 403, text: `Refused: ${why}.\n` };
+  return { status: 403, text: `Forbidden: ${why}.\n` };
 }

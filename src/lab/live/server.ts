@@ -116,7 +116,7 @@ export class PageServer implements AsyncDisposable {
   ): Promise<void> {
     const body = await readBody(request);
     if (body === undefined) {
-      const text = `Refused: an order has at most ${bodyBytesMax} bytes.\n`;
+      const text = `The request body exceeds the limit of ${bodyBytesMax} bytes.\n`;
       this.#end(response, { status: 413, text }, 'text/plain');
       return;
     }
@@ -137,9 +137,9 @@ const methods = new Map([
 
 function checkRoute({ method }: IncomingMessage, path: string): Denial | undefined {
   const expected = methods.get(path);
-  if (expected === undefined) return { status: 404, text: 'There is nothing here.\n' };
+  if (expected === undefined) return { status: 404, text: 'Not found.\n' };
   if (method === expected) return undefined;
-  return { status: 405, text: `Refused: only ${expected} works here.\n` };
+  return { status: 405, text: `This path only accepts ${expected} requests.\n` };
 }
 
 /**
@@ -200,8 +200,8 @@ function headersFor(html: string): Readonly<Record<string, string>> {
 }
 
 function unusable(port: number, cause: NodeJS.ErrnoException): RaftError {
-  const why = cause.code === 'EADDRINUSE' ? 'is in use' : `cannot be used (${cause.code})`;
-  const message = `port ${port} ${why}; expected a free port, or 0 for any`;
+  const why = cause.code === 'EADDRINUSE' ? 'is already in use' : `cannot be used (${cause.code})`;
+  const message = `Port ${port} ${why}. Choose another port, or use 0 to pick a free one.`;
   return new RaftError('RAFT_INVALID_OPTION', message, { cause, details: { option: 'port' } });
 }
 

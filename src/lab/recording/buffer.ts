@@ -43,7 +43,12 @@ export class RecordingBuffer {
       calls > 0 ? [`${calls.toLocaleString('en')} calls`] : [],
     ].flat();
     if (lost.length === 0) return { title, nodes, events };
-    return { title, nodes, events, leftOut: `${lost.join(' and ')} are left out.` };
+    return {
+      title,
+      nodes,
+      events,
+      leftOut: `${lost.join(' and ')} were omitted to limit the file size.`,
+    };
   }
 
   #downsample(): void {

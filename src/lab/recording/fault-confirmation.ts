@@ -7,6 +7,7 @@
  * quorum, wait for an election, slow down or carry on.
  */
 import { hasQuorum } from '../../raft/quorum.js';
+import { groupBy } from '../check/groups.js';
 import { leadersOf } from './headline.js';
 import type { Order } from './live.js';
 import type { Scene } from './scene.js';
@@ -19,46 +20,48 @@ interface Outage {
 
 const effects = {
   stop:
-    'No majority of the nodes is left. ALL WRITES OF YOUR PROGRAM STOP until you heal this, and ' +
-    'its reads may stop too.',
+    "The cluster will lose its quorum. ALL OF YOUR APPLICATION'S WRITES WILL STOP until you heal " +
+    'the fault, and reads may stop too.',
   election:
-    'Calls of your program wait for the election of a new leader. Without retry, some may fail.',
-  none: 'Your program goes on, because a majority of the nodes still works.',
-  slow: 'Writes of your program may become slow, and time out.',
+    "Your application's calls will wait for a new leader. If retries are disabled, some may fail.",
+  none: 'Your application will keep working, because the cluster keeps its quorum.',
+  slow: "Your application's writes may slow down or time out.",
 } as const;
 
 /**
- * Returns the confirmation prompt for commands of one kind that are issued together. Returns
+ * Returns the confirmation prompt for commands that are issued together, by kind. Returns
  * `undefined` if they need none: they heal a fault, only read, or change data, which has separate
  * prompts.
  */
 export function confirmationFor(orders: readonly Order[], scene: Scene): string | undefined {
-  const [first] = orders;
-  const action = first && actionOf(first, orders.length);
-  return action && `${action}? ${consequenceOf(orders, scene)}`;
+  const prompts = [...groupBy(orders, ({ order }) => order).values()].flatMap((group) => {
+    const action = actionOf(group[0] as Order, group.length);
+    return action === undefined ? [] : `${action}? ${consequenceOf(group, scene)}`;
+  });
+  return prompts.join('\n\n') || undefined;
 }
 
 function actionOf(order: Order, count: number): string | undefined {
   switch (order.order) {
     case 'pause':
-      return `Pause the node ${order.node}`;
+      return `Pause node ${order.node}`;
     case 'crash':
-      return `Crash the node ${order.node}`;
+      return `Crash node ${order.node}`;
     case 'isolate':
-      return `Cut the node ${order.node} off from the others`;
+      return `Isolate node ${order.node}`;
     case 'lead':
-      return `Let ${order.node} lead`;
+      return `Transfer leadership to ${order.node}`;
     case 'link': {
       const link = count > 1 ? `${count} links` : `the link ${order.between.join(' – ')}`;
-      return `${{ cut: 'Cut', slow: 'Slow down', lossy: 'Lose messages on' }[order.fault]} ${link}`;
+      return `${{ cut: 'Cut', slow: 'Add latency to', lossy: 'Add packet loss to' }[order.fault]} ${link}`;
     }
     case 'disk':
       if (order.fault === 'sound') return undefined;
-      return `Make the disk of ${order.node} ${order.fault === 'failing' ? 'fail' : order.fault}`;
+      return `Make ${order.node}'s disk ${order.fault === 'failing' ? 'fail' : order.fault}`;
     case 'pace':
-      return order.hopMs > 0 ? `Delay each message of the nodes by ${order.hopMs} ms` : undefined;
+      return order.hopMs > 0 ? `Delay every message between nodes by ${order.hopMs} ms` : undefined;
     case 'load':
-      return order.isOn ? 'Start the clients of this page' : undefined;
+      return order.isOn ? 'Start the demo clients' : undefined;
     case 'add':
       return order.isLearner ? 'Add a learner' : 'Add a node';
     default:
@@ -68,10 +71,12 @@ function actionOf(order: Order, count: number): string | undefined {
 
 function consequenceOf(orders: readonly Order[], scene: Scene): string {
   const order = orders[0] as Order;
-  if (order.order === 'load') return 'They write keys of their own into the store of your program.';
-  if (order.order === 'add') return 'It takes memory and disk for one more copy, and it stays.';
+  if (order.order === 'load') return "They will write temporary keys to your application's store.";
+  if (order.order === 'add')
+    return 'It will store another copy of the data, and remains a member until you remove it.';
   if (order.order === 'lead') return effects.election;
-  if (order.order === 'pace') return 'Every write of your program becomes slow, and may time out.';
+  if (order.order === 'pace')
+    return "All of your application's writes will slow down, and may time out.";
   const canLead = quorumTest(scene, orders);
   if (!scene.members.voters.some(canLead)) return effects.stop;
   if ('fault' in order && (order.fault === 'slow' || order.fault === 'lossy')) return effects.slow;

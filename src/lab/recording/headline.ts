@@ -5,26 +5,26 @@
  */
 import { majorityOf } from '../../raft/quorum.js';
 import { jointText, listed } from './members.js';
-import type { ElectionEvent, NodeEvent } from './recording.js';
+import type { ElectionEvent, NodeEvent, VerdictEvent } from './recording.js';
 import type { Scene } from './scene.js';
 
 /** Returns the main status line: which node leads, or why there is no leader. */
 export function headline({ nodes, members }: Scene): string {
   const running = [...nodes.values()].filter(({ state }) => state === 'running');
   const [leader] = leadersOf(nodes);
-  if (leader !== undefined) return `${leader.id} leads term ${leader.term}.`;
-  if (running.length === 0) return 'No node runs.';
+  if (leader !== undefined) return `${leader.id} is the leader in term ${leader.term}.`;
+  if (running.length === 0) return 'No nodes are running.';
   const { voters, outgoing } = members;
   const word = voters.length === members.nodes.length ? 'nodes' : 'voters';
   const groups = outgoing ? { 'old voters': outgoing, 'new voters': voters } : { [word]: voters };
   for (const [what, group] of Object.entries(groups)) {
     const count = running.filter(({ id }) => group.includes(id)).length;
     if (count >= majorityOf(group.length)) continue;
-    return `Nobody leads: only ${count} of ${group.length} ${what} run.`;
+    return `No quorum: ${count} of ${group.length} ${what} running.`;
   }
   const candidates = running.filter(({ role }) => role !== 'follower').map(({ id }) => id);
-  if (candidates.length === 0) return 'Nobody leads.';
-  return `Nobody leads. ${listed(candidates)} ${candidates.length === 1 ? 'asks' : 'ask'} for votes.`;
+  if (candidates.length === 0) return 'No leader.';
+  return `No leader. ${listed(candidates)} ${candidates.length === 1 ? 'requests' : 'request'} votes.`;
 }
 
 /**
@@ -40,8 +40,7 @@ export function subline(scene: Scene): string {
   if (faultTexts.length === 3) sentences.push('1 more fault.');
   if (faultTexts.length > 3) sentences.push(`${faultTexts.length - 2} more faults.`);
   const committed = Math.max(0, ...[...nodes.values()].map(({ commitIndex }) => commitIndex));
-  const isOne = committed === 1;
-  const progress = `${entriesText(committed)} ${isOne ? 'is' : 'are'} committed.`;
+  const progress = `${entriesText(committed)} committed.`;
   return sentences.length === 0 ? progress : sentences.join(' ');
 }
 
@@ -52,8 +51,8 @@ export function subline(scene: Scene): string {
 export function remarksOf({ nodes, members }: Scene): string {
   const [, ...deposed] = leadersOf(nodes);
   return [
-    ...(members.outgoing ? [`Joint phase: ${jointText(members)}.`] : []),
-    ...deposed.map(({ id, term }) => `${id} still believes that it leads term ${term}.`),
+    ...(members.outgoing ? [`Joint consensus: ${jointText(members)}.`] : []),
+    ...deposed.map(({ id, term }) => `${id} is a stale leader from term ${term}.`),
   ].join(' ');
 }
 
@@ -70,18 +69,25 @@ export function leadersOf(nodes: Scene['nodes']): readonly NodeEvent[] {
 }
 
 /** An explanation of "term" for users who do not know Raft. */
-export const termExplained = 'A term is the time from one election to the next.';
+export const termExplained = 'A term is the period from one election to the next.';
 
 /** An explanation of each role, phrased to follow the role's name in a sentence. */
 export const rolesExplained: Readonly<Record<NodeEvent['role'], string>> = {
-  leader: 'orders all writes, and sends them to the others',
-  follower: 'copies the log of the leader',
-  'pre-candidate': 'hears no leader, and asks whether it could win an election',
-  candidate: 'has begun a new term, and asks for votes',
+  leader: 'orders all writes and replicates them to the other nodes',
+  follower: 'replicates the leader’s log',
+  'pre-candidate': 'has lost the leader and is checking whether it could win',
+  candidate: 'has started a new term and is requesting votes',
 };
 
 export function electionText({ id, term, step }: ElectionEvent): string {
-  if (step === 'campaigned') return `${id} asks for votes in term ${term}`;
-  if (step === 'won') return `${id} leads term ${term}`;
-  return `${id} no longer leads`;
+  if (step === 'campaigned') return `${id} started an election for term ${term}`;
+  if (step === 'won') return `${id} became leader in term ${term}`;
+  return `${id} stepped down as leader`;
+}
+
+/** Describes the result of a linearizability check. */
+export function verdictText({ verdict, operations, reason }: VerdictEvent): string {
+  if (verdict === 'illegal') return `Not linearizable: ${reason}`;
+  if (verdict === 'unknown') return `Check inconclusive: ${reason}`;
+  return `Linearizable: ${operations.toLocaleString('en')} call${operations === 1 ? '' : 's'} checked`;
 }

@@ -46,7 +46,7 @@ export function lanesOf(events: readonly RecordedEvent[]): Lanes | undefined {
   const clients = [...new Set(marks.flatMap(({ client }) => client ?? []))];
   const own = clients.slice(0, clientLanesMax);
   const others = clients.length > own.length ? [`${clients.length - own.length} more`] : [];
-  const names = [...own, ...others, 'the nodes'];
+  const names = [...own, ...others, 'Nodes'];
   const activeFaults = new Map<string, number>();
   const rows: LaneRow[] = [];
   for (const [position, mark] of marks.entries()) {
@@ -106,13 +106,13 @@ function rowContentOf(
   before: Mark | undefined,
   after: Mark | undefined,
 ): Omit<LaneRow, 'at' | 'lane' | 'hurt'> | undefined {
-  if (event.kind === 'election') return { kind: 'election', text: `${event.id} leads` };
+  if (event.kind === 'election') return { kind: 'election', text: `${event.id} became leader` };
   if (event.kind === 'fault') {
     if (!isEnd) return { kind: 'fault', text: event.text };
     const isInstant = before?.event.kind === 'fault' && before.event.fault === event.fault;
     return isInstant && before.at === at
       ? undefined
-      : { kind: 'healed', text: `Over: ${event.text}` };
+      : { kind: 'healed', text: `Ended: ${event.text}` };
   }
   const { text, asked = text, line, outcome, begunAt, isRepeat } = event;
   if (event.isEvent) return { kind: 'event', text, outcome };

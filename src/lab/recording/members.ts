@@ -33,18 +33,20 @@ export function membershipStatusOf(id: string, configuration: MemberLists): Memb
 
 /**
  * Returns a node's main label: its state if it is not running, and otherwise its role. A follower
- * without a vote is labelled `learner` or `no member`.
+ * without a vote is labelled `learner` or `non-member`.
  */
 export function conditionOf({ id, state, role }: NodeEvent, members: MemberLists): string {
   if (state !== 'running') return state;
+  if (role !== 'follower') return role;
   const standing = membershipStatusOf(id, members);
-  const isApart = standing === 'learner' || standing === 'no member';
-  return role === 'follower' && isApart ? standing : role;
+  if (standing === 'no member') return 'non-member';
+  return standing === 'learner' ? standing : role;
 }
 
-export const learnerExplained = 'copies the log of the leader, and does not vote';
+export const learnerExplained = 'replicates the leader’s log but does not vote';
 
-export const jointExplained = 'Elections and commits need most old voters and most new voters.';
+export const jointExplained =
+  'Elections and commits need a majority of both the old and the new voters.';
 
 /**
  * Describes each membership event in sentences, by comparing it with the previous one. The first
@@ -62,10 +64,10 @@ export class MemberNarrator {
     });
     const joined = without(after.learners, before.learners);
     return [
-      ...started.map((id) => `${id} is a new node, and no member yet`),
-      ...joined.map((id) => `${id} is a learner`),
+      ...started.map((id) => `${id} started, but is not a member yet`),
+      ...joined.map((id) => `${id} joined as a learner`),
       ...voterTexts(before, after),
-      ...without(before.nodes, after.nodes).map((id) => `${id} is removed`),
+      ...without(before.nodes, after.nodes).map((id) => `${id} was removed`),
     ];
   }
 }
@@ -77,7 +79,7 @@ export function listed(names: readonly string[]): string {
 }
 
 /**
- * Describes the change that a joint phase makes, such as `n4 gets a vote, and n2 loses its vote`.
+ * Describes the change that a joint phase makes, such as `n4 becomes a voter, and n2 stops voting`.
  * Returns an empty string outside a joint phase.
  */
 export function jointText({ voters, outgoing = voters }: MemberLists): string {
@@ -86,8 +88,8 @@ export function jointText({ voters, outgoing = voters }: MemberLists): string {
     return names.length === 0 ? [] : [`${listed(names)} ${names.length === 1 ? one : many}`];
   };
   return [
-    ...say(coming, 'gets a vote', 'get votes'),
-    ...say(going, 'loses its vote', 'lose their votes'),
+    ...say(coming, 'becomes a voter', 'become voters'),
+    ...say(going, 'stops voting', 'stop voting'),
   ].join(', and ');
 }
 
@@ -95,14 +97,14 @@ function voterTexts(before: MemberLists, after: MemberLists): string[] {
   const { voters, outgoing } = after;
   if (outgoing !== undefined) {
     const text = jointText(after);
-    return text === jointText(before) ? [] : [`The joint phase begins: ${text}`];
+    return text === jointText(before) ? [] : [`Joint consensus started: ${text}`];
   }
   const now = `${listed(voters)} ${voters.length === 1 ? 'is the only voter' : 'are the voters'}`;
   // The voters can change without a recorded joint phase, if that phase was too short to be
   // observed.
   if (before.outgoing === undefined) return isSame(before.voters, voters) ? [] : [now];
-  const how = isSame(before.outgoing, voters) ? 'is taken back' : 'ends';
-  return [`The joint phase ${how}: ${now}`];
+  const how = isSame(before.outgoing, voters) ? 'was rolled back' : 'ended';
+  return [`Joint consensus ${how}: ${now}`];
 }
 
 function without(names: readonly string[], others: readonly string[]): string[] {

@@ -8,10 +8,10 @@ import type { VoteRejectionEvent } from './recording.js';
 const reasons: Readonly<
   Record<VoteRefusal['reason'], (voter: string, candidate: string) => string>
 > = {
-  'old-term': (voter) => `${voter} is in that term or a later one`,
+  'old-term': (voter) => `${voter} is already in that term or a later one`,
   'old-log': (_, candidate) => `${candidate}'s log is behind`,
   'has-voted': (voter) => `${voter} has already voted`,
-  'has-leader': (voter) => `${voter} still knows of a leader`,
+  'has-leader': (voter) => `${voter} is still in contact with a leader`,
 };
 
 /**
@@ -27,7 +27,7 @@ export function voteRejectionEvents(
     .filter(({ count }) => count > reportedCount)
     .map(({ candidate, term, kind, reason }) => {
       const vote = kind === 'pre-vote' ? kind : 'vote';
-      const text = `${id} refuses ${candidate} a ${vote} in term ${term}: ${reasons[reason](id, candidate)}`;
+      const text = `${id} rejected ${candidate}'s ${vote} request for term ${term}: ${reasons[reason](id, candidate)}`;
       return { kind: 'refusal', id, text };
     });
 }

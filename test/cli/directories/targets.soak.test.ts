@@ -201,11 +201,11 @@ for (const control of [false, true]) {
     t.like(await page.call('set starts 10'), { isDone: true });
     t.like(await page.order({ order: 'pause', node: 'n2' }), { isDone: true });
     t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
-    const told = lineWith(page.running, 'From now on');
+    const told = lineWith(page.running, 'Switching to');
 
     await programOf(t, user, { dataDir: place.dataDir });
 
-    t.regex(await told, control ? /can change it/ : /only looks/);
+    t.regex(await told, control ? /can change data/ : /read-only/);
     await until(async () => (await page.call('get starts')).text === '11');
     t.like(await page.call('set a 1'), { isDone: control });
   });

@@ -69,7 +69,7 @@ test('on the cluster of a program, a fault needs a y, and a heal needs none', (t
 
   t.is(confirmation.ask(heal, scene), heal);
   t.is(confirmation.ask(pause, scene), undefined);
-  t.regex(confirmation.line, /^Pause the node n1\? No majority/);
+  t.regex(confirmation.line, /^Pause node n1\? The cluster will lose its quorum/);
   t.deepEqual([confirmation.press('s'), confirmation.line], [undefined, undefined]);
   confirmation.ask(pause, scene);
   t.is(confirmation.press('y'), pause);
@@ -77,30 +77,27 @@ test('on the cluster of a program, a fault needs a y, and a heal needs none', (t
 
 test('balsa top shows nodes, links, load and what has happened', (t) => {
   t.deepEqual(viewOf(recording).lines(size, colours), [
-    'n1 leads term 2.',
+    'n1 is the leader in term 2.',
     'n3 is cut off from n1.',
     '',
     'node  role              term      log   commit  applied   to n1   to n2   to n3',
     'n1    * leader             2        8        7        6       -   1,234     cut',
     'n2    x down               2        8        7        6       0       -       0',
     'n3      follower           2        8        7        6     cut       0       -',
-    'A term is the time from one election to the next.',
+    'A term is the period from one election to the next.',
     '',
-    '100 calls a second, median 0.50 ms, p99 230 ms',
-    'calls a second over time: ▅█ peak 100',
+    '100 calls per second, median 0.50 ms, p99 230 ms',
+    'throughput history: ▅█ peak 100',
     '',
+    '    1.0 s  n1 became leader in term 2',
     '    1.5 s  n3 is cut off from n1',
-    '    1.0 s  n1 leads term 2',
   ]);
 });
 
 test('a role that few know is explained while a node has it', (t) => {
   const view = viewOf([...recording, { ...node('n3', { role: 'pre-candidate' }), at: 2_000 }]);
 
-  t.regex(
-    view.lines(size, colours).join('\n'),
-    /^A pre-candidate hears no leader, .* election\.$/m,
-  );
+  t.regex(view.lines(size, colours).join('\n'), /^A pre-candidate has lost the leader .* win\.$/m);
 });
 
 test('the display fits the terminal, and its last lines always show the key bindings', (t) => {
@@ -122,9 +119,9 @@ test('a cluster that is watched for hours is shown as it is now', (t) => {
 
   const lines = view.lines(size, colours);
 
-  t.is(lines[0], 'n1 leads term 2.');
-  t.is(lines[1], '7 entries are committed.');
-  t.is(lines.at(-1), '    1.0 s  n1 leads term 2');
+  t.is(lines[0], 'n1 is the leader in term 2.');
+  t.is(lines[1], '7 entries committed.');
+  t.is(lines.at(-3), '    1.0 s  n1 became leader in term 2');
 });
 
 test('text from the cluster never acts as an escape', (t) => {
@@ -150,13 +147,13 @@ test('keys hurt the node that leads, and a number starts a node that is down', (
 test('balsa top shows a learner, then both sides of the joint phase, then the new nodes', (t) => {
   const linesAt = (at: number): string[] =>
     viewOf(replacement().filter((event) => event.at <= at)).lines(
-      { columns: 70, rows: 24 },
+      { columns: 78, rows: 24 },
       colours,
     );
 
-  t.regex(linesAt(2_000).join('\n'), /^n4 +learner .*\n.*\nA learner copies the log/m);
+  t.regex(linesAt(2_000).join('\n'), /^n4 +learner .*\n.*\nA learner replicates/m);
   t.deepEqual(linesAt(3_000).slice(1, 11), [
-    'Joint phase: n4 gets a vote, and n2 loses its vote.',
+    'Joint consensus: n4 becomes a voter, and n2 stops voting.',
     '',
     'node  role              term      log   commit  applied',
     'n1    * leader             1        1        1        1',
@@ -165,10 +162,10 @@ test('balsa top shows a learner, then both sides of the joint phase, then the ne
     'n4      follower, new      1        1        1        1',
     'old voters: n1, n2 and n3',
     'new voters: n1, n3 and n4',
-    'Elections and commits need most old voters and most new voters.',
+    'Elections and commits need a majority of both the old and the new voters.',
   ]);
   t.notRegex(linesAt(5_000).join('\n'), /^n2/m);
-  t.true(linesAt(5_000).includes('    5.0 s  n2 is removed'));
+  t.true(linesAt(5_000).includes('    5.0 s  n2 was removed'));
 });
 
 test('a fault that extends to a new node is reported once', (t) => {
@@ -249,8 +246,8 @@ test('off a terminal, balsa top prints a live cluster once, as plain text', asyn
 
   t.is(stderr, '');
   t.is(exitCode, 0);
-  t.regex(stdout, /^n\d leads term \d+\.\n/);
+  t.regex(stdout, /^n\d is the leader in term \d+\.\n/);
   t.regex(stdout, /\nn\d {4}\* leader /);
-  t.regex(stdout, / calls a second, median /);
+  t.regex(stdout, / calls per second, median /);
   t.false(stdout.includes('\u001b'));
 });

@@ -89,7 +89,7 @@ test.serial('an attached page shows the cluster and rejects every change', async
   for (const order of [...faults, ...changes]) {
     const { isDone, text } = await page.order(order);
     t.false(isDone);
-    t.regex(text, /only looks.*--control/);
+    t.regex(text, /read-only.*--control/);
   }
 
   t.deepEqual(await page.order({ order: 'call', line: 'get k' }), {
@@ -111,7 +111,7 @@ for (const start of ['running', 'closed']) {
       const page = await pageOf(t, [dataDir, '--write']);
 
       for (const order of faults)
-        t.regex((await page.order(order)).text, /only changes data.*--control/);
+        t.regex((await page.order(order)).text, /only change data.*--control/);
       for (const order of changes) t.notRegex((await page.order(order)).text, /--control/);
 
       t.like(await page.order({ order: 'call', line: 'get n' }), { text: '1' });
@@ -245,9 +245,9 @@ soak('an attached page changes the members, and follows the changes of the progr
   await cluster.addNode('spare', { learner: true });
   await page.sees(({ members, logs }) => members.learners.includes('spare') && logs.has('spare'));
   t.like(await page.order({ order: 'promote', node: 'spare' }), { isDone: true });
-  t.regex((await page.order({ order: 'replace', node: 'spare' })).text, /^n\d has replaced spare/);
-  t.regex((await page.order({ order: 'add', isLearner: true })).text, /^n\d is a learner\.$/);
-  t.like(await page.order({ order: 'remove', node: 'n1' }), { text: 'n1 is removed.' });
+  t.regex((await page.order({ order: 'replace', node: 'spare' })).text, /^Replaced spare with n\d/);
+  t.regex((await page.order({ order: 'add', isLearner: true })).text, /^Added n\d as a learner\.$/);
+  t.like(await page.order({ order: 'remove', node: 'n1' }), { text: 'Removed n1.' });
   t.like(await page.order({ order: 'promote', node: 'n2' }), { isDone: false });
 
   await page.sees(
@@ -328,7 +328,7 @@ soak('balsa top prints a running and a closed cluster, and writes no key', async
 
   for (const { exitCode, stdout, stderr } of [running, closed]) {
     t.is(exitCode, 0, stderr);
-    t.regex(stdout, /^n\d leads term \d+\.\n.*\nn1 .*\nn2 .*\nA term/s);
+    t.regex(stdout, /^n\d is the leader in term \d+\.\n.*\nn1 .*\nn2 .*\nA term/s);
   }
   t.is(wrong.exitCode, 2);
 });

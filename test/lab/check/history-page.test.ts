@@ -37,7 +37,7 @@ test('the page says where a history goes wrong, and draws it with its faults', a
   t.is(page.text('verdict'), 'illegal');
   t.regex(
     page.text('sentence'),
-    /^3 operations. 2 can be explained.* until “get = 1” of process 2/,
+    /^3 operations. The dots .* for 2 of them, but “get = 1” by process 2/,
   );
 });
 
@@ -53,10 +53,10 @@ test('hovering shows the operation, value and faults, on both the time axis and 
   t.deepEqual(under(690, 119), [
     'get = 1',
     'process 2, 3 µs to 4 µs (1 µs), line 5',
-    'there is no place for it; in the order that the dots show the value is 2',
-    'during crash',
+    'cannot be linearized: after the operations marked with dots, the value is 2',
+    'active faults: crash',
   ]);
-  t.deepEqual(under(300, 89).slice(2), ['takes effect as number 2 of 2', 'the value 1 → 2']);
+  t.deepEqual(under(300, 89).slice(2), ['position 2 of 2 in the linearization', 'value: 1 → 2']);
   t.deepEqual(under(620, 59), ['crash', '2.5 µs to 4 µs']);
 
   // Six moments: the get lies from the fifth to the last.
@@ -74,14 +74,17 @@ test('the page shows who led, also as text, and a fault as a sentence', async (t
   ];
   const page = new FakeBrowser(historyPage([{ name: 'h', result, bands, leaders }]));
 
-  t.is(page.text('count'), 'The cluster: 1 fault, 2 leaders');
+  t.is(page.text('count'), 'Cluster events: 1 fault, 2 leaders');
   t.deepEqual(page.lines('events'), [
-    'n1 leads term 1 (0 µs to 2 µs)',
+    'n1 is the leader in term 1 (0 µs to 2 µs)',
     'the disk of the leader n1 is full (1 µs to 3 µs)',
-    'n2 leads term 2 (2.5 µs to the end)',
+    'n2 is the leader in term 2 (2.5 µs to the end)',
   ]);
   page.fire('view', 'pointermove', { clientX: 340, clientY: 30 });
-  t.deepEqual(page.lines('detail'), ['n1 leads term 1', 'the disk of the leader n1 is full']);
+  t.deepEqual(page.lines('detail'), [
+    'n1 is the leader in term 1',
+    'the disk of the leader n1 is full',
+  ]);
 });
 
 test('a client keeps its row and its name after a call of unknown outcome', async (t) => {
@@ -116,7 +119,7 @@ test('dots stand in the order that was found, also of operations that began at o
   t.true(Number(one?.x) > 78 && Number(two?.x) > Number(one?.x) + 50);
   t.true(Number(three?.x) > Number(two?.x) + 50);
   page.fire('view', 'pointermove', { clientX: 400, clientY: 59 });
-  t.deepEqual(page.lines('detail').slice(2), ['takes effect as number 3 of 3', 'the value is 2']);
+  t.deepEqual(page.lines('detail').slice(2), ['position 3 of 3 in the linearization', 'value: 2']);
 });
 
 test('a key that was not decided blames nobody', async (t) => {
@@ -124,8 +127,8 @@ test('a key that was not decided blames nobody', async (t) => {
   const keys = result.keys.map((key) => ({ ...key, verdict: 'unknown' as const }));
   const page = new FakeBrowser(historyPage([{ name: 'h', result: { verdict: 'unknown', keys } }]));
 
-  t.is(page.text('wrong'), 'What was not placed');
-  t.is(page.text('stuck'), 'not placed');
+  t.is(page.text('wrong'), 'Go to where the check stopped');
+  t.is(page.text('stuck'), 'undecided');
   t.is(page.text('keys'), 'of 1 key');
 });
 
@@ -146,13 +149,13 @@ test('the history of a whole store is one diagram, which explains why a result i
 
   t.is(page.text('verdict'), 'illegal');
   t.is(page.text('keys'), '');
-  t.regex(page.text('sentence'), /until “count {} = 2” of process 9/);
+  t.regex(page.text('sentence'), /but “count {} = 2” by process 9/);
   page.fire('view', 'pointermove', { clientX: 600, clientY: 89 });
-  t.is(page.lines('detail').at(-1), 'there is no place for it; it should have returned 1');
+  t.is(page.lines('detail').at(-1), 'cannot be linearized: it should have returned 1');
 });
 
 test('an empty history has a page, too', async (t) => {
   const page = new FakeBrowser(historyPage([{ name: 'h', result: await new Recorder().check() }]));
 
-  t.is(page.text('title'), 'An empty history');
+  t.is(page.text('title'), 'Empty history');
 });

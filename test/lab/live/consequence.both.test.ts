@@ -29,17 +29,17 @@ test('the confirmation prompt for a fault says whether writes will stop, wait or
   const learner = { kind: 'members', nodes: three, voters: ['n1', 'n2'], learners: ['n3'] };
   const cases = [
     [sceneOf(['n1']), [pause('n1')], /STOP/],
-    [sceneOf(['n1']), [{ order: 'isolate', node: 'n1' }], /goes on/],
-    [sceneOf(three), [pause('n1')], /election/],
-    [sceneOf(three), [pause('n2')], /goes on/],
-    [sceneOf(three), [{ order: 'isolate', node: 'n1' }], /election/],
-    [sceneOf(three), [cut('n1', 'n2')], /^Cut the link n1 – n2\? .*goes on/],
+    [sceneOf(['n1']), [{ order: 'isolate', node: 'n1' }], /keep working/],
+    [sceneOf(three), [pause('n1')], /new leader/],
+    [sceneOf(three), [pause('n2')], /keep working/],
+    [sceneOf(three), [{ order: 'isolate', node: 'n1' }], /new leader/],
+    [sceneOf(three), [cut('n1', 'n2')], /^Cut the link n1 – n2\? .*keep working/],
     [sceneOf(three), [cut('n1', 'n2'), cut('n1', 'n3'), cut('n2', 'n3')], /^Cut 3 links\? .*STOP/],
-    [sceneOf(three), [{ order: 'disk', node: 'n1', fault: 'slow' }], /slow, and time out/],
-    [sceneOf(three, fault), [pause('n2')], /goes on/],
+    [sceneOf(three), [{ order: 'disk', node: 'n1', fault: 'slow' }], /slow down or time out/],
+    [sceneOf(three, fault), [pause('n2')], /keep working/],
     [sceneOf(three, { ...fault, isDiskLost: true }), [pause('n2')], /STOP/],
     [sceneOf(three, learner), [pause('n2')], /STOP/],
-    [sceneOf(three, learner), [pause('n3')], /goes on/],
+    [sceneOf(three, learner), [pause('n3')], /keep working/],
   ];
   const cures = [{ order: 'heal' }, { order: 'restart', node: 'n1' }, { order: 'pace', hopMs: 0 }];
 

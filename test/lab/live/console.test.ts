@@ -6,17 +6,17 @@ test.serial('a console line makes a call at a node, and returns the result as te
   await using cluster = await createCluster({ size: 1, threads: 0 });
   using terminal = new Console(cluster, () => {});
   const lines = [
-    ['set x {"a": [1, 2]}', 'done, revision 2'],
+    ['set x {"a": [1, 2]}', 'OK (revision 2)'],
     ['get x', '{"a":[1,2]}'],
-    ['set "two words" it is text', 'done, revision 3'],
+    ['set "two words" it is text', 'OK (revision 3)'],
     ['get "two words"', '"it is text"'],
-    ['get nobody', 'nobody is not there'],
+    ['get nobody', 'Key nobody does not exist.'],
     ['increment n', '1'],
     ['increment n 5', '6'],
     ['keys', 'n = 6\ntwo words = "it is text"\nx = {"a":[1,2]}'],
     ['keys t*', 'two words = "it is text"'],
-    ['delete x', 'done'],
-    ['delete x', 'x was not there'],
+    ['delete x', 'OK'],
+    ['delete x', 'Key x does not exist.'],
   ] as const;
 
   for (const [line, expected] of lines) t.is(await terminal.run('n1', line), expected, line);

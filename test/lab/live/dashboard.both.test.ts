@@ -43,14 +43,14 @@ test.serial(
     await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
     await using page = await dashboard(cluster);
     const orders: readonly (readonly [Order, string | RegExp])[] = [
-      [{ order: 'call', node: 'n2', line: 'set x 1' }, /^done, revision \d+$/],
+      [{ order: 'call', node: 'n2', line: 'set x 1' }, /^OK \(revision \d+\)$/],
       [{ order: 'lead', node: 'n1' }, 'n1 leads.'],
       [{ order: 'pause', node: 'n3' }, 'n3 stands still.'],
       [{ order: 'resume', node: 'n3' }, 'n3 goes on.'],
       [{ order: 'crash', node: 'n3' }, 'n3 is down.'],
       [{ order: 'restart', node: 'n3' }, 'n3 runs again.'],
       [{ order: 'isolate', node: 'n3' }, 'n3 is cut off from n1 and n2.'],
-      [{ order: 'heal' }, 'All faults are healed.'],
+      [{ order: 'heal' }, 'All faults were healed.'],
       [{ order: 'link', between: ['n1', 'n2'], fault: 'cut' }, 'n1 is cut off from n2.'],
       [
         { order: 'link', between: ['n1', 'n3'], fault: 'slow' },
@@ -63,7 +63,7 @@ test.serial(
       [{ order: 'disk', node: 'n2', fault: 'slow' }, 'the disk of n2 is slow.'],
       [{ order: 'disk', node: 'n2', fault: 'sound' }, 'the disk of n2 is sound.'],
       [{ order: 'heal', fault: 'nothing' }, 'It is over already.'],
-      [{ order: 'heal' }, 'All faults are healed.'],
+      [{ order: 'heal' }, 'All faults were healed.'],
       [{ order: 'pace', hopMs: 20 }, 'Each message takes 20 ms.'],
       [{ order: 'pace', hopMs: 0 }, 'The cluster runs in real time.'],
     ];
@@ -91,17 +91,14 @@ test.serial('orders change the members, and the recording has each step', async 
   });
   const answer = async (order: Order): Promise<string> => (await give(page.url, order)).text;
 
-  t.is(await answer({ order: 'add', isLearner: true }), 'n2 is a learner.');
-  t.is(
-    await answer({ order: 'remove', node: 'n1' }),
-    'The cluster did not remove n1: it is the only voter.',
-  );
+  t.is(await answer({ order: 'add', isLearner: true }), 'Added n2 as a learner.');
+  t.is(await answer({ order: 'remove', node: 'n1' }), 'Could not remove n1. It is the only voter.');
   t.is(
     await answer({ order: 'promote', node: 'n1' }),
-    'The cluster did not promote n1: it is no learner.',
+    'Could not promote n1. It is not a learner.',
   );
-  t.is(await answer({ order: 'promote', node: 'n2' }), 'n2 is a voter.');
-  t.is(await answer({ order: 'replace', node: 'n2' }), 'n3 has replaced n2.');
+  t.is(await answer({ order: 'promote', node: 'n2' }), 'Promoted n2 to a voter.');
+  t.is(await answer({ order: 'replace', node: 'n2' }), 'Replaced n2 with n3.');
   t.like(await give(page.url, { order: 'remove', node: 'n2' }), { isDone: false });
   await cluster.removeNode('n1');
   const last = await viewer.sees(({ members, logs }) => {
@@ -151,7 +148,7 @@ soak('healing starts a node once, even if its disk has stopped it', async (t) =>
 
   const result = await give(page.url, { order: 'heal' });
 
-  t.deepEqual(result, { isDone: true, text: 'All faults are healed.' });
+  t.deepEqual(result, { isDone: true, text: 'All faults were healed.' });
   t.is(stateOf(cluster, node), 'running');
 });
 
@@ -164,12 +161,15 @@ soak('an order that cannot be carried out says why', async (t) => {
   const noOrder = await give(page.url, { order: 'shout' } as unknown as Order);
   const nothing = await give(page.url, { order: 'check' });
 
-  t.deepEqual(noDisk, { isDone: false, text: 'n1 keeps its data in memory. It has no disk.' });
+  t.deepEqual(noDisk, {
+    isDone: false,
+    text: 'Cannot inject a disk fault, because n1 keeps its data in memory.',
+  });
   t.deepEqual(noNode, { isDone: false, text: "crash.node is 'n9'; expected one of n1, n2" });
   t.regex(noOrder.text, /^order is 'shout'; expected one of pause, /);
   t.deepEqual(nothing, {
     isDone: false,
-    text: 'No clients have read or written. Start them first.',
+    text: 'There are no recent calls to check. Start the clients first.',
   });
 });
 

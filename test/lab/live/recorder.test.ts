@@ -188,7 +188,7 @@ test.serial('slow motion shows the timers, and the reason for a rejected vote @s
   const slowness = 1 + (3 * 500) / (300 - cluster.options.heartbeatMs);
   const timeoutMs = Math.round((span.to - span.from) / slowness);
   t.true(timeoutMs >= 300 && timeoutMs <= 600, `${timeoutMs}`);
-  t.regex(text, /^n\d refuses n\d a (pre-)?vote in term \d+: n\d/);
+  t.regex(text, /^n\d rejected n\d's (pre-)?vote request for term \d+: n\d/);
 });
 
 test.serial('the moment of a won election shows its winner as the leader @slow', async (t) => {

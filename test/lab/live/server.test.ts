@@ -55,7 +55,7 @@ test('no other site can give an order, whatever it sends', async (t) => {
   for (const [url, headers = {}] of attempts) {
     const { status, text } = await ask(url, { method: 'POST', headers, body: '{"order":"check"}' });
     t.is(status, 403, JSON.stringify(headers));
-    t.regex(text, /^Refused: /);
+    t.regex(text, /^Forbidden: /);
   }
 
   t.deepEqual(orders, []);
@@ -135,7 +135,7 @@ test('a port that is in use is named', async (t) => {
 
   await t.throwsAsync(serve(t, { port }), {
     code: 'RAFT_INVALID_OPTION',
-    message: `port ${port} is in use; expected a free port, or 0 for any`,
+    message: `Port ${port} is already in use. Choose another port, or use 0 to pick a free one.`,
   });
 });
 

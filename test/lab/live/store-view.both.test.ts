@@ -191,11 +191,11 @@ test.serial('a queue shows its workers, limits, progress and results, and obeys'
   t.like(await jobs('completed'), [{ id: 'done', result: { preview: "'a.csv'" } }]);
   t.like(await jobs('active'), [{ id: 'runs', progress: { preview: '{ rows: 7 }' } }]);
   t.like((await page.ask('workers', { queue: 'q' })).rows, [{ pid: process.pid, active: 1 }]);
-  t.regex(await order('pause-queue'), /is paused/);
-  t.is(await order('retry-failed'), '2 jobs wait again.');
-  t.is(await order('retry-failed'), 'No job is failed now.');
-  t.is(await order('cancel-job', { id: 'runs' }), 'The job is cancelled.');
-  t.is(await order('cancel-job', { id: 'done' }), 'This job has ended meanwhile.');
+  t.regex(await order('pause-queue'), /was paused/);
+  t.is(await order('retry-failed'), 'Retried 2 jobs.');
+  t.is(await order('retry-failed'), 'There are no failed jobs to retry.');
+  t.is(await order('cancel-job', { id: 'runs' }), 'The job was cancelled.');
+  t.is(await order('cancel-job', { id: 'done' }), 'This job has already finished or been removed.');
   t.like((await page.ask('queues', {})).rows, [
     {
       waiting: 2,

@@ -39,7 +39,7 @@ test('a recording stays small, however much happens, and says what it leaves out
   t.true(events.length <= eventsMax);
   t.true(events.length > eventsMax / 4);
   const lost = (messages.length - events.length).toLocaleString('en');
-  t.is(leftOut, `${lost} messages are left out.`);
+  t.is(leftOut, `${lost} messages were omitted to limit the file size.`);
 });
 
 test('elections, changes of a term, and the last state of a node stay in a small recording', (t) => {

@@ -24,14 +24,14 @@ test('a call has a second row if something happens before its response', (t) => 
 
   const { names, rows } = lanesOf([...events, failure]);
 
-  t.deepEqual(names, ['a', 'b', 'the nodes']);
+  t.deepEqual(names, ['a', 'b', 'Nodes']);
   t.deepEqual(
     rows.map(({ lane, kind, text, result, hurt }) => [lane, kind, text, result, hurt]),
     [
       [0, 'call', 'get x', undefined, []],
       [0, 'fault', 'a is paused', undefined, [0]],
       [1, 'call', 'get y', '1', [0]],
-      [0, 'healed', 'Over: a is paused', undefined, []],
+      [0, 'healed', 'Ended: a is paused', undefined, []],
       [0, 'answer', 'get x', '1', []],
     ],
   );
@@ -42,7 +42,7 @@ test('clients after the eighth share a lane, and other recordings have none', (t
 
   const { names, rows } = lanesOf([...events, failure]);
 
-  t.deepEqual(names.slice(7), ['c7', '12 more', 'the nodes']);
+  t.deepEqual(names.slice(7), ['c7', '12 more', 'Nodes']);
   t.like(rows.at(-1), { lane: 8, text: 'c19: get x' });
   t.is(lanesOf(events), undefined);
 });

@@ -42,11 +42,11 @@ test('each step of a membership change is reported once', (t) => {
   );
 
   t.deepEqual(texts, [
-    'n4 is a new node, and no member yet',
-    'n4 is a learner',
-    'The joint phase begins: n4 gets a vote, and n2 loses its vote',
-    'The joint phase ends: n1, n3 and n4 are the voters',
-    'n2 is removed',
+    'n4 started, but is not a member yet',
+    'n4 joined as a learner',
+    'Joint consensus started: n4 becomes a voter, and n2 stops voting',
+    'Joint consensus ended: n1, n3 and n4 are the voters',
+    'n2 was removed',
   ]);
 });
 
@@ -57,7 +57,7 @@ test('a joint phase that is rolled back is reported, and so is one that was not 
 
   t.deepEqual(
     narrator.describe(membersAt(1, nodes, { voters: initialMembers, learners: ['n4'] })),
-    ['n4 is a learner', 'The joint phase is taken back: n1, n2 and n3 are the voters'],
+    ['n4 joined as a learner', 'Joint consensus was rolled back: n1, n2 and n3 are the voters'],
   );
   t.deepEqual(narrator.describe(membersAt(2, nodes, { voters: ['n1'], learners: ['n4'] })), [
     'n1 is the only voter',
@@ -71,9 +71,9 @@ test('the headline counts no learner, and both sides of a joint phase', (t) => {
     return new Projector([...events, nodeAt(at, 'n1'), ...crashes]).sceneAt(at);
   };
 
-  t.is(headline(sceneWith(0, ['n2', 'n3'])), 'Nobody leads: only 1 of 3 nodes run.');
-  t.is(headline(sceneWith(2_000, ['n2', 'n3'])), 'Nobody leads: only 1 of 3 voters run.');
-  t.is(headline(sceneWith(3_000, ['n2', 'n3'])), 'Nobody leads: only 1 of 3 old voters run.');
-  t.is(headline(sceneWith(3_000, ['n3', 'n4'])), 'Nobody leads: only 1 of 3 new voters run.');
-  t.is(subline(sceneWith(3_000, [])), 'Joint phase: n4 gets a vote, and n2 loses its vote.');
+  t.is(headline(sceneWith(0, ['n2', 'n3'])), 'No quorum: 1 of 3 nodes running.');
+  t.is(headline(sceneWith(2_000, ['n2', 'n3'])), 'No quorum: 1 of 3 voters running.');
+  t.is(headline(sceneWith(3_000, ['n2', 'n3'])), 'No quorum: 1 of 3 old voters running.');
+  t.is(headline(sceneWith(3_000, ['n3', 'n4'])), 'No quorum: 1 of 3 new voters running.');
+  t.is(subline(sceneWith(3_000, [])), 'Joint consensus: n4 becomes a voter, and n2 stops voting.');
 });

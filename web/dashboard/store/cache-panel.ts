@@ -11,19 +11,23 @@ import { type Cell, Table } from './table.js';
 
 export function cachePanel({ sendQuery, change, isShown }: StoreContext): Panel<'caches'> {
   const clearOf = ({ name }: CacheRow): Cell => {
-    const label = `Clear the cache ${escapeInvisible(name)}`;
-    const question = `${label}? Your program has to load each value anew.`;
+    const label = `Clear cache ${escapeInvisible(name)}`;
+    const question = `${label}? Your application will have to reload every value.`;
     return [{ text: 'Clear', label, act: () => change({ order: 'clear-cache', name }, question) }];
   };
   const table = new Table<CacheRow>('caches', [
     { head: 'Cache', kind: 'code', of: ({ name }) => escapeInvisible(name) },
     { head: 'Entries', kind: 'number', of: ({ entries }) => countText(entries) },
     { head: 'Size', kind: 'number', of: ({ bytes }) => bytesText(bytes) },
-    { head: 'Bound', kind: 'number', of: (row) => (row.bytesMax ? bytesText(row.bytesMax) : '–') },
+    {
+      head: 'Size limit',
+      kind: 'number',
+      of: (row) => (row.bytesMax ? bytesText(row.bytesMax) : '–'),
+    },
     { head: 'Hit ratio', kind: 'number', of: ratioText },
     { head: 'Last minute', kind: 'number', of: ({ recent }) => ratioText(recent) },
     { head: 'Evictions', kind: 'number', of: ({ evictions }) => countText(evictions) },
-    { head: 'Change', kind: 'for-changes', of: clearOf },
+    { head: 'Actions', kind: 'for-changes', of: clearOf },
   ]);
   return new Panel(sendQuery, {
     part: 'caches',
@@ -37,5 +41,5 @@ export function cachePanel({ sendQuery, change, isShown }: StoreContext): Panel<
 }
 
 function ratioText({ hits, misses }: Reads): string {
-  return hits + misses === 0 ? '–' : `${((100 * hits) / (hits + misses)).toFixed(1)} %`;
+  return hits + misses === 0 ? '–' : `${((100 * hits) / (hits + misses)).toFixed(1)}%`;
 }

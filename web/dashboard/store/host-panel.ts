@@ -19,13 +19,13 @@ const resources = { bytes: 'Data', keys: 'Keys', memory: 'Memory', disk: 'Disk' 
 
 export class HostPanel {
   readonly #processes = new Table<ProcessRow>('processes', [
-    { head: 'Process', of: ({ pid }) => String(pid ?? '–') },
+    { head: 'PID', of: ({ pid }) => String(pid ?? '–') },
     {
-      head: 'Program',
+      head: 'Name',
       kind: 'wide',
-      of: ({ name }) => escapeInvisible(name ?? 'an earlier release'),
+      of: ({ name }) => escapeInvisible(name ?? 'unknown (older balsa version)'),
     },
-    { head: 'Role', of: ({ role }) => role },
+    { head: 'Role', of: ({ role }) => (role === 'guest' ? 'client' : role) },
     { head: 'Since', of: ({ since }) => (since === undefined ? '' : clockText(since)) },
   ]);
 
@@ -34,13 +34,13 @@ export class HostPanel {
     { head: 'Cause', of: causeOf },
     { head: 'Downtime', kind: 'number', of: downtimeText },
     { head: 'New host', kind: 'wide', of: ({ host }) => hostText(host) },
-    { head: 'Host before', kind: 'wide', of: ({ before }) => hostText(before) },
+    { head: 'Previous host', kind: 'wide', of: ({ before }) => hostText(before) },
   ]);
 
   readonly #space = new Table<SpaceRow>('space', [
     { head: 'Resource', of: resourceText },
-    { head: 'Share', kind: 'bar', of: ({ ratio }) => ({ share: ratio }) },
-    { head: 'Full', kind: 'number', of: ({ ratio }) => percentText(ratio) },
+    { head: 'Usage bar', kind: 'bar', of: ({ ratio }) => ({ share: ratio }) },
+    { head: 'Usage', kind: 'number', of: ({ ratio }) => percentText(ratio) },
     { head: 'Used', kind: 'number', of: (row) => amountText(row, row.used) },
     { head: 'Limit', kind: 'number', of: (row) => amountText(row, row.max) },
   ]);
@@ -58,19 +58,22 @@ export class HostPanel {
     element('crash-note').hidden = !takeovers.some(({ cause }) => cause === 'crash');
     element('no-takeover').hidden = takeovers.length > 0;
     this.#space.show(space, ({ resource }) => resource);
-    const resident = rssBytes === undefined ? '' : ` The host takes ${bytesText(rssBytes)} in all.`;
-    setText(element('space-note'), `At 100 %, new data is refused.${resident}`);
+    const resident =
+      rssBytes === undefined ? '' : ` The host process uses ${bytesText(rssBytes)} of memory.`;
+    setText(element('space-note'), `At 100%, writes that add data are rejected.${resident}`);
     return '';
   }
 }
 
 function headlineOf(processes: readonly ProcessRow[], space: readonly SpaceRow[]): string {
   const programs = processes.filter(({ role }) => role === 'host' || role === 'guest').length;
-  const others = programs > 1 ? ` for ${countText(programs)} processes` : '';
+  const others = programs > 1 ? `, shared by ${countText(programs)} processes` : '';
   const full = space.find(({ ratio }) => ratio >= 1);
   const keys = space.find(({ resource }) => resource === 'keys')?.used ?? 0;
-  const state = full ? ` It is full: ${resources[full.resource].toLowerCase()}.` : '';
-  return `Process ${processes[0]?.pid} hosts ${counted(keys, 'key')}${others}.${state}`;
+  const state = full
+    ? ` The store is full (${resources[full.resource].toLowerCase()} limit reached).`
+    : '';
+  return `${counted(keys, 'key')} in the store${others}.${state}`;
 }
 
 function hostText(host: Host | undefined): string {
@@ -91,7 +94,7 @@ function downtimeText({ downtimeMs }: TakeoverRow): string {
  */
 function resourceText({ resource, node }: SpaceRow): string {
   const isOfNode = resource === 'memory' || resource === 'disk';
-  return isOfNode ? `${resources[resource]} of ${node}` : resources[resource];
+  return isOfNode ? `${resources[resource]} (${node})` : resources[resource];
 }
 
 function amountText({ resource }: SpaceRow, amount: number): string {
@@ -100,5 +103,5 @@ function amountText({ resource }: SpaceRow, amount: number): string {
 
 /** Formats a ratio as a percentage, rounded down so that 100% always means full. */
 function percentText(ratio: number): string {
-  return ratio > 0 && ratio < 0.01 ? '< 1 %' : `${Math.floor(100 * ratio)} %`;
+  return ratio > 0 && ratio < 0.01 ? '< 1%' : `${Math.floor(100 * ratio)}%`;
 }

@@ -50,9 +50,13 @@ export class JobPanel {
       isOptional: true,
       of: ({ id, result }) => this.#opener(id, result?.preview, result?.text),
     },
-    { head: 'Failures', kind: 'number', of: (job) => `${job.attempts} of ${job.attemptsMax}` },
-    { head: 'Ended or due', kind: 'number', of: ({ at }) => clockText(at) },
-    { head: 'Change', kind: 'for-changes', of: (job) => this.#changesOf(job) },
+    {
+      head: 'Failed attempts',
+      kind: 'number',
+      of: (job) => `${job.attempts} of ${job.attemptsMax}`,
+    },
+    { head: 'Finished or due', kind: 'number', of: ({ at }) => clockText(at) },
+    { head: 'Actions', kind: 'for-changes', of: (job) => this.#changesOf(job) },
   ]);
 
   constructor(context: StoreContext) {
@@ -78,8 +82,8 @@ export class JobPanel {
   choose(choice: Choice): void {
     this.#choice = choice;
     this.#table.show([], String);
-    const order = hasEnded(choice) ? ', the newest first' : '';
-    const title = `${stateHeads[choice.state]} jobs of ${escapeInvisible(choice.queue)}${order}`;
+    const order = hasEnded(choice) ? ', newest first' : '';
+    const title = `${stateHeads[choice.state]} jobs in ${escapeInvisible(choice.queue)}${order}`;
     setText(element('jobs-name'), title);
     element('store-jobs').hidden = false;
     this.panel.reset();
@@ -89,8 +93,9 @@ export class JobPanel {
     const choice = this.#choice as Choice;
     const jobs = rows.map((job) => ({ ...job, ...choice }));
     this.#table.show(jobs, ({ id }) => id);
-    if (choice.state === 'completed') return 'Only jobs that were added with keepMs are kept.';
-    return rows.length > 0 ? '' : 'There are no jobs here.';
+    if (choice.state === 'completed')
+      return 'Completed jobs are listed only if they were added with the keepMs option.';
+    return rows.length > 0 ? '' : 'No jobs.';
   }
 
   /** Returns a cell with a one-line preview that opens the full text when clicked. */
@@ -104,9 +109,9 @@ export class JobPanel {
 
   #changesOf({ queue, state, id }: ListedJob): Action[] {
     const { change } = this.#context;
-    const job = `the job ${escapeInvisible(id)}`;
+    const job = `job ${escapeInvisible(id)}`;
     if (state === 'active') {
-      const question = `Cancel ${job}? Its handler is told to stop, and the job is removed.`;
+      const question = `Cancel ${job}? This aborts its handler's signal and removes the job.`;
       const act = (): void => change({ order: 'cancel-job', queue, id }, question);
       return [{ text: 'Cancel', label: `Cancel ${job}`, act }];
     }

@@ -29,7 +29,7 @@ export class KeyPanel {
     { head: 'Value', kind: 'code', of: (row) => this.#valueOf(row) },
     { head: 'Size', kind: 'number', of: ({ valueBytes }) => bytesText(valueBytes) },
     { head: 'TTL', kind: 'number', of: ttlText },
-    { head: 'Change', kind: 'for-changes', of: (row) => this.#deleteOf(row) },
+    { head: 'Actions', kind: 'for-changes', of: (row) => this.#deleteOf(row) },
   ]);
 
   constructor(context: StoreContext) {
@@ -76,29 +76,29 @@ export class KeyPanel {
 
   #list(rows: readonly KeyRow[]): string {
     this.#keys.show(rows, ({ key }) => key);
-    return rows.length > 0 ? '' : 'There are no keys of the program here.';
+    return rows.length > 0 ? '' : 'No application keys found.';
   }
 
   #nameOf({ kind, prefix, name = '' }: PrefixRow): Cell {
-    if (kind === 'leaves') return 'keys without a further prefix';
+    if (kind === 'leaves') return 'keys at this level';
     if (kind === 'rest') return 'all other prefixes';
     const texts = {
       prefix,
       queue: `queue ${name}`,
       cache: name ? `cache ${name}` : 'caches',
-      once: `once records ${name}`.trimEnd(),
+      once: `idempotency records ${name}`.trimEnd(),
     };
     return { text: escapeInvisible(texts[kind]), act: () => this.#choose(prefix) };
   }
 
   #valueOf({ key, kind, label, preview }: KeyRow): Cell {
-    if (kind === 'once') return 'the result of a write';
+    if (kind === 'once') return 'stored result of a write';
     const { sendQuery, showText } = this.#context;
     const act = async (): Promise<void> => {
       const reply = await sendQuery('value', { key });
       showText(escapeInvisible(label), reply.isDone ? reply.answer : reply.text);
     };
-    return { text: escapeInvisible(preview ?? 'Show the value'), act };
+    return { text: escapeInvisible(preview ?? 'Show value'), act };
   }
 
   #deleteOf({ key, kind, revision }: KeyRow): Cell {

@@ -12,8 +12,8 @@ import { type Cell, Table } from './table.js';
 export function lockPanel({ sendQuery, change, isShown }: StoreContext): Panel<'locks'> {
   const input = element<HTMLInputElement>('lock-prefix');
   const breakOf = ({ name, token, holder }: LockRow): Cell => {
-    const label = `Break the lock ${escapeInvisible(name)}`;
-    const question = `${label}? ${escapeInvisible(holder)} loses it, and may still be at work.`;
+    const label = `Break lock ${escapeInvisible(name)}`;
+    const question = `${label}? Its holder (${escapeInvisible(holder)}) will lose the lock, but its code may keep running.`;
     return [
       { text: 'Break', label, act: () => change({ order: 'break-lock', name, token }, question) },
     ];
@@ -22,13 +22,13 @@ export function lockPanel({ sendQuery, change, isShown }: StoreContext): Panel<'
     { head: 'Lock', kind: 'code', of: ({ name }) => escapeInvisible(name) },
     { head: 'Holder', kind: 'wide', of: ({ holder }) => escapeInvisible(holder) },
     { head: 'Waiters', kind: 'wide', of: waitersText },
-    { head: 'Change', kind: 'for-changes', of: breakOf },
+    { head: 'Actions', kind: 'for-changes', of: breakOf },
   ]);
   const show = ({ rows, count }: StoreResponses['locks']): string => {
     table.show(rows, ({ name }) => name);
     input.hidden = input.value === '' && count === rows.length;
-    if (count === 0) return 'No lock is held.';
-    const cut = `These are the ${rows.length} of ${counted(count, 'lock')} with the most waiters.`;
+    if (count === 0) return 'No locks are held.';
+    const cut = `Showing ${rows.length} of ${counted(count, 'lock')}, most waiters first.`;
     return count > rows.length ? cut : '';
   };
   const question = () => (isShown() ? { prefix: input.value } : undefined);

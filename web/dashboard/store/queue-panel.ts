@@ -34,11 +34,11 @@ export class QueuePanel {
       kind: 'number',
       of: (row) => this.#countOf(row, 'completed', row.completedTotal),
     },
-    { head: 'A minute', kind: 'number', of: rateText },
-    { head: 'Oldest due', kind: 'number', of: oldestText },
+    { head: 'Jobs/min', kind: 'number', of: rateText },
+    { head: 'Longest wait', kind: 'number', of: oldestText },
     { head: 'Workers', kind: 'number', of: (row) => this.#workersOf(row) },
     { head: 'Limits', kind: 'wide', of: limitsOf },
-    { head: 'Change', kind: 'for-changes', of: (row) => this.#changesOf(row) },
+    { head: 'Actions', kind: 'for-changes', of: (row) => this.#changesOf(row) },
   ]);
 
   constructor(context: StoreContext) {
@@ -57,7 +57,7 @@ export class QueuePanel {
     this.#table.show(rows, ({ name }) => name);
     this.#jobs.suggest(rows.find(({ failed }) => failed > 0)?.name);
     this.#schedules.follow(rows.map(({ name }) => name));
-    return rows.length > 0 ? '' : 'There are no queues.';
+    return rows.length > 0 ? '' : 'No queues.';
   }
 
   #countOf({ name: queue }: QueueRow, state: JobState, count: number): Cell {
@@ -71,18 +71,18 @@ export class QueuePanel {
     const act = async (): Promise<void> => {
       const reply = await this.#context.sendQuery('workers', { queue });
       const lines = (reply.isDone ? reply.answer.rows : []).map(({ pid, startedAt, active }) => {
-        return `process ${pid}, since ${clockText(startedAt)}, runs ${counted(active, 'job')}`;
+        return `PID ${pid}, started at ${clockText(startedAt)}, ${counted(active, 'active job')}`;
       });
       const text = reply.isDone ? lines.join('\n') : reply.text;
-      this.#context.showText(`Workers of ${escapeInvisible(queue)}`, text);
+      this.#context.showText(`Workers for ${escapeInvisible(queue)}`, text);
     };
-    const label = `${counted(workers, 'worker')} of ${escapeInvisible(queue)}`;
+    const label = `${counted(workers, 'worker')} for ${escapeInvisible(queue)}`;
     return { text: countText(workers), label, act };
   }
 
   #changesOf({ name: queue, failed, isPaused }: QueueRow): Action[] {
     const { change } = this.#context;
-    const retry = `Retry all failed jobs of ${escapeInvisible(queue)}`;
+    const retry = `Retry all failed jobs in ${escapeInvisible(queue)}`;
     const retryAll = {
       text: 'Retry all',
       label: retry,
@@ -92,9 +92,9 @@ export class QueuePanel {
       },
     };
     const verb = isPaused ? 'Resume' : 'Pause';
-    const label = `${verb} the queue ${escapeInvisible(queue)}`;
+    const label = `${verb} queue ${escapeInvisible(queue)}`;
     const act = (): void => {
-      const question = `${label}? No job of it starts until you resume it. Running jobs go on.`;
+      const question = `${label}? No new jobs will start until you resume it. Active jobs keep running.`;
       if (isPaused) change({ order: 'resume-queue', queue });
       else change({ order: 'pause-queue', queue }, question);
     };
@@ -115,7 +115,7 @@ function rateText({ recentlyCompleted: { by, withinMs } }: QueueRow): string {
 function limitsOf({ isPaused, limits: { activeMax, startsMax, windowMs = 0 } }: QueueRow): Cell {
   const texts = [
     ...(activeMax === undefined ? [] : [`${countText(activeMax)} at a time`]),
-    ...(startsMax === undefined ? [] : [`${countText(startsMax)} in ${windowText(windowMs)}`]),
+    ...(startsMax === undefined ? [] : [`${countText(startsMax)} per ${windowText(windowMs)}`]),
   ];
   return isPaused ? { warning: ['paused', ...texts].join(', ') } : texts.join(', ') || '–';
 }

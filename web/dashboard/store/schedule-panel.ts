@@ -26,8 +26,12 @@ export class SchedulePanel {
       kind: 'wide',
       of: (row) => escapeInvisible(`${row.cron} (${row.timeZone})`),
     },
-    { head: 'Last', kind: 'number', of: ({ lastAt }) => (lastAt ? clockText(lastAt) : 'never') },
-    { head: 'Next', kind: 'number', of: ({ nextAt }) => clockText(nextAt) },
+    {
+      head: 'Last run',
+      kind: 'number',
+      of: ({ lastAt }) => (lastAt ? clockText(lastAt) : 'never'),
+    },
+    { head: 'Next run', kind: 'number', of: ({ nextAt }) => clockText(nextAt) },
     { head: 'Due', kind: 'number', of: dueOf },
   ]);
 
@@ -38,7 +42,7 @@ export class SchedulePanel {
       show: ({ rows }, { isFirst }) => {
         this.#table.show(rows, ({ queue, name }) => JSON.stringify([queue, name]));
         element('store-schedules').hidden = isFirst && rows.length === 0;
-        return `The times are those of your browser, in ${Intl.DateTimeFormat().resolvedOptions().timeZone}.`;
+        return `Times are in your browser's time zone (${Intl.DateTimeFormat().resolvedOptions().timeZone}).`;
       },
     });
   }

@@ -96,7 +96,7 @@ export class StorePage {
   showLoad(load: LoadEvent | undefined): void {
     const { writesPerSecond = 0, p50Ms = null, p99Ms = null } = load ?? {};
     const latency = p50Ms === null ? '' : `, median ${msText(p50Ms)}, p99 ${msText(p99Ms)}`;
-    setText(element('store-load'), `${counted(writesPerSecond, 'write')} a second${latency}`);
+    setText(element('store-load'), `${counted(writesPerSecond, 'write')} per second${latency}`);
   }
 
   get #isShown(): boolean {

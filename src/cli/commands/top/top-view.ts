@@ -14,6 +14,7 @@ import {
   rolesExplained,
   subline,
   termExplained,
+  verdictText,
 } from '../../../lab/recording/headline.js';
 import {
   conditionOf,
@@ -224,8 +225,8 @@ function loadLines({ load }: Scene, loads: readonly number[]): Part[][] {
   const { callsPerSecond, p50Ms, p99Ms } = load;
   const time = (value: number | null): string => (value === null ? '-' : ms(value));
   const latency = `median ${time(p50Ms)}, p99 ${time(p99Ms)}`;
-  const history = `calls a second over time: ${sparkline(loads)} peak ${count(Math.max(...loads))}`;
-  return [[[`${count(callsPerSecond)} calls a second, ${latency}`]], [[history]]];
+  const history = `throughput history: ${sparkline(loads)} peak ${count(Math.max(...loads))}`;
+  return [[[`${count(callsPerSecond)} calls per second, ${latency}`]], [[history]]];
 }
 
 const bars = '▁▂▃▄▅▆▇█';
@@ -241,9 +242,9 @@ function eventText(event: RecordedEvent): string | undefined {
     case 'election':
       return electionText(event);
     case 'fault':
-      return event.isOver ? `over: ${event.text}` : event.text;
+      return event.isOver ? `Ended: ${event.text}` : event.text;
     case 'verdict':
-      return `${event.verdict}: ${event.operations} calls ${event.reason}`.trimEnd();
+      return verdictText(event);
     default:
       return undefined;
   }

@@ -33,12 +33,12 @@ import { TopView, wrapped } from './top-view.js';
 
 const options = {
   nodes: setting(
-    'nodes of the cluster, by default 3 or those of --data-dir',
+    'number of nodes (default: 3, or the number stored in --data-dir)',
     optional(clusterSize),
   ),
-  seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
+  seed: setting('random seed that makes election timeouts repeatable', optional(clusterSeed)),
   dataDir: setting(
-    'show the cluster in this directory, running or closed',
+    'show the cluster in this data directory, whether or not it is running',
     optional(text('a directory')),
   ),
   control: controlFlag,
@@ -48,18 +48,18 @@ export const topCommand: CommandMaker = define({
   name: 'top',
   summary: 'watch a cluster in the terminal, and inject faults',
   description:
-    'Runs a cluster with a few clients and shows it: who leads, how far each log is, what the ' +
-    'links carry, and how fast calls are. Hotkeys crash, pause, cut off, add and remove nodes. ' +
-    'If the output is not a terminal, it prints the cluster once and exits. With --data-dir it ' +
-    'shows the cluster there, and is read-only unless --control is given. While a program runs ' +
-    'that cluster, it asks before a fault.',
+    'Starts a demo cluster with three clients, and shows its leader, log indexes, message rates ' +
+    'and call latency. Hotkeys crash, pause, isolate, add and remove nodes. If the output is not ' +
+    'a terminal, the command prints the status once and exits. With --data-dir, it shows the ' +
+    'cluster in that directory instead, and is read-only unless you pass --control. While an ' +
+    'application runs that cluster, each fault requires confirmation.',
   options,
   examples: `
 Examples:
-  balsa top
-  balsa top --nodes 5
-  balsa top --data-dir data
-  balsa top > snapshot.txt`,
+  balsa top                  start a demo cluster
+  balsa top --nodes 5        use five nodes
+  balsa top --data-dir data  watch your application's cluster
+  balsa top > snapshot.txt   print the status once`,
   run: async (flags, terminal) => {
     const isOwn = flags.dataDir === undefined;
     const isReadOnly = !isOwn && !flags.control;
@@ -178,26 +178,26 @@ async function show(
 }
 
 const help = [
-  'k crash the leader',
-  'p cut it off',
-  's pause it',
-  '1-9 crash or restart that row',
-  'h heal',
-  '+ add a node',
-  '- remove',
-  'r replace',
-  'e add a learner',
-  'v promote',
-  'l start or stop clients',
+  'k crash leader',
+  'p isolate leader',
+  's pause leader',
+  '1-9 crash/restart node',
+  'h heal all',
+  '+ add node',
+  '- remove node',
+  'r replace node',
+  'e add learner',
+  'v promote learner',
+  'l start/stop clients',
   'c check linearizability',
   'q quit',
 ];
 
-const promptHelp = ['type its name, and press Enter', 'Escape cancels'];
+const promptHelp = ['Type the node name and press Enter', 'Esc cancel'];
 
-const confirmationHelp = ['y does it', 'any other key cancels'];
+const confirmationHelp = ['y confirm', 'any other key cancels'];
 
-const readOnlyHelp = ['only looking; --control allows faults', 'q quit'];
+const readOnlyHelp = ['read-only (use --control to inject faults)', 'q quit'];
 
 /**
  * Maps a hotkey to an order, given the cluster's current state. Returns `undefined` if the key does

@@ -25,7 +25,7 @@ export class NodeReports {
 
   /** Lists the processes that use the store. For an in-process cluster, that is only this one. */
   async presence(): Promise<Presence> {
-    const own = { pid: process.pid, name: 'this program', since: this.#since };
+    const own = { pid: process.pid, name: 'this application', since: this.#since };
     this.#checkPresent();
     return (await this.#cluster.presence?.()) ?? { hosts: [own], clients: [] };
   }
@@ -76,9 +76,9 @@ export class NodeReports {
   get #leader(): NodeStatus {
     const leaders = this.#running.filter(({ role }) => role === 'leader');
     const [leader] = leaders.sort((a, b) => b.currentTerm - a.currentTerm);
-    if (leader === undefined) throw unavailable('No node leads');
+    if (leader === undefined) throw unavailable('The cluster has no leader');
     if (isSettledLeader(leader)) return leader;
-    throw unavailable('The leader is replaying its log');
+    throw unavailable('The leader is still replaying its log');
   }
 
   #checkPresent(): void {

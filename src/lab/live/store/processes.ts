@@ -90,11 +90,11 @@ function roleOf({ isOperator, process: run }: ConnectedClient): ProcessRow['role
  * process) is a thread of the host.
  */
 function nameOfOwner(owner: string, { hosts, clients }: Presence): string {
-  if (owner === '') return 'a thread that has ended';
+  if (owner === '') return 'a thread that has exited';
   const client = isPeerOwner(owner)
     ? clients.find((one) => one.owner === owner)
     : { process: hosts.at(-1) };
-  if (client === undefined) return 'a process that is not connected';
+  if (client === undefined) return 'a disconnected process';
   const { process: run } = client;
-  return run === undefined ? 'a process of an earlier release' : `${run.pid} ${run.name}`;
+  return run === undefined ? 'a process running an older balsa version' : `${run.pid} ${run.name}`;
 }

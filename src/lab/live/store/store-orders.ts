@@ -22,49 +22,53 @@ export async function changeStore(
 ): Promise<string> {
   switch (order.order) {
     case 'retry-job':
-      if (await openQueue(store, order.queue).retry(order.id)) return 'The job waits again.';
+      if (await openQueue(store, order.queue).retry(order.id)) return 'The job was queued to run.';
       throw rejection('This job is no longer failed or delayed.');
     case 'retry-failed':
       return await retryFailed(store, order.queue, signal);
     case 'cancel-job':
-      if (await openQueue(store, order.queue).cancel(order.id)) return 'The job is cancelled.';
-      throw rejection('This job has ended meanwhile.');
+      if (await openQueue(store, order.queue).cancel(order.id)) return 'The job was cancelled.';
+      throw rejection('This job has already finished or been removed.');
     case 'pause-queue':
       await openQueue(store, order.queue).pause();
-      return 'The queue is paused. Running jobs go on.';
+      return 'The queue was paused. Active jobs keep running.';
     case 'resume-queue':
       await openQueue(store, order.queue).resume();
-      return 'The workers start jobs again.';
+      return 'The queue was resumed.';
     case 'clear-cache':
-      if (await clearCache(store, order.name)) return 'The cache is cleared.';
-      throw rejection('This cache is empty already.');
+      if (await clearCache(store, order.name)) return 'The cache was cleared.';
+      throw rejection('This cache is already empty.');
     case 'remove-job': {
       const { queue, id, state } = order;
-      if (await openQueue(store, queue).remove(id, { state })) return 'The job is removed.';
+      if (await openQueue(store, queue).remove(id, { state })) return 'The job was removed.';
       throw rejection(
-        state === 'active' ? 'A worker runs this job. Cancel it.' : `This job is not ${state} now.`,
+        state === 'active'
+          ? 'An active job cannot be removed. Cancel it instead.'
+          : `This job is no longer ${state}.`,
       );
     }
     case 'delete-key': {
       // Deleting an internal key directly would corrupt the counters of its queue or cache.
-      if (kindOf(order.key) === 'queue') throw rejection('This key is of a queue. Remove its job.');
+      if (kindOf(order.key) === 'queue')
+        throw rejection('This key belongs to a queue. Remove the job instead.');
       if (kindOf(order.key) === 'cache')
-        throw rejection('This key is of a cache. Clear the cache.');
-      if (kindOf(order.key) === 'once') throw rejection('This key is a record of once.');
+        throw rejection('This key belongs to a cache. Clear the cache instead.');
+      if (kindOf(order.key) === 'once')
+        throw rejection('This key is an idempotency record, and cannot be deleted.');
       const { key, revision: ifRevision } = order;
       const { succeeded, existed, entry } = await store.delete(
         key,
         ifRevision ? { ifRevision } : {},
       );
-      if (succeeded && existed) return 'The key is deleted.';
-      if (entry === undefined) throw rejection('This key is gone already.');
+      if (succeeded && existed) return 'The key was deleted.';
+      if (entry === undefined) throw rejection('This key no longer exists.');
       throw rejection(
-        'This key has changed since it was listed. Try again, or delete it under "Ask the store".',
+        'This key has changed since it was listed. Try again, or delete it from the console in the Cluster view.',
       );
     }
     case 'break-lock':
-      if (await store.breakLock(order.name, { token: order.token })) return 'The lock is broken.';
-      throw rejection('That holder has released the lock meanwhile.');
+      if (await store.breakLock(order.name, { token: order.token })) return 'The lock was broken.';
+      throw rejection('The listed holder has already released the lock.');
     default:
       return assertNever(order);
   }
@@ -72,16 +76,19 @@ export async function changeStore(
 
 async function retryFailed(store: BalsaStore, name: string, signal: AbortSignal): Promise<string> {
   const { changed, failure } = await changeFailedJobs({ store, name }, 'retry', signal);
-  const done =
-    changed === 1 ? '1 job waits again' : `${changed.toLocaleString('en')} jobs wait again`;
+  const done = `Retried ${changed.toLocaleString('en')} ${changed === 1 ? 'job' : 'jobs'}`;
   if (failure) {
-    const more = failure.isUnknown ? ', and perhaps some more' : '';
+    const more = failure.isUnknown ? ' (possibly more)' : '';
     const { error } = failure;
-    const why = isRaftError(error, 'RAFT_STOPPED') ? 'the host has ended' : Object(error).message;
-    throw new Error(`${done}${more}. Then it stopped: ${why}. Press "Retry all" for the rest.`);
+    const why = isRaftError(error, 'RAFT_STOPPED')
+      ? 'The host process exited.'
+      : Object(error).message;
+    throw new Error(
+      `${done}${more} before an error occurred. Click "Retry all" again to retry the rest. ${why}`,
+    );
   }
   if (changed > 0) return `${done}.`;
-  throw rejection('No job is failed now.');
+  throw rejection('There are no failed jobs to retry.');
 }
 
 function rejection(why: string): RaftError {

@@ -48,7 +48,7 @@ const tables: { readonly [Name in Part]: OptionTable<Required<StoreQueries[Name]
   queues: { from },
   jobs: { queue: nameOption, state: anyStateOption, from, reverse: flag(false) },
   workers: { queue: nameOption },
-  schedules: { queues: listOf(nameOption, 'names of queues'), from },
+  schedules: { queues: listOf(nameOption, 'queue names'), from },
   caches: { from },
 };
 
