@@ -44,28 +44,28 @@ test.serial(
     await using page = await dashboard(cluster);
     const orders: readonly (readonly [Order, string | RegExp])[] = [
       [{ order: 'call', node: 'n2', line: 'set x 1' }, /^OK \(revision \d+\)$/],
-      [{ order: 'lead', node: 'n1' }, 'n1 leads.'],
-      [{ order: 'pause', node: 'n3' }, 'n3 stands still.'],
-      [{ order: 'resume', node: 'n3' }, 'n3 goes on.'],
+      [{ order: 'lead', node: 'n1' }, 'n1 is now the leader.'],
+      [{ order: 'pause', node: 'n3' }, 'n3 is paused.'],
+      [{ order: 'resume', node: 'n3' }, 'Resumed n3.'],
       [{ order: 'crash', node: 'n3' }, 'n3 is down.'],
-      [{ order: 'restart', node: 'n3' }, 'n3 runs again.'],
+      [{ order: 'restart', node: 'n3' }, 'Restarted n3.'],
       [{ order: 'isolate', node: 'n3' }, 'n3 is cut off from n1 and n2.'],
       [{ order: 'heal' }, 'All faults were healed.'],
       [{ order: 'link', between: ['n1', 'n2'], fault: 'cut' }, 'n1 is cut off from n2.'],
       [
         { order: 'link', between: ['n1', 'n3'], fault: 'slow' },
-        /^all messages between n1 and n3 take /,
+        /^all messages between n1 and n3 are delayed /,
       ],
       [
         { order: 'link', between: ['n1', 'n3'], fault: 'lossy' },
-        /^30 % of messages .* are lost\.$/,
+        /^30 ?% of messages .* are lost\.$/,
       ],
       [{ order: 'disk', node: 'n2', fault: 'slow' }, 'the disk of n2 is slow.'],
-      [{ order: 'disk', node: 'n2', fault: 'sound' }, 'the disk of n2 is sound.'],
-      [{ order: 'heal', fault: 'nothing' }, 'It is over already.'],
+      [{ order: 'disk', node: 'n2', fault: 'sound' }, "n2's disk is healthy again."],
+      [{ order: 'heal', fault: 'nothing' }, 'The fault is no longer active.'],
       [{ order: 'heal' }, 'All faults were healed.'],
       [{ order: 'pace', hopMs: 20 }, 'Each message takes 20 ms.'],
-      [{ order: 'pace', hopMs: 0 }, 'The cluster runs in real time.'],
+      [{ order: 'pace', hopMs: 0 }, 'The cluster runs at normal speed.'],
     ];
 
     for (const [order, expected] of orders) {
@@ -133,7 +133,7 @@ soak('a node that has the name of one that was given up is recorded anew', async
     ending.abort(new Error('given up'));
     await adding;
 
-    t.regex(second.text, /another change/);
+    t.regex(second.text, /Another membership change/);
     await viewer.sees(({ nodes, logs }) => nodes.size === 1 && logs.size === 1);
   }
 });

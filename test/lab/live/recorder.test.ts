@@ -49,7 +49,7 @@ test.serial('a fault is described in a sentence, even if it ends immediately @sl
   t.like(faults(), [
     { text: 'n1 is cut off from n2 and n3', isCut: true, isOver: false },
     { text: 'n1 is cut off from n2 and n3', isCut: true, isOver: true },
-    { text: 'all messages from n2 to n3 take 5 ms longer', isCut: false, links: [['n2', 'n3']] },
+    { text: 'all messages from n2 to n3 are delayed by 5 ms', isCut: false, links: [['n2', 'n3']] },
   ]);
 });
 
@@ -76,7 +76,7 @@ test.serial(
     );
     t.deepEqual(
       [...paused.faults.values()].map(({ text }) => text),
-      [`${first} stands still`],
+      [`${first} is paused`],
     );
     await viewer.finds('election', ({ id, step }) => id !== first && step === 'won');
   },

@@ -112,7 +112,7 @@ test.serial('a lock is broken only while the holder that was shown has it', asyn
   t.true((await page.order(order)).isDone);
   const held = await second;
 
-  const holder = `${process.pid} this program`;
+  const holder = `${process.pid} this application`;
   t.like(rows, [{ name: 'b', holder, waiters: 1, waiting: [holder] }, { name: 'a' }]);
   t.is(count, 2);
   await until(() => first.signal.aborted);
