@@ -21,9 +21,35 @@ export const exceptions: Record<string, string[]> = {
     'transcript: voter replaced',
     'transcript: window full',
   ],
+  'text for people: these compare the labels of the calls on a page, which now have parentheses': [
+    'the page of a failed seed has the calls of a cache, and none of its keys',
+    'the page has the calls and the jobs of a queue, and none of its keys',
+  ],
   'two releases differ, and the later one stands: since 0.6.0, an entry just read may outlast a burst':
     ['keys of version 1 keep their meaning (balsa)'],
   'a wrong result: a command has run, and its result of 4,097 bytes was lost': [
     'what a machine throws fails its own call, and all nodes go on alike',
   ],
+};
+
+/**
+ * Today's wording for the texts that `wording.ts` cannot recognize as messages, usually because an
+ * old test searches for them itself. The keys are test files. Empty this after each release, too.
+ */
+export const searchedTexts: Record<string, Record<string, string>> = {
+  'cli/balsa.both': { "'Commands:'": "'Explore Raft:'" },
+  'cli/start.both': {
+    "told('writes')": "told('resumed')",
+    "'back', 'cut off', 'healed', 'agreed'": "'restarted', 'isolated', 'healed', 'converged'",
+    'all are there': 'all present',
+  },
+  'cluster/faults/named-clients.both': { 'cut this client off': 'disconnected this client' },
+  'lab/test/failures.both': {
+    "set 'key', { text: '</script>' }": "set('key', { text: '</script>' })",
+    "increment 'n': ": "increment('n'): ",
+    "get 'n': ": "get('n'): ",
+  },
+  'lab/test/noted-repeats': { 'repeat, nothing changed': 'duplicate, nothing changed' },
+  'raft/membership/recovery': { 'must have a configuration': "must have a 'configuration'" },
+  'queue/attempts.both': { 'this worker no longer has the job': 'This worker no longer owns job' },
 };

@@ -2,7 +2,7 @@
  * Runs the tests of public names that a release has, against the package of this checkout:
  * node dist/test/releases/old-tests/run.js COMMIT [FOLDER...]
  *
- * They are the tests of its `npm test`.
+ * They are the tests of its `npm test`. They check everything except the wording of messages.
  */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -10,9 +10,11 @@ import { join } from 'node:path';
 import { buildRelease } from '../checkout.js';
 import { exceptions } from './exceptions.js';
 import { redirectTests } from './redirect.js';
+import { ignoreWordingIn } from './wording.js';
 
 const [commit, ...folders] = process.argv.slice(2);
 const older = buildRelease(commit);
+ignoreWordingIn(older);
 const files = (await redirectTests(older))
   .filter((file) => !file.includes('.soak.'))
   .filter((file) => folders.length === 0 || folders.some((folder) => file.startsWith(folder)));
