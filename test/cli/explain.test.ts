@@ -74,8 +74,8 @@ test('the same event on several nodes takes one line', async (t) => {
 test('a denied vote is shown with its reason, even when messages are hidden', async (t) => {
   const { stdout } = await balsaHere(['explain', 'figure-8']);
 
-  t.regex(stdout, /n2 refuses n5 a vote in term 3: n5's log is behind/);
-  t.regex(stdout, /n3 refuses n1 a vote in term 3: n3 has already voted/);
+  t.regex(stdout, /n2 rejected n5's vote request for term 3: n5's log is behind/);
+  t.regex(stdout, /n3 rejected n1's vote request for term 3: n3 has already voted/);
 });
 
 test('the legend explains a configuration entry where there is one', async (t) => {
