@@ -291,23 +291,6 @@ export function nameAdvice(given: string, names: readonly string[]): string {
   return suggestion(given, names) ?? `Expected one of ${names.join(', ')}.`;
 }
 
-/**
- * Creates a `RAFT_INVALID_OPTION` error. `found` describes the problem and follows the option's
- * name in the message.
- */
-export function invalidOption(
-  name: string,
-  found: string,
-  expected: string,
-  cause?: unknown,
-): RaftError {
-  const option = name === '' ? 'options' : name;
-  return new RaftError('RAFT_INVALID_OPTION', `${option} ${found}; expected ${expected}`, {
-    ...(cause === undefined ? {} : { cause }),
-    details: { outcome: 'rejected', option },
-  });
-}
-
 /** Creates the error for a node id that does not exist. */
 export function unknownNode(id: string, known: Iterable<string>): RaftError {
   // `id` comes from the caller, who may pass anything.
