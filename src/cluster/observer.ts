@@ -57,11 +57,14 @@ export class ClusterObserver {
       // A node that is being added exists briefly before its first start. Show it as starting, not
       // down.
       const isNew = starts === 0 && this.#assembly.members.list.tentative.has(node.id);
-      const isPaused = this.#assembly.supervisor.space.isPaused(node.actor);
+      const { space } = this.#assembly.supervisor;
+      // A killed node is dead to the others immediately, although its thread exits a little later.
+      const isKilled = state === 'ready' && space.incarnation(node.actor) === 0;
+      const liveState = isKilled ? 'down' : stateOf(state, space.isPaused(node.actor));
       const facts: NodeFacts = {
         id: node.id,
         incarnation: startsOf(node, incarnation),
-        state: isNew && !failure ? 'starting' : stateOf(state, isPaused),
+        state: isNew && !failure ? 'starting' : liveState,
         isDiverged: node.board.isDiverged,
         failure,
         diskFaults,

@@ -34,7 +34,6 @@ export class Broadcaster implements Disposable {
   readonly #options: BroadcasterOptions;
   readonly #viewers = new Set<Viewer>();
   #recording = new Projector();
-  readonly #crashing = new Set<string>();
   #recorder: ActiveRecording | undefined;
   #startedMs = 0;
   #graceTimer: Timer | undefined;
@@ -49,10 +48,7 @@ export class Broadcaster implements Disposable {
     if (this.#recorder !== undefined) return;
     this.#recording = new Projector();
     this.#startedMs = systemClock.nowMs();
-    this.#recorder = recordCluster(this.#cluster, {
-      onEvents: (events) => this.#add(events),
-      crashing: this.#crashing,
-    });
+    this.#recorder = recordCluster(this.#cluster, { onEvents: (events) => this.#add(events) });
   }
 
   /**
@@ -89,17 +85,6 @@ export class Broadcaster implements Disposable {
     this.#recorder?.flush();
     const event = { kind: 'fault', fault, text, nodes: [], links: [], isCut: false } as const;
     this.add({ ...event, isOver: false }, { ...event, isOver: true });
-  }
-
-  /**
-   * Records a node as down from now until the returned handle is disposed. A killed node stops
-   * immediately, but its status changes only when its thread's exit is reported, which can be after
-   * the other nodes have elected a new leader.
-   */
-  markCrashing(node: string): Disposable {
-    this.#crashing.add(node);
-    this.#recorder?.flush();
-    return { [Symbol.dispose]: () => void this.#crashing.delete(node) };
   }
 
   [Symbol.dispose](): void {

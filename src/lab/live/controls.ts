@@ -163,8 +163,6 @@ export class Controls implements AsyncDisposable {
         await cluster.resume([node]);
         return `Resumed ${node}.`;
       case 'crash': {
-        // A host in another process reports a kill immediately, and may also reject the command.
-        using _crashing = cluster.presence ? undefined : this.#broadcaster.markCrashing(node);
         const announce = !this.#isDemonstration && cluster.hopMs === 0;
         await cluster.crash([node], { restart: false, announce });
         return this.#recordFault(`crash ${node}`);

@@ -36,8 +36,6 @@ import { summarizeMessage } from './message-summary.js';
 export interface RecordingOptions {
   /** Receives each batch of new events, sorted by `at`, the ms since the recording began. */
   readonly onEvents: (events: readonly RecordedEvent[]) => void;
-  /** Nodes to record as down, although their status does not say so yet. Default: none. */
-  readonly crashing?: ReadonlySet<string>;
 }
 
 export interface ActiveRecording extends Disposable {
@@ -71,7 +69,6 @@ export function recordCluster(
 class Recorder implements ActiveRecording {
   readonly #cluster: ObservedCluster;
   readonly #onEvents: RecordingOptions['onEvents'];
-  readonly #crashing: RecordingOptions['crashing'];
   readonly #startedMs = systemClock.nowMs();
   readonly #listeners: readonly Disposable[];
   readonly #calls: CallWatch;
@@ -95,10 +92,9 @@ class Recorder implements ActiveRecording {
   #measured: Measure;
   #timer: Timer | undefined;
 
-  constructor(cluster: ObservedCluster, { onEvents, crashing }: RecordingOptions) {
+  constructor(cluster: ObservedCluster, { onEvents }: RecordingOptions) {
     this.#cluster = cluster;
     this.#onEvents = onEvents;
-    this.#crashing = crashing;
     // Each log request adds an abort listener, and there may be more than ten nodes.
     setMaxListeners(0, this.#ending.signal);
     this.#measured = measure(cluster);
@@ -187,10 +183,7 @@ class Recorder implements ActiveRecording {
    */
   #sampleStatus(): void {
     const at = this.#now;
-    const { nodes, configuration } = this.#cluster.status();
-    const withCrash = (node: NodeStatus): NodeStatus =>
-      this.#crashing?.has(node.id) ? { ...node, state: 'down' } : node;
-    const status = { nodes: nodes.map(withCrash), configuration };
+    const status = this.#cluster.status();
     this.#sampleMembers(at, status);
     const { hopMs } = this.#cluster;
     this.#emitIfChanged('pace', at, { kind: 'pace', hopMs });

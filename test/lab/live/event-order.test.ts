@@ -75,20 +75,6 @@ for (const { cause, before = {}, after = {}, faults = [], first } of [
   });
 }
 
-test('a crash precedes the election, even if the thread is slow to exit', async (t) => {
-  const { cluster, n1 } = polledCluster({ role: 'leader' });
-  const { controls, untilElected } = watch(t, cluster);
-  // The status of a killed node is `running` until its thread has exited.
-  cluster.crash = async () => {
-    cluster.elect();
-    n1.state = 'down';
-  };
-
-  await controls.execute({ order: 'crash', node: 'n1' });
-
-  t.deepEqual(await untilElected(), ['crash n1', 'won']);
-});
-
 test.serial('a crash precedes the election, even if the main thread is busy @slow', async (t) => {
   await using cluster = await createCluster();
   await cluster.set('x', 1);
@@ -98,13 +84,26 @@ test.serial('a crash precedes the election, even if the main thread is busy @slo
   // Responses wake the main thread, which then receives the election before the thread's exit.
   await controls.execute({ order: 'load', isOn: true });
   await cluster.set('x', 2);
-  const crashing = controls.execute({ order: 'crash', node });
+  const crashing = cluster.crash(node, { restart: false, announce: false });
   // One second is several election timeouts.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
   await crashing;
 
   t.is((await untilElected())[0], `crash ${node}`);
   await controls[Symbol.asyncDispose]();
+});
+
+test.serial('a killed node is down before its thread has exited', async (t) => {
+  await using cluster = await steadyCluster({ size: 3 });
+  const stateOf = () => cluster.status().nodes.find(({ id }) => id === 'n3').state;
+
+  const crashing = cluster.crash('n3', { restart: false });
+  // The exit of a thread is reported by the event loop, which does not run during microtasks.
+  for (let count = 0; count < 100; count += 1) await undefined;
+  t.is(stateOf(), 'down');
+
+  await Promise.all([crashing, cluster.restart('n3')]);
+  t.is(stateOf(), 'running');
 });
 
 test.serial('a transfer follows earlier faults, and precedes its election @slow', async (t) => {
