@@ -61,7 +61,10 @@ test('a call that no majority can ever serve is rejected promptly, unsent, with 
   for (const call of calls) {
     t.is(call.summary, 'RAFT_NO_QUORUM rejected');
     t.is(causeCode(call), 'RAFT_STORAGE_FAILED');
-    t.regex(messageOf(call), /^n1, n2 failed, .* never sent; n1: ENOSPC/);
+    t.regex(
+      messageOf(call),
+      /no majority, because n1, n2 failed\. .* never sent\. .* n1 failed with: ENOSPC/,
+    );
   }
   t.deepEqual(cluster.requests, []);
   t.is(cluster.client.counters.pendingCalls, 0);

@@ -216,7 +216,10 @@ test('calls beyond outstandingMax are rejected, and accepted again when there is
     calls.map(({ summary }) => summary),
     ['done', 'done', 'done', 'done', 'RAFT_OVERLOADED rejected', 'RAFT_OVERLOADED rejected'],
   );
-  t.regex(messageOf(calls[4] ?? watch(Promise.resolve())), /4 calls are under way; await some/);
+  t.regex(
+    messageOf(calls[4] ?? watch(Promise.resolve())),
+    /in flight \(the limit is 4\)\. Await some/,
+  );
   t.is(later.summary, 'done');
 });
 
@@ -258,7 +261,10 @@ test('a ring buffer that stays full causes an error that says so', async (t) => 
   await cluster.advance(110);
 
   t.is(call.summary, 'RAFT_TIMEOUT rejected');
-  t.regex(messageOf(call), /never sent; n1 does not read its mailbox, which is full/);
+  t.regex(
+    messageOf(call),
+    /never sent\. n1 is not reading incoming requests, and its request queue is full/,
+  );
   t.true(filling.every(({ summary }) => summary === 'pending'));
 });
 

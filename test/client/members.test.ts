@@ -43,7 +43,10 @@ test('a call for a removed node never reaches the node that has its slot now', a
     [sent.summary, unsent.summary, late.summary],
     ['RAFT_NODE_DOWN unknown', 'RAFT_NODE_DOWN rejected', 'RAFT_UNKNOWN_NODE rejected'],
   );
-  t.is(messageOf(sent), 'n2 was removed from the cluster; the call was for this node only');
+  t.is(
+    messageOf(sent),
+    "n2 was removed from the cluster. No other node was tried, because the call's 'node' option selects this one.",
+  );
   t.deepEqual(writes(cluster), ['n2 1+1']);
 });
 

@@ -59,7 +59,7 @@ test.serial('of several clusters, one is chosen by its name', async (t) => {
   t.is(await (await connect({ name: 'sessions' })).get('k'), 'of the sessions');
   await t.throwsAsync(connect(), {
     code: 'RAFT_INVALID_OPTION',
-    message: /^name fits 2 clusters \(orders, sessions\)/,
+    message: /^connect\(\) found 2 matching clusters in this process \(orders, sessions\)/,
   });
   await sessions.close();
   t.is(await (await connect()).get('k'), undefined);

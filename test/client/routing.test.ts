@@ -112,7 +112,7 @@ test('a pinned write fails immediately if its node is down or dies during the wr
   await cluster.settle();
 
   t.is(dies.summary, 'RAFT_NODE_DOWN unknown');
-  t.regex(messageOf(dies), /n2 died before it answered/);
+  t.regex(messageOf(dies), /n2 went down before it responded/);
 });
 
 test('a node that is stopping is left alone, also if it still names itself', async (t) => {

@@ -31,7 +31,7 @@ soak('a silent client does not read shared memory', async (t) => {
 
   const heal = cut(a);
 
-  t.throws(() => a.store.peek('key'), { message: /cut this client off/ });
+  t.throws(() => a.store.peek('key'), { message: /fault has disconnected this client/ });
   await t.throwsAsync(finish(a.store.get('key')), { code: 'RAFT_TIMEOUT' });
   await t.throwsAsync(finish(a.store.getMany(['key'])), { code: 'RAFT_TIMEOUT' });
   heal();

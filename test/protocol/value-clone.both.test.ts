@@ -165,7 +165,10 @@ test('a Float16Array comes back, or is unreadable if this Node.js has none', (t)
   const Halves = Reflect.get(globalThis, 'Float16Array');
 
   if (Halves === undefined) {
-    t.throws(() => decoded(bytes), { code: 'RAFT_VALUE_UNREADABLE', message: /no Float16Array/ });
+    t.throws(() => decoded(bytes), {
+      code: 'RAFT_VALUE_UNREADABLE',
+      message: /Float16Array, which Node\.js \S+ does not support/,
+    });
   } else {
     t.deepEqual(valueToBytes(new Halves([1.5])), bytes);
     t.deepEqual(outline(decoded(bytes)), outline(new Halves([1.5])));

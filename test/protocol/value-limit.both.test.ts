@@ -19,7 +19,7 @@ const anything = fc.anything({
 
 function assertExact({ encode }: Codec, value: unknown, bytes = encode(value)): void {
   assert.deepEqual(encode(value, bytes.length), bytes);
-  const message = new RegExp(`at most ${bytes.length - 1} are`);
+  const message = new RegExp(`the limit \\('valueBytesMax'\\) is ${bytes.length - 1}\\.`);
   assert.throws(() => encode(value, bytes.length - 1), { code: 'RAFT_VALUE_TOO_LARGE', message });
 }
 

@@ -363,7 +363,7 @@ test('a query that throws, or whose result is too long, fails with the reason', 
 
   t.like(first, { outcome: 'failed', result: 'no idea' });
   t.is(second?.outcome, 'failed');
-  t.regex(String(second?.result), /16777217 encoded bytes; at most 16777216/);
+  t.regex(String(second?.result), /16777217 bytes when encoded, but the limit is 16777216/);
 });
 
 test('a command that this Node.js cannot decode stops the node, and is not skipped', (t) => {

@@ -56,7 +56,10 @@ function refusal({ records, rules }: { records: number; rules: number }): string
 }
 
 test('at the limit on keys, the error names the records if they are a tenth', (t) => {
-  t.regex(refusal({ records: 2, rules: 5 }), /the records of once are 2 of its 20 keys/);
+  t.regex(
+    refusal({ records: 2, rules: 5 }),
+    /records \(from the 'once' option\) account for 2 of its 20 keys/,
+  );
   t.notRegex(refusal({ records: 1, rules: 5 }), /once/);
 });
 

@@ -43,15 +43,15 @@ class Filled {
 
 const jobs = (queue: string, state: string) => (at) => `balsa-queue/v1/${queue}/${state}/${at}`;
 const under = (prefix: string) => (at) => `${prefix}${at}`;
-const shareIn = (note: string) => Number(/(\d+) %/.exec(note)?.[1]);
+const shareIn = (note: string) => Number(/(\d+)%/.exec(note)?.[1]);
 
 test('the usage hint of a full store names jobs by their state, and gives advice', (t) => {
   const expected = {
     failed:
-      /^About 100 % .* failed jobs of the queue 'a\/b': .*remove a\/b --all-failed.*failedMax/,
-    completed: /completed jobs .*--all-completed.*shorter keepMs/,
-    waiting: /waiting jobs .*start workers/,
-    blocked: /jobs that wait in groups .*start workers/,
+      /^About 100% .* failed jobs in the queue 'a\/b'\. .*remove a\/b --all-failed.*failedMax/,
+    completed: /completed jobs .*--all-completed.*shorter 'keepMs'/,
+    waiting: /waiting jobs .*Start workers/,
+    blocked: /jobs waiting for earlier jobs in their group .*Start workers/,
     delayed: /delayed jobs/,
     active: /active jobs/,
   };
@@ -68,8 +68,8 @@ test('the failed jobs of many queues count together, and the largest are named',
 
   const note = new Filled(...queues, [under('session:'), 250, 500]).note();
 
-  t.regex(note, /^About 66 % .* failed jobs of the queues 'q29', 'q28', 'q27' and others: /);
-  t.regex(note, /remove NAME --all-failed.*\. About 34 % .* keys that begin with 'session:'$/);
+  t.regex(note, /^About 66% .* failed jobs in the queues 'q29', 'q28', 'q27' and others\. /);
+  t.regex(note, /remove NAME --all-failed.*\. About 34% .* keys that begin with 'session:'\.$/);
 });
 
 soak('few large failed jobs are found among many small keys and jobs', (t) => {
@@ -81,7 +81,7 @@ soak('few large failed jobs are found among many small keys and jobs', (t) => {
 
   const note = new Filled(...small, [jobs('m', 'failed'), 3, 400_000]).note();
 
-  t.regex(note, /^About 54 % of its room is taken by failed jobs of the queue 'm'/);
+  t.regex(note, /^About 54% of the store's space is used by failed jobs in the queue 'm'/);
 });
 
 test('failed jobs are not blamed for their number, or for one large job among them', (t) => {
@@ -89,7 +89,7 @@ test('failed jobs are not blamed for their number, or for one large job among th
 
   const note = new Filled([jobs('q', 'failed'), 8_000, bytesAt], [under('f/'), 12, 450_000]).note();
 
-  t.is(note, "About 85 % of its room is taken by keys that begin with 'f/'");
+  t.is(note, "About 85% of the store's space is used by keys that begin with 'f/'.");
 });
 
 soak('sizes that repeat in a cycle do not mislead the sample', (t) => {
@@ -111,19 +111,19 @@ test('at the limit on keys, their number counts', (t) => {
   const store = new Filled([jobs('q', 'failed'), 18, 0], [under('big/'), 2, 9_000]);
   store.run(1, () => ({ ...clock('run'), value: { rules: 6, machines: [], keysMax: 20 } }));
 
-  t.regex(store.note(2 ** 30), /^About 90 % .* failed jobs(?!.*big)/);
+  t.regex(store.note(2 ** 30), /^About 90% .* failed jobs(?!.*big)/);
 });
 
 test('a usage hint shows only the first segment of a key, and only if it is text', (t) => {
   const noteOn = (keyOf) => new Filled([keyOf, 10, 100]).note();
   const binary = (at) => Buffer.from(`\xff\xfe/${at}`, 'latin1');
 
-  t.regex(noteOn(under('é/secret/')), /begin with 'é\/'$/);
+  t.regex(noteOn(under('é/secret/')), /begin with 'é\/'\.$/);
   for (const keyOf of [under('secret'), under('a\nb/'), under(`${'x'.repeat(70)}/`), binary]) {
     t.is(noteOn(keyOf), '');
   }
-  t.regex(noteOn(jobs('a; b', 'failed')), /queue 'a; b': .*remove NAME --all/);
-  t.regex(noteOn(jobs('\x1b[2J', 'failed')), /failed jobs: .*remove NAME --all/);
+  t.regex(noteOn(jobs('a; b', 'failed')), /queue 'a; b'\. .*remove NAME --all/);
+  t.regex(noteOn(jobs('\x1b[2J', 'failed')), /failed jobs\. .*remove NAME --all/);
 });
 
 test('a usage hint reflects deletes, and is included only in a rejection', (t) => {
@@ -134,7 +134,7 @@ test('a usage hint reflects deletes, and is included only in a rejection', (t) =
 
   store.run(50, (at) => del(jobs('q', 'failed')(`${at}`.padStart(6, '0'))));
 
-  t.is(store.note(), "About 100 % of its room is taken by keys that begin with 'a/'");
+  t.is(store.note(), "About 100% of the store's space is used by keys that begin with 'a/'.");
   const accepted = store.write(2 ** 30);
   t.is(accepted.sent.length, accepted.kept.length);
 });

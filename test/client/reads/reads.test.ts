@@ -150,7 +150,7 @@ test('a read that fails had no effect, whatever became of it', async (t) => {
   await cluster.advance(110);
 
   t.is(read.summary, 'RAFT_TIMEOUT rejected');
-  t.regex(messageOf(read), /no answer within 100 ms; it was sent \d times; n\d did not answer/);
+  t.regex(messageOf(read), /read timed out after 100 ms \(\d attempts\)\. n\d did not respond/);
 });
 
 test('a read whose response is too large for any node fails and advises requesting less', async (t) => {
@@ -161,7 +161,7 @@ test('a read whose response is too large for any node fails and advises requesti
   await cluster.settle();
 
   t.is(read.summary, 'RAFT_VALUE_TOO_LARGE rejected');
-  t.regex(messageOf(read), /the values of these keys are more than one answer can hold/);
+  t.regex(messageOf(read), /cannot fit the values of all the requested keys into one response/);
 });
 
 test('a read that a node cannot parse is not reported as too large', async (t) => {
@@ -172,7 +172,7 @@ test('a read that a node cannot parse is not reported as too large', async (t) =
   await cluster.settle();
 
   t.is(read.summary, 'RAFT_BROKEN_INVARIANT rejected');
-  t.regex(messageOf(read), /do not understand each other/);
+  t.regex(messageOf(read), /exchanged a message that could not be decoded/);
 });
 
 test('a response that is still arriving is not requested again, however long it takes', async (t) => {

@@ -202,7 +202,7 @@ test('a write that times out while it is deferred was not done, and the next one
   await cluster.advance(200);
 
   t.like(await late, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
-  t.regex((await late).message, /long answers/);
+  t.regex((await late).message, /too many large responses/);
   t.is(await next, 1);
 });
 

@@ -72,7 +72,7 @@ test('a free lock whose write is too slow is rejected, and does not stay', async
   await cluster.pass(2_000);
 
   t.like(error, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected', timeoutMs: 15 } });
-  t.is(error?.message, "lock 'l' was not free within 15 ms");
+  t.is(error?.message, "Timed out after 15 ms while waiting to acquire the lock 'l'.");
   t.deepEqual(await cluster.run(cluster.writer.locks()), []);
 });
 

@@ -36,35 +36,35 @@ const ends: readonly [
     'no leader',
     { refuse: 'no-leader' },
     'RAFT_TIMEOUT rejected',
-    /within 1000 ms; it was sent \d+ times and it was not done; n\d knows no leader: there/,
+    /after 1000 ms \(\d+ attempts\) and was not applied\. n\d reports no leader: either/,
     'RAFT_NO_LEADER',
   ],
   [
     'an answer that never comes',
     'lose-answer',
     'RAFT_TIMEOUT unknown',
-    /sent 3 times and it may have been done; n\d did not answer: it has no quorum/,
+    /\(3 attempts\) and may or may not have been applied\. n\d did not respond: either it has no quorum/,
     'RAFT_NO_QUORUM',
   ],
   [
     'a leader that loses its quorum again and again',
     { refuse: 'in-doubt' },
     'RAFT_TIMEOUT unknown',
-    /may have been done; n\d took it and could not tell whether a quorum has it/,
+    /may not have been applied\. n\d accepted the write but could not confirm that a quorum/,
     'RAFT_NO_QUORUM',
   ],
   [
     'a log that stays full',
     { refuse: 'log-full' },
     'RAFT_LOG_FULL rejected',
-    /it was not done; n\d has no room in its log/,
+    /was not applied\. n\d has no space left in its log/,
     'RAFT_LOG_FULL',
   ],
   [
     'too much to do',
     { refuse: 'overloaded' },
     'RAFT_TIMEOUT rejected',
-    /n\d has too much to do/,
+    /n\d is overloaded/,
     'RAFT_OVERLOADED',
   ],
 ];
@@ -92,7 +92,7 @@ test('an attempt still in flight at the deadline is reported as having had no re
   await cluster.advance(1_010);
 
   t.is(call.summary, 'RAFT_TIMEOUT unknown');
-  t.regex(messageOf(call), /n\d did not answer/);
+  t.regex(messageOf(call), /n\d did not respond/);
 });
 
 test('a write that waits for its registration says why it was never sent', async (t) => {
@@ -103,7 +103,7 @@ test('a write that waits for its registration says why it was never sent', async
   await cluster.advance(310);
 
   t.is(call.summary, 'RAFT_TIMEOUT rejected');
-  t.regex(messageOf(call), /it was never sent; n\d knows no leader: there is no quorum/);
+  t.regex(messageOf(call), /was never sent\. n\d reports no leader: either there is no quorum/);
 });
 
 test('a request that a node could not parse fails immediately', async (t) => {
@@ -148,7 +148,7 @@ test('without a node that lives, a write waits for one, and says so when it may 
   const long = watch(cluster.client.set('k', 2));
   await cluster.advance(60);
   t.is(short.summary, 'RAFT_TIMEOUT rejected');
-  t.regex(messageOf(short), /never sent; no node is alive/);
+  t.regex(messageOf(short), /never sent\. No node is running/);
   cluster.node('n3').start();
   await cluster.advance(10);
 
