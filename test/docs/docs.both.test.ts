@@ -100,9 +100,9 @@ test.serial(
     const { stdout } = await promisify(execFile)(process.execPath, [path], { timeout });
 
     t.deepEqual(stdout.trimEnd().split('\n').slice(-3), [
-      'ann has 30, after 10 transfers',
-      'bob has 70, after 10 transfers',
-      'the session is over: undefined',
+      'ann has a balance of 30 after 10 transfers.',
+      'bob has a balance of 70 after 10 transfers.',
+      'After the session expired, reading it returns: undefined',
     ]);
   },
 );
