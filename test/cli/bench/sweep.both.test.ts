@@ -151,7 +151,10 @@ test.serial('a workload reaches one machine with and without its name @slow', as
   };
 
   t.deepEqual(JSON.parse((await run('counter')).stdout).errors, {});
-  t.regex((await run('wrong')).stderr, /Use store\.machine\('counter'\).*machines: counter/);
+  t.regex(
+    (await run('wrong')).stderr,
+    /Use store\.machine\('counter'\).*'wrong'\. Expected one of counter/,
+  );
 });
 
 soak('a machine that is not deterministic fails the run', async (t) => {

@@ -233,7 +233,10 @@ soak('balsa chi without any configuration says what is missing, as the tool does
   t.is(nothing.exitCode, 255);
   t.regex(nothing.stdout, /^ERROR: Unexpected exception Configuration file \(chistributed\.conf\)/);
   t.is(many.exitCode, 2);
-  t.regex(many.stderr, /^balsa: RAFT_INVALID_OPTION: nodes is .*; expected 1 to 9 different/);
+  t.regex(
+    many.stderr,
+    /^balsa: RAFT_INVALID_OPTION: nodes is .*; expected a list of 1 to 9 unique/,
+  );
 });
 
 soak(
@@ -284,7 +287,7 @@ soak(
 
     t.is(
       stderr,
-      'WARNING: b ignored this invalid requestVote message: term is "x"; expected an integer\n',
+      'WARNING: b ignored this invalid requestVote message: term is "x"; expected a non-negative integer\n',
     );
     const [, term = ''] = /SET id=1 OK: x = 1\nLeader: [ab] \(term (\d+)\)\n$/.exec(stdout) ?? [];
     t.true(Number(term) > 40, stdout);

@@ -167,7 +167,7 @@ const refused: readonly (readonly [what: string, text: string, message: RegExp])
   [
     'a damaged row',
     '0 :invoke :read nil\n0 ok :read 1',
-    /^Line 2 is not a complete Jepsen operation: "0 ok :read 1"/,
+    /^Line 2 is not in a known format: "0 ok :read 1"/,
   ],
   ['a read without its key', '0 :invoke :read [1 nil]\n0 :ok :read 1', /^Line 2 .*\[key value\]/],
   ['a read of another key', '0 :invoke :read [1 nil]\n0 :ok :read [2 1]', /^Line 2 completes/],

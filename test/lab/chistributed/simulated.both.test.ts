@@ -150,6 +150,6 @@ pause -n leader
 logs`);
 
   const [first, second] = Array.from(text.matchAll(/Leader: (\w)/g), ([, id]) => id);
-  for (const line of [`${first}: down`, 'No node leads', `${second}: paused`])
+  for (const line of [`${first}: down`, 'There is no leader.', `${second}: paused`])
     t.true(text.includes(line), line);
 });

@@ -123,10 +123,10 @@ test('a request that cannot be served gets a response with the reason', async (t
   const ask = async (key: RecordFields[string], value: RecordFields[string]): Promise<string> =>
     errorOf(await broker.answer(broker.set('node-2', key, value)));
 
-  t.regex(await ask(null, '1'), /^key is .*; expected a well-formed text/);
-  t.regex(await ask({ a: 1 }, '1'), /^key is .*; expected a well-formed text/);
+  t.regex(await ask(null, '1'), /^key is .*; expected a well-formed Unicode string/);
+  t.regex(await ask({ a: 1 }, '1'), /^key is .*; expected a well-formed Unicode string/);
   t.regex(await ask('k'.repeat(2_000), '1'), /^The key is too long: it has 2000 bytes/);
-  t.regex(await ask('\ud800', '1'), /^key is .*d800.*; expected a well-formed text/);
+  t.regex(await ask('\ud800', '1'), /^key is .*d800.*; expected a well-formed Unicode string/);
   t.regex(
     await ask('k', 'x'.repeat(2 ** 20)),
     /^The value is too large: it has at least \d+ bytes/,
