@@ -25,6 +25,8 @@ export function reportUsageErrors(
 function sentencesOf(command: Command, message: string): string {
   // Commander's own suggestion, on the second line, only finds typos.
   const text = message.replace(/^error: |\n\(Did you mean .*\?\)\n$/g, '').trim();
+  const [, flag] = /^option '(.*) <.*>' argument missing$/.exec(text) ?? [];
+  if (flag !== undefined) return `Option '${flag}' requires a value.`;
   const [, kind, given] = /^unknown (option|command) '(.*)'$/s.exec(text) ?? [];
   if (given === undefined)
     return text.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.');
