@@ -138,7 +138,7 @@ class Story {
   async elect(startedMs: number): Promise<void> {
     this.#beginChapter('The nodes elect a leader');
     const leaderId = await this.#cluster.waitForLeader({ signal: this.#signal });
-    this.#reportLeader(leaderId, startedMs);
+    this.#reportLeader(leaderId, startedMs, 'startup');
   }
 
   async serve(): Promise<void> {
@@ -163,17 +163,17 @@ class Story {
         this.#narrator.row('killed', `the thread of ${nodeId}, the leader`, soFar(load));
         this.#narrator.row(
           'notified',
-          'the other nodes immediately',
-          'no need to wait for an election timeout',
+          'the other nodes of the crash',
+          'they skip the election timeout',
         );
       },
       onRestarted: (nodeId, afterMs) => {
         this.#narrator.event('node-restarted', { nodeId, afterMs });
-        this.#narrator.row('restarted', `${nodeId} is running again`, `after ${ms(afterMs)}`);
+        this.#narrator.row('restarted', `${nodeId} is running again`, since('the crash', afterMs));
       },
     });
-    this.#reportElected(ended.successor);
-    this.#reportResumed(ended.resumedAfterMs);
+    this.#reportElected(ended.successor, 'the crash');
+    this.#reportResumed(ended.resumedAfterMs, 'the crash');
     await pause(loadMs, undefined, { signal: this.#signal });
   }
 
@@ -189,9 +189,9 @@ class Story {
       const succeeded = Promise.all([
         load.nextAcknowledged(),
         this.#cluster.waitForLeader({ signal, afterTerm }).then((leaderId) => {
-          this.#reportLeader(leaderId, cutMs);
+          this.#reportLeader(leaderId, cutMs, 'the partition');
         }),
-      ]).then(([atMs]) => this.#reportResumed(atMs - cutMs));
+      ]).then(([atMs]) => this.#reportResumed(atMs - cutMs, 'the partition'));
       await Promise.all([this.#setWithoutQuorum(nodeId), succeeded]);
     }
     this.#narrator.event('healed');
@@ -271,23 +271,23 @@ class Story {
     this.#narrator.line(`\n${this.#narrator.colours.bold(`${this.#chapter}  ${title}`)}`);
   }
 
-  #reportLeader(nodeId: NodeId, sinceMs: number): void {
+  #reportLeader(nodeId: NodeId, sinceMs: number, cause: string): void {
     const term = statusOf(this.#cluster, nodeId).currentTerm;
-    this.#reportElected({ nodeId, term, afterMs: systemClock.nowMs() - sinceMs });
+    this.#reportElected({ nodeId, term, afterMs: systemClock.nowMs() - sinceMs }, cause);
   }
 
-  #reportElected({ nodeId, term, afterMs }: FailoverTimes['successor']): void {
+  #reportElected({ nodeId, term, afterMs }: FailoverTimes['successor'], cause: string): void {
     this.#narrator.event('leader-elected', { nodeId, term, afterMs });
     this.#narrator.row(
       'elected',
       `${nodeId} is the leader for term ${term}`,
-      `after ${ms(afterMs)}`,
+      since(cause, afterMs),
     );
   }
 
-  #reportResumed(afterMs: number): void {
+  #reportResumed(afterMs: number, cause: string): void {
     this.#narrator.event('writes-resumed', { afterMs });
-    this.#narrator.row('resumed', 'writes succeed again', `after ${ms(afterMs)}`);
+    this.#narrator.row('resumed', 'writes succeed again', since(cause, afterMs));
   }
 
   async #set(nodeId: NodeId, key: string, value: string): Promise<void> {
@@ -329,9 +329,13 @@ class Story {
     this.#narrator.row(
       'set',
       `on ${nodeId}  failed with ${code} (outcome: ${outcome})`,
-      ms(elapsed().ms),
+      `after ${ms(elapsed().ms)} without a quorum`,
     );
   }
+}
+
+function since(cause: string, afterMs: number): string {
+  return `${ms(afterMs)} after ${cause}`;
 }
 
 function soFar({ acknowledged }: SteadyLoad): string {
