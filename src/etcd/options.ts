@@ -203,7 +203,9 @@ const url: Option<readonly string[]> = {
   accept: (target, name) => {
     if (String(target).includes('@')) {
       // The message must not repeat the URL.
-      const advice = "Pass them as the 'username' and 'password' options instead.";
+      const advice =
+        "Pass them as the 'username' and 'password' options instead. " +
+        'If you meant a directory, start its path with "./".';
       throw optionError(name, `An etcd URL cannot contain credentials. ${advice}`);
     }
     const list = /^etcd:\/\/([^/]+)\/?$/.exec(String(target))?.[1]?.split(',') ?? [''];
