@@ -16,19 +16,25 @@ interface Refusal {
 const seeds = 'expected an integer from 0 to 4,294,967,295';
 
 const refused: readonly Refusal[] = [
-  { args: 'strat', says: "unknown command 'strat' (did you mean start?); see balsa --help" },
-  { args: 'frobnicate', says: "unknown command 'frobnicate'; see balsa --help" },
-  { args: '--nodez 3', says: "unknown option '--nodez' (did you mean --nodes?); see balsa --help" },
-  { args: 'bench --secnds 1', says: /^unknown option '--secnds' \(did you mean .*--seconds/ },
-  { args: 'start --nodes', says: "option '--nodes <value>' argument missing; see balsa --help" },
-  { args: 'start extra', says: /^too many arguments for 'start'.* see balsa --help$/ },
-  { args: 'run', says: "missing required argument 'file'; see balsa --help" },
-  { args: 'bench flood', says: /^too many arguments for 'bench'.*|^unknown .*'flood'/ },
+  { args: 'strat', says: `Unknown command 'strat'. Did you mean 'start'? See "balsa --help".` },
+  {
+    args: 'frobnicate',
+    says: /^Unknown command 'frobnicate'\. Expected one of start, .*\. See "balsa --help"\.$/,
+  },
+  {
+    args: '--nodez 3',
+    says: `Unknown option '--nodez'. Did you mean '--nodes'? See "balsa start --help".`,
+  },
+  { args: 'bench --secnds 1', says: /^Unknown option '--secnds'\. Did you mean '--seconds'/ },
+  { args: 'start --nodes', says: `Option '--nodes' requires a value. See "balsa start --help".` },
+  { args: 'start extra', says: /^Too many arguments for 'start'.* See "balsa start --help"\.$/ },
+  { args: 'run', says: `Missing required argument 'file'. See "balsa run --help".` },
+  { args: 'bench flood', says: /^Too many arguments for 'bench'.*|^Unknown .*'flood'/ },
   {
     args: 'start --nodes 2',
     says:
       "RAFT_INVALID_OPTION: --nodes is '2'; expected an integer from 3 to 9: " +
-      'fewer do not survive their leader',
+      'a smaller cluster cannot survive the loss of its leader',
   },
   { args: 'start --nodes 10', says: /^RAFT_INVALID_OPTION: --nodes is '10'; .* from 3 to 9/ },
   { args: 'start --seed -1', says: `RAFT_INVALID_OPTION: --seed is '-1'; ${seeds}` },
@@ -56,12 +62,12 @@ const refused: readonly Refusal[] = [
   {
     args: 'bench --keys 1000 --value-bytes 500000',
     says:
-      "RAFT_INVALID_OPTION: --keys is '1000', with values of 500000 bytes; " +
-      'expected at most 256 MiB of values',
+      "RAFT_INVALID_OPTION: 1000 keys with 500000-byte values exceed this benchmark's data " +
+      'limit of 256 MiB. Reduce --keys or --value-bytes.',
   },
   {
     args: 'bench --sync-policy none',
-    says: /^RAFT_INVALID_OPTION: --sync-policy is 'none', for data in memory; .* --data-dir /,
+    says: /^RAFT_INVALID_OPTION: --sync-policy none .* in memory\. Add --data-dir /,
   },
   {
     args: 'bench --data-dir --sync-policy maybe',
@@ -69,11 +75,11 @@ const refused: readonly Refusal[] = [
   },
   {
     args: 'bench --data-dir /nowhere/at/all',
-    says: /^RAFT_INVALID_OPTION: --data-dir cannot be used: ENOENT: /,
+    says: /^RAFT_INVALID_OPTION: Cannot create a temporary directory in --data-dir: ENOENT: /,
   },
   { args: 'bench --peers zookeeper', says: /--peers is 'zookeeper'; expected one of etcd$/ },
-  { args: 'bench --peers etcd --rate 5', says: /^unknown option '--rate'/ },
-  { args: 'bench etcd --sync-policy none', says: /^unknown option '--sync-policy'/ },
+  { args: 'bench --peers etcd --rate 5', says: /^Unknown option '--rate'/ },
+  { args: 'bench etcd --sync-policy none', says: /^Unknown option '--sync-policy'/ },
   {
     args: 'bench etcd --outstanding 64,0',
     says: /^RAFT_INVALID_OPTION: --outstanding is '64,0'; /,
@@ -82,13 +88,13 @@ const refused: readonly Refusal[] = [
   { args: 'bench failover --nodes 1', says: /^RAFT_INVALID_OPTION: --nodes is '1'; .* 3 to 9/ },
   {
     args: 'bench reelection --failed 4',
-    says: /^RAFT_INVALID_OPTION: --failed is '4'; expected at most 3 of 8 nodes$/,
+    says: /^RAFT_INVALID_OPTION: --failed is 4, but a cluster of 8 nodes .* more than 3 nodes fail/,
   },
   { args: 'bench reelection --failed 0', says: /^RAFT_INVALID_OPTION: --failed is '0'; / },
   { args: 'bench reelection --trials 0', says: /^RAFT_INVALID_OPTION: --trials is '0'; / },
   {
     args: 'bench restart --keys 100000 --value-bytes 8000',
-    says: /^RAFT_INVALID_OPTION: --keys is '100000', .* at most 448 MiB/,
+    says: /^RAFT_INVALID_OPTION: 100000 keys .* limit of 448 MiB/,
   },
   {
     args: 'bench recovery --bytes 2GiB',
@@ -100,29 +106,35 @@ const refused: readonly Refusal[] = [
   { args: 'bench recovery --recoveries 0', says: /^RAFT_INVALID_OPTION: --recoveries is '0'; / },
   {
     args: 'bench recovery --data-dir /nowhere/at/all',
-    says: /^RAFT_INVALID_OPTION: --data-dir cannot be used: ENOENT: /,
+    says: /^RAFT_INVALID_OPTION: Cannot create a temporary directory in --data-dir: ENOENT: /,
   },
-  { args: 'bench catch-up --nodes 2', says: /--nodes is '2'; .* fewer do not survive / },
+  {
+    args: 'bench catch-up --nodes 2',
+    says: /--nodes is '2'; .* a smaller cluster cannot survive /,
+  },
   { args: 'bench catch-up --writes 0', says: /^RAFT_INVALID_OPTION: --writes is '0'; / },
-  { args: 'bench catch-up --sync-policy none', says: /, for data in memory; .* --data-dir beside/ },
+  { args: 'bench catch-up --sync-policy none', says: /is in memory\. Add --data-dir/ },
   {
     args: 'bench reelection --fault rain',
     says: /^RAFT_INVALID_OPTION: --fault is 'rain'; expected one of cut, crash$/,
   },
-  { args: 'bench report weather', says: /names is 'weather'; expected some of throughput, / },
+  { args: 'bench report weather', says: /section 'weather'\. Expected one of throughput, / },
   { args: 'bench report --runs 0', says: /^RAFT_INVALID_OPTION: --runs is '0'; / },
-  { args: 'delete --prefix a --prefix=b', says: /--prefix is given twice, as 'a' and 'b'/ },
-  { args: 'snapshot export f --data-dir a --data-dir b', says: /--data-dir is given twice/ },
-  { args: 'migrate --from a --to --dry-run', says: /--to has no value before '--dry-run'/ },
-  { args: 'sim --changes replay x', says: /--changes stands before replay/ },
-  { args: 'set k —json', says: /'—json' has a typographic dash/ },
-  { args: 'set k -–if‑absent', says: /has a typographic dash/ },
-  { args: 'delete –prefix=a', says: /has a typographic dash/ },
-  { args: 'set “my key”', says: /key is '“my'; expected straight quotes/ },
-  { args: 'delete --prefix ‘a/’', says: /--prefix is '‘a\/’'; expected straight quotes/ },
-  { args: 'log verify ', says: /directory is empty/ },
-  { args: 'set k v --ttl-ms 600.000', says: /--ttl-ms is '600.000'; .* without a dot$/ },
-  { args: 'sim replay 1.000', says: /seed is '1.000'; .* without a dot$/ },
+  { args: 'delete --prefix a --prefix=b', says: /--prefix was given twice, as 'a' and 'b'/ },
+  { args: 'snapshot export f --data-dir a --data-dir b', says: /--data-dir was given twice/ },
+  {
+    args: 'migrate --from a --to --dry-run',
+    says: /--to requires a value, but is followed by '--dry-run'/,
+  },
+  { args: 'sim --changes replay x', says: /--changes was given before the subcommand 'replay'/ },
+  { args: 'set k —json', says: /'—json' .* contains a typographic dash/ },
+  { args: 'set k -–if‑absent', says: /contains a typographic dash/ },
+  { args: 'delete –prefix=a', says: /contains a typographic dash/ },
+  { args: 'set “my key”', says: /<key> argument '“my' .* Use straight quotes/ },
+  { args: 'delete --prefix ‘a/’', says: /'‘a\/’' for --prefix .* Use straight quotes/ },
+  { args: 'log verify ', says: /<directory> argument must not be empty/ },
+  { args: 'set k v --ttl-ms 600.000', says: /'600.000' for --ttl-ms .* without a dot\.$/ },
+  { args: 'sim replay 1.000', says: /'1.000' for seed .* without a dot\.$/ },
   { args: 'bench sizes --sizes 1,003', says: /--sizes is '1,003'/ },
   { args: 'bench sizes --sizes 1.000,3', says: /--sizes is '1.000,3'/ },
   // These are understood, and only lack a store or a file.
@@ -133,8 +145,8 @@ const refused: readonly Refusal[] = [
     'set -- “k” —json',
     'delete --prefix=--quoted',
     'lock job -- ls --ttl-ms 1 --ttl-ms 2',
-  ].map((args) => ({ args, says: /--data-dir is missing/ })),
-  { args: 'check --timeout 1.000 /nowhere', says: /cannot be read: ENOENT/ },
+  ].map((args) => ({ args, says: /No store was specified/ })),
+  { args: 'check --timeout 1.000 /nowhere', says: /Cannot read the history: ENOENT/ },
 ];
 
 for (const { args, says } of refused) {

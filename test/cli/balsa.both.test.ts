@@ -2,7 +2,7 @@ import { soak, test } from '../support/soak.js';
 import { lineWith, start } from './balsa.js';
 
 test('an output line is found among others that arrived in the same chunk', async (t) => {
-  t.is(await lineWith(start(['--help']), 'Commands:'), 'Commands:');
+  t.is(await lineWith(start(['--help']), 'Options:'), 'Options:');
 });
 
 soak('waiting for an output line that never arrives fails instead of hanging', async (t) => {

@@ -33,7 +33,10 @@ test('the build makes no bytecode; balsa compile makes one that V8 accepts', asy
   const compiled = await run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile');
 
   t.is(bytecodeIn(cwd).length, 1);
-  t.regex(compiled.stdout, /^wrote .*my app.lib.workers.replica-bundle\.js\..*\.bytecode\n$/);
+  t.regex(
+    compiled.stdout,
+    /^Saved the bytecode to .*my app.lib.workers.replica-bundle\.js\..*\.bytecode\n$/,
+  );
   const { stdout } = await run(cwd, process.execPath, '--input-type=module', '-e', program);
   t.is(stdout, '[false,1]\n');
 });
@@ -43,6 +46,6 @@ soak('balsa compile says why it has saved nothing, and that balsa works without 
   rmSync(join(cwd, 'lib/workers/replica-bundle.js'));
 
   await t.throwsAsync(run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile'), {
-    message: /RAFT_STORAGE_FAILED: the bytecode was not saved: ENOENT.*works without it/,
+    message: /RAFT_STORAGE_FAILED: Cannot save the bytecode.*works without it.*ENOENT/,
   });
 });

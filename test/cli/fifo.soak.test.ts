@@ -33,7 +33,7 @@ for (const [fifo, args] of [
     const { exitCode, stdout, stderr } = await balsa([...args], { cwd });
 
     t.true(Number(exitCode) > 0, stderr);
-    t.regex(stdout + stderr, /no regular file|not a file|cannot be (?:read|written)/);
+    t.regex(stdout + stderr, /not a (?:regular )?file|Cannot (?:read|write)|cannot be read/);
     t.notRegex(stderr, /\n +at /, 'no stack');
   });
 }

@@ -33,7 +33,7 @@ for (const [signal, exitCode, verb] of signals) {
 
     t.is(ended.exitCode, exitCode);
     t.is(ended.stderr, '');
-    t.false(ended.stdout.includes('Nothing was lost'));
+    t.false(ended.stdout.includes('No writes were lost'));
     assertGone(t, running);
   });
 }
@@ -121,7 +121,7 @@ soak('output that a file takes only in part, or not at all, is a failure', (t) =
     const { status, stderr } = spawnSync('sh', words, { cwd: directoryOf(t), encoding: 'utf8' });
 
     t.is(status, 1);
-    t.regex(stderr, /^balsa: cannot write to standard output: EFBIG.*\n$/);
+    t.regex(stderr, /^balsa: Cannot write to standard output: EFBIG.*\n$/);
   }
 });
 

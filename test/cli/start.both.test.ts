@@ -17,11 +17,12 @@ test.serial('balsa start prints every step of its demo and ends with a summary',
   const chapters = lines.filter((line) => /^\d {2}\S/.test(line)).map((line) => Number(line[0]));
   t.deepEqual(chapters, [1, 2, 3, 4, 5, 6, 7]);
   t.is(told('elected').length, 3);
-  t.is(told('writes').length, 2);
-  for (const verb of ['killed', 'back', 'cut off', 'healed', 'agreed']) t.is(told(verb).length, 1);
-  t.regex(ended.stdout, /not acknowledged: RAFT_TIMEOUT/);
+  t.is(told('resumed').length, 2);
+  for (const verb of ['killed', 'restarted', 'isolated', 'healed', 'converged'])
+    t.is(told(verb).length, 1);
+  t.regex(ended.stdout, /failed with RAFT_TIMEOUT/);
   const [read = ''] = told('read');
-  t.regex(read, / acknowledged writes +all are there$/);
+  t.regex(read, / acknowledged writes +all present$/);
   t.true(numberIn(told('measured')[0]) > 0);
   const sum = lines.at(-1) ?? '';
   t.true(numberIn(sum) > numberIn(read));
@@ -35,12 +36,12 @@ soak('balsa alone is the demonstration, in plain text off a terminal', async (t)
   t.is(ended.exitCode, 0);
   t.false(ended.stdout.includes('\u001b'));
   t.regex(ended.stdout, /^5 nodes in one process/);
-  t.regex(ended.stdout, /killed {3}the thread of n\d/);
-  t.regex(ended.stdout, /not acknowledged: RAFT_TIMEOUT, (rejected|unknown)/);
-  t.regex(ended.stdout, /[\d,]+ committed sets a second/);
+  t.regex(ended.stdout, /killed {5}the thread of n\d/);
+  t.regex(ended.stdout, /failed with RAFT_TIMEOUT \(outcome: (rejected|unknown)\)/);
+  t.regex(ended.stdout, /[\d,]+ committed writes per second/);
   t.regex(
     ended.stdout,
-    /\nNothing was lost: [\d,]+ acknowledged writes, \d+ elections, [\d.]+ s\.\n$/,
+    /\nNo writes were lost: [\d,]+ acknowledged writes, \d+ elections, [\d.]+ s\.\n$/,
   );
   t.deepEqual(
     ended.stdout.split('\n').filter((line) => line.length > 100),
@@ -54,5 +55,5 @@ soak('what the cluster forgets is found, and the demonstration has failed', asyn
   const ended = await balsaHere(args);
 
   t.is(ended.exitCode, 1);
-  t.regex(ended.stdout, /\nLOST [1-9]/);
+  t.regex(ended.stdout, /\nFAILED \([1-9][\d,]* acknowledged writes? lost/);
 });

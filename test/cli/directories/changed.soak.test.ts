@@ -44,7 +44,7 @@ soak('status, log and get see the present nodes, wherever they are', async (t) =
   rmSync(disk, { recursive: true });
   const { exitCode, stderr } = await balsaHere(['log', 'verify', dataDir]);
   t.is(exitCode, 1);
-  t.regex(stderr, /expected n4 of cluster/);
+  t.regex(stderr, /of n4 \(cluster .*\) are missing/);
   await printed(t, 'log', 'rebuild', disk, join(dataDir, 'n2'), join(dataDir, 'n3'));
   t.is(await contentsOf({ dataDir }), 'n2 n3 n4: new');
 });
@@ -53,7 +53,10 @@ soak('an export makes a new cluster, and replaces the state of a changed one', a
   const { dataDir } = await changedCluster(t);
   const [file, other] = [join(directoryOf(t), 'backup'), directoryOf(t)];
 
-  t.regex(await printed(t, 'snapshot', 'export', file, '--data-dir', dataDir), /has all/);
+  t.regex(
+    await printed(t, 'snapshot', 'export', file, '--data-dir', dataDir),
+    /includes every acknowledged write/,
+  );
 
   await printed(t, 'snapshot', 'import', file, '--data-dir', other, '--nodes', '1');
   t.is(await contentsOf({ dataDir: other }), 'n1: new');
@@ -62,7 +65,7 @@ soak('an export makes a new cluster, and replaces the state of a changed one', a
     await cluster.set('k', 'newer');
   });
   const refused = await balsaHere(['snapshot', 'import', file, '--data-dir', dataDir]);
-  t.regex(refused.stderr, /has data/);
+  t.regex(refused.stderr, /already contains data/);
   await printed(t, 'snapshot', 'import', file, '--data-dir', dataDir, '--replace');
   t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4: new');
 });

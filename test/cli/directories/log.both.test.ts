@@ -24,7 +24,7 @@ test.serial(
     t.is(sound.exitCode, 0, sound.stderr);
     t.regex(
       sound.stdout,
-      /n1: n1, term \d+, vote for .*, entries 1 to 2\d, snapshot of 0, 1 segments\n/,
+      /n1: n1, term \d+, voted for .*, entries 1 to 2\d, snapshot index 0, 1 segment\n/,
     );
     t.is(sound.stdout.trim().split('\n').length, 3);
 
@@ -33,7 +33,7 @@ test.serial(
     t.is(damaged.exitCode, 1);
     t.regex(
       damaged.stderr,
-      /RAFT_STORAGE_CORRUPT: .*n2\/0000000001\.wal, offset \d+: a record that/,
+      /RAFT_STORAGE_CORRUPT: .*n2\/0000000001\.wal is corrupt at offset \d+: a log record that/,
     );
   },
 );
@@ -71,7 +71,7 @@ test.serial('a node whose directory was lost is rebuilt, and serves @slow', asyn
   const rebuilt = await balsaHere(['log', 'rebuild', n2, n1, n3]);
 
   t.is(rebuilt.exitCode, 0, rebuilt.stderr);
-  t.regex(rebuilt.stdout, /n2 is n2 again: entries up to \d+ from .*, term \d+/);
+  t.regex(rebuilt.stdout, /Rebuilt n2 in .*n2 from .*, with entries up to index \d+ and term \d+/);
   await using cluster = await createCluster({ dataDir });
   const { index } = await cluster.set('after', 1);
   await cluster.waitForApplied(index, { nodes: cluster.nodes });

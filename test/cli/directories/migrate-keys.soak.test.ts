@@ -9,7 +9,7 @@ import { balsaHere } from '../in-process.js';
 
 for (const [what, key] of [
   ['the empty key', ''],
-  ['a key that begins with the bytes ff ff ff', Uint8Array.of(0xff, 0xff, 0xff, 1)],
+  ['a key that starts with the bytes ff ff ff', Uint8Array.of(0xff, 0xff, 0xff, 1)],
 ] as const) {
   test.serial(
     `${what} is copied to a directory, but rejected for etcd before connecting`,
@@ -33,7 +33,7 @@ for (const [what, key] of [
       const copied = await balsaHere(['migrate', '--from', from, '--to', to]);
 
       t.deepEqual({ exitCode: refused.exitCode, connections }, { exitCode: 2, connections: 0 });
-      t.true(refused.stderr.includes(`has ${what}`), refused.stderr);
+      t.true(refused.stderr.includes(`contains ${what}`), refused.stderr);
       t.is(copied.exitCode, 0, copied.stderr);
       await using store = await openStore({ dataDir: to });
       t.is(await store.get(key), 1);

@@ -26,10 +26,10 @@ soak('all keys of a closed cluster go into a new one, and are verified', async (
   const { exitCode, stdout, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
 
   t.is(exitCode, 0, stderr);
-  t.regex(stdout, /3 keys at revision 2, 1 key with a lease, /);
-  t.regex(stdout, /3 set, 0 deleted, 0 the same\n/);
-  t.regex(stdout, /old fencing tokens and values of since are void/);
-  t.regex(stdout, /verified: .* digest 2-\w{16}\n$/);
+  t.regex(stdout, /3 keys at revision 2 \(1 with a lease\), /);
+  t.regex(stdout, /3 keys set, 0 deleted, 0 unchanged\n/);
+  t.regex(stdout, /old fencing tokens and 'since' revisions are not valid/);
+  t.regex(stdout, /Verified: .* \(digest 2-\w{16}\)\.\n$/);
   await using store = await openStore({ dataDir: to, threads: 0 });
   t.deepEqual(await store.getMany(['a', 'b', 'leased']), [date, 'text', 1]);
   t.not((await store.entry('leased'))?.leaseId, undefined);
@@ -43,7 +43,10 @@ soak('a dry run makes no directory', async (t) => {
   ]);
 
   t.is(exitCode, 0);
-  t.regex(stdout, /3 to set, 0 to delete, 0 the same\nnothing was written; revisions begin anew/);
+  t.regex(
+    stdout,
+    /3 keys to set, 0 to delete, 0 unchanged\n.*nothing was written\.\nRevisions are not copied/,
+  );
   t.false(existsSync(to));
 });
 
@@ -61,9 +64,12 @@ soak('a non-empty target is rejected unless replacing it is allowed', async (t) 
   const replaced = await balsaHere([...words, '--replace']);
 
   t.is(refused.exitCode, 2);
-  t.regex(refused.stderr, /--to has 2 keys; expected an empty one, or --replace/);
+  t.regex(
+    refused.stderr,
+    /\(--to\) already contains 2 keys\. Use an empty target, or add --replace/,
+  );
   t.is(replaced.exitCode, 0, replaced.stderr);
-  t.regex(replaced.stdout, /2 set, 1 deleted, 1 the same\n/);
+  t.regex(replaced.stdout, /2 keys set, 1 deleted, 1 unchanged\n/);
   await using store = await openStore({ dataDir: to, size: 1 });
   t.deepEqual(await store.getMany(['a', 'b', 'other']), [date, 'text', undefined]);
 });
@@ -74,11 +80,17 @@ test.serial('a source or an option that cannot be used is named', async (t) => {
   const text = join(directory, 'text');
   writeFileSync(text, 'no JSON');
   const cases: readonly (readonly [string, ...string[]])[] = [
-    ['--from names .*something that exists', '--from', join(directory, 'missing')],
-    ['a directory that has a cluster', '--from', directory],
+    ['missing .--from. does not exist', '--from', join(directory, 'missing')],
+    ['does not contain a cluster', '--from', directory],
     ['RAFT_SNAPSHOT_FOREIGN', '--from', text],
-    ['target is .etcd://.*expected etcd://HOST:PORT', '--from', 'etcd://'],
-    ['--from-options cannot be read .*JSON', '--from', text, '--from-options', text],
+    ['target is .etcd://.*expected a URL such as etcd://HOST:PORT', '--from', 'etcd://'],
+    [
+      'Cannot read the JSON file .* for --from-options: .*JSON',
+      '--from',
+      text,
+      '--from-options',
+      text,
+    ],
   ];
 
   for (const [said, ...words] of cases) {
@@ -101,5 +113,5 @@ soak('--replace gives a key with the same value the time that it has in the sour
 
   const { stdout } = await balsaHere(['migrate', '--from', from, '--to', to, '--replace']);
 
-  t.regex(stdout, /1 set, 0 deleted, 0 the same/);
+  t.regex(stdout, /1 key set, 0 deleted, 0 unchanged/);
 });

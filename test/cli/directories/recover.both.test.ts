@@ -32,7 +32,7 @@ soak('the survivor becomes a cluster only with the flag, and the lost stay out',
   const told = await recover(dataDir);
 
   t.is(told.exitCode, 1);
-  t.regex(told.stdout, /n3 survives.*n1 is lost.*would have voters n3.*may be lost.*--accept/s);
+  t.regex(told.stdout, /n3 survived.*n1 is lost.*would have voters n3.*may be lost.*--accept/s);
   t.deepEqual(filesBelow(dataDir), before);
   t.like(await recover(dataDir, accept), { exitCode: 0, stderr: '' });
   t.is(await contentsOf({ dataDir, size: 3, threads: 3 }), 'n3: 1');
@@ -58,9 +58,9 @@ test.serial(
     const { exitCode, stderr } = await recover(dataDir, accept);
 
     t.is(exitCode, 2);
-    t.regex(stderr, /still has its majority \(n1, n3\).*balsa member replace n2/);
+    t.regex(stderr, /still has a majority \(n1, n3\).*balsa member replace n2/);
     t.deepEqual(filesBelow(dataDir), before);
-    t.regex((await recover(directoryOf(t), accept)).stderr, /no node has its files/);
+    t.regex((await recover(directoryOf(t), accept)).stderr, /Found no node data/);
     t.regex((await balsaHere(['member', 'recover', dataDir])).stderr, /NAME=PATH/);
   },
 );
@@ -81,7 +81,7 @@ soak('all survivors get the most advanced log, with its custom machine', async (
   for (const id of ['n3', 'n4']) rmSync(join(dataDir, id), { recursive: true });
   writeFileSync(join(dataDir, 'n5', 'identity.json'), 'damaged');
 
-  t.regex((await recover(dataDir, accept)).stdout, /has voters n1 n2, with the log of n2/);
+  t.regex((await recover(dataDir, accept)).stdout, /has voters n1 n2, starting from the log of n2/);
 
   t.regex(JSON.stringify(state), /one/);
   await withCluster(options, async (cluster) => {
@@ -97,7 +97,7 @@ soak('a learner takes over when the only voter is damaged', async (t) => {
   await writeAll({ dataDir }, 1);
   writeFileSync(join(dataDir, 'n1', '0000000001.wal'), 'damaged');
   const rebuilt = await balsaHere(['log', 'rebuild', join(dataDir, 'n1'), join(dataDir, 'x')]);
-  t.regex(rebuilt.stderr, /only learners/);
+  t.regex(rebuilt.stderr, /are all learners/);
 
   t.is((await recover(dataDir, accept)).exitCode, 0);
 
@@ -135,7 +135,7 @@ soak('the members are read from the log if no membership record is left', async 
   });
   for (const folder of ['.', 'n2']) rmSync(join(dataDir, folder, 'members.json'));
 
-  t.regex((await recover(dataDir, accept)).stderr, /still has its majority/);
+  t.regex((await recover(dataDir, accept)).stderr, /still has a majority/);
 
   t.is(await contentsOf({ dataDir, size: 1 }), 'n2: 1');
 });

@@ -47,9 +47,9 @@ test.serial(
     ]);
 
     t.is(exported.exitCode, 0, exported.stderr);
-    t.regex(exported.stdout, /backup has all that was acknowledged in .*one\n$/);
+    t.regex(exported.stdout, /one to .*backup\. The backup includes every acknowledged write\.\n$/);
     t.is(imported.exitCode, 0, imported.stderr);
-    t.regex(imported.stdout, /other has the state of .*backup: \d+ bytes, 5 nodes\n$/);
+    t.regex(imported.stdout, /Restored .*backup to .*other \(\d+ bytes, 5 nodes\)\.\n$/);
     await using heir = await createCluster({ dataDir: other, size: 5, threads: 0 });
     t.is(await heir.get('k'), 'v');
   },
@@ -66,7 +66,7 @@ soak(
     };
     const early = await exportLocked();
     t.is(early.exitCode, 2);
-    t.regex(early.stderr, /is in use by .*; no node in .* has saved its state yet/);
+    t.regex(early.stderr, /is in use by .* no snapshot to export .* no node has written one yet/);
     {
       const limits = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 64 * 1024 };
       await using cluster = await createCluster({ dataDir, ...limits });
@@ -78,7 +78,10 @@ soak(
     const exported = await exportLocked();
 
     t.is(exported.exitCode, 0, exported.stderr);
-    t.regex(exported.stdout, /has the state after entry \d+, and nothing later: .* is in use by/);
+    t.regex(
+      exported.stdout,
+      /up to log index \d+ .* Later writes are not included, because .* is in use by/,
+    );
     await using restored = await createCluster({ size: 1, restoreFrom: file });
     t.is(await restored.get('first'), 1);
   },
@@ -129,11 +132,11 @@ test.serial('balsa snapshot names what cannot be used', async (t) => {
   );
 
   t.is(nothing.exitCode, 2);
-  t.regex(nothing.stderr, /contains no cluster/);
+  t.regex(nothing.stderr, /does not contain a cluster/);
   t.is(missing?.exitCode, 2);
-  t.regex(missing?.stderr ?? '', /missing cannot be read: ENOENT/);
+  t.regex(missing?.stderr ?? '', /Cannot read the backup .*missing: ENOENT/);
   t.is(foreign?.exitCode, 1);
-  t.regex(foreign?.stderr ?? '', /FOREIGN: .*backup is no snapshot that balsa exported/);
+  t.regex(foreign?.stderr ?? '', /FOREIGN: .*backup is not a backup file exported by balsa/);
   t.is(readFileSync(file, 'utf8'), 'a text');
   t.false(existsSync(join(directory, 'new')), 'no cluster is founded for it');
 });
@@ -154,7 +157,7 @@ soak('a custom state machine is restored without its module', async (t) => {
 
   t.is(imported.exitCode, 0, imported.stderr);
   t.is(again.exitCode, 2);
-  t.regex(again.stderr, /n1 has data; expected a new directory/);
+  t.regex(again.stderr, /n1, because it already contains data\. Use a new directory/);
   await using cluster = await createCluster({ size: 1, dataDir, stateMachine });
   t.like((await cluster.submit({ kind: 'add', by: 1 })).result, { total: 8 });
 });
@@ -184,10 +187,10 @@ soak('a closed cluster with machines is exported whole, or not at all', async (t
 
   t.is(refused.exitCode, 1);
   t.regex(refused.stderr, /STALE: .* --machines books=FILE --state-machine FILE/);
-  t.regex((await run(file, '--allow-stale')).stderr, /STALE: .* name another file/);
+  t.regex((await run(file, '--allow-stale')).stderr, /STALE: .* export to another file/);
   t.like(await run(file, ...flags.slice(2)), { exitCode: 2 });
   t.deepEqual(readFileSync(file), complete);
-  t.regex((await run(`${file}2`, '--allow-stale')).stdout, /and nothing later/);
+  t.regex((await run(`${file}2`, '--allow-stale')).stdout, /Later writes are not included/);
   t.like(await run(`${file}2`, ...flags), { exitCode: 0, stderr: '' });
   await using restored = await createCluster({ ...options, restoreFrom: `${file}2` });
   t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 15 });

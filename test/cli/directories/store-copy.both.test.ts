@@ -162,7 +162,10 @@ test.serial('digests differ if a key, a value or their border does', async (t) =
 
 test.serial('without --replace, a key that comes to the target meanwhile stays', async (t) => {
   const source = await storeWith([['a', 'copied']]);
-  const refusal = { code: 'RAFT_INVALID_OPTION', message: /--to has got a key during the copy/ };
+  const refusal = {
+    code: 'RAFT_INVALID_OPTION',
+    message: /wrote to the target \(--to\) during the copy/,
+  };
   const [early, late] = [await storeWith([['b', 'theirs']]), await storeWith([])];
   // It comes after the target was read, and before the write of the copy.
   const tell = () => void late.set('a', Buffer.from('theirs'));

@@ -105,8 +105,8 @@ const commands: readonly (readonly [RegExp, ...string[]])[] = [
   [/ healthy: 1 of 1/, 'status', ...inData, ...patient],
   [/n1 +voter/, 'member', 'list', ...inData, ...patient],
   [/n1/, 'log', 'verify', 'data'],
-  [/has all that was acknowledged/, 'snapshot', 'export', 'backup', ...inData, ...patient],
-  [/1 set, .*verified/s, 'migrate', '--from', 'data', '--to', 'moved'],
+  [/includes every acknowledged write/, 'snapshot', 'export', 'backup', ...inData, ...patient],
+  [/1 key set, .*Verified/s, 'migrate', '--from', 'data', '--to', 'moved'],
   [/^n1 leads/, 'top', ...inData],
 ];
 
@@ -149,7 +149,7 @@ asUser('a dry run and a dashboard leave a directory to its earlier release', asy
   const dry = await balsa(words, place);
   const page = await pageOf(t, place);
 
-  t.regex(dry.stdout, /0 to set, 0 to delete/, dry.stderr);
+  t.regex(dry.stdout, /0 keys to set, 0 to delete/, dry.stderr);
   t.like(await page.call('keys'), { isDone: true });
   t.like(await page.call('set a 1'), { isDone: false });
   t.deepEqual(stateOf(place), before);
@@ -234,7 +234,7 @@ asUser('a watch that could make no socket sees what is written after its program
   chmodSync(sockets, 0o500);
   chmodSync(place.dataDir, 0o500);
   const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
-  await lineWith(watch, 'watching', 'stderr');
+  await lineWith(watch, 'Watching for changes', 'stderr');
   watch.process.kill('SIGSTOP');
   chmod('u+w', place);
 
@@ -259,7 +259,7 @@ asUser('a watch on a copy, in which a key has expired, sees the first write', as
   await until(async () => (await balsa(get, place)).exitCode === 4);
 
   const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
-  await lineWith(watch, 'waiting', 'stderr');
+  await lineWith(watch, 'Waiting for an application', 'stderr');
   chmod('u+w', place);
   await balsa(['set', 'first', '2', ...inData, ...patient], place);
 
@@ -290,5 +290,5 @@ test.serial('no command makes a directory of what openStore takes for an address
 
   t.deepEqual(readdirSync(place.cwd), before);
   const advised = await balsa(['migrate', '--from', 'at-10:30.backup', '--to', `./${host}`], place);
-  t.regex(advised.stdout, /1 set/, advised.stderr);
+  t.regex(advised.stdout, /1 key set/, advised.stderr);
 });

@@ -99,7 +99,7 @@ test('a run with disks that fail cannot be recorded', async (t) => {
   ]);
 
   t.is(exitCode, 2);
-  t.regex(stderr, /--record works only with nodes in memory/);
+  t.regex(stderr, /--record supports only in-memory nodes/);
 });
 
 soak('Ctrl-C stops a run promptly and leaves a readable history', async (t) => {
@@ -126,13 +126,16 @@ soak('Ctrl-C stops a run promptly and leaves a readable history', async (t) => {
 
 test('invalid options are rejected before anything is started', async (t) => {
   for (const [flags, message] of [
-    [['--nemesis', 'fire'], /--nemesis has 'fire'; expected all, none, or a list of partition/],
-    [['--nemesis', 'member', '--record', 'inputs'], /--record works only with members that never/],
+    [['--nemesis', 'fire'], /Unknown fault 'fire'.* Expected one of .*partition/],
+    [['--nemesis', 'member', '--record', 'inputs'], /--record does not support membership changes/],
     [['--workload', 'queue'], /--workload is 'queue'; expected one of register, cas/],
     [['--nodes', '0'], /--nodes is '0'; expected an integer from 1 to 9/],
-    [['--history', '/nowhere/at/all'], /--history cannot be written: ENOENT/],
-    [['--html', '/nowhere/page.html'], /--html cannot be written: ENOENT/],
-    [['--nemesis', 'none', '--record', '/dev/null/inputs'], /--record cannot be written: /],
+    [['--history', '/nowhere/at/all'], /Cannot write the --history output: ENOENT/],
+    [['--html', '/nowhere/page.html'], /Cannot write the --html output: ENOENT/],
+    [
+      ['--nemesis', 'none', '--record', '/dev/null/inputs'],
+      /Cannot write .* the --record directory: /,
+    ],
   ] as const) {
     const { exitCode, stderr } = await balsaHere(['chaos', ...flags]);
     t.is(exitCode, 2);
@@ -152,7 +155,7 @@ soak(
       const ended = await balsa(['chaos', ...flags, '--history', history]);
 
       t.regex(ended.stdout, /^linearizable /);
-      t.regex(ended.stderr, /RAFT_INVALID_OPTION: --history cannot be written: ENOSPC/);
+      t.regex(ended.stderr, /RAFT_INVALID_OPTION: Cannot write the --history output: ENOSPC/);
       t.is(ended.exitCode, 2);
     });
   },
@@ -164,7 +167,7 @@ soak('a run in which no fault of --nemesis has happened does not pass', async (t
   const { exitCode, stderr } = await balsa(['chaos', ...flags]);
 
   t.is(exitCode, 3);
-  t.regex(stderr, /no fault has happened/);
+  t.regex(stderr, /No fault was injected/);
 });
 
 soak('a recording that lacks the input log of a node does not pass', async (t) => {
@@ -175,5 +178,5 @@ soak('a recording that lacks the input log of a node does not pass', async (t) =
   const { exitCode, stderr } = await balsa(['sim', 'playback', folder]);
 
   t.is(exitCode, 2);
-  t.regex(stderr, /n2 has sent messages, but has no input log/);
+  t.regex(stderr, /n2 sent messages, but its input log is missing/);
 });

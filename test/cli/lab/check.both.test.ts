@@ -51,7 +51,7 @@ test('a violation gives exit code 1 and names the operation that cannot be linea
   t.is(ended.stderr, '');
   t.regex(
     ended.stdout,
-    /^illegal -: key "x": there is no place for 'get = 1' of process 2 \(line 5\)/,
+    /^illegal -: key "x": 'get = 1' by process 2 \(line 5\) cannot be linearized/,
   );
 });
 
@@ -62,7 +62,7 @@ test('bad input gives exit code 2 and one error with the line, and other files a
     t.is(ended.exitCode, 2);
     t.deepEqual(firstWords(ended.stdout), ['linearizable']);
     t.is(ended.stderr.trimEnd().split('\n').length, 1);
-    t.regex(ended.stderr, /^balsa: RAFT_INVALID_HISTORY: line 5 cannot be read as JSON/);
+    t.regex(ended.stderr, /^balsa: RAFT_INVALID_HISTORY: Line 5 is not valid JSON/);
   });
   const absent = await balsaHere(['check', '/nowhere/at/all']);
   t.is(absent.exitCode, 2);
@@ -86,7 +86,7 @@ test('a page that cannot be written is reported and does not hide a violation', 
 
       t.is(ended.exitCode, exitCode);
       t.is(firstWords(ended.stdout).length, 1);
-      t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --html cannot be written: ENOENT/);
+      t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: Cannot write the --html output: ENOENT/);
     }
   });
 });
@@ -97,7 +97,10 @@ test('--html replaces a page, and no other file, as a history that was meant to 
       const ended = await balsaHere(['check', '--html', first, input]);
 
       t.is(ended.exitCode, 2);
-      t.regex(ended.stderr, /--html cannot be written: .* is another kind of file; name a new one/);
+      t.regex(
+        ended.stderr,
+        /Cannot write the --html output: .* a different kind of data\. Choose another path/,
+      );
       t.is(await readFile(first, 'utf8'), await readFile(second, 'utf8'));
     }
     for (let time = 0; time < 2; time += 1) {
@@ -125,7 +128,10 @@ soak('out of time: exit code 3, from threads that search in parallel', async (t)
 
   t.is(ended.stderr, '');
   t.is(ended.exitCode, 3);
-  t.regex(ended.stdout, /^unknown -: key "a" \(and 1 other key\): out of time with \d+ of 202/);
+  t.regex(
+    ended.stdout,
+    /^unknown -: key "a" \(and 1 other key\): the checker ran out of time after ordering \d+ of 202/,
+  );
 });
 
 test('a bad line in the faults file is reported, hides no other fault, and changes no verdict', async (t) => {
@@ -142,7 +148,7 @@ test('a bad line in the faults file is reported, hides no other fault, and chang
 
       const ended = await balsaHere(['check', '--html', page, file]);
 
-      t.regex(ended.stderr, /^balsa: not shown from .*\.faults: line 2 .*\n$/, faults);
+      t.regex(ended.stderr, /^balsa: Skipped an invalid line in .*\.faults: Line 2 .*\n$/, faults);
       t.true((await readFile(page, 'utf8')).includes('power cut'));
       t.is(ended.exitCode, 0);
     }
@@ -158,8 +164,8 @@ test('a history in which nothing has succeeded does not pass: exit code 3', asyn
 
     t.is(ended.exitCode, 3);
     t.deepEqual(firstWords(ended.stdout), ['unknown', 'unknown', 'unknown', 'unknown']);
-    t.regex(ended.stdout, /^unknown .*: nothing to check: it has no operations/);
-    t.regex(ended.stdout, /3.jsonl: nothing to check: no operation has succeeded/);
+    t.regex(ended.stdout, /^unknown .*: nothing to check: the history is empty/);
+    t.regex(ended.stdout, /3.jsonl: nothing to check: no operation succeeded/);
   });
 });
 

@@ -9,9 +9,9 @@ test('balsa sim runs the seeds that it is given, on threads, and says how fast',
   const { exitCode, stdout } = await balsa(['sim', '--seeds', '3..4', '--parallel', '2']);
 
   t.is(exitCode, 0);
-  t.regex(stdout, /^2 seeds in [\d.]+ s, [\d.]+ a second\n/);
-  t.regex(stdout, /\n[\d,]{3,} operations, [\d,]{5,} frames delivered, /);
-  t.regex(stdout, /\nevery invariant held, every history is linearizable\n$/);
+  t.regex(stdout, /^2 seeds in [\d.]+ s, [\d.]+ per second\n/);
+  t.regex(stdout, /\n[\d,]{3,} operations, [\d,]{5,} message frames delivered, /);
+  t.regex(stdout, /\nEvery invariant held, and every history is linearizable\.\n$/);
 });
 
 soak('fresh seeds are named, so that a run can be repeated', async (t) => {
@@ -38,7 +38,10 @@ soak('balsa sim replay gives the same trace each time', async (t) => {
   t.is(first.exitCode, 0);
   t.true(first.stdout.length > 10_000);
   t.true(first.stdout === second.stdout);
-  t.regex(first.stdout, /seed 7 broke nothing; its history is linearizable; trace [0-9a-f]{16}\n$/);
+  t.regex(
+    first.stdout,
+    /Seed 7 violated no invariant, and its history is linearizable\. Trace hash: [0-9a-f]{16}\n$/,
+  );
 });
 
 soak('balsa sim replay shows what the seed has drawn, and the history', async (t) => {
@@ -54,7 +57,7 @@ soak('balsa sim replay shows what the seed has drawn, and the history', async (t
       return Number.isInteger(process) && hasWords && Number.isInteger(time);
     }),
   );
-  t.regex(stderr, /^seed 7 broke nothing; its history is linearizable/);
+  t.regex(stderr, /^Seed 7 violated no invariant, and its history is linearizable/);
 });
 
 soak('balsa sim replay writes a page that shows the cluster', async (t) => {
@@ -65,17 +68,17 @@ soak('balsa sim replay writes a page that shows the cluster', async (t) => {
   const { exitCode, stdout } = await balsaHere(['sim', 'replay', '7', '--html', page]);
 
   t.is(exitCode, 0);
-  t.regex(stdout, /^seed 7 broke nothing/);
+  t.regex(stdout, /^Seed 7 violated no invariant/);
   const html = await readFile(page, 'utf8');
   t.regex(html, /^<!doctype html>/);
-  t.true(html.includes('<title>seed 7</title>'));
+  t.true(html.includes('<title>Seed 7</title>'));
 });
 
 soak('the history of a seed can be checked as it is printed', async (t) => {
   const replayed = await balsaHere(['sim', 'replay', '7', '--history']);
   const checked = await balsa(['check', '-'], { input: replayed.stdout });
 
-  t.regex(replayed.stderr, /^seed 7 broke nothing/);
+  t.regex(replayed.stderr, /^Seed 7 violated no invariant/);
   t.is(checked.stderr, '');
   t.regex(checked.stdout, /^linearizable -: \d+ operations/);
 });
@@ -84,7 +87,7 @@ test('balsa sim shrink tries where it is to write before it runs anything', asyn
   const { exitCode, stderr } = await balsaHere(['sim', 'shrink', '7', '--out', '/dev/null/out']);
 
   t.is(exitCode, 2);
-  t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: --out cannot be written: ENOTDIR/);
+  t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: Cannot write the --out output: ENOTDIR/);
 });
 
 for (const [option, value] of [
@@ -105,5 +108,5 @@ soak('balsa sim shrink has nothing to do with a seed that breaks nothing', async
   const { exitCode, stdout } = await balsaHere(['sim', 'shrink', '7']);
 
   t.is(exitCode, 0);
-  t.is(stdout, 'seed 7 broke nothing\n');
+  t.is(stdout, 'Seed 7 violated no invariant, so there is nothing to shrink.\n');
 });

@@ -55,7 +55,7 @@ soak('an export has every acknowledged write, while the program is blocked', asy
   const { exitCode, stdout, stderr } = await balsa(words, { cwd: directory });
 
   t.is(exitCode, 0, stderr);
-  t.is(stdout, 'backup has all that was acknowledged in data\n');
+  t.is(stdout, 'Exported data to backup. The backup includes every acknowledged write.\n');
   t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
   t.is(statSync(join(directory, 'backup')).mode & 0o777, 0o600);
   const restored = await restore(t, join(directory, 'backup'));
@@ -103,7 +103,7 @@ soak(
 
     const { stdout } = await exportTo(file, dataDir);
 
-    t.regex(stdout, /has all that was acknowledged/);
+    t.regex(stdout, /includes every acknowledged write/);
     const restored = await restore(t, file, { stateMachine });
     t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 8 });
     t.is(restored.options.codec, 'json');
@@ -159,12 +159,12 @@ soak('without a majority only --allow-stale exports what is left', async (t) => 
   await cluster.crash(followers, { restart: false });
   const file = join(directory, 'backup');
 
-  t.regex((await exportTo(file, dataDir)).stderr, /RAFT_SNAPSHOT_STALE: .* without a majority/);
+  t.regex((await exportTo(file, dataDir)).stderr, /RAFT_SNAPSHOT_STALE: .* has no quorum/);
   t.deepEqual(readdirSync(directory), ['data']);
   const { exitCode, stdout } = await exportTo(file, dataDir, '--allow-stale');
 
   t.is(exitCode, 0);
-  t.regex(stdout, /after entry \d+, and nothing later: .* runs without a majority/);
+  t.regex(stdout, /up to log index \d+ .* Later writes are not included, because .* has no quorum/);
   t.is(await (await restore(t, file)).get('k'), 'v');
 });
 

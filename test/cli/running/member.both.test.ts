@@ -26,9 +26,9 @@ test.serial('a learner is added, listed, promoted and removed in a running progr
   const { dataDir, cluster } = await runningCluster(t, { size: 1 });
   const member = memberOf(dataDir);
 
-  t.deepEqual(await member('add', '--learner'), done('added n2; voters: n1; learners: n2'));
+  t.deepEqual(await member('add', '--learner'), done('Added n2. Voters: n1. Learners: n2.'));
   t.regex((await member('list')).stdout, /^node +membership.*\nn1 +voter +run.*\nn2 +learner +run/);
-  t.deepEqual(await member('promote', 'n2'), done('promoted n2; voters: n1, n2'));
+  t.deepEqual(await member('promote', 'n2'), done('Promoted n2. Voters: n1, n2.'));
   t.deepEqual(JSON.parse((await member('remove', 'n1', '--json')).stdout), {
     outcome: 'done',
     added: [],
@@ -49,7 +49,7 @@ test('an etcd store and a directory without a cluster are both rejected', async 
     const empty = await memberOf(dataDir)(...words);
 
     t.deepEqual([etcd.exitCode, empty.exitCode], [2, 2]);
-    t.regex(etcd.stderr, /an etcd, which manages its own members/);
+    t.regex(etcd.stderr, /because etcd manages its own members/);
     t.regex(empty.stderr, /does not exist/);
   }
   t.false(existsSync(dataDir));
@@ -75,10 +75,13 @@ soak('a change that is rejected says so, and changes nothing', async (t) => {
 
     t.like(JSON.parse(ended.stdout), { outcome: 'rejected', problem: { code } });
     t.is(ended.exitCode, exitCode);
-    t.regex(ended.stderr, /^balsa: RAFT_\P{Cc}*\nbalsa: the change was rejected\n$/u);
+    t.regex(
+      ended.stderr,
+      /^balsa: RAFT_\P{Cc}*\nbalsa: The membership change was not applied\.\n$/u,
+    );
   }
   t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3'], learners: [] });
-  t.deepEqual(await member('replace', 'n3'), done('replaced n3 by n4; voters: n1, n2, n4'));
+  t.deepEqual(await member('replace', 'n3'), done('Replaced n3 with n4. Voters: n1, n2, n4.'));
 });
 
 soak('the outcome is unknown if the connection closes before the response', async (t) => {
@@ -93,7 +96,7 @@ soak('the outcome is unknown if the connection closes before the response', asyn
 
   t.is(exitCode, 3);
   t.like(JSON.parse(stdout), { outcome: 'unknown', problem: { code: 'RAFT_NODE_DOWN' } });
-  t.regex(stderr, /may have been made/);
+  t.regex(stderr, /may have been applied/);
 });
 
 soak('an order that the program reads after its time limit is dropped', async (t) => {
@@ -168,7 +171,7 @@ soak('a command without the custom machine passes its state on to a new node', a
   await cluster.submit('a');
   await cluster.close();
 
-  t.deepEqual(await memberOf(dataDir)('replace', 'n1'), done('replaced n1 by n2; voters: n2'));
+  t.deepEqual(await memberOf(dataDir)('replace', 'n1'), done('Replaced n1 with n2. Voters: n2.'));
 
   await using reopened = await createCluster({ dataDir, ...options });
   t.like(await reopened.submit('a'), { result: 3 });
@@ -183,7 +186,7 @@ soak('the members of a closed directory are changed and listed', async (t) => {
 
   t.deepEqual(
     await member('replace', 'n1', '--node-dir', elsewhere),
-    done('replaced n1 by n2; voters: n2'),
+    done('Replaced n1 with n2. Voters: n2.'),
   );
   t.is((await member('add', 'spare', '--learner')).exitCode, 0);
 

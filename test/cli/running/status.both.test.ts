@@ -44,7 +44,10 @@ test.serial('balsa status detects a node that is down and one that is lost', asy
   const lost = await statusOf(words);
 
   t.is(healthy.exitCode, 0, healthy.stdout);
-  t.regex(healthy.stdout, /runs, and is healthy: 3 of 3 nodes serve\. n\d leads\.\n\nnode +state/);
+  t.regex(
+    healthy.stdout,
+    /is running and healthy: 3 of 3 nodes can serve requests\. The leader is n\d\.\n\nnode +state/,
+  );
   t.like(hurt, { exitCode: 1, state: 'running', isHealthy: false, leaderId });
   t.deepEqual(codesOf(hurt), { ...sound, [follower]: 'RAFT_NODE_DOWN' });
   t.like(closed, { exitCode: 0, state: 'closed', isHealthy: true, leaderId: null });
@@ -127,7 +130,7 @@ soak('damage in a closed directory is named, and its text stays text', async (t)
   const { exitCode, stdout } = await balsaHere(['status', '--data-dir', odd]);
 
   t.is(exitCode, 1);
-  t.regex(stdout, /is closed, and not healthy: 1 of 3 nodes can start/);
+  t.regex(stdout, /is closed and unhealthy: 1 of 3 nodes can start/);
   t.regex(stdout, /\nn3 +closed +RAFT_STORAGE_CORRUPT\n/);
   t.true(stdout.includes('\\u001b[2J'));
   t.notRegex(stdout.replaceAll('\n', ''), /\p{Cc}/u);

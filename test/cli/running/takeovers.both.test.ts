@@ -65,7 +65,10 @@ test.serial(
     t.like(takeover, { cause: 'crash', pid: process.pid });
     t.true(takeover.downtimeMs > 0 && takeover.downtimeMs <= Date.now() - beganAt + 2);
     const { stdout } = await balsaHere(['status', '--data-dir', dataDir, ...patient]);
-    t.regex(stdout, /\ntakeover +cause +downtime +new host +host before\n\S+Z +crash +[\d,.]+ ms/);
+    t.regex(
+      stdout,
+      /\nhost failover +cause +downtime +new host pid +old host pid\n\S+Z +crash +[\d,.]+ ms/,
+    );
   },
 );
 

@@ -30,7 +30,10 @@ async function tour(t: ExecutionContext, target: string[], stats: object): Promi
   t.regex(stdout, /^"a\/\\u001b\[2J" +1 +[\d,]+ +4,096 +0 +0 +0$/m);
   t.regex(stdout, /^pages +2 +[\d,]+ +1,048,576 +2 +2 +50\.0 % +0$/m);
   t.like(await run('clear', '--quoted', JSON.stringify(odd)), { exitCode: 0, stderr: '' });
-  t.like(await run('clear', 'page'), { exitCode: 4, stderr: 'balsa: there is no cache page\n' });
+  t.like(await run('clear', 'page'), {
+    exitCode: 4,
+    stderr: 'balsa: Cache page does not exist. Run "balsa cache list" to see the caches.\n',
+  });
   t.deepEqual(await names(), [{ name: 'pages', ...stats }]);
 }
 

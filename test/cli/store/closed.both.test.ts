@@ -32,13 +32,13 @@ test.serial('a directory without a store is rejected, and nothing is created', a
 
   for (const [name, ...rest] of [...commands, ['lock', 'a', 'true']]) {
     for (const [dataDir, found] of [
-      [empty, 'holds no cluster'],
+      [empty, 'does not contain a cluster'],
       [missing, 'does not exist'],
     ] as const) {
       const { exitCode, stdout, stderr } = await placeAt(dataDir).run(name, ...rest);
 
       t.deepEqual([exitCode, stdout], [2, '']);
-      t.true(stderr.includes(`${dataDir}, which ${found}`), stderr);
+      t.true(stderr.includes(`${dataDir} ${found}.`), stderr);
     }
   }
   t.deepEqual(readdirSync(empty), []);
@@ -50,7 +50,7 @@ soak("a single node's directory is rejected, and a lost node is tolerated", asyn
 
   const ofNode = await placeAt(join(place.dataDir, 'n2')).run('get', 'a');
 
-  t.regex(ofNode.stderr, /is the directory of one node/);
+  t.regex(ofNode.stderr, /is the directory of a single node/);
   t.like(await balsa(place.words('get', 'a')), { exitCode: 0, stdout: '1\n' });
 });
 
@@ -131,17 +131,17 @@ for (const name of ['015d181-killed', '8a61e6b-json']) {
     const count = await place.run('keys', '--count');
     const refused = await place.run('set', 'new', '1', ...codec);
     const watching = start(place.words('watch'));
-    await lineWith(watching, 'waiting', 'stderr');
+    await lineWith(watching, 'Waiting for an application', 'stderr');
     watching.process.kill('SIGINT');
 
     t.deepEqual(JSON.parse(got.stdout), value);
     t.is(Number(count.stdout), Object.keys(expected).length);
     t.is(refused.exitCode, 2);
-    t.regex(refused.stderr, /earlier release.*--upgrade/);
+    t.regex(refused.stderr, /earlier version.*--upgrade/);
     t.is((await watching.ended).exitCode, 130);
     t.deepEqual(bytesIn(dataDir), before);
     const patient = start(place.words('watch', '--limit', '1'));
-    await lineWith(patient, 'waiting', 'stderr');
+    await lineWith(patient, 'Waiting for an application', 'stderr');
     t.is((await place.run('set', 'new', '1', '--upgrade', ...codec)).exitCode, 0);
     t.like(JSON.parse((await patient.ended).stdout), { key: 'new', value: 1 });
   });
@@ -154,7 +154,7 @@ soak('set does not guess the codec of a directory that records none', async (t) 
   const { exitCode, stderr } = await placeAt(dataDir).run('set', 'new', '1', '--upgrade');
 
   t.is(exitCode, 2);
-  t.regex(stderr, /--codec is missing/);
+  t.regex(stderr, /does not record its codec.* Set --codec/);
   t.deepEqual(bytesIn(dataDir), before);
 });
 

@@ -75,7 +75,7 @@ soak('losing the lock terminates the command and its children', async (t) => {
 
   await cluster.breakLock('job');
 
-  const stderr = 'balsa: the lock job is lost; ending the command\n';
+  const stderr = 'balsa: The lock job was lost. Terminating the command.\n';
   t.deepEqual(await running.ended, { exitCode: 5, stdout: 'ready\n', stderr });
 });
 

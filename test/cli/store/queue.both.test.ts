@@ -128,9 +128,13 @@ test.serial(
     const wasPaused = await queue.isPaused();
     await run('resume', 'q');
 
-    t.regex(list.stdout, / 1 {2}paused, at most 1 at a time, at most 50 in 1,000 ms\n$/);
+    t.regex(list.stdout, / 1 {2}paused, at most 1 at a time, at most 50 started per 1,000 ms\n$/);
     t.like(JSON.parse(workers.stdout).workers, [{ pid: process.pid, active: 1 }]);
-    t.deepEqual(cancelled, { exitCode: 4, stdout: '2\n', stderr: 'balsa: there is no job gone\n' });
+    t.deepEqual(cancelled, {
+      exitCode: 4,
+      stdout: '2\n',
+      stderr: 'balsa: Job gone does not exist.\n',
+    });
     t.deepEqual(
       [reasons, wasPaused, await queue.isPaused()],
       [['RAFT_JOB_CANCELLED'], true, false],
@@ -210,7 +214,7 @@ soak('a completed job shows its group, progress and result, and can be removed',
   t.regex(await text('metrics'), /^balsa_queue_completed_total{queue="q"} 1$/m);
   t.like(await run('retry', 'q', 'c'), {
     exitCode: 4,
-    stderr: 'balsa: the job c is completed, so it was not retried\n',
+    stderr: 'balsa: Job c was not retried, because it is in the completed state.\n',
   });
   t.deepEqual([await text('remove', 'q', 'c'), await queue.job('c')], ['1\n', undefined]);
 });
@@ -218,15 +222,18 @@ soak('a completed job shows its group, progress and result, and can be removed',
 test.serial('an invalid balsa queue command line opens no store', async (t) => {
   const run = commandOn(['--data-dir', join(directoryOf(t), 'none')]);
   const cases = [
-    [['retry', 'mails'], /the ids are missing; expected either ids or --all-failed/],
-    [['remove', 'mails', '--all-completed', '--all-failed'], /is given beside --all-failed/],
-    [['remove', 'mails', 'a', '--all-failed'], /are given beside --all-failed/],
+    [['retry', 'mails'], /No jobs were selected\. Pass one or more job ids, or use --all-failed/],
+    [
+      ['remove', 'mails', '--all-completed', '--all-failed'],
+      /--all-failed or --all-completed, not both/,
+    ],
+    [['remove', 'mails', 'a', '--all-failed'], /job ids or --all-failed, not both/],
     [['remove', 'mails', 'x'.repeat(257)], /the id is .* 1 to 256 bytes/],
     [['jobs', 'x'.repeat(129)], /the queue is .* 1 to 128 bytes/],
     [['jobs', 'mails', '--state', 'done'], /--state is 'done'/],
     [['jobs', 'mails', '--limit', '1001'], /--limit is '1001'/],
-    [['jobs', 'mails', '--after', 'failed/1'], /--after .* a page of --state waiting/],
-    [['list', '--store', 'etcd://a'], /beside --store/],
+    [['jobs', 'mails', '--after', 'failed/1'], /--after .* not a cursor for waiting jobs/],
+    [['list', '--store', 'etcd://a'], /--data-dir or --store, not both/],
   ] as const;
 
   for (const [[command, ...words], message] of cases) {
@@ -239,8 +246,14 @@ test.serial('an invalid balsa queue command line opens no store', async (t) => {
 test('a change that is cut short says how far it has come, and begins no more', async (t) => {
   const timeout = new RaftError('RAFT_TIMEOUT', 'late', { details: { outcome: 'unknown' } });
   const outcomes = [
-    [() => Promise.reject(timeout), 'balsa: removed 31 jobs, and perhaps some more\n'],
-    [async (stop: AbortController) => stop.abort(timeout), 'balsa: removed 31 jobs\n'],
+    [
+      () => Promise.reject(timeout),
+      'balsa: The command removed at least 31 jobs before it stopped.\n',
+    ],
+    [
+      async (stop: AbortController) => stop.abort(timeout),
+      'balsa: The command removed 31 jobs before it stopped.\n',
+    ],
   ] as const;
 
   for (const [atB, expected] of outcomes) {
@@ -282,12 +295,21 @@ soak(
     ];
     await worker.close({ signal: AbortSignal.abort() });
 
-    const active = 'balsa: the job w2 is active, so it was not';
+    const active = (verb: string): string =>
+      `balsa: Job w2 was not ${verb}, because it is in the active state.\n`;
     t.deepEqual(ended, [
-      { exitCode: 4, stdout: '', stderr: 'balsa: there is no queue mail\n' },
-      { exitCode: 4, stdout: '', stderr: 'balsa: there is no job gone\n' },
-      { exitCode: 4, stdout: '1\n', stderr: `balsa: there is no job gone\n${active} retried\n` },
-      { exitCode: 4, stdout: '{"removed":1,"skipped":["w2"]}\n', stderr: `${active} removed\n` },
+      {
+        exitCode: 4,
+        stdout: '',
+        stderr: 'balsa: Queue mail does not exist. Run "balsa queue list" to see the queues.\n',
+      },
+      { exitCode: 4, stdout: '', stderr: 'balsa: Job gone does not exist.\n' },
+      {
+        exitCode: 4,
+        stdout: '1\n',
+        stderr: `balsa: Job gone does not exist.\n${active('retried')}`,
+      },
+      { exitCode: 4, stdout: '{"removed":1,"skipped":["w2"]}\n', stderr: active('removed') },
     ]);
     t.like(await mails.counts(), { failed: 1 });
   },
@@ -459,7 +481,7 @@ test('the command in the error of a store that failed jobs fill frees it @slow',
   }
   await using store = await openStore(options);
   const session = 'x'.repeat(20_000);
-  const refused = { code: 'RAFT_OVERLOADED', message: /failed jobs of the queue 'web\/hooks'/ };
+  const refused = { code: 'RAFT_OVERLOADED', message: /failed jobs in the queue 'web\/hooks'/ };
   const { message } = await t.throwsAsync(store.set('session/7', session), refused);
   await t.throwsAsync(
     store.transaction((tx) => tx.set('session/7', session)),

@@ -30,18 +30,21 @@ test.serial(
   'a command line that names no store, or would delete all keys, is rejected',
   async (t) => {
     const cases = [
-      [['get', 'a'], /--data-dir is missing/],
-      [['get', 'a', '--data-dir', 'a', '--store', 'etcd://a'], /beside --store/],
-      [['delete', '--data-dir', 'a'], /the key is missing/],
-      [['delete', '--prefix', '', '--data-dir', 'a'], /not empty/],
-      [['delete', '--prefix', '""', '--quoted', '--data-dir', 'a'], /not empty/],
-      [['delete', '--prefix', '', '--lt', 'b', '--data-dir', 'a'], /not empty/],
+      [['get', 'a'], /No store was specified\. Pass either --data-dir/],
+      [['get', 'a', '--data-dir', 'a', '--store', 'etcd://a'], /--data-dir or --store, not both/],
+      [['delete', '--data-dir', 'a'], /Specify what to delete: a key/],
+      [['delete', '--prefix', '', '--data-dir', 'a'], /non-empty/],
+      [['delete', '--prefix', '""', '--quoted', '--data-dir', 'a'], /non-empty/],
+      [['delete', '--prefix', '', '--lt', 'b', '--data-dir', 'a'], /non-empty/],
       [['delete', '--gt', '', '--data-dir', 'a'], /--gt/],
-      [['delete', '--gte', '""', '--quoted', '--data-dir', 'a'], /not empty/],
-      [['delete', 'a', '--lt', 'b', '--data-dir', 'a'], /--lt is given beside a key/],
-      [['delete', 'a', '--once-records', '--data-dir', 'a'], /--once-records is given beside/],
-      [['get', 'a\ufffd', '--data-dir', 'a'], /expected UTF-8/],
-      [['get', '-\u001b[2J'], /unknown option '-\\u001b\[2J'/],
+      [['delete', '--gte', '""', '--quoted', '--data-dir', 'a'], /non-empty/],
+      [['delete', 'a', '--lt', 'b', '--data-dir', 'a'], /a key or --lt, not both/],
+      [
+        ['delete', 'a', '--once-records', '--data-dir', 'a'],
+        /--once-records cannot be combined with a key/,
+      ],
+      [['get', 'a\ufffd', '--data-dir', 'a'], /is not valid UTF-8/],
+      [['get', '-\u001b[2J'], /Unknown option '-\\u001b\[2J'/],
     ] as const;
 
     for (const [words, message] of cases) {
@@ -64,7 +67,7 @@ test.serial('a write that fails says so if it may have been done', async (t) => 
       is: error,
     });
 
-    t.is(/may have been done/.test(said.join('')), outcome === 'unknown');
+    t.is(/may or may not have been applied/.test(said.join('')), outcome === 'unknown');
   }
 });
 
@@ -90,8 +93,11 @@ soak('status names the records that fill a store, and its advice frees them', as
   await until(() => cluster.status().nodes[0].onceRecords === count);
 
   const { stdout } = await place.run('status');
-  t.regex(stdout, /once records +once bytes/);
-  t.regex(stdout, new RegExp(`${count} records of once .* "balsa delete --once-records"`));
+  t.regex(stdout, /idempotency records +idempotency bytes/);
+  t.regex(
+    stdout,
+    new RegExp(`Idempotency records .*\\(${count} records\\)\\. "balsa delete --once-records"`),
+  );
   t.regex((await place.run('set', 'new', 'x'.repeat(500))).stderr, /--once-records/);
   t.is((await place.run('delete', '--once-records')).stdout, `${count}\n`);
   t.like(await write(400), { succeeded: true });
@@ -138,7 +144,7 @@ for (const [codec, value, json] of [
     const empty = await balsa(place.words('set', 'a'), { input: '' });
 
     t.like(set, { exitCode: 0, stderr: '' });
-    t.regex(empty.stderr, /standard input is empty/);
+    t.regex(empty.stderr, /Standard input is empty/);
     t.deepEqual(await cluster.get('a'), value);
     t.is((await place.run('get', 'a')).stdout, `${json}\n`);
     t.regex((await place.run('get', 'a', '--codec', 'balsa')).stderr, /RAFT_INVALID_OPTION.*codec/);
@@ -196,7 +202,7 @@ for (const [what, options] of [
   soak(`a watch lets its program${what} start and stop, and misses nothing`, async (t) => {
     const place = await closedPlace(t, async () => {}, options);
     const watching = start(place.words('watch', '--limit', '4'));
-    await lineWith(watching, 'watching', 'stderr');
+    await lineWith(watching, 'Watching for changes', 'stderr');
 
     for (const value of [1, 3]) {
       {

@@ -118,8 +118,8 @@ test('set rejects an argument that would be stored as a different value', (t) =>
   ];
 
   for (const word of words) t.throws(() => stored(word), { code: 'RAFT_INVALID_OPTION' }, word);
-  t.throws(() => stored('', { bytes: Buffer.of(0xff) }), { message: /not UTF-8/ });
-  t.throws(() => stored('a', { form: 'bytes' }, 'json'), { message: /codec json/ });
+  t.throws(() => stored('', { bytes: Buffer.of(0xff) }), { message: /not valid UTF-8/ });
+  t.throws(() => stored('a', { form: 'bytes' }, 'json'), { message: /'json' codec/ });
 });
 
 test('a key is printed safely on one line, and --quoted reads it back', (t) => {

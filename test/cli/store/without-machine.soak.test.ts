@@ -64,7 +64,7 @@ for (const size of [1, 3]) {
       ]) {
         const { stdout, stderr } = await place.run(...words);
         t.is(stdout, '');
-        t.regex(stderr, /^balsa: RAFT_WRONG_MACHINE: .*start the program/);
+        t.regex(stderr, /^balsa: RAFT_WRONG_MACHINE: .*Start the application/);
       }
       await using cluster = await place.open();
       t.like(await place.run('get', 'sum'), { stdout: '17\n', stderr: '' });
