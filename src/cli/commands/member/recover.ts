@@ -140,7 +140,7 @@ function linesOf(
       const end = `entry ${last.index} of term ${last.term}`;
       return `${identity.nodeId} survived: its log in ${directory} ends with ${end}.`;
     }),
-    ...Array.from(lost, ([id, why]) => `${id} is lost: ${why}`),
+    ...Array.from(lost, ([id, why]) => `${id} is lost: ${why}.`),
     '',
     `The new cluster ${has} ${members}, starting from the log of ${owner}.`,
     `Acknowledged writes after entry ${index} may be lost, because only the lost nodes had them.`,
