@@ -107,7 +107,7 @@ const commands: readonly (readonly [RegExp, ...string[]])[] = [
   [/n1/, 'log', 'verify', 'data'],
   [/includes every acknowledged write/, 'snapshot', 'export', 'backup', ...inData, ...patient],
   [/1 key set, .*Verified/s, 'migrate', '--from', 'data', '--to', 'moved'],
-  [/^n1 leads/, 'top', ...inData],
+  [/^n1 is the leader/, 'top', ...inData],
 ];
 
 function stateOf({ dataDir }: Place): unknown {
