@@ -97,7 +97,7 @@ class Playback {
     try {
       this.#play(line);
     } catch (error) {
-      this.#reportDivergence(`Playback failed: ${error instanceof Error ? error.message : error}`);
+      this.#reportDivergence(error instanceof Error ? error.message : String(error));
     }
   }
 

@@ -49,7 +49,8 @@ export function messageOf(thrown: unknown): string {
  */
 export function failureText(thrown: unknown, call: BegunCall | undefined): string {
   const message = messageOf(thrown);
-  return call === undefined
+  // The message of a stuck simulation already names the client and the call.
+  return call === undefined || isRaftError(thrown, 'RAFT_SIMULATION_STUCK')
     ? message
     : `${clientSubject(call.client)} got an error from ${callTextWithLine(call)}: ${message}`;
 }
@@ -88,6 +89,7 @@ export function simulationError(failure: SeedFailure, call?: BegunCall): Simulat
       ? 'The failure occurs without any random faults.'
       : 'Random faults injected in this run (all times are virtual):',
     ...faults.map((sentence) => `  ${sentence}`),
+    ...(faults.length === 0 ? [] : ['']),
     ...notes,
     ...(page === undefined ? [] : [`To watch a replay of the run, open ${page}`]),
     `To reproduce the failure, set BALSA_SEED=${seed} in ` +

@@ -83,8 +83,10 @@ export class StorageSummary implements Mirror {
     const { currentTerm, votedFor } = this.hardState;
     const found = other.hardState;
     if (found.currentTerm !== currentTerm || found.votedFor !== votedFor) {
-      const vote = `${found.votedFor ?? 'nobody'}, not ${currentTerm}, ${votedFor ?? 'nobody'}`;
-      return `term ${found.currentTerm} and a vote for ${vote}`;
+      return (
+        `term ${found.currentTerm} and a vote for ${found.votedFor ?? 'nobody'} ` +
+        `instead of term ${currentTerm} and a vote for ${votedFor ?? 'nobody'}`
+      );
     }
     if (other.lastIndex !== this.lastIndex) {
       return `a log that ends at ${other.lastIndex}, not ${this.lastIndex}`;
