@@ -43,8 +43,8 @@ export const logs: readonly Mutant[] = [
       },
       {
         file: 'raft/roles/follower.js',
-        find: "assert(index > state.commitIndex, 'a committed",
-        replace: "assert(true, 'a committed",
+        find: 'assert(index > state.commitIndex,',
+        replace: 'assert(true,',
       },
     ],
   },

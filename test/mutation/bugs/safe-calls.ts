@@ -94,9 +94,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'once-takes-other-write',
     title: 'another write under a used key of `once` gets the first result',
     seen: design,
-    edits: [
-      once("isSame(print, this.#argumentsHash) ? undefined : ' with other arguments'", 'undefined'),
-    ],
+    edits: [once('isSame(print, this.#argumentsHash) ?', 'true ?')],
   },
   {
     id: 'fingerprint-ignored',
