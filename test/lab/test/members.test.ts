@@ -23,6 +23,22 @@ test.serial('members change under drawn faults while a client counts @slow', asy
   t.deepEqual(seen, [expected, expected]);
 });
 
+test.serial('addNode() accepts options without a name, and adds a learner', async (t) => {
+  await simulate({ seeds: 1, faults: [] }, async ({ cluster }) => {
+    t.is(await cluster.addNode({ learner: true }), 'n4');
+    t.is(await cluster.addNode({}), 'n5');
+
+    t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'n4', 'n5']);
+    // Only a learner can be promoted, so n4 was one and n5 was not.
+    await t.notThrowsAsync(cluster.promoteNode('n4'));
+    await t.throwsAsync(cluster.promoteNode('n5'), { code: 'RAFT_INVALID_OPTION' });
+    await t.throwsAsync(cluster.addNode({ learner: true } as never, {}), {
+      code: 'RAFT_INVALID_OPTION',
+      message: /two options objects/,
+    });
+  });
+});
+
 test.serial('an impossible membership change is rejected, and changes nothing', async (t) => {
   await simulate({ seeds: 1, faults: [] }, async ({ cluster }) => {
     const refuses = (call: Promise<unknown>, code: string) => t.throwsAsync(call, { code });
