@@ -189,7 +189,10 @@ test('a summary says how another one departs', (t) => {
   other.append([makeEntry(2, 1, 8)]);
   t.is(summary.differenceFrom(other, false), 'term 1 for entry 2, not 2');
   other.saveHardState({ currentTerm: 2, votedFor: 'n2' });
-  t.regex(summary.differenceFrom(other, false) ?? '', /a vote for n2, not 2, n1/);
+  t.regex(
+    summary.differenceFrom(other, false) ?? '',
+    /a vote for n2 instead of term 2 and a vote for n1/,
+  );
 
   summary.saveSnapshot({ index: 2, term: 2 });
   t.regex(summary.differenceFrom(StorageSummary.of(summary), false) ?? 'none', /none/);

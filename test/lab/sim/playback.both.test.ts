@@ -100,8 +100,8 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   const { exitCode, stdout } = await balsa(['sim', 'playback', directory, '--html', page]);
   t.is(exitCode, 0);
   t.regex(await readFile(page, 'utf8'), /^<!doctype html>/);
-  t.regex(stdout, /^4 input logs, 1 of them cut off by the end of a thread\n/);
-  t.regex(stdout, /every turn had the same result as on its thread/);
+  t.regex(stdout, /^4 input logs, 1 of them truncated when a node's thread exited\n/);
+  t.regex(stdout, /Every step had the same result as in the recorded run/);
 
   await checkRecording(t, lines);
 
@@ -135,21 +135,24 @@ soak('playback reports a loop iteration whose result or sent messages differ', a
     return (await playBack(altered)).departure?.text ?? '';
   };
 
-  t.regex(await alter({ state: '9 leader n1 9 9 9' }), /^is '.*'; it was '9 leader n1 9 9 9'$/s);
-  t.regex(await alter({ attempts: '' }), /sends more than it did/);
-  t.regex(await alter({ attempts: '.'.repeat(500) }), /sends less than it did/);
+  t.regex(
+    await alter({ state: '9 leader n1 9 9 9' }),
+    /^The node's state is '.*' in playback, but was '9 leader n1 9 9 9' when recorded\.$/s,
+  );
+  t.regex(await alter({ attempts: '' }), /^The node sent more messages in playback/);
+  t.regex(await alter({ attempts: '.'.repeat(500) }), /^The node sent fewer messages in playback/);
 });
 
 const damages: readonly (readonly [string, (text: string) => string, RegExp])[] = [
-  ['a letter altered', (text) => text.replace(/"ticks":\d/, '"ticks":x'), /line \d+ .*is damaged/],
-  ['a line missing', without(3), /line 3 of n1.1.tape is damaged, or does not follow/],
-  ['no beginning', without(1), /line 1 of n1.1.tape is damaged/],
+  ['a letter altered', (text) => text.replace(/"ticks":\d/, '"ticks":x'), /Line \d+ .*is damaged/],
+  ['a line missing', without(3), /Line 3 of n1.1.tape fails its checksum.*lines are missing/],
+  ['no beginning', without(1), /Line 1 of n1.1.tape fails its checksum/],
   [
     'not an input log',
     () => '{"kind":"begin"}\n',
-    /line 1 of n1.1.tape is no record of an input log/,
+    /Line 1 of n1.1.tape is not an input log record/,
   ],
-  ['bytes of anything', () => '\0\u0001\n\n', /line 1 of n1.1.tape is no record of an input log/],
+  ['bytes of anything', () => '\0\u0001\n\n', /Line 1 of n1.1.tape is not an input log record/],
 ];
 
 function without(line: number): (text: string) => string {
@@ -181,7 +184,7 @@ test('an input log that is damaged, of another run or no input log at all is bad
     t.regex(stderr, /^balsa: RAFT_INVALID_TAPE: /, name);
     t.regex(stderr, message, name);
   }
-  t.regex((await played('')).stderr, /RAFT_INVALID_TAPE: every input log is empty/);
+  t.regex((await played('')).stderr, /RAFT_INVALID_TAPE: No input log has a complete line/);
   // What a thread leaves that is killed while it writes, or before.
   for (const [text, exitCode] of [
     [whole.slice(0, -9), 0],
@@ -193,7 +196,10 @@ test('an input log that is damaged, of another run or no input log at all is bad
   await cp(join(String(other), 'n1.1.tape'), join(String(copy), 'n2.1.tape'));
   const { exitCode, stderr } = await balsa(['sim', 'playback', String(copy)]);
   t.is(exitCode, 2);
-  t.regex(stderr, /RAFT_INVALID_TAPE: n2.1.tape comes from another run than n1.1.tape/);
+  t.regex(
+    stderr,
+    /RAFT_INVALID_TAPE: The input logs n2.1.tape and n1.1.tape come from different runs/,
+  );
 });
 
 test("a directory that cannot hold a run's input logs is rejected before any node starts", async (t) => {
@@ -202,11 +208,11 @@ test("a directory that cannot hold a run's input logs is rejected before any nod
   await writeFile(join(directory, 'n1.1.tape'), '');
 
   for (const recordTo of ['/dev/null/inputs', directory]) {
-    const refusal = { code: 'RAFT_INVALID_OPTION', message: /^recordTo / };
+    const refusal = { code: 'RAFT_INVALID_OPTION', message: /[Tt]he 'recordTo' directory/ };
     await t.throwsAsync(createCluster({ size: 1, recordTo }), refusal);
     const { exitCode, stderr } = await balsa(['chaos', '--nemesis', 'none', '--record', recordTo]);
     t.is(exitCode, 2);
-    t.regex(stderr, /RAFT_INVALID_OPTION: --record /);
+    t.regex(stderr, /RAFT_INVALID_OPTION: .*[Tt]he --record directory/);
   }
 });
 
@@ -217,5 +223,5 @@ test('a directory without input logs is bad input', async (t) => {
   const { exitCode, stderr } = await balsa(['sim', 'playback', directory]);
 
   t.is(exitCode, 2);
-  t.regex(stderr, /has no input logs/);
+  t.regex(stderr, /contains no input logs/);
 });

@@ -14,7 +14,7 @@ soak('a seed goes the same way whether it is recorded or not', async (t) => {
   const { digest } = await runScenario(scenario);
 
   t.is(recorded.digest, digest);
-  t.is(recorded.recording.title, 'seed 7');
+  t.is(recorded.recording.title, 'Seed 7');
 });
 
 test('the recording of a seed shows its nodes, logs, messages, faults and calls @slow', async (t) => {

@@ -113,9 +113,12 @@ soak('a real run is shrunk to a scenario, a test and a timeline that show the sa
   const [, text = ''] = /const scenario: Scenario = (\{.*?\n\});\n/s.exec(source) ?? [];
   const written = runInNewContext(`JSON.stringify(${text})`) as string;
   t.deepEqual(JSON.parse(written), JSON.parse(JSON.stringify(shrunk.scenario)));
-  t.regex(source, /Broke 'the cluster comes to rest/);
+  t.regex(source, /Violated the invariant 'the cluster comes to rest/);
   const timeline = await timelineOf(2, shrunk.scenario);
-  t.regex(timeline, /^seed 2 of the swarm, made small; nodes: \d+, .*\nbroke 'the cluster comes/);
+  t.regex(
+    timeline,
+    /^Timeline of seed 2 after shrinking \(nodes: \d+, .*\nViolated the invariant 'the cluster comes/,
+  );
   t.regex(await timelineOf(2, scenario), /fault \d+ begins: .*"crash","nodes":"all"\} \(n1 /);
   t.regex(timeline, /violation: the cluster comes to rest.*\n.* {2}then n1 /);
 });

@@ -161,7 +161,7 @@ soak('a cluster that does not come to rest in time is a violation, and says why'
   const { violation } = await runScenario({ ...drawn, faults: [crash], livenessMs: 10 });
 
   t.is(violation?.invariant, 'the cluster comes to rest after the faults');
-  t.regex(violation?.text ?? '', /ms after the last fault: nobody leads/);
+  t.regex(violation?.text ?? '', /ms after the last fault: there is no leader/);
 });
 
 soak('a fault that has nobody to act on is passed over', async (t) => {

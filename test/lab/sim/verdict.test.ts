@@ -22,5 +22,8 @@ test('a read that sees what nobody wrote is illegal, and the verdict names it', 
   const { verdict, text } = verdictOf(history('old'));
 
   t.is(verdict, 'illegal');
-  t.is(text, 'no place for \'get "x" = "old"\' of process 1 at 0.000 ms');
+  t.is(
+    text,
+    'No valid order of the operations includes \'get "x" = "old"\', called by process 1 at 0.000 ms.',
+  );
 });

@@ -204,10 +204,13 @@ test.serial('a rejection outside a simulation still reaches its listeners', (t) 
 });
 
 const realWork: [string, () => Promise<unknown>][] = [
-  ['a file', () => files.readFile(thisFile)],
-  ['a file', () => new Promise((resolve) => readFile(thisFile, resolve))],
-  ['a job of crypto', () => new Promise((resolve) => pbkdf2('a', 'b', 9, 8, 'sha1', resolve))],
-  ['zlib', () => new Promise((resolve) => gzip('text', resolve))],
+  ['file I/O', () => files.readFile(thisFile)],
+  ['file I/O', () => new Promise((resolve) => readFile(thisFile, resolve))],
+  [
+    'an asynchronous crypto operation',
+    () => new Promise((resolve) => pbkdf2('a', 'b', 9, 8, 'sha1', resolve)),
+  ],
+  ['a zlib operation', () => new Promise((resolve) => gzip('text', resolve))],
   ['a child process', () => once(execFile(process.execPath, ['--version']), 'exit')],
   ['a worker thread', () => once(new Worker('', { eval: true, execArgv: [] }), 'exit')],
 ];

@@ -30,7 +30,9 @@ test('every way to open a store gives the simulated one', async (t) => {
     }
 
     t.is(await (await openStore()).get('n'), ways.length);
-    await t.throwsAsync(openStore({ codec: 'json' }), { message: /options of simulate/ });
+    await t.throwsAsync(openStore({ codec: 'json' }), {
+      message: /Pass the same codec to simulate\(\)/,
+    });
     await t.throwsAsync(openStore({ retry: 1 as never }), { code: 'RAFT_INVALID_OPTION' });
   });
 });
@@ -41,7 +43,7 @@ test('a store opened with custom options is subject to the faults of its client'
     const lock = await store.lock('x', { ttlMs: 500 });
 
     const cut = sim.cutOff('a');
-    await t.throwsAsync(store.get('k'), { message: /within 300 ms/ });
+    await t.throwsAsync(store.get('k'), { message: /timed out after 300 ms/ });
     cut.release();
     const pause = sim.pause('a');
     const write = store.set('k', 1, { timeoutMs: 60_000 });
@@ -82,7 +84,11 @@ test('a call to a live store fails the seed, and does not arrive @slow', async (
   for (const call of calls) {
     const careless = async () => Promise.race([call(), sleep(10_000)]);
     const error = await failureOf({}, (sim) => sim.run('a', () => careless().catch(() => {})));
-    t.regex(error.message, /\(at checked\.both\.test\.\w+:\d+\) goes to a live store/, `${call}`);
+    t.regex(
+      error.message,
+      /used a real store for .* \(at checked\.both\.test\.\w+:\d+\)/,
+      `${call}`,
+    );
   }
 
   const [, count] = await Promise.all([byHand(() => sleep(1)), live.increment('beside')]);
@@ -99,7 +105,7 @@ test('a store that a module keeps from one run to the next is named', async (t) 
     }),
   );
 
-  t.regex(error.message, /get 'k' goes to the store of an earlier run/);
+  t.regex(error.message, /kept from an earlier simulation run, for get\('k'\)/);
 });
 
 test('work that still waits for the outside fails a seed that would pass', async (t) => {
@@ -107,7 +113,7 @@ test('work that still waits for the outside fails a seed that would pass', async
     sim.run('a', () => Promise.race([readFile(new URL(import.meta.url)), sleep(5_000)])),
   );
 
-  t.regex(error.cause.message, /outside the simulation: a file \(at checked/);
+  t.regex(error.cause.message, /outside the simulation: file I\/O \(at checked/);
 });
 
 test('sometimes counts the seeds that meet a condition, and fails if none does', async (t) => {
@@ -120,7 +126,7 @@ test('sometimes counts the seeds that meet a condition, and fails if none does',
   const error = await failureOf(options, ({ sometimes }) => sometimes('never', false));
 
   t.deepEqual(report.sometimes, { odd: 2 });
-  t.regex(error.message, /^no seed of 4 has met 'never'/);
+  t.regex(error.message, /^The sim\.sometimes\(\) condition 'never' was never true in 4 seeds/);
   await simulate({ seed: 2 }, ({ sometimes }) => {
     sometimes('one seed need not meet it', false);
     for (const bad of [() => false, Promise.resolve(false)]) {

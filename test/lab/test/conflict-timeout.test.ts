@@ -41,14 +41,14 @@ test.serial('a transaction that times out by conflicts names the busy key @slow'
 
   t.like(error, { code: 'RAFT_TIMEOUT', details: { key: 'hits' } });
   t.true(error.details.conflicts > 2);
-  t.regex(error.message, /others changed the key 'hits'.*tx\.increment.*withLock/);
+  t.regex(error.message, /other writes to the key 'hits'.*tx\.increment.*withLock/);
 });
 
 test.serial('or it says that a range was busy @slow', async (t) => {
   const error = await errorOf(count, readRange);
 
   t.like(error, { code: 'RAFT_TIMEOUT', details: { key: undefined } });
-  t.regex(error.message, /others changed a range.*withLock/);
+  t.regex(error.message, /other writes to a key range.*withLock/);
 });
 
 test.serial('each advice of that error lets the transaction commit @slow', async (t) => {

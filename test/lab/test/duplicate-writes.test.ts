@@ -33,7 +33,7 @@ test.serial('each kind of write is marked as a duplicate if and only if it is on
     throw new Error('wrong');
   });
 
-  const marked = /"client":"(\w+)","text":"[^"]*repeat, nothing changed/g;
+  const marked = /"client":"(\w+)","text":"[^"]*duplicate, nothing changed/g;
   const clients = Array.from(readFileSync(page, 'utf8').matchAll(marked), ([, client]) => client);
   t.deepEqual(clients, Array(writes.length).fill('second'));
 });
@@ -64,5 +64,5 @@ test.serial('a failure shows the lock of a call by its name and token', async (t
     await cluster.set('a', 1, { lock });
   });
 
-  t.regex(message, /calls set 'a', 1, { lock: { name: 'cron', token: \d+ } }/);
+  t.regex(message, /error from set\('a', 1, { lock: { name: 'cron', token: \d+ } }\)/);
 });

@@ -66,7 +66,7 @@ test('another client comes between two writes of one tick', async (t) => {
     await sale;
   });
 
-  t.regex(error.faults.join(), /set '[xy]' of shop is held up for/);
+  t.regex(error.faults.join(), /set\('[xy]'\) from client 'shop' is delayed by/);
 });
 
 test('a read overtakes a write that nobody has awaited', async (t) => {
@@ -154,7 +154,7 @@ test('a write that loses its connection has the codes and the fates of etcd @slo
         );
         if (error === undefined) continue;
         assert.equal(error.details.outcome, 'unknown');
-        await assert.rejects(error.settle(), /stays unknown/);
+        await assert.rejects(error.settle(), /cannot determine whether the write was applied/);
         const now = await store.get(key);
         await sleep(2_000);
         seen.add(error.code).add(`${now} then ${await store.get(key)}`);
@@ -179,7 +179,7 @@ test('an application that retries settle() forever is reported as unable to get 
     sim.run('a', (store) => store.set('k', 1).catch(ask)),
   );
 
-  t.regex(error.cause.message, /^a repeats settle\(\) for ever.*exactlyOnce/);
+  t.regex(error.cause.message, /^Client 'a' keeps calling settle\(\).*exactlyOnce/);
 });
 
 test('no connection is lost with retry, with exactlyOnce, or if the fault is left out', async (t) => {
@@ -199,5 +199,5 @@ test('a key may live for whole seconds, and for at least two', async (t) => {
     assert.equal(await cluster.get('k'), undefined);
   });
 
-  t.regex(error.faults.join(), /each TTL is rounded up/);
+  t.regex(error.faults.join(), /TTLs are rounded up/);
 });

@@ -15,7 +15,7 @@ test('the error has the seed, the cause and the faults, and its seed repeats it 
   const again = await failureOf({ faults: ['lost-reply'], seed: error.seed }, doubled);
 
   t.like(error.cause, { code: 'ERR_ASSERTION', actual: 3 });
-  t.regex(error.faults.join('\n'), /^after \d+ ms, the reply to a write of [ab] is lost$/);
+  t.regex(error.faults.join('\n'), /^at \d+ ms: the response to a write by client '[ab]' is lost$/);
   t.true(error.message.includes(`BALSA_SEED=${error.seed}`));
   t.is(again.message, error.message);
 });
@@ -34,7 +34,7 @@ soak('shrinking leaves the one fault that matters, and the last run is that fail
     const error = await failureOf({ seed }, run);
 
     t.is(error.cause, last as never);
-    t.notRegex(error.message, /passed when it ran again/);
+    t.notRegex(error.message, /passed when it was rerun/);
     if (error.faults.length === 1) shrunk += 1;
   }
   t.true(shrunk > 0);
@@ -58,7 +58,7 @@ test('a failure that depends on an earlier run says so', async (t) => {
   });
 
   t.like(error, { cause: { message: 'first' }, page: undefined });
-  t.regex(error.message, /depends on more than its seed/);
+  t.regex(error.message, /rerun with the same seed and faults, so it is not deterministic/);
 });
 
 test('whatever is thrown, and wherever, fails the seed', async (t) => {
@@ -96,9 +96,9 @@ test('the page has the calls as they were made, and the faults @slow', async (t)
   const [, data = ''] = /id="data">(.*?)<\/script>/s.exec(readFileSync(page, 'utf8')) ?? [];
   const texts = JSON.parse(data).recording.events.map(({ text }: { text?: string }) => text);
   t.is(error.page, page);
-  t.true(texts.includes("set 'key', { text: '</script>' }"));
-  t.true(texts.includes("increment 'n': RAFT_TIMEOUT"));
-  t.true(texts.includes("get 'n': 3"));
+  t.true(texts.includes("set('key', { text: '</script>' })"));
+  t.true(texts.includes("increment('n'): RAFT_TIMEOUT"));
+  t.true(texts.includes("get('n'): 3"));
   t.true(texts.some((text = '') => text.endsWith('is lost')));
 });
 
@@ -113,27 +113,30 @@ test('a page that cannot be written hides no failure', async (t) => {
 });
 
 const stuck: Record<string, [RegExp, (sim: Sim) => unknown, stepsMax?: number]> = {
-  nothing: [/the test waits for a promise that nothing/, () => new Promise(() => {})],
+  nothing: [/The test is waiting for a promise that nothing/, () => new Promise(() => {})],
   'a file': [
-    /outside the simulation: a file/,
+    /outside the simulation: file I\/O/,
     (sim) => sim.run('a', () => readFile(process.execPath)),
   ],
   'a held lock': [
-    /b waits for lock 'x' \(at failures\.both\.test\.\w+:\d+\), which a has not released/,
+    /Client 'b' is waiting for lock\('x'\) \(at failures\.both\.test\.\w+:\d+\), which client 'a' has not released/,
     (sim) =>
       sim.run('a', (store) => store.lock('x')).then(() => sim.run('b', (store) => store.lock('x'))),
   ],
-  'a change': [/a waits for watch 'x'/, (sim) => sim.run('a', (store) => store.watch('x').next())],
+  'a change': [
+    /Client 'a' is waiting for watch\('x'\)/,
+    (sim) => sim.run('a', (store) => store.watch('x').next()),
+  ],
   'nodes that stay down': [
-    /has not healed this: n1 has crashed/,
+    /did not heal it: n1 crashed/,
     (sim) => sim.cluster.crash('all', { restart: false }).then(() => sim.cluster.get('x')),
   ],
   'a client that stays paused': [
-    /has not healed this: a is paused/,
+    /did not heal it: client 'a' is paused/,
     (sim) => Promise.all([sim.run('a', () => sleep(5)), sim.pause('a')]),
   ],
   'the end of a loop': [
-    /not ended after 2000 steps/,
+    /did not finish within 2000 simulation steps/,
     async () => {
       for (;;) await immediate();
     },
@@ -161,8 +164,12 @@ soak('a loop that lets no time pass is terminated', async (t) => {
   const retried = await failureOf({ faults: 'none' }, (sim) => sim.run('a', retry));
   const looked = await failureOf({ faults: 'none' }, (sim) => sim.run('a', look));
 
-  t.regex(retried.cause.message, /^a repeats set 'k' \(at .*\) for ever, and it rejects at once: /);
-  t.regex(looked.cause.message, /^a calls peek in a loop/);
+  t.regex(
+    retried.cause.message,
+    /^Client 'a' keeps retrying set\('k'\) \(at .*\), which fails immediately.* The last error was: /,
+  );
+  t.true(retried.message.startsWith(`Seed 1 failed: ${retried.cause.message}`));
+  t.regex(looked.cause.message, /^Client 'a' keeps calling peek\(\) in a loop/);
 });
 
 test('a failure reports a file operation that was not waited for, and a nested simulation', async (t) => {
@@ -172,7 +179,7 @@ test('a failure reports a file operation that was not waited for, and a nested s
   });
   const nested = await failureOf({}, () => byHand(() => t.fail()));
 
-  t.regex(raced.message, /not waited for what is outside: a file/);
+  t.regex(raced.message, /virtual time does not wait for: file I\/O/);
   t.is(nested.cause.code, 'RAFT_INVALID_OPTION');
 });
 

@@ -51,18 +51,18 @@ test('the page has the calls and the jobs of a queue, and none of its keys', asy
   t.deepEqual(
     own.map(({ text }) => text),
     [
-      "mails.schedule 'digest', '0 3 1 1 *'",
-      "mails.add { to: 'ann' }, { tx: '…', id: 'm', attemptsMax: 1 }",
-      "transaction [set 'order', 7]",
+      "mails.schedule('digest', '0 3 1 1 *')",
+      "mails.add({ to: 'ann' }, { tx: '…', id: 'm', attemptsMax: 1 })",
+      "transaction() [set('order', 7)]",
       `mails: attempt 1 of 1 starts: ${job}`,
       `mails: attempt 1 of 1 fails: ${job}, 'no server'`,
-      `mails: a job is failed, it has no attempt left: ${job}`,
-      "mails.retry 'm'",
+      `mails: a job fails permanently: ${job}`,
+      "mails.retry('m')",
       `mails: attempt 1 of 1 starts: ${job}`,
-      "job.finish [set 'sent', 1]",
-      `mails: attempt 1 of 1 ends: ${job}`,
-      'worker.close',
-      'listQueues',
+      "job.finish() [set('sent', 1)]",
+      `mails: attempt 1 of 1 completes: ${job}`,
+      'worker.close()',
+      'listQueues()',
     ],
   );
   t.regex(own[0]?.note ?? '', /^features\.both\.test\.ts:\d+, /);
@@ -77,7 +77,10 @@ soak('the error names the call of the queue that has rejected', async (t) => {
     }),
   );
 
-  t.regex(message, /^seed 1 fails: a calls mails\.add { to: 'ann' } \(at features\.both/);
+  t.regex(
+    message,
+    /^Seed 1 failed: Client 'a' got an error from mails\.add\({ to: 'ann' }\) \(at features\.both/,
+  );
   t.notRegex(message, /balsa-queue/);
 });
 
@@ -93,8 +96,8 @@ soak('a program that is stuck waits for a call of the queue, or inside it', asyn
     });
   });
 
-  t.regex(message, /^ {2}a waits for worker\.close \(at features\.both/m);
-  t.regex(message, /^ {2}idle waits inside the queue$/m);
+  t.regex(message, /^ {2}Client 'a' is waiting for worker\.close\(\) \(at features\.both/m);
+  t.regex(message, /^ {2}Client 'idle' is waiting for an internal request of the queue\.$/m);
   t.notRegex(message, /balsa-queue/);
 });
 
@@ -139,7 +142,10 @@ soak('the error says so if faults have used up the attempts of a job', async (t)
 
   const { message } = await failureOf({ seeds: 40, retry: true, shrink: false }, program);
 
-  t.regex(message, /^Faults have used up the attempts of a job of exports: 3 of 3 .*'ann'/m);
-  t.regex(message, /the queue's request of [ab] is held up/);
+  t.regex(
+    message,
+    /^Injected faults used up the attempts of a job in queue exports: .* 3 of 3 .*'ann'/m,
+  );
+  t.regex(message, /the queue's internal request from client '[ab]' is delayed/);
   t.notRegex(message, /balsa-queue/);
 });

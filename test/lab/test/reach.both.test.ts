@@ -99,7 +99,7 @@ soak('a pause outlasts hours, although another client polls each second', async 
   const error = await failureOf(pauses, unfenced(claims['set'], 6 * hourMs, 1_000));
 
   t.like(error.cause, { actual: 1 });
-  t.regex(error.faults.join(), /is paused for (6.6|13.2) hours/);
+  t.regex(error.faults.join(), /is paused \(for (6.6|13.2) hours\)/);
 });
 
 soak('with retry, a write outlasts a pause of a month and a new leader', async (t) => {
@@ -126,7 +126,7 @@ test('the clocks of clients differ, but not that of the test', async (t) => {
     assert.equal(a, b);
   });
 
-  t.regex(error.faults.join(), /^after \d+ ms, the clock of [ab] is .* (ahead|behind)$/);
+  t.regex(error.faults.join(), /^at \d+ ms: the wall clock of client '[ab]' is .* (ahead|behind)$/);
   await byHand(async (sim) => {
     await sim.run('a', () => {});
     sim.skewClock('a', -500);

@@ -82,7 +82,7 @@ test('functions that were kept after balsa/test was loaded follow the seed', asy
 });
 
 const realRandom = unfaked(Math, 'random');
-const advice = /loaded before balsa\/test.*first import/;
+const advice = /saved the real Math\.random.*make 'balsa\/test' the first import/;
 
 test('a Math.random that was kept before is reported, also for one seed if asked', async (t) => {
   for (const options of [{}, { seed: 7, checkRepeat: true }]) {
@@ -103,9 +103,9 @@ test('a later seed that fails says so if it does not repeat', async (t) => {
 
   const { message } = await failing(realRandom);
 
-  t.regex(message, /^seed 2 fails.*It failed at another time when it ran again/s);
+  t.regex(message, /^Seed 2 failed.*The test failed at a different time when it was rerun/s);
   t.regex(message, advice);
-  t.notRegex((await failing(kept.random)).message, /ran again/);
+  t.notRegex((await failing(kept.random)).message, /was rerun/);
 });
 
 test('a cache outside the function is reported with the first call that differs', async (t) => {
@@ -115,7 +115,10 @@ test('a cache outside the function is reported with the first call that differs'
     isKnown = true;
   });
 
-  t.regex(error.message, /first: .* get 'config'.*\n.*second: no further call\n.*in a module/);
+  t.regex(
+    error.message,
+    /first run: .* get\('config'\).*\n.*second run: no more calls\n.*module-level/,
+  );
 });
 
 test.serial('other ids alone get a warning', async (t) => {
@@ -124,7 +127,7 @@ test.serial('other ids alone get a warning', async (t) => {
 
   await simulate({ seeds: 1, faults: 'none' }, ({ cluster }) => cluster.set(`job/${id++}`, 1));
 
-  t.regex((await warned)[0].message, /set 'job\/0'.*\n.*set 'job\/1'/);
+  t.regex((await warned)[0].message, /set\('job\/0'.*\n.*set\('job\/1'/);
 });
 
 test('a throttle that waits for the timer of an earlier run is reported as such', async (t) => {
@@ -136,7 +139,7 @@ test('a throttle that waits for the timer of an earlier run is reported as such'
 
   const error = await failureOf({ faults: 'none' }, (sim) => sim.run('a', turn));
 
-  t.regex(error.message, /^seed 1 depends on more than its seed.*while a timer was pending/s);
+  t.regex(error.message, /^The test is not deterministic: seed 1 .*while a timer was pending/s);
 });
 
 const strangeRuntimes = {
@@ -160,7 +163,7 @@ for (const [what, change] of Object.entries(strangeRuntimes)) {
 
     const output = execFileSync(process.execPath, ['--input-type=module', '-e', program]);
 
-    t.regex(`${output}`, /^simulate does not understand the timers/);
+    t.regex(`${output}`, /^simulate\(\) cannot control the timers/);
   });
 }
 
@@ -176,7 +179,7 @@ test('a timeout names its client, call, key and source line', async (t) => {
 
   t.regex(
     error.message,
-    /^seed 1 fails: web calls set 'cart\/7', .* \(at repeats.*:\d+\): no cart/,
+    /^Seed 1 failed: Client 'web' got an error from set\('cart\/7', .* \(at repeats.*:\d+\): no cart/,
   );
-  t.regex(String(error.stack), /BALSA_SEED=1\n {4}at checkOut /);
+  t.regex(String(error.stack), /BALSA_SEED=1 .*\n {4}at checkOut /);
 });

@@ -85,7 +85,10 @@ test.serial('an abort stops shrinking, and a warning names the seed', async (t) 
   await t.throwsAsync(running, { is: reason });
   const [{ code, message }] = await warned;
   t.is(code, 'BALSA_SEED_FAILED');
-  t.regex(message, new RegExp(`after seed ${failedSeed} had failed: Expected values`));
+  t.regex(
+    message,
+    new RegExp(`before it could report that seed ${failedSeed} failed: Expected values`),
+  );
 });
 
 test.serial('the turns of the event loop change nothing that a program sees', async (t) => {
@@ -129,6 +132,6 @@ test.serial(
     });
 
     t.is(lost.cause.message, 'lost');
-    t.regex(outside.cause.message, /outside the simulation: a file/);
+    t.regex(outside.cause.message, /outside the simulation: file I\/O/);
   },
 );

@@ -11,7 +11,7 @@ const [program, , ...edits] = examplesOf(page).map(({ text }) => text);
 const outputs = Array.from(page.text.matchAll(/^```text\n(.*?)^```$/gms), ([, text]) => text);
 
 /** ava indents the lines. The ms at which a fault begins moves with any change of the nodes. */
-const words = (text: string): string => text.trim().replace(/after [\d.]+ m?s|\s+/g, ' ');
+const words = (text: string): string => text.trim().replace(/\bat [\d.]+ m?s:|\s+/g, ' ');
 
 /** Each further example of the page replaces one export of the program. */
 function programAfter(count: number): string {
@@ -62,6 +62,6 @@ test.serial('the README of the mistakes shows how to try one', async (t) => {
   const cwd = projectOf(t, { 'mistake.mjs': exampleFiles['mistake.mjs'] });
 
   await t.throwsAsync(run(cwd, process.execPath, 'mistake.mjs'), {
-    message: /two leaders at once/,
+    message: /two leaders at the same time/,
   });
 });

@@ -52,7 +52,7 @@ test.serial('the benchmark of the ledger example runs', (t) => {
   const { status, stdout, stderr } = runWith(t, exampleFiles['ledger.ts'], words);
 
   t.is(status, 0, stdout + stderr);
-  t.regex(stdout, /equal digests on all nodes/);
+  t.regex(stdout, /all nodes have the same state/);
 });
 
 test.serial('the test of the README passes, and fails as it says without `once`', (t) => {
@@ -63,5 +63,5 @@ test.serial('the test of the README passes, and fails as it says without `once`'
   );
 
   t.is(passed.status, 0, passed.stdout + passed.stderr);
-  t.regex(failed.stdout, /the reply to a write of shop is lost/);
+  t.regex(failed.stdout, /the response to a write by client 'shop' is lost/);
 });

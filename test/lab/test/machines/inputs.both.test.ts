@@ -80,7 +80,7 @@ const mistakes = {
     { apply: 'setInterval(() => performance.now() > start + 9e5 && delete holds[seat], 6e4);' },
     { restore: 'setTimeout(() => { holds = {}; }, 900_000);' },
   ],
-  'The random number is drawn': [
+  'The random number is generated': [
     { apply: 'user += randomUUID();', create: 'open(Math.random());' },
     { apply: 'if (Math.random() < 0.02) return false;' },
     {
@@ -125,7 +125,7 @@ test('a query that draws a random number for a log is still compared @slow', asy
   const query = 'log(Math.random()); return count';
   const { options } = seatsWith(t, { create: 'let count = 0;', apply: 'count += 1;', query });
 
-  t.regex((await failureOf(options, reserve)).message, /snapshot lacks a part of the state/);
+  t.regex((await failureOf(options, reserve)).message, /snapshot\(\) omits part of the state/);
 });
 
 const open = 'open(Math.random());';

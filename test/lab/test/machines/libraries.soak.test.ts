@@ -80,7 +80,7 @@ for (const [mistake, source, right, wrong] of [
     const { message } = await failureOf({ stateMachine, retry: true }, reserve);
 
     const line = source.slice(0, source.indexOf(right)).split('\n').length;
-    t.regex(message, new RegExp(`is (read|drawn) at .*seats\\.mjs:${line}:`));
+    t.regex(message, new RegExp(`is (read|generated) at .*seats\\.mjs:${line}:`));
   });
 }
 
@@ -94,6 +94,6 @@ test.serial('the search for a mistake never opens one sql.js file twice', async 
   const { message } = await failureOf({ stateMachine, retry: true }, reserve);
 
   const { names } = await import(stateMachine.href);
-  t.regex(message, /snapshot lacks a part of the state/);
+  t.regex(message, /snapshot\(\) omits part of the state/);
   t.is(new Set(names).size, names.length);
 });

@@ -42,7 +42,10 @@ for (const [mistake, tables] of Object.entries(wrong)) {
 
         const { message, faults } = await failureOf(options, fill);
 
-        const expected = new RegExp(`^seed 1 fails: in the state machine 'table', .*${mistake}`);
+        const words = mistake.replaceAll('()', '\\(\\)');
+        const expected = new RegExp(
+          `^Seed 1 failed: The state machine 'table' (?:has a bug|failed): .*${words}`,
+        );
         t.regex(message, expected, name);
         t.regex(message, /apply\(|before the first command/, name);
         t.deepEqual(faults, [], name);
@@ -59,9 +62,10 @@ test('one command on one node shows a field that the snapshot lacks', async (t) 
   const { cause } = await failureOf(options, (sim) => sim.cluster.submit(['a', 1]));
 
   t.is(cause.code, 'RAFT_BROKEN_INVARIANT');
-  t.deepEqual(cause.message.split('\n  ').slice(1, 3), [
-    "A new instance restores the snapshot from after apply([ 'a', 1 ]).",
-    "Then a further apply([ 'a', 1 ]) returns 1; otherwise it returns 2.",
+  t.deepEqual(cause.message.split('\n  ').slice(1, 4), [
+    "simulate() found this by replaying the test's commands on two instances.",
+    "The second instance restarted and restored a snapshot that the first took after apply([ 'a', 1 ]).",
+    "Then, on the second instance, an additional apply([ 'a', 1 ]) returned 1, but should have returned 2.",
   ]);
 });
 
@@ -77,7 +81,7 @@ test('a mistake is found among many commands, and in a late seed @slow', async (
   });
 
   t.is(seed, 3);
-  t.regex(message, /leaves out apply\(\[ 'a', -1 \]\)/);
+  t.regex(message, /skipped apply\(\[ 'a', -1 \]\)/);
 });
 
 sized('no seed accuses a correct machine @slow', async (t) => {
@@ -108,8 +112,8 @@ test.serial('a warning about the encoding does not hide one about the order @slo
   await simulate({ seeds: 8, machines: machinesOf('two forms, reversed') }, fill);
 
   t.is(texts.length, 2);
-  t.regex(texts.join(), /v8\.serialize gives different bytes/);
-  t.regex(texts.join(), /restore changes an order/);
+  t.regex(texts.join(), /v8\.serialize\(\), which produced different bytes/);
+  t.regex(texts.join(), /in a different order after restore\(\)/);
 });
 
 /** A machine without a state. */
@@ -156,7 +160,10 @@ test('nodes that have restored a snapshot are still compared @slow', async (t) =
     await Promise.all(Array.from({ length: 200 }, (_, number) => table.query(number)));
   });
 
-  t.regex(message, /'table', two nodes differ after the same commands\n.*asked/);
+  t.regex(
+    message,
+    /'table' has a bug: two nodes diverged after applying the same commands\.\n.*asked/,
+  );
 });
 
 test('nodes restart from snapshots, and send them to a follower that lags @slow', async (t) => {

@@ -4,16 +4,16 @@ import { simulate } from '../../../../src/lab/test/index.js';
 import { simulateEach } from '../many-seeds.js';
 
 export const assertions = {
-  'lost-update': 'a user is missing from the room',
-  'unfenced-lock': 'an old report has replaced a newer one',
-  'blind-retry': 'a payment was not counted exactly once',
-  'watch-gap': 'the cache has missed a flag',
-  'ignored-compaction': 'the cache has missed a flag',
-  'two-leaders': 'there were two leaders at once',
-  'lapsed-registration': 'the service runs, and is not registered',
-  'split-write': 'the stock does not match the orders',
-  'forgotten-field': `in the state machine 'tickets', snapshot lacks a part of the state, or restore does not bring it back`,
-  'late-check': `in the state machine 'stock', apply changes the state and then throws`,
+  'lost-update': 'A user who joined is missing from the room.',
+  'unfenced-lock': 'An old report overwrote a newer one.',
+  'blind-retry': 'A payment was not counted exactly once.',
+  'watch-gap': 'The cache missed a flag that is in the store.',
+  'ignored-compaction': 'The cache missed a flag that is in the store.',
+  'two-leaders': 'There were two leaders at the same time.',
+  'lapsed-registration': 'The service is running but is not registered.',
+  'split-write': 'The stock does not match the orders.',
+  'forgotten-field': `The state machine 'tickets' has a bug: snapshot() omits part of the state, or restore() does not load it.`,
+  'late-check': `The state machine 'stock' has a bug: apply() changes the state and then throws.`,
 } as const;
 
 /** `simulate` names these itself. Their `wrong` and `right` are values of its option `machines`. */
