@@ -58,10 +58,10 @@ soak('the recording of a seed with changes has the members of each moment', asyn
 
   t.deepEqual(recording.nodes, ['n1', 'n2', 'n3']);
   t.deepEqual(texts.slice(-4), [
-    'n4 is a learner',
-    'The joint phase begins: n4 gets a vote, and n2 loses its vote',
-    'The joint phase ends: n1, n3 and n4 are the voters',
-    'n2 is removed',
+    'n4 joined as a learner',
+    'Joint consensus started: n4 becomes a voter, and n2 stops voting',
+    'Joint consensus ended: n1, n3 and n4 are the voters',
+    'n2 was removed',
   ]);
   t.deepEqual([...projector.sceneAt(projector.endsAt).nodes.keys()].sort(), ['n1', 'n3', 'n4']);
 });
