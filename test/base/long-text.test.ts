@@ -1,8 +1,9 @@
 /** Readers of users' text. Each input would take minutes or hours if the work were quadratic. */
 import test from 'ava';
+import { Command } from 'commander';
 import { isAddress } from '../../src/base/options/address.js';
-import { oneLine } from '../../src/cli/command.js';
 import { parseTagged } from '../../src/cli/commands/store/tagged-values.js';
+import { reportUsageErrors } from '../../src/cli/usage-error.js';
 import { parseEdn } from '../../src/lab/check/formats/edn.js';
 import { parseLogLine } from '../../src/lab/check/formats/jepsen-log.js';
 import { parseJson } from '../../src/lab/check/json.js';
@@ -12,13 +13,26 @@ import { isWrite } from '../../src/lab/live/console.js';
 
 const spaces = ' '.repeat(2_000_000);
 
+/** What the CLI prints for an error message of Commander. */
+function usageErrorOf(message: string): string {
+  const command = new Command('balsa');
+  reportUsageErrors(command, { colours: { red: (text) => text } });
+  let printed = '';
+  command.configureOutput().outputError(message, (text) => {
+    printed += text;
+  });
+  return printed;
+}
+
 const cases: Record<string, () => boolean> = {
   'a line of the console': () => isWrite(`set a${spaces}b`),
   'the name of a directory': () => !isAddress(`${spaces}a`),
   'a line of Jepsen': () => parseLogLine(`jepsen.util${spaces}a`, 1) === undefined,
   'a number in a script': () => pythonFloat(`${'0'.repeat(2_000_000)}_`) === undefined,
   'a word of a command': () =>
-    oneLine(`\n(Did you mean ${'a'.repeat(40)}`.repeat(40_000)).endsWith('a'),
+    usageErrorOf(`\n(Did you mean ${'a'.repeat(40)}`.repeat(40_000)).endsWith(
+      'a. See "balsa --help".\n',
+    ),
   'an expectation with empty choices': () => {
     const expectation = new Expectation(`${'%% either\n%% or\n%% end\n'.repeat(60)}a`);
     return expectation.firstMismatch('a') === undefined;

@@ -62,7 +62,7 @@ test('an option that is not given has its default, which may follow from those a
   });
 });
 
-const refused: readonly (readonly [given: unknown, message: string])[] = [
+const refused: readonly (readonly [given: unknown, message: string, option?: string])[] = [
   [{ crew: 0 }, 'crew is 0; expected an integer from 1 to 1,000'],
   [{ crew: 1.5 }, 'crew is 1.5; expected an integer from 1 to 1,000'],
   [{ crew: '2' }, "crew is '2'; expected an integer from 1 to 1,000"],
@@ -70,19 +70,23 @@ const refused: readonly (readonly [given: unknown, message: string])[] = [
   [{ name: '' }, "name is ''; expected a name"],
   [{ sail: { isSet: 1 } }, 'sail.isSet is 1; expected true or false'],
   [{ sail: { colour: 'blue' } }, "sail.colour is 'blue'; expected one of red, white"],
-  [{ sail: { color: 'red' } }, 'sail.color does not exist; expected one of isSet, colour'],
-  [{ sail: [] }, 'sail is []; expected an object with options'],
-  [{ cru: 2 }, 'cru does not exist; expected one of crew, seats, name, sail'],
-  [null, 'options is null; expected an object with options'],
-  ['fast', "options is 'fast'; expected an object with options"],
+  [
+    { sail: { color: 'red' } },
+    "Unknown option 'color' in 'sail'. Did you mean 'colour'?",
+    'sail.color',
+  ],
+  [{ sail: [] }, 'sail is []; expected an options object'],
+  [{ cru: 2 }, "Unknown option 'cru'. Expected one of crew, seats, name, sail.", 'cru'],
+  [null, 'options is null; expected an options object'],
+  ['fast', "options is 'fast'; expected an options object"],
 ];
 
-for (const [given, message] of refused) {
+for (const [given, message, option = message.split(' ', 1)[0]] of refused) {
   test(`an option error gives the full name, the actual value and the expected one: ${message}`, (t) => {
     const error = refusalOf(() => checkOptions(boat, given));
 
     t.is(error.message, message);
-    t.deepEqual(error.details, { outcome: 'rejected', option: message.split(' ', 1)[0] });
+    t.deepEqual(error.details, { outcome: 'rejected', option });
   });
 }
 
@@ -112,7 +116,7 @@ test('an option that throws when read is rejected, with the thrown value as the 
   const error = refusalOf(() => checkOptions(boat, given));
 
   t.is(error.cause, boom);
-  t.regex(error.message, /^options cannot be read \(Error: boom\); expected/);
+  t.regex(error.message, /^Cannot read the options: a getter threw Error: boom\.$/);
 });
 
 const { proxy: revoked, revoke } = Proxy.revocable({}, {});
