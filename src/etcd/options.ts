@@ -7,7 +7,6 @@ import { type ClientLimits, clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import {
   checkOption,
-  checkOptions,
   flag,
   group,
   integer,
@@ -130,12 +129,24 @@ const pem: Option<Buffer | undefined> = {
   },
 };
 
+/** Makes an option's error omit the rejected value, which may contain a password or private key. */
+function secret<T>(option: Option<T>): Option<T> {
+  return {
+    ...option,
+    accept: (given, name) => {
+      const accepted = option.accept(given, name);
+      if (accepted !== undefined) return accepted;
+      throw optionError(name, `'${name || 'options'}' must be ${option.expected}.`);
+    },
+  };
+}
+
 /**
  * Builds an option that is required if the option `name` is set (to `other`), and forbidden
  * otherwise.
  */
 function together<T>(other: unknown, name: string, option: Option<T>): Option<T | undefined> {
-  const { expected } = option;
+  const { expected, accept } = secret(option);
   // The message never shows the value, which is a password or a private key.
   const reject = (own: string): never => {
     const message = `The options '${name}' and '${own}' must be used together. Set both or neither.`;
@@ -144,11 +155,7 @@ function together<T>(other: unknown, name: string, option: Option<T>): Option<T 
   if (other === undefined) return { expected, default: undefined, accept: (_, own) => reject(own) };
   return {
     expected,
-    accept: (given, own) => {
-      const accepted = given === undefined ? reject(own) : option.accept(given, own);
-      if (accepted === undefined) throw optionError(own, `'${own}' must be ${expected}.`);
-      return accepted;
-    },
+    accept: (given, own) => (given === undefined ? reject(own) : accept(given, own)),
   };
 }
 
@@ -172,7 +179,7 @@ const onWithRetry: Option<boolean> = {
 };
 
 export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> = {
-  credentials: optional(credentials),
+  credentials: optional(secret(credentials)),
   username: optional(text('a non-empty string')),
   password: ({ username }) => together(username, 'username', text('a non-empty string')),
   prefix: {
@@ -191,7 +198,8 @@ export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> =
 
 export function resolveEtcdOptions(options?: EtcdOptions): ResolvedEtcdOptions {
   const given = options ?? {};
-  return { ...checkOptions(etcdOptions, given), callBudget: callBudgetOf(given) };
+  const checked = checkOption(secret(group(etcdOptions)), '', given);
+  return { ...checked, callBudget: callBudgetOf(given) };
 }
 
 const standardPort = 2379;
