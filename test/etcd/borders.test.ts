@@ -140,6 +140,6 @@ test('an error with a code that is not from gRPC leaves a write open', (t) => {
 
   t.like(classifyFailure({ address: 'a' }, failure), {
     effect: 'open',
-    error: { message: 'a: it was cut short' },
+    error: { message: 'The request to etcd at a failed: it was cut short.' },
   });
 });

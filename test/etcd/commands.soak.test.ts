@@ -40,10 +40,13 @@ withEtcd('on etcd get finds the codec of a value, and set does not guess it', as
   const refused = await run('set', 'b', '2', '--store-options', file);
   await run('set', 'c', '3', '--store-options', file, '--codec', 'json');
 
-  t.regex(refused.stderr, /--codec is missing.*json/);
+  t.regex(refused.stderr, /the 'json' codec\. Set --codec/);
   t.deepEqual(await store.getMany(['b', 'c']), [undefined, 3]);
   t.is((await run('get', 'app/a')).stdout, '[1]\n');
-  t.regex((await run('get', 'app/a', '--codec', 'balsa')).stderr, /key "app\/a": codec is balsa/);
+  t.regex(
+    (await run('get', 'app/a', '--codec', 'balsa')).stderr,
+    /key "app\/a"\. The 'codec' option is 'balsa'/,
+  );
   const watched = await run('watch', 'app/a', '--codec', 'balsa', '--since', '0', '--limit', '1');
   t.like(JSON.parse(watched.stdout), { value: { $balsa: 'Unreadable', value: 'WzFd' } });
 });

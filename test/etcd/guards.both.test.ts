@@ -151,7 +151,7 @@ soakWithEtcd('a transaction that writes may read 127 keys in a range', async (t)
 
   await t.throwsAsync(store.transaction(count), {
     code: 'RAFT_INVALID_OPTION',
-    message: /at least 129 checks on etcd.*at most 128/,
+    message: /for etcd\. .* at least 129 checks .* the limit is 128/,
   });
 
   t.false(relay.methods.slice(length).includes('Txn'));

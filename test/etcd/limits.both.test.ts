@@ -85,7 +85,7 @@ withEtcd('the error for too many keys says which ones count', async (t) => {
 
   await t.throwsAsync(atomic.commit(), {
     code: 'RAFT_INVALID_OPTION',
-    message: /divide.*incremented/,
+    message: /Split the write.*incremented/,
   });
 });
 

@@ -29,7 +29,7 @@ withEtcd('a store moves to etcd and back, and its leases keep their time', async
   ]);
 
   t.is(there.exitCode, 0, there.stderr);
-  t.regex(there.stdout, /1,002 keys at .*\n.*1,002 set, 0 deleted.*\n.*\nverified/);
+  t.regex(there.stdout, /1,002 keys at .*\n.*1,002 keys set, 0 deleted.*\n.*\nVerified/);
   await using store = await openStore(url, { prefix: 'app/' });
   t.is(await store.count(), 1_002);
   t.deepEqual(

@@ -150,8 +150,8 @@ withEtcd(
     t.true(tunnels > 0);
 
     for (const [httpProxy, message] of [
-      [false, /the proxy in http_proxy needs httpProxy: true/],
-      [true, /the proxy in http_proxy is used/],
+      [false, /proxy in the environment variable http_proxy is ignored unless 'httpProxy' is true/],
+      [true, /proxy in the environment variable http_proxy is used/],
     ] as const) {
       const opening = openStore('etcd://127.0.0.1:1', { httpProxy, requestTimeoutMs: 1_000 });
       t.notRegex((await t.throwsAsync(opening, { message })).message, /hidden/);

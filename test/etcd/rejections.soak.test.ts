@@ -61,7 +61,7 @@ withEtcd(
     t.true(['rejected', 'unknown'].includes(writing?.details.outcome ?? ''), writing?.message);
     t.like(reading, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
     t.is(opening?.code, 'RAFT_TIMEOUT');
-    t.regex(opening?.message ?? '', /a majority of the members has to run/);
+    t.regex(opening?.message ?? '', /A majority of the etcd members must be running/);
     t.true((await store.set('a', 2, { timeoutMs: 60_000 })).succeeded);
   },
 );

@@ -37,7 +37,7 @@ test.serial('a queued write that times out or is aborted is rejected and never s
   const [late, aborted] = await etcd.until(Promise.all(ended));
 
   t.like(late, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
-  t.regex(late.message, /waited behind 2 requests/);
+  t.regex(late.message, /queued behind 2 other requests/);
   t.is(aborted.name, 'AbortError');
   await etcd.until(ahead);
   t.is(await etcd.until(store.count()), 2);

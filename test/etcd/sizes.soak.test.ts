@@ -104,7 +104,7 @@ withEtcd('an etcd that is full can be emptied, as its error says', async (t) => 
     });
   }
 
-  t.regex(error.message, /delete .*onceRange.* compact .* defrag .* disarm/);
+  t.regex(error.message, /delete .* compact .* defrag .* disarm.*delete\(onceRange\)/);
   await using other = await openEtcdStore(urlOf(members), patient);
   const count = await other.count();
   t.true(await other.breakLock('b'));

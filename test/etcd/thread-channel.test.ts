@@ -30,5 +30,8 @@ test('a channel that closes does not end the requests of the others in its threa
 test('an error of that thread keeps its text under Jest, where it has another class', (t) => {
   const failure = runInNewContext('new Error("out of memory")');
 
-  t.is(classifyFailure({ address: 'a' }, failure).error.message, 'a: out of memory');
+  t.is(
+    classifyFailure({ address: 'a' }, failure).error.message,
+    'The request to etcd at a failed: out of memory.',
+  );
 });

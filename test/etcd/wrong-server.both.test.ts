@@ -11,7 +11,6 @@ import type { ExecutionContext } from 'ava';
 import type { RaftError } from '../../src/base/errors.js';
 import { Cluster } from '../../src/cluster/cluster.js';
 import { clusterMethods } from '../../src/etcd/cluster-methods.js';
-import { loadGrpc } from '../../src/etcd/connection/grpc.js';
 import { methods } from '../../src/etcd/protobuf/messages.js';
 import { encode } from '../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../src/etcd/store.js';
@@ -77,7 +76,10 @@ soak('an address where nobody listens is named', async (t) => {
   // A port that was free a moment ago may be given to another test. This one never is.
   const told = await refusal(t, 'etcd://127.0.0.1:1', soon);
 
-  t.regex(told, /^RAFT_TIMEOUT no answer within 2000 ms; 127.0.0.1:\d+: no connection: .*REFUSED/);
+  t.regex(
+    told,
+    /^RAFT_TIMEOUT .* after 2000 ms\. .* at 127.0.0.1:\d+ failed: no connection: .*REFUSED/,
+  );
 });
 
 soak('a server that says nothing does not delay the error', async (t) => {
@@ -86,7 +88,10 @@ soak('a server that says nothing does not delay the error', async (t) => {
     createServer(() => undefined),
   );
 
-  t.regex(await refusal(t, `etcd://127.0.0.1:${port}`, soon), /^RAFT_TIMEOUT .*: no answer$/);
+  t.regex(
+    await refusal(t, `etcd://127.0.0.1:${port}`, soon),
+    /^RAFT_TIMEOUT .* failed: no response\.$/,
+  );
 });
 
 test.serial('a server that speaks another protocol is not accepted as etcd', async (t) => {
@@ -102,13 +107,16 @@ soak('a web server is not accepted as etcd', async (t) => {
   const server = createHttp2Server((_, response) => response.end('hello'));
   const port = await listen(t, server);
 
-  t.regex(await refusal(t, `etcd://127.0.0.1:${port}`, soon), /client port of an etcd/);
+  t.regex(await refusal(t, `etcd://127.0.0.1:${port}`, soon), /etcd's client port/);
 });
 
 test.serial("a gRPC server without etcd's methods is not accepted as etcd", async (t) => {
   const port = await fakeEtcd(t, '3.5.0');
 
-  t.regex(await refusal(t, `etcd://127.0.0.1:${port}`), /^RAFT_WRONG_SERVER .*not an etcd/);
+  t.regex(
+    await refusal(t, `etcd://127.0.0.1:${port}`),
+    /^RAFT_WRONG_SERVER .*is not etcd 3\.4 or newer/,
+  );
 });
 
 test.serial('an etcd that is too old says its version', async (t) => {
@@ -116,7 +124,7 @@ test.serial('an etcd that is too old says its version', async (t) => {
 
   t.regex(
     await refusal(t, `etcd://127.0.0.1:${port}`),
-    /^RAFT_WRONG_SERVER 127.0.0.1:\d+: this is etcd 3.3.25; 3.4 or newer is needed$/,
+    /^RAFT_WRONG_SERVER The etcd member at 127.0.0.1:\d+ runs version 3.3.25, but balsa requires etcd 3.4 or newer\.$/,
   );
 });
 
@@ -129,7 +137,10 @@ soak('each of several members is named with its problem', async (t) => {
 
   const told = await refusal(t, `etcd://127.0.0.1:${old},127.0.0.1:${silent}`, soon);
 
-  t.regex(told, new RegExp(`^RAFT_TIMEOUT .*:${old}: this is etcd 3.3.25.*:${silent}: no answer`));
+  t.regex(
+    told,
+    new RegExp(`^RAFT_TIMEOUT .*:${old} runs version 3.3.25.*:${silent} failed: no response`),
+  );
 });
 
 soak('an untrusted or missing certificate is rejected', async (t) => {
@@ -139,16 +150,22 @@ soak('an untrusted or missing certificate is rejected', async (t) => {
   const url = `etcd://127.0.0.1:${port}`;
   const { certificate: other } = await certificateIn(directoryOf(t), '127.0.0.1');
 
-  t.regex(await refusal(t, url, { credentials: {} }), /^RAFT_WRONG_SERVER .*option credentials$/);
+  t.regex(
+    await refusal(t, url, { credentials: {} }),
+    /^RAFT_WRONG_SERVER .*'credentials' option\.$/,
+  );
   t.regex(
     await refusal(t, url, { credentials: { rootCertificate: other } }),
-    /^RAFT_WRONG_SERVER .*option credentials$/,
+    /^RAFT_WRONG_SERVER .*'credentials' option\.$/,
   );
   t.regex(
     await refusal(t, url, { credentials: { rootCertificate: certificate } }),
-    /^RAFT_WRONG_SERVER .*this is etcd 3.3.25/,
+    /^RAFT_WRONG_SERVER .*runs version 3.3.25/,
   );
-  t.regex(await refusal(t, url, soon), /are credentials given if, and only if, it has TLS/);
+  t.regex(
+    await refusal(t, url, soon),
+    /'credentials' option if etcd uses TLS, and omit it otherwise/,
+  );
 });
 
 soak(
@@ -182,15 +199,6 @@ async function certificateIn(directory: string, address: string) {
   await promisify(execFile)('openssl', made);
   return { key: readFileSync(key), certificate: readFileSync(certificate) };
 }
-
-test.serial('without its package, a store on etcd names it', async (t) => {
-  const load = () => Promise.reject(new Error("Cannot find package '@grpc/grpc-js'"));
-
-  const error = await t.throwsAsync<RaftError>(loadGrpc(load));
-
-  t.is(error?.code, 'RAFT_GRPC_MISSING');
-  t.regex(error?.message ?? '', /npm install @grpc\/grpc-js/);
-});
 
 test.serial('an invalid URL or option is rejected before anything is sent', async (t) => {
   const url = 'etcd://127.0.0.1';
@@ -244,6 +252,9 @@ test.serial('every method of a cluster says why an etcd has none', (t) => {
     }
   }
   for (const method of clusterMethods) {
-    t.throws(() => known[method]?.(), { code: 'RAFT_WRONG_SERVER', message: /in this process/ });
+    t.throws(() => known[method]?.(), {
+      code: 'RAFT_WRONG_SERVER',
+      message: /only on an embedded cluster/,
+    });
   }
 });
