@@ -46,11 +46,12 @@ export interface IncarnationEnd {
 }
 
 /**
- * Runs an actor in the current worker thread. Call it from the module that `ChildSpec.worker`
- * names. If several actors share the thread, `start` is called for each of them.
+ * Runs an actor in the current worker thread. Call it from the module whose URL you pass to
+ * `Supervisor.start` as `worker`. `start` creates the callbacks that implement the actor. If
+ * several actors share the thread, it is called for each of them.
  *
- * Resolves once the actor is running. If `start` throws, the thread exits and `Supervisor.start`
- * rejects with `RAFT_WORKER_FAILED`.
+ * Resolves once the actor is running. If the `start` function throws, the thread exits and
+ * `Supervisor.start` rejects with `RAFT_WORKER_FAILED`.
  *
  * A thread with a single actor blocks for up to 1 ms to wait for messages before it returns to its
  * event loop. If the actor also serves sockets, turn this off with `canBlock: false`. A shared

@@ -24,18 +24,22 @@ export interface ActorContext<Data = unknown> {
    * How many times this actor has been started: 1 on its first run, 2 after a restart, and so on.
    */
   readonly incarnation: number;
-  /** The shared memory of the supervisor's actors, which tracks their liveness and their clock. */
+  /**
+   * The memory that all actors of one supervisor share. It records which of them are alive, and
+   * provides their common clock.
+   */
   readonly space: Space;
   /** The mailbox from which the actor reads its incoming frames (binary messages). */
   readonly mailbox: Mailbox;
   /**
-   * The value of `ChildSpec.data` for this actor. An actor created by `openGuest` gets
-   * `Supervisor.guestData` instead.
+   * The startup data that was passed to `Supervisor.start` as this actor's `data`. An actor that
+   * joined from another thread with `openGuest` gets the value of `Supervisor.guestData` instead.
    */
   readonly data: Data;
   /**
-   * The messenger that implements `tell` and `ask`. If your behavior reads the mailbox itself and
-   * also uses those methods, it must pass the frames that it receives to `messenger.accept`.
+   * The object that implements this actor's `tell` (send) and `ask` (request) methods. If the actor
+   * uses those methods and also reads `mailbox` itself, it must pass each message that it reads to
+   * `messenger.accept`.
    */
   readonly messenger: Messenger;
   /**
@@ -60,13 +64,13 @@ export interface ActorContext<Data = unknown> {
    */
   monitor(peer: ActorRef | ActorId, listener: DownListener): Disposable;
   /**
-   * Schedules a call to the behavior's `turn` method. Use it for work that does not arrive as a
-   * message, such as a timer callback.
+   * Schedules an iteration of this actor's message loop, that is, a call to `Behavior.turn`. Use it
+   * for work that does not arrive as a message, such as a timer callback.
    */
   wake(): void;
   /**
-   * Terminates this actor. With a `reason`, it fails with that error, which its monitors and its
-   * supervisor receive.
+   * Terminates this actor. If you pass a `reason`, the actor fails with that error, which is
+   * reported to its supervisor and to any listeners registered with `monitor`.
    */
   exit(reason?: Error): void;
 }
@@ -80,42 +84,50 @@ export interface Behavior {
   /**
    * Runs one iteration of the actor's message loop.
    *
-   * The method should call `drain` and `release` on `context.mailbox`, and do any pending work.
-   * Return true to be called again immediately. The runtime also calls it again whenever messages
-   * are waiting. If the method throws, the actor terminates.
+   * The method should read the waiting messages with `context.mailbox.drain()`, free them with
+   * `context.mailbox.release()`, and do any pending work. Return true to be called again
+   * immediately. The runtime also calls it again whenever messages are waiting. If the method
+   * throws, the actor terminates.
    */
   turn(): boolean;
   /**
-   * Returns the time at which `turn` must next be called, even if no message arrives. The time is
-   * in milliseconds on `context.space.clock`. The runtime calls this method after each `turn`.
-   * Default: never.
+   * Returns the time at which the actor's message loop (`turn`) must next run. The loop then runs
+   * even if no message arrives. The time is in milliseconds on the actors' shared clock,
+   * `context.space.clock`. The runtime calls this method after each `turn`. Default: never.
    */
   dueMs?(): number;
-  /** The methods that the supervisor's thread can call by name, using `Child.call`. */
+  /**
+   * The functions that this actor exposes, by name, to the thread that supervises it. That thread
+   * invokes one with `child.call(name, args)`, where `child` is the result of `Supervisor.start`.
+   */
   readonly control?: ControlMethods;
   /** Called when another actor is connected to this one after this one has started. */
   linkAttached?(peer: ActorId): void;
   /**
-   * Called when another actor is disconnected from this one. From then on, the `LinkWriter` for
-   * that actor rejects all sends.
+   * Called when the actor `peer` is disconnected from this one. From then on, every attempt to send
+   * to `peer` over the link from `context.link(peer)` fails.
    */
   linkDetached?(peer: ActorId): void;
   /** Called when a connected actor dies. If that actor is restarted, it keeps its id. */
   peerDown?(notice: DownNotice): void;
   /**
-   * Called to clean up when the actor is stopped. The cleanup must finish within
-   * `ChildSpec.shutdownTimeoutMs`. Messages that the actor has sent but that have not been read yet
-   * may be dropped.
+   * Called to clean up when the actor is stopped. The cleanup must finish within the
+   * `shutdownTimeoutMs` that was passed to `Supervisor.start`. Messages that the actor has sent but
+   * that have not been read yet may be dropped.
    */
   close?(): void | Promise<void>;
   /**
-   * Called when the actor is killed but its thread keeps running. It should release the actor's
-   * resources and do nothing else. A restart waits for it to finish.
+   * Called when the actor is killed but its thread keeps running, as a shared thread does. It
+   * should release the actor's resources and do nothing else. The actor is not restarted until it
+   * finishes.
    */
   abandon?(): void | Promise<void>;
 }
 
-/** Creates an actor's behavior. The runtime calls it once for each start or restart. */
+/**
+ * The function that you pass to `runActor`. It returns the callbacks that implement the actor (its
+ * `Behavior`), and is called once for each start or restart.
+ */
 export type StartActor<Data = unknown> = (
   context: ActorContext<Data>,
 ) => Behavior | Promise<Behavior>;

@@ -17,10 +17,16 @@ import { type Clock, systemClock } from '../base/time/clock.js';
 import { type AskOptions, Wait } from './messages/wait.js';
 import { nodeDown, rejected } from './request-errors.js';
 
-/** A function that `Child.call` runs in the actor's thread. Its arguments and result are cloned. */
+/**
+ * A function that an actor exposes to the thread that supervises it, in `Behavior.control`. It runs
+ * in the actor's thread, and its arguments and result are cloned between the threads.
+ */
 // biome-ignore lint/suspicious/noExplicitAny: arguments are checked where a method is declared.
 export type ControlMethod = (...args: any[]) => unknown;
-/** The methods, by name, that an actor exposes to its supervisor's thread through `Child.call`. */
+/**
+ * The functions, by name, that an actor exposes to the thread that supervises it. That thread
+ * invokes one with `child.call(name, args)`, where `child` is the result of `Supervisor.start`.
+ */
 export type ControlMethods = Readonly<Record<string, ControlMethod>>;
 
 /** The options of a control call made by the supervisor. */

@@ -19,7 +19,10 @@ import type { ActorId } from './space.js';
  */
 export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
 
-/** The notification that an actor has died, as delivered to its monitors and connected actors. */
+/**
+ * The notification that an actor has died. It is passed to listeners registered with `monitor`, and
+ * to the `peerDown` callback of each actor that was connected to it.
+ */
 export interface DownNotice {
   readonly kind: 'down';
   /** The id of the actor that died. */

@@ -58,18 +58,22 @@ export interface GuestPort {
 
 /** An actor in a thread that its supervisor did not start. `openGuest` creates one. */
 export interface Guest extends AsyncDisposable {
-  /** The guest actor's context, whose `tell` and `ask` methods send messages to other actors. */
+  /** The object through which this actor sends messages (`tell`) and requests (`ask`). */
   readonly context: ActorContext;
   /**
-   * Closes the guest actor and disconnects it from all other actors.
+   * Closes this guest (an actor created by `openGuest`) and disconnects it from all other actors.
    *
-   * Pending requests reject with `RAFT_STOPPED`. Closing again has no effect. Disposing the
-   * supervisor also closes the guest, and in both cases the behavior's `close` is called.
+   * Its pending `ask` requests reject with `RAFT_STOPPED`. Closing again has no effect. Disposing
+   * the supervisor also closes the guest. In both cases the actor's cleanup callback,
+   * `Behavior.close`, is called.
    */
   close(): Promise<void>;
 }
 
-/** A function that creates the behavior of a guest actor, as passed to `openGuest`. */
+/**
+ * The function that you pass to `openGuest`. It returns the callbacks that implement the new actor
+ * (its `Behavior`).
+ */
 export type StartGuest = (context: ActorContext) => Behavior;
 
 /** The last message of a guest that closes normally. If it is missing, the guest's thread died. */

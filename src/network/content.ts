@@ -8,11 +8,12 @@ import { isRecord } from '../base/options/fields.js';
 import type { Option } from '../base/options/options.js';
 
 /**
- * A filter on messages: a predicate, or the field values that a message must have.
+ * The `content` filter of a network fault rule, which selects the Raft messages that it affects.
+ * Pass a predicate function, or an object of the field values that a message must have.
  *
- * Fields are compared with `Object.is`. The message is a `Message` from `balsa/raft`, and its bytes
- * are valid only during the call. If the function throws, the error becomes an uncaught exception
- * and the message does not match.
+ * Fields are compared with `Object.is`. The function receives a `Message` from `balsa/raft`, whose
+ * bytes are valid only during the call. If the function throws, the error becomes an uncaught
+ * exception and the message does not match.
  */
 export type ContentPredicate =
   | ((content: unknown) => boolean)

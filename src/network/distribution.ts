@@ -9,8 +9,8 @@ import { decimal, type Option, variants } from '../base/options/options.js';
 import type { Prng } from '../base/prng.js';
 
 /**
- * A probability distribution of delays. All times are in milliseconds, from 0 to 3,600,000, and may
- * be fractional.
+ * A probability distribution of message delays, for `delayMs` in `cluster.link` or the delay of a
+ * network fault rule. All times are in milliseconds, from 0 to 3,600,000, and may be fractional.
  */
 export type Distribution =
   /** A fixed delay, the same for every message. */

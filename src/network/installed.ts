@@ -13,7 +13,7 @@ import type { Coverage } from './coverage.js';
 export interface ReleaseOptions {
   /**
    * Whether the messages that the fault held back are delivered. Otherwise they are dropped, and
-   * counted as `discard` in the network metrics. Default: true.
+   * counted as `dropped-discard` in the `network` field of `cluster.metrics()`. Default: true.
    */
   readonly deliver?: boolean;
 }
@@ -43,7 +43,10 @@ export interface Installed extends Disposable {
  */
 export type PartitionMode = 'drop' | 'hold';
 
-/** Options for installing a partition. */
+/**
+ * The options of `cluster.partition` and `cluster.isolate`: the partition's name, and whether it
+ * drops or holds the messages that it blocks.
+ */
 export interface PartitionOptions {
   /**
    * Whether messages on the cut links are lost, or held until the partition is healed. Default:
@@ -51,9 +54,9 @@ export interface PartitionOptions {
    */
   readonly mode?: PartitionMode;
   /**
-   * The name of the partition in lists of faults. Names need not be unique. Default: `isolate` for
-   * `isolate()`, and otherwise `partition` and the shape's kind, such as `partition halves`. In
-   * `simulate`, the default is always `partition`.
+   * The name of the partition in fault events and in `cluster.faults`. Names need not be unique.
+   * Default: `isolate` for `isolate()`, and otherwise `partition` and the shape's kind, such as
+   * `partition halves`. In `simulate`, the default is always `partition`.
    */
   readonly name?: string;
 }

@@ -21,7 +21,10 @@ import {
   selectorOption,
 } from './selector.js';
 
-/** The shape of a network partition. */
+/**
+ * The argument of `cluster.partition`, which describes the network links to cut. It is an object
+ * whose `kind` selects the pattern, such as `{ kind: 'halves' }`.
+ */
 export type PartitionShape =
   /**
    * Splits the nodes into groups that cannot reach each other. If only one group is given, it is
@@ -47,7 +50,10 @@ export type PartitionShape =
    * or a random one.
    */
   | { readonly kind: 'bridge'; readonly bridge?: Selector }
-  /** Cuts links so that every node can reach a majority, but no two reach the same one. */
+  /**
+   * Cuts links so that each node can still reach a majority of the nodes, but no two nodes reach
+   * the same majority.
+   */
   | { readonly kind: 'majorities-ring' }
   /** Cuts exactly the listed links, each in one direction. */
   | { readonly kind: 'links'; readonly links: readonly Link[] };

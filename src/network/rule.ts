@@ -44,7 +44,9 @@ export interface Rule {
    * string. Default: derived from the seed of the cluster and the number of earlier rules.
    */
   readonly seed?: number | string;
-  /** The name of the rule in lists and traces. Default: the kind of its effect. */
+  /**
+   * The name of the rule in fault events, fault lists and traces. Default: the kind of its effect.
+   */
   readonly name?: string;
 }
 
@@ -92,8 +94,9 @@ export type Effect =
 export type Between = 'nodes' | 'everyone' | Direction | readonly Link[];
 
 /**
- * Selects network links by their senders and receivers. You can omit `from` or `to`, but a cluster
- * rejects an explicit `undefined` or an empty list.
+ * Selects the network links that a fault applies to, by their senders (`from`) and receivers
+ * (`to`). You can omit either field to select all nodes, but setting it to `undefined` or to an
+ * empty list is an error in a cluster.
  */
 export interface Direction {
   /** The nodes or clients whose outgoing messages are affected. Default: 'nodes'. */
@@ -105,8 +108,9 @@ export interface Direction {
 }
 
 /**
- * The senders or receivers that a network fault applies to: a group, a node or client id, or a list
- * of ids. To select an id that is also the name of a group, put it in a list.
+ * The senders or receivers that a network fault applies to. Pass a group ('nodes', 'clients' or
+ * 'everyone'), the id of a node or client, or a list of ids. To select an id that is also the name
+ * of a group, put it in a list.
  */
 export type Ends = 'nodes' | 'clients' | 'everyone' | (string & {}) | readonly string[];
 

@@ -11,12 +11,13 @@ import { Prng } from '../base/prng.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 
 /**
- * Selects nodes by role, by id, or with a list that mixes both. If a node has the same name as a
- * role, the name refers to the node.
+ * Selects the nodes that a method such as `cluster.crash` acts on. Pass a node id, a role such as
+ * 'leader', 'followers', 'majority' or 'minority', or a list that mixes both. If a node has the
+ * same name as a role, the name refers to the node.
  *
- * A majority is the smallest possible one and a minority is the largest possible one: 3 and 2 of 5
- * nodes, or 3 and 1 of 4. Their members are chosen at random, and only from the voters. 'followers'
- * are all nodes except the leader, or all nodes while no leader is known.
+ * 'majority' selects the smallest possible majority, and 'minority' the largest possible minority:
+ * 3 and 2 of 5 nodes, or 3 and 1 of 4. Their members are chosen at random, and only from the
+ * voters. 'followers' are all nodes except the leader, or all nodes while no leader is known.
  */
 export type Selector = SelectorRole | (string & {}) | readonly (SelectorRole | (string & {}))[];
 
@@ -35,7 +36,10 @@ export const roles = [
   'minority without the leader',
 ] as const;
 
-/** The roles by which nodes can be selected. A role is resolved when the fault happens. */
+/**
+ * A role, such as 'leader' or 'minority', that selects nodes for a method such as `cluster.crash`.
+ * The role is resolved to specific nodes at the moment when the fault is injected.
+ */
 export type SelectorRole = (typeof roles)[number];
 
 /**

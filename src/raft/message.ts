@@ -42,8 +42,8 @@ export interface EntryHeader {
 }
 
 /**
- * A log entry with its payload. The payload may be a view into a buffer that is valid only until
- * the next `Ready` has been processed.
+ * A Raft log entry with its payload. The payload may be a view into a reused buffer. It is then
+ * valid only until you have processed the next batch of work that `Raft.ready()` returns.
  */
 export interface Entry extends EntryHeader {
   /** The entry's data, as passed to `Raft.propose`. */
@@ -78,8 +78,8 @@ export interface Envelope {
 }
 
 /**
- * The type of a message field. A `number` is an integer from 0 to 2^53 - 1, and a `number?` is one
- * that may be absent.
+ * The type of a field in the wire format of a Raft message. `'number'` is an integer from 0 to 2^53
+ * - 1, `'number?'` is such an integer that may be absent, and `'boolean'` is a flag.
  */
 export type FieldType = 'number' | 'number?' | 'boolean';
 
@@ -144,8 +144,9 @@ export const messageFields = {
      */
     readId: 'number',
     /**
-     * When the leader sent the heartbeat, in ticks on its own clock. Once a quorum responds, the
-     * leader's read lease runs from this time.
+     * When the leader sent this heartbeat, in ticks on its own clock. Once a quorum responds, the
+     * leader's read lease (the period in which it may serve reads without contacting a quorum) runs
+     * from this time.
      */
     sentAt: 'number',
     /**
@@ -159,7 +160,7 @@ export const messageFields = {
    * heartbeat came from an earlier term.
    */
   'heartbeat-response': {
-    /** The ReadIndex request id (`readId`), echoed from the heartbeat that this responds to. */
+    /** The id of the leader's pending linearizable read (ReadIndex), echoed from its heartbeat. */
     readId: 'number',
     /** The leader's send time (`sentAt`), echoed from the heartbeat that this responds to. */
     sentAt: 'number',
@@ -310,19 +311,19 @@ type BodyOf<K extends MessageKind, Load> = { readonly kind: K } & Properties<
 export type MessageBody = { [K in MessageKind]: BodyOf<K, SentLoad> }[MessageKind];
 
 /**
- * An outgoing message, as returned by `ready()`. It has the kinds and fields of `Message`, but no
- * payload or snapshot bytes. You must complete two kinds before sending them, and can send all
- * others as they are:
+ * An outgoing Raft message, as returned by `Raft.ready()`. It has the same kinds and fields as an
+ * incoming `Message`, but no entry payloads or snapshot bytes. You must complete two kinds before
+ * sending them, and can send all others as they are:
  *
- * - `'append-entries'`: each of `entries` is an `EntryHeader`. Add the `payload` that your log has
- *   at its `index`.
+ * - `'append-entries'`: each of `entries` holds only an entry's metadata. Add the `payload` that
+ *   your log has at its `index`.
  * - `'install-snapshot'`: add `bytes`, a chunk of your snapshot at `snapshotIndex` that starts at
  *   `offset`, and `isLast`, which is true if the chunk reaches the end. Only the last chunk may be
  *   empty. If you no longer have that snapshot, send nothing and call `Raft.snapshotGone`.
  */
 export type OutboundMessage = Envelope & MessageBody;
 
-/** The `Message` of one kind, such as `MessageOf<'heartbeat'>`. */
+/** The type of an incoming Raft message of one kind, such as `MessageOf<'heartbeat'>`. */
 export type MessageOf<K extends MessageKind> = Envelope & BodyOf<K, ReceivedLoad>;
 
 /**
@@ -331,7 +332,10 @@ export type MessageOf<K extends MessageKind> = Envelope & BodyOf<K, ReceivedLoad
  */
 export type Message = { [K in MessageKind]: MessageOf<K> }[MessageKind];
 
-/** One part of a snapshot, as the follower receives it. */
+/**
+ * An InstallSnapshot message that a follower has received, with one chunk of the leader's snapshot
+ * in `bytes`. `Raft.ready()` returns these in `snapshotParts` for you to store.
+ */
 export type SnapshotPart = MessageOf<'install-snapshot'>;
 
 /** Whether the message is a response. `step` ignores most responses from non-members. */

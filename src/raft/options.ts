@@ -34,9 +34,10 @@ export interface RecoveredLog {
    */
   readonly baseTerm?: number;
   /**
-   * The membership in effect at the snapshot. Use `configurationAt(snapshotIndex)`, or the
-   * `membership` of the snapshot parts that were received. You may omit it only if the membership
-   * had never changed by then.
+   * The cluster membership in effect at the stored snapshot. For a snapshot that this node took,
+   * use what `Raft.configurationAt(snapshotIndex)` returned. For one from the leader, use the
+   * `membership` of its InstallSnapshot messages. You may omit it only if the membership had never
+   * changed by then.
    */
   readonly membership?: RaftMembership;
 }
@@ -57,7 +58,9 @@ export interface RaftOptions {
   readonly hardState?: HardState;
   /** The log metadata that the node persisted before a restart. Default: an empty log. */
   readonly log?: RecoveredLog;
-  /** The highest index that the state machine has already applied. Default: `snapshotIndex`. */
+  /**
+   * The highest log index that the state machine has already applied. Default: `log.snapshotIndex`.
+   */
   readonly applied?: number;
   /** The minimum election timeout, in ticks. Must be greater than `heartbeatTicks`. */
   readonly electionTicksMin: number;
@@ -106,24 +109,26 @@ export interface RaftOptions {
   readonly readsMax?: number;
   /**
    * The maximum clock drift between two nodes during `electionTicksMin`, in ticks. The leader's
-   * read lease is shortened by this many ticks, in addition to a margin for rounding. Default: 2.
+   * read lease, during which it serves reads without contacting a quorum, is shortened by this many
+   * ticks, in addition to a margin for rounding. Default: 2.
    */
   readonly leaseDriftTicks?: number;
   /**
-   * Whether a running leader may still hold a read lease that relies on this node.
+   * Whether the node may have promised a leader, before it restarted, not to vote for others.
    *
-   * Before a restart, the node may have promised a leader not to vote for another candidate. If
-   * this option is true, the node keeps that promise for `electionTicksMin` after it starts. Pass
-   * false if all possible leaders are known to have stopped, so that the node can vote and campaign
-   * from its first tick. Default: true for a node that ran before.
+   * A leader relies on such promises for its read lease, during which it serves reads without
+   * contacting a quorum. If this option is true, the node keeps the promise for `electionTicksMin`
+   * after it starts. Pass false if all possible leaders are known to have stopped, so that the node
+   * can vote and campaign from its first tick. Default: true for a node that ran before.
    */
   readonly mayHavePromised?: boolean;
   /**
    * The minimum delay before the node starts its first election, in ticks.
    *
    * The delay ends early if the node hears from a leader. If your code starts all the nodes, the
-   * delay gives it time to choose the first candidate with `Raft.leaderEnded`. That call also
-   * shortens the remaining delay to at most three election timeouts. Default: 0.
+   * delay gives it time to choose the first candidate, by calling
+   * `leaderEnded(term, { campaigns: true })` on that node. Any call to `leaderEnded` also shortens
+   * the remaining delay to at most three election timeouts. Default: 0.
    */
   readonly startTicks?: number;
   /**

@@ -103,8 +103,9 @@ export class Raft {
 
   /**
    * Advances the node's time by a number of ticks, and fires any election or heartbeat timer that
-   * is due. Pass 0 if you have already reported the ticks with `elapse`. With `isAwaited: false`,
-   * an idle cluster may stop sending heartbeats.
+   * is due. Pass 0 if you have already reported the ticks with `elapse`. Pass `isAwaited: false` if
+   * no client is waiting and all nodes are reachable, which lets an idle cluster stop sending
+   * heartbeats.
    */
   tick(elapsedTicks: number = 1, { isAwaited = true }: TickOptions = {}): void {
     const state = this.#state;
@@ -165,9 +166,9 @@ export class Raft {
 
   /**
    * Starts an election immediately, as if the election timeout had expired. Does nothing on a
-   * leader or a learner. With CheckQuorum, it also does nothing while this node is in contact with
-   * a leader, because that leader's read lease relies on it. Use `transferLeadership` to replace a
-   * live leader.
+   * leader or a learner. With the `checkQuorum` option, it also does nothing while this node is in
+   * contact with a leader, because that leader may be serving reads under a lease that relies on
+   * this node. Use `transferLeadership` to replace a live leader.
    */
   campaign(): void {
     const state = this.#state;
@@ -213,18 +214,19 @@ export class Raft {
   }
 
   /**
-   * Starts a linearizable read, using the ReadIndex protocol. The returned `readId` appears in a
-   * later `Ready`: either in `reads`, with the index to apply before serving the read, or in
-   * `readsAborted`.
+   * Starts a linearizable read, using the ReadIndex protocol, and returns its `readId`. A later
+   * call to `ready()` reports that id: either in `reads`, with the log index to apply before you
+   * serve the read, or in `readsAborted` if the read could not be confirmed.
    */
   readIndex(): ReadIndexResult {
     return queueRead(this.#state);
   }
 
   /**
-   * Returns the index at which this leader can serve a read under its lease. Returns undefined if
-   * this node does not hold a valid lease. `elapsedTicks` is the time that has passed since the
-   * last call to `elapse` or `tick`.
+   * Returns the log index to apply before this leader serves a read without contacting a quorum.
+   * That is safe only while it holds a lease from recently acknowledged heartbeats. Returns
+   * `undefined` if this node holds no valid lease. `elapsedTicks` is the time that has passed since
+   * the last call to `elapse` or `tick`.
    */
   leaseReadIndex(elapsedTicks: number = 0): number | undefined {
     const state = this.#state;
@@ -233,7 +235,10 @@ export class Raft {
     return commitIndex;
   }
 
-  /** Whether `ready()` would return any work. */
+  /**
+   * Whether the node has anything for you to persist, send, apply or serve. If so, call `ready()`
+   * to get that work.
+   */
   hasReady(): boolean {
     return isReadyDue(this.#state);
   }
@@ -248,8 +253,9 @@ export class Raft {
 
   /**
    * Tells the node that its term, its vote and its log up to entry (index, term) are on stable
-   * storage. The call covers the `Ready` batches up to and including number `batch`, or all batches
-   * returned so far if you omit it.
+   * storage. Call it after you have persisted a batch of work from `ready()`. `batch` is the number
+   * (`Ready.batch`) of the last batch that you persisted. If you omit it, the call covers all
+   * batches returned so far.
    */
   durable(index: number, term: number, batch: number = this.#state.handed.batch): void {
     confirmDurable(this.#state, { index, term, batch });
@@ -306,8 +312,9 @@ export class Raft {
    * Tells the node that a snapshot from the leader has been stored and loaded, so that the state
    * machine has applied everything up to `index`.
    *
-   * Pass the `membership` field of the snapshot's parts. You may omit it only if you have not
-   * called `step` since `ready()` returned the last part.
+   * For `membership`, pass the field of that name from the InstallSnapshot messages, which
+   * `ready()` returned in `snapshotParts`. You may omit it only if you have not passed a message to
+   * `step` since `ready()` returned the last of them.
    */
   installed(index: number, term: number, membership?: RaftMembership): void {
     completeInstall(this.#state, { index, term }, membership);
@@ -355,7 +362,10 @@ export class Raft {
     return membershipAt(this.#state.log, index);
   }
 
-  /** The peers that this leader has heard from recently. Empty if this node is not the leader. */
+  /**
+   * The peers that this leader has heard from recently. That means within `electionTicksMax` of the
+   * latest response from any peer. Empty if this node is not the leader.
+   */
   get heardPeers(): NodeId[] {
     return recentlyActivePeers(this.#state);
   }

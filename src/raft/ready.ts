@@ -40,16 +40,19 @@ export interface Leadership {
 
 /** A batch of work from `Raft.ready`: what to persist, send and apply, and which reads to serve. */
 export interface Ready {
-  /** The batch number, starting at 1. Pass it to `durable()` if your writes are asynchronous. */
+  /**
+   * The sequence number of this batch of work from `Raft.ready()`, starting at 1. If you persist
+   * batches asynchronously, pass it to `Raft.durable` to report which one has reached the disk.
+   */
   readonly batch: number;
   /**
-   * The new term and vote, or absent if they are unchanged. Persist them together with `entries`,
-   * before you send `messagesAfterDurable`.
+   * The node's new term and vote, or absent if they are unchanged. Persist them together with this
+   * batch's log `entries`, before you send the messages in `messagesAfterDurable`.
    */
   readonly hardState?: HardState;
   /**
-   * The entries to append to storage. If storage already has an entry at the first index, truncate
-   * the log from that index first.
+   * The new log entries to append to storage. If storage already has an entry at the index of the
+   * first one, delete that entry and all later ones before you append.
    */
   readonly entries: readonly Entry[];
   /**
@@ -57,17 +60,21 @@ export interface Ready {
    * disk write (Raft dissertation 10.2.1).
    */
   readonly messages: readonly OutboundMessage[];
-  /** The messages to send once this batch and all earlier ones are on stable storage. */
+  /**
+   * The Raft messages to send only after you have persisted this batch and all earlier ones. A
+   * batch is the result of one call to `Raft.ready()`.
+   */
   readonly messagesAfterDurable: readonly OutboundMessage[];
   /**
-   * The received snapshot parts to store, in order and after `entries`. Once the last part is
-   * stored, replace the state machine's state with the snapshot and call `installed()`.
+   * The chunks of a snapshot that this node has received from the leader. Store them in order,
+   * after this batch's log `entries`. Once the last chunk is stored, replace the state machine's
+   * state with the snapshot and call `Raft.installed`.
    */
   readonly snapshotParts: readonly SnapshotPart[];
   /**
-   * The index up to which entries are committed and may be applied, in chunks of any size. It never
-   * decreases, and never exceeds the last entry that your storage already had or that a `Ready` has
-   * returned.
+   * The index up to which log entries are committed and may be applied. You can apply them in
+   * chunks of any size. The index never decreases, and only covers entries that you have: those
+   * that were in your storage at startup, or that `Raft.ready()` has returned.
    */
   readonly commitIndex: number;
   /**
@@ -77,12 +84,12 @@ export interface Ready {
   readonly reads: readonly ConfirmedRead[];
   /** The ids of the `Raft.readIndex` reads that could not be confirmed. Retrying them is safe. */
   readonly readsAborted: readonly number[];
-  /** The role, leader and term, if any of them changed since the previous batch. */
+  /** The node's role, leader and term, if any of them changed since the last `Raft.ready()`. */
   readonly leadership?: Leadership;
   /**
-   * The cluster configuration in effect, if it changed since the previous batch. A log truncation
-   * can also change it back. Handle this field first, because the messages, commits and reads of
-   * this batch may depend on it.
+   * The cluster configuration in effect, if it changed since the last `Raft.ready()`. A log
+   * truncation can also restore an earlier configuration. Handle this field first, because the
+   * messages, commits and reads that are returned with it may depend on it.
    */
   readonly membership?: RaftMembership;
 }
@@ -103,8 +110,8 @@ export type ProposeResult =
  * effect there, but is not committed yet.
  *
  * The rejection reason `no-commit-in-term` means that the leader is newly elected, so retry
- * shortly. `stale-configuration` means that `expectedIndex` is not the index of the current
- * configuration.
+ * shortly. `stale-configuration` means that you passed the `expectedIndex` option, and it is not
+ * the log index of the current configuration.
  */
 export type ProposeChangeResult =
   | { readonly accepted: true; readonly index: number; readonly term: number }
@@ -126,14 +133,21 @@ export type TransferResult =
       readonly leaderId?: NodeId;
     };
 
-/** The result of `Raft.readIndex`. A later `Ready` identifies an accepted read by its `readId`. */
+/**
+ * The result of `Raft.readIndex`, which starts a linearizable read. If the read is accepted, a
+ * later call to `Raft.ready()` reports its outcome under the same `readId`. It is rejected if no
+ * leader is known (`no-leader`) or too many reads are pending (`reads-limit`).
+ */
 export type ReadIndexResult =
   | { readonly accepted: true; readonly readId: number }
   | { readonly accepted: false; readonly reason: 'no-leader' | 'reads-limit' };
 
 /** A leader's view of replication to one peer, for monitoring and tests. */
 export interface ProgressStatus {
-  /** How the leader is currently replicating to the peer. */
+  /**
+   * How the leader is currently replicating to the peer. It is searching for the point where their
+   * logs match (`probe`), streaming entries (`replicate`), or sending a `snapshot`.
+   */
   readonly state: ProgressState;
   /** Whether the peer is a learner, which receives the log but does not vote. */
   readonly isLearner: boolean;
@@ -204,7 +218,7 @@ export interface ElectionStatus {
   readonly refusals: readonly VoteRefusal[];
 }
 
-/** A vote request that a node rejected. */
+/** A vote request that a node rejected, with the reason, as listed in `Raft.election.refusals`. */
 export interface VoteRefusal {
   /** The number of vote requests that the node rejected since it started, including this one. */
   readonly count: number;

@@ -55,7 +55,7 @@ const counts = {
   messagesRefused: 0,
   /** The number of client requests that are waiting for a response from the node. */
   pending: 0,
-  /** The size of the store in bytes, as counted against `storeBytesMax`. */
+  /** The size of the store in bytes, as counted against the cluster's `storeBytesMax` limit. */
   storeBytes: 0,
   /**
    * How full the node's fullest resource is, from 0 to 1. The resources are store bytes, keys,
@@ -72,13 +72,15 @@ export interface Gauges extends Readonly<typeof counts> {
   /** The candidate that the node voted for in its current term. */
   readonly votedFor: NodeId | undefined;
   /**
-   * The number of idempotency records, which writes with `once` create. Absent if the process that
-   * runs the nodes uses balsa 0.3.0 or earlier.
+   * The number of records that the store keeps to recognize retried writes. Writes that pass an
+   * idempotency key in the `once` option create them. Absent if the process that runs the nodes
+   * uses balsa 0.3.0 or earlier.
    */
   readonly onceRecords?: number;
   /**
-   * The part of `storeBytes` that idempotency records use. Absent if the process that runs the
-   * nodes uses balsa 0.3.0 or earlier.
+   * The bytes that the store uses to recognize retried writes (those with the `once` option). They
+   * are included in `storeBytes`. Absent if the process that runs the nodes uses balsa 0.3.0 or
+   * earlier.
    */
   readonly onceBytes?: number;
   /**

@@ -13,7 +13,10 @@ import {
 } from '../protocol/configuration-entry.js';
 import type { StoredLog, StoredPayload } from '../storage/storage.js';
 
-/** A readable summary of the last entries of a node's log. Structured-cloneable. */
+/**
+ * The result of `cluster.log`: a readable summary of the last entries of a node's Raft log. The
+ * object is structured-cloneable.
+ */
 export interface LogTail {
   /** The log index of the first item in `entries`. */
   readonly first: number;

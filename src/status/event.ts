@@ -17,7 +17,10 @@ interface At {
   readonly at: number;
 }
 
-/** An event in a cluster. `kind` identifies the type of event. */
+/**
+ * An event that a cluster emits, such as a node going down or winning an election. Listen with
+ * `cluster.on(kind, listener)`. `kind` identifies the type of event.
+ */
 export type ClusterEvent = At &
   /** A node is ready, after its first start or a restart. `incarnation` counts its starts. */
   (
@@ -38,15 +41,19 @@ export type ClusterEvent = At &
         readonly code: string;
         readonly message: string;
       }
-    /** The corruption check found that a node's state differs from that of other nodes. */
+    /**
+     * The nodes compared their states, as they do periodically to detect corruption, and this
+     * node's state differs from that of other nodes.
+     */
     | {
         readonly kind: 'node-diverged';
         readonly nodeId: NodeId;
         /** The log index at which the nodes' states were compared. */
         readonly index: number;
         /**
-         * Whether the diverged node was stopped. True if a majority agrees on a different state, in
-         * which case the node stays down. False if no state has a majority.
+         * Whether the node whose state differs from the others was stopped. True if a majority of
+         * the nodes agree on another state, in which case the node stays down. False if no state
+         * has a majority.
          */
         readonly isStopped: boolean;
       }

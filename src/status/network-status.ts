@@ -9,25 +9,32 @@ import type { NodeId } from '../raft/index.js';
 import type { MessageRecord } from '../replica/records/message-record.js';
 
 /**
- * A description of an active network fault: the method that installed it, and its settings. Roles
- * such as 'leader' are replaced by node ids.
+ * The `effect` of an active network fault, which describes what the fault does. `kind` says whether
+ * it is a partition, a faulty link or a rule, and the other fields hold its settings. Nodes that
+ * were selected by a role such as 'leader' appear as node ids.
  */
 export type FaultEffect =
   | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
   | { readonly kind: 'link'; readonly options: LinkOptions }
   | { readonly kind: 'rule'; readonly rule: Rule };
 
-/** A message between two nodes that a partition or a rule holds back. */
+/**
+ * A message between two nodes that a network fault is holding back until the fault is removed.
+ * `cluster.held()` returns these.
+ */
 export interface HeldMessage {
   /** The node that sent the message. */
   readonly source: NodeId;
   /** The node that the message is addressed to. */
   readonly destination: NodeId;
-  /** The content of the message, decoded on each access. */
+  /** The type and fields of the message as plain JSON data, decoded on each access. */
   readonly record: MessageRecord;
 }
 
-/** A message between two nodes whose link has a fault or is in slow motion. */
+/**
+ * A message between two nodes, as passed to the callback of `cluster.onMessage`. Messages can be
+ * observed only on links that have an injected fault, or that `cluster.slowMotion` slows down.
+ */
 export interface SeenMessage extends HeldMessage {
   /** The kind of message, such as `append-entries`, as used in a fault rule's `kinds`. */
   readonly kind: string;

@@ -6,24 +6,35 @@
 import { type ClusterEvent, eventKinds } from './event.js';
 
 /**
- * An event about a shared store's host, the process that runs the nodes, as seen by this process.
+ * An event that a store shared by several processes (`shared: true`) emits about its host. The host
+ * is the one process that runs the Raft nodes, and the others connect to it.
  */
 export type HostEvent = {
   /** The time of the event in ms on the monotonic clock. Only differences are meaningful. */
   readonly at: number;
-} & /** This process has reached a host again, or has become the host. */ (
+} & /** This process has reconnected to the process that runs the nodes, or now runs them. */ (
   | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number | undefined }
-  /** The connection to the host process was lost. Calls wait for the next host. */
+  /**
+   * This process lost its connection to the host, the process that runs a shared store's nodes.
+   * Store calls wait until there is a host again.
+   */
   | { readonly kind: 'host-lost' }
-  /** This process stopped running the nodes, because they kept failing with the given error. */
+  /**
+   * This process stopped running the nodes of a shared store, because they kept failing. `code` and
+   * `message` describe the error.
+   */
   | { readonly kind: 'host-stepped-down'; readonly code: string; readonly message: string }
-  /** This process could neither reach a host process nor become the host. It will try again. */
+  /**
+   * This process could neither reach the process that runs a shared store's nodes, nor run them
+   * itself. It will try again.
+   */
   | { readonly kind: 'takeover-failed'; readonly code: string; readonly message: string }
 );
 
 /**
- * An event in a shared store: a cluster event, or an event about the process that hosts the nodes.
- * A `closed` event means only that this process closed its store.
+ * An event that a store shared by several processes (`shared: true`) emits. It is either a cluster
+ * event, or an event about the one process that runs the nodes. A `closed` event means only that
+ * this process closed its store.
  */
 export type SharedEvent = ClusterEvent | HostEvent;
 

@@ -39,13 +39,22 @@ export interface NodeStatus extends Gauges {
   readonly incarnation: number;
   /** The storage error that keeps the node down, if any. */
   readonly failure?: { readonly code: string; readonly message: string };
-  /** Present if the corruption check found that the node's state differs from the others. */
+  /**
+   * Present if the node's state differs from that of the other nodes. The nodes compare their
+   * states periodically to detect corruption.
+   */
   readonly isDiverged?: true;
-  /** The disk faults that are injected until the node next starts. Absent if there are none. */
+  /**
+   * The faults that `cluster.disk` is injecting into this node's disk. They last until the node
+   * next starts. Absent if there are none.
+   */
   readonly diskFaults?: DiskFaults;
 }
 
-/** The status of all nodes at one point in time. */
+/**
+ * The result of `cluster.status()`: the leader, the membership and the status of every node at one
+ * point in time.
+ */
 export interface ClusterStatus {
   /** The name of the running leader with the highest term, or `undefined` if there is none. */
   readonly leaderId: NodeId | undefined;
@@ -68,7 +77,10 @@ export interface LinkTraffic extends Link {
   readonly bytes?: number;
 }
 
-/** The result of `inspect`: a summary of one node's replicated state. */
+/**
+ * The result of `cluster.inspect(node)`: a summary of one node's replicated state, with a hash for
+ * comparing it with other nodes.
+ */
 export interface Inspection {
   /** The index of the last log entry that the node has applied. */
   readonly lastApplied: number;
@@ -99,7 +111,7 @@ export interface ClusterMetrics {
   readonly learners: number;
   /** The counters of each node, by node id. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
-  /** How many messages the injected network faults have dropped or otherwise affected. */
+  /** Counts of what injected network faults did to messages, by name, such as `dropped`. */
   readonly network: Readonly<Record<string, number>>;
   /** Resident memory of the process, in bytes. */
   readonly rssBytes: number;
@@ -111,6 +123,6 @@ export interface NodeMetrics extends Gauges {
   readonly incarnation: number;
   /** Counters of the node's incoming message queue. Absent while the node cannot respond. */
   readonly mailbox?: MailboxCounters;
-  /** The number of messages rejected because a queue on one of the node's links was full. */
+  /** The number of messages that the node could not send because an outgoing queue was full. */
   readonly refusedFull: number;
 }

@@ -63,8 +63,9 @@ export interface LinkCounters {
   /** The number of frames (binary messages) rejected because the link's ring buffer was full. */
   readonly refusedFull: number;
   /**
-   * The number of frames (binary messages) that the supervisor has yet to relay or drop. The
-   * supervisor relays a link's frames in order to inject network faults.
+   * The number of binary messages on this link that still wait at the supervisor. Messages pass
+   * through the supervisor, instead of going directly to the receiving actor, so that it can inject
+   * network faults. It then forwards or drops each one.
    */
   readonly routedInFlight: number;
 }
@@ -275,7 +276,10 @@ export class LinkWriter {
   readonly source: ActorId;
   /** The id of the actor that receives from this link. */
   readonly destination: ActorId;
-  /** The link's shared memory, which holds its counters and whether the supervisor relays it. */
+  /**
+   * The memory that the two actors of this link share. It holds the traffic counters, and a flag
+   * that sends messages through the supervisor for fault injection.
+   */
   readonly memory: LinkMemory;
   /** The buffer to write the message body into, starting at `offset`. Valid after `begin`. */
   bytes: Buffer;
@@ -284,13 +288,19 @@ export class LinkWriter {
    */
   offset = 0;
   /**
-   * Which run of the receiving actor the message is addressed to, counting from 1. Valid after
-   * `begin`.
+   * The run of the receiving actor that the message being written is addressed to. It is 1 for the
+   * actor's first run, 2 after a restart, and so on. Valid after a successful call to `begin`.
    */
   destinationIncarnation = 0;
-  /** The reason why `begin` last returned false: `full`, `dead` or `too-large`. */
+  /**
+   * Why the last failed attempt to send on this link failed. The link's buffer was `full`, the
+   * receiving actor was `dead` or disconnected, or the message was `too-large` for the buffer.
+   */
   refusal: Refusal = 'full';
-  /** Whether to send without waking the receiving actor. Set this before you call `begin`. */
+  /**
+   * Whether to send messages without waking the receiving actor if it is idle. The receiver then
+   * reads them the next time that it runs. Set this before you start a message with `begin`.
+   */
   isQuiet = false;
 
   readonly #space: Space;
@@ -327,8 +337,8 @@ export class LinkWriter {
   }
 
   /**
-   * Whether the supervisor relays the message from the last `begin`. A relayed message is subject
-   * to injected network faults, while other messages go directly to the receiver.
+   * Whether the message last started with `begin` travels through the supervisor. Such a message is
+   * subject to injected network faults, while other messages go directly to the receiving actor.
    */
   get isDetoured(): boolean {
     return this.#isRouted;
@@ -336,10 +346,11 @@ export class LinkWriter {
 
   /**
    * Starts sending a frame (binary message) by reserving up to `bodyBytesMax` bytes for its body.
-   * Write the body to `bytes` at `offset`, and then call `end`.
+   * Write the body to this link's `bytes` buffer at its `offset`, and then call `end`.
    *
-   * Returns false and sets `refusal` if the frame cannot be sent. `incarnation` restricts delivery
-   * to one run of the receiving actor, and 0 means its current run.
+   * Returns false, and stores the reason in `refusal`, if the frame cannot be sent. `incarnation`
+   * restricts delivery to one run of the receiving actor: 1 is its first run, 2 follows a restart,
+   * and 0 means whichever run is current.
    */
   begin(
     lane: Lane,

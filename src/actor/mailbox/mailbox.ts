@@ -24,8 +24,9 @@ export interface Frame {
   /** The id of the actor that sent this message. */
   readonly source: ActorId;
   /**
-   * Which run of the sending actor sent this message, counting from 1. Address a response to this
-   * run, so that it is not delivered after the sender restarts.
+   * The run of the sending actor that sent this message: 1 at first, 2 after a restart, etc. Pass
+   * it to `LinkWriter.begin` when you respond, so that the response is not delivered to a restarted
+   * sender.
    */
   readonly sourceIncarnation: number;
   /** The id of the actor that this message is addressed to. */
@@ -52,9 +53,15 @@ export interface Frame {
 
 /** Limits on how many messages and bytes one call to `Mailbox.drain` delivers. */
 export interface DrainBudget {
-  /** The maximum number of `bulk` messages that one `drain` delivers. Default: 1,024. */
+  /**
+   * The maximum number of ordinary messages that one call to `Mailbox.drain` delivers.
+   * High-priority (`control`) messages are not held back by this limit. Default: 1,024.
+   */
   readonly framesMax?: number;
-  /** The number of bytes after which `drain` stops delivering `bulk` messages. Default: 1 MiB. */
+  /**
+   * The number of bytes after which a call to `Mailbox.drain` stops delivering messages.
+   * High-priority (`control`) messages are not held back by this limit. Default: 1 MiB.
+   */
   readonly bytesMax?: number;
 }
 
@@ -64,7 +71,7 @@ export interface MailboxCounters {
   readonly frames: number;
   /** The total size of the messages that the mailbox has delivered, in bytes. */
   readonly bytes: number;
-  /** The number of calls to `Mailbox.drain`. */
+  /** How many times the actor has checked its mailbox for messages, with `Mailbox.drain`. */
   readonly drains: number;
   /** The number of messages dropped because their sender or recipient had died since the send. */
   readonly stale: number;
@@ -119,7 +126,10 @@ export class Mailbox {
     this.#incarnation = incarnation;
   }
 
-  /** Starts receiving from another actor's link, including any messages already written to it. */
+  /**
+   * Starts receiving messages from another actor, including any that it has already sent. `buffers`
+   * is the shared memory that the other actor writes its messages into.
+   */
   attach(buffers: LinkBuffers): void {
     this.detach(buffers.source);
     this.#links = [...this.#links, new LinkReader(buffers)];
@@ -140,16 +150,16 @@ export class Mailbox {
   }
 
   /**
-   * Applies backpressure to the actor `source`, by leaving its `bulk` messages unread until
-   * `unhold` is called. Messages that the supervisor relays are still delivered, because they share
-   * a ring buffer with those of other senders.
+   * Applies backpressure to the actor `source`, by leaving its ordinary (`bulk`) messages unread
+   * until `unhold` is called. Messages that travel through the supervisor for fault injection are
+   * still delivered, because they share a ring buffer with those of other senders.
    */
   hold(source: ActorId): void {
     const link = this.#linkOf(source);
     if (link) link.isHeld = true;
   }
 
-  /** Resumes reading the `bulk` messages from the actor `source` after `hold`. */
+  /** Resumes reading the messages from the actor `source`, which `hold` had suspended. */
   unhold(source: ActorId): void {
     const link = this.#linkOf(source);
     if (link) link.isHeld = false;

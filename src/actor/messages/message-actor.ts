@@ -18,15 +18,20 @@ import type { Delivered } from './messenger.js';
  */
 export type StartHandlers<Data = unknown> = (context: ActorContext<Data>) => Handlers;
 
-/** The options of `messageActor`: optional `Behavior` members to add to the actor. */
+/**
+ * The options of `messageActor`: optional callbacks to add to the actor, such as `close` for
+ * cleanup. Any member of `Behavior` is allowed, except for the message loop, `turn`.
+ */
 export type MessageActorOptions = Omit<Behavior, 'turn'>;
 
 /**
- * Defines an actor that dispatches each message to the handler named by its `kind`.
+ * Defines an actor that dispatches each message to the handler named by its `kind`. `start` returns
+ * the handlers. Pass the result to `runActor`.
  *
- * For an `ask`, the value that the handler returns or resolves to is the response, and an error
- * rejects the request. For a `tell`, no sender is waiting, so an error or an unknown kind
- * terminates the actor, and its supervisor decides whether to restart it.
+ * For a request sent with `ask`, the value that the handler returns or resolves to is the response,
+ * and an error rejects the request. For a one-way message sent with `tell`, no sender is waiting,
+ * so an error or an unknown kind terminates the actor, and its supervisor decides whether to
+ * restart it.
  *
  * @example
  * await runActor(messageActor(() => {

@@ -14,7 +14,10 @@ import { packError, RaftError } from '../../base/errors.js';
 import type { Frame } from '../mailbox/mailbox.js';
 import type { ActorId } from '../space.js';
 
-/** An actor's message handlers, one for each `kind` of message. */
+/**
+ * An actor's message handlers, as an object of functions for `messageActor`. Each message is passed
+ * to the function whose name equals the message's `kind`.
+ */
 export type Handlers = Readonly<
   // biome-ignore lint/suspicious/noExplicitAny: a bound that every handler satisfies.
   Record<string, (message: any, delivery: Delivery) => unknown>
@@ -22,7 +25,7 @@ export type Handlers = Readonly<
 
 /** The second argument of an actor's message handler, which describes how the message was sent. */
 export interface Delivery {
-  /** The id of the actor that sent the message. */
+  /** The address of the actor that sent the message, which you can use to send messages back. */
   readonly sender: ActorRef;
   /**
    * Whether the message was sent with `ask`. If so, the handler's result or error is returned to
@@ -33,7 +36,10 @@ export interface Delivery {
 
 declare const understands: unique symbol;
 
-/** An actor's address. It stays valid when the actor restarts. */
+/**
+ * An actor's address, which you pass to `tell` or `ask` to send it a message. Get one from
+ * `actorRef(id)`, or from the `ref` of a started child. It stays valid when the actor restarts.
+ */
 // biome-ignore lint/suspicious/noExplicitAny: an untyped reference understands anything.
 export interface ActorRef<H = any> {
   /** The id of the actor. */
@@ -53,7 +59,10 @@ export type MessageTo<H> = {
       : unknown);
 }[keyof H & string];
 
-/** The type of the response that handlers `H` return for message `M`. */
+/**
+ * The type of the response when you send the request `M` to an actor with `ask`. `H` is the actor's
+ * object of message handlers, and the response is the awaited result of the handler for `M`.
+ */
 export type AnswerTo<H, M> = M extends { readonly kind: infer K extends keyof H }
   ? H[K] extends (...args: never[]) => infer R
     ? Awaited<R>

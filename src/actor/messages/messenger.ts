@@ -36,8 +36,9 @@ import {
 import { type AskOptions, Wait } from './wait.js';
 
 /**
- * A message that an actor has received. If it was sent with `ask`, call either `answer` or `fail`
- * once. If it was sent with `tell`, call neither.
+ * A message that an actor has received, as passed to the callback of `Messenger.onReceive`. If it
+ * is a request (sent with `ask`), respond by calling either `answer` or `fail` once. If it is a
+ * one-way message (sent with `tell`), call neither.
  */
 export interface Delivered {
   /** A copy of the value that the sender passed to `tell` or `ask`. */
@@ -46,9 +47,9 @@ export interface Delivered {
   readonly sender: ActorId;
   /** Whether the sender is waiting for a response. */
   readonly isAsked: boolean;
-  /** Resolves the sender's `ask` to this value. */
+  /** Responds to this request, so that the sender's call to `ask` resolves to `value`. */
   answer(value: unknown): void;
-  /** Rejects the sender's `ask` with this error. */
+  /** Responds to this request, so that the sender's call to `ask` rejects with `error`. */
   fail(error: unknown): void;
 }
 
@@ -64,8 +65,8 @@ export interface MessengerCounters {
    */
   readonly answersDropped: number;
   /**
-   * The number of binary messages that a `messageActor` dropped. It drops every message that was
-   * not sent with `tell` or `ask`.
+   * The number of raw binary messages that the actor dropped because it had no use for them. An
+   * actor defined with `messageActor` drops every message that was not sent with `tell` or `ask`.
    */
   readonly unhandled: number;
 }
@@ -183,8 +184,9 @@ export class Messenger {
   }
 
   /**
-   * Handles a frame from the mailbox if it holds a `tell`, an `ask` or a response. Returns false
-   * for any other frame. The frame is not retained.
+   * Handles a frame (binary message) that you read from the actor's mailbox, if it was sent with
+   * `tell` or `ask` or is the response to an `ask`. Returns false for any other frame, which your
+   * own code must handle. The frame is not retained.
    */
   accept(frame: Frame): boolean {
     switch (frame.kind) {
@@ -204,8 +206,8 @@ export class Messenger {
   }
 
   /**
-   * Increments `counters.unhandled`. Call it for a received frame that neither `accept` nor your
-   * own code handled.
+   * Counts a received binary message as dropped, in `counters.unhandled`. Call it if `accept`
+   * returned false for the message and your own code does not handle it either.
    */
   countUnhandled(): void {
     this.#unhandled += 1;

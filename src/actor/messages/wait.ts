@@ -11,9 +11,10 @@ import type { Clock } from '../../base/time/clock.js';
 /** The timeout and abort signal of a request to an actor. */
 export interface AskOptions {
   /**
-   * How long to wait for the response, in milliseconds. Must be greater than 0. When the timeout
-   * expires, the call rejects with `RAFT_TIMEOUT`. Default for `ask`: 5,000; `Child.call` waits for
-   * as long as the actor is alive.
+   * How long to wait for the actor's response, in milliseconds. Must be greater than 0. When the
+   * timeout expires, the call rejects with `RAFT_TIMEOUT`. Default for a request sent with `ask`:
+   * 5,000; a method invoked with `Child.call` has no timeout, and waits for as long as the actor is
+   * alive.
    */
   readonly timeoutMs?: number;
   /**

@@ -23,13 +23,16 @@ import type { Inheritance } from './preloads.js';
  */
 export type RestartType = 'permanent' | 'transient' | 'temporary';
 
-/** Describes how a supervisor starts a child actor, and when it restarts it. */
+/**
+ * The argument of `Supervisor.start`, which describes how to start a child actor and when to
+ * restart it.
+ */
 export interface ChildSpec {
   /** The child's name, unique within its supervisor. */
   readonly id: string;
   /**
-   * An actor id reserved with `Supervisor.allocateActor`, to connect the actor before it starts.
-   * Default: a new id.
+   * The numeric id to give the actor, reserved with `Supervisor.allocateActor`. Reserving an id
+   * lets you connect the actor to others before it starts. Default: a new id.
    */
   readonly actor?: ActorId;
   /** The URL of the module that the actor's worker thread runs. The module must call `runActor`. */
@@ -42,8 +45,8 @@ export interface ChildSpec {
    */
   readonly restart?: RestartType;
   /**
-   * The value of the actor's `context.data`. If it is a function, it is called on each start to
-   * produce the value.
+   * The startup data for the actor, which it reads as `context.data`. If you pass a function, the
+   * supervisor calls it on each start and passes its result instead.
    */
   readonly data?: unknown;
   /**

@@ -16,8 +16,8 @@ import type { ValidChildSpec } from './child-spec.js';
 import type { Thread, ThreadState } from './thread.js';
 
 /**
- * The lifecycle state of a supervised actor. An actor that has died is `waiting` if a restart is
- * scheduled, and `down` otherwise.
+ * The lifecycle state of a supervised actor, as given by `Child.state`. An actor that has died is
+ * `waiting` if a restart is scheduled, and `down` otherwise.
  */
 export type ChildState = Exclude<ThreadState, 'ended'> | 'waiting' | 'down';
 
@@ -27,18 +27,19 @@ export interface Child {
   readonly id: string;
   /** The child's numeric actor id, which stays the same across restarts. */
   readonly actor: ActorId;
-  /** The child's address for `tell` and `ask`. */
+  /** The child actor's address. Pass it to `tell` or `ask` to send the child a message. */
   readonly ref: ActorRef;
   /** The number of the child's current run, counting from 1, or 0 while the child is dead. */
   readonly incarnation: number;
   /** The child's lifecycle state. */
   readonly state: ChildState;
   /**
-   * Calls one of the behavior's `control` methods in the actor's thread.
+   * Calls a function in this child actor's thread, and resolves to its result. `method` names one
+   * of the functions that the actor exposes in its `Behavior.control` object.
    *
-   * Rejects with the method's error if it throws. Also rejects with `RAFT_NODE_DOWN` if the actor
+   * Rejects with the function's error if it throws. Also rejects with `RAFT_NODE_DOWN` if the actor
    * is dead or dies, `RAFT_STOPPED` while it is being stopped, `RAFT_CONTROL_FAILED` if there is no
-   * such method, `RAFT_TIMEOUT` on a timeout, or `RAFT_VALUE_NOT_CLONEABLE` if an argument or the
+   * such function, `RAFT_TIMEOUT` on a timeout, or `RAFT_VALUE_NOT_CLONEABLE` if an argument or the
    * result cannot be cloned.
    */
   call(method: string, args?: readonly unknown[], options?: AskOptions): Promise<unknown>;

@@ -40,7 +40,10 @@ export type LinkEvent = ({ readonly kind: 'connected' } | { readonly kind: 'disc
   readonly actors: readonly [ActorId, ActorId];
 };
 
-/** An event that `Supervisor.subscribe` delivers. */
+/**
+ * An event that `Supervisor.subscribe` delivers: a child actor started, died or is being restarted,
+ * or two actors were connected or disconnected. `kind` identifies the type of event.
+ */
 export type SupervisorEvent = ChildEvent | LinkEvent;
 
 /**
@@ -65,12 +68,16 @@ export type ChildReport = Pick<Child, 'id' | 'actor' | 'incarnation' | 'state'>;
 export interface SupervisorCounters {
   /** The name, id and lifecycle state of each child actor. */
   readonly children: readonly ChildReport[];
-  /** The number of guest actors, which joined with `openGuest`, that are currently connected. */
+  /** The number of connected guests: actors that other threads created with `openGuest`. */
   readonly guests: number;
   /** The traffic counters of each link from one actor to another. */
   readonly links: readonly LinkReport[];
   /** The supervisor's own message counters, including the messages that it relays for others. */
   readonly own: ActorCounters;
-  /** The number of messages that the supervisor could not relay because `onRouted` was not set. */
+  /**
+   * The number of actors' messages that were dropped on their way through the supervisor.
+   * Messages take that route for fault injection, and are dropped if no `Supervisor.onRouted`
+   * callback is set to forward them.
+   */
   readonly unrouted: number;
 }

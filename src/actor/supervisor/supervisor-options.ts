@@ -44,8 +44,8 @@ export interface RestartLimits {
    */
   readonly intensity: number;
   /**
-   * The sliding window in which restarts count toward the `intensity` limit, in milliseconds. Must
-   * be greater than 0. Default: 10,000.
+   * The sliding window in which a supervisor counts restarts, in milliseconds. It gives up if more
+   * than `intensity` restarts fall within the window. Must be greater than 0. Default: 10,000.
    */
   readonly periodMs: number;
   readonly backoff: Backoff;

@@ -52,7 +52,10 @@ import { ringOptions, type SupervisorOptions, supervisorOptions } from './superv
  */
 const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 
-/** Identifies an actor, either by its `ChildSpec.id` name or by its numeric id. */
+/**
+ * Identifies an actor in a call to a `Supervisor` method: either the string `id` that was passed to
+ * `Supervisor.start`, or the actor's numeric id.
+ */
 export type ActorName = string | ActorId;
 
 /**
@@ -70,11 +73,14 @@ export type ActorName = string | ActorId;
 export class Supervisor implements AsyncDisposable {
   /** The scheduler for the actors that run in the supervisor's own thread. */
   readonly loop: Loop;
-  /** The shared memory that tracks the liveness and the clock of this supervisor's actors. */
+  /**
+   * The memory that all actors of this supervisor share. It records which of them are alive, and
+   * provides their common clock.
+   */
   readonly space: Space;
   /** The mailbox for messages that the supervisor receives or relays for others. */
   readonly mailbox: Mailbox;
-  /** The messenger that implements `tell` and `ask`. */
+  /** The object that implements the supervisor's `tell` (send) and `ask` (request) methods. */
   readonly messenger: Messenger;
   /**
    * Sends a message to an actor without expecting a response. Returns false if the recipient is
@@ -105,7 +111,10 @@ export class Supervisor implements AsyncDisposable {
   checkGuestName: ((name: string) => void) | undefined;
   /** @internal Returns the peers to connect a new guest to, overriding those in its port. */
   peersOfGuests: (() => readonly ActorId[]) | undefined;
-  /** The value of `context.data` for every actor that joins with `openGuest`. */
+  /**
+   * The startup data for actors that other threads create with `openGuest`. Each of them reads it
+   * as `context.data`.
+   */
   guestData: unknown;
   /** @internal Creates each guest's data, overriding `guestData`. Its `port` is transferred. */
   guestDataOf: ((actor: ActorId) => { readonly port: MessagePort }) | undefined;
@@ -257,9 +266,9 @@ export class Supervisor implements AsyncDisposable {
   /**
    * Simulates a crash by killing a child actor's thread, and resolves once the thread has exited.
    *
-   * The child is restarted according to its spec, unless `restart` is false. If `announce` is
-   * false, the other actors are not notified, so their pending requests time out. Sending to the
-   * child still fails while it is down.
+   * The child is restarted according to the restart policy that it was started with, unless you
+   * pass `restart: false`. With `announce: false`, the other actors are not notified, so their
+   * pending requests time out. Sending to the child still fails while it is down.
    */
   async crash(
     id: string,
@@ -271,8 +280,9 @@ export class Supervisor implements AsyncDisposable {
   /**
    * Pauses a child actor after its current message-loop iteration, and resolves once it is paused.
    *
-   * Until it is resumed, the child handles no messages and `Child.call` waits. A paused child can
-   * also be restarted or crashed. Pausing a child that is down has no effect.
+   * Until it is resumed, the child handles no messages, and calls to its methods (`Child.call`)
+   * stay pending. A paused child can also be restarted or crashed. Pausing a child that is down has
+   * no effect.
    */
   async pause(id: string): Promise<void> {
     const child = this.#children.get(id);
@@ -287,8 +297,8 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Stops a child actor if it is running, and starts it again. This also resets the count of
-   * restarts toward the `intensity` limit.
+   * Stops a child actor if it is running, and starts it again. This also resets the count of recent
+   * restarts, which makes the supervisor give up when it exceeds the `intensity` option.
    */
   async restart(id: string): Promise<Child> {
     const child = this.#children.get(id);
@@ -367,8 +377,9 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Returns the shared memory of the link from one actor to another, or `undefined` if they are not
-   * connected. The memory holds the link's counters and whether the supervisor relays it.
+   * Returns the shared memory of the one-way channel from one actor to another, or `undefined` if
+   * they are not connected. The memory holds the traffic counters, and a flag that sends messages
+   * through the supervisor for fault injection.
    */
   linkMemory(source: ActorName, destination: ActorName): LinkMemory | undefined {
     return this.#links.memory(this.#actorOf(source), this.#actorOf(destination));
@@ -383,9 +394,9 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Returns a port that other threads can pass to `openGuest` to join as guest actors. Each guest
-   * is connected to `peers`. When a guest closes or its thread exits, it is disconnected and its id
-   * is freed.
+   * Returns an address, as plain data, with which other threads can join this supervisor's actors.
+   * A thread passes it to `openGuest`, which creates a guest actor there that is connected to
+   * `peers`. When a guest closes or its thread exits, it is disconnected and its id is freed.
    */
   openPort(peers: readonly ActorName[]): GuestPort {
     this.#assertOpen();

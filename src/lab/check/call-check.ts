@@ -65,7 +65,8 @@ export interface CallsResult {
   readonly verdict: Verdict;
   /**
    * The limit (time or memory) that made the check give up with the verdict `unknown`. The value is
-   * `undefined` if no limit was reached, which includes the case that no call succeeded.
+   * `undefined` if no limit was reached, even if the verdict is `unknown` because no call
+   * succeeded.
    */
   readonly exhausted: Exhausted | undefined;
   /**
@@ -74,8 +75,9 @@ export interface CallsResult {
    */
   readonly order: readonly number[];
   /**
-   * The indexes of the calls that could not be appended to the partial linearization in `order`.
-   * The call that returned earliest comes first. Empty if the calls are linearizable.
+   * The indexes of the calls at which the linearizability check got stuck. None of them can come
+   * next after the calls in `order`, the longest valid sequence that was found. The call that
+   * returned earliest comes first. Empty if the calls are linearizable.
    */
   readonly stuck: readonly number[];
 }

@@ -33,9 +33,9 @@ export interface SeenEntry {
   readonly value?: Json;
   /** How many times the key has been set since it was created. */
   readonly version?: number;
-  /** The store revision at which the key was created. */
+  /** The store's revision (its store-wide change counter) when the key was created. */
   readonly createRevision?: number;
-  /** The store revision at which the key was last changed. */
+  /** The store's revision (its store-wide change counter) when the key was last changed. */
   readonly revision?: number;
   /** The id of the lease that the key is attached to, or `null` if it has none. */
   readonly leaseId?: string | null;
@@ -46,7 +46,10 @@ export interface SeenEntry {
  * steps are evaluated first. Every other step sees the effects of the steps before it.
  */
 export type SeenStep =
-  /** A step that fails the transaction unless `key` has this `revision` (0: does not exist). */
+  /**
+   * A step that fails the transaction unless `key` was last changed at this store `revision`. A
+   * revision of 0 means that the key must not exist.
+   */
   | { readonly op: 'check'; readonly key: string; readonly revision: number }
   | { readonly op: 'get'; readonly key: string }
   | {
@@ -75,14 +78,15 @@ export function isRead({ op }: SeenStep): boolean {
 /** The fields of an event that apply only to certain operations. */
 export interface StoreFields {
   /**
-   * The store revision that the operation read at or produced. In an `invoke` event, this is the
-   * revision to read at. In a completion, it is the store's revision after the operation, or for a
-   * `watch` the revision of the reported changes.
+   * The store revision (store-wide change counter) that the operation read at or produced. In the
+   * event that starts the operation (`invoke`), this is the revision to read at. In the event that
+   * completes it, this is the store's revision after the operation, or for a `watch` the revision
+   * of the reported changes.
    */
   readonly revision?: number;
   /**
-   * The revision that the key must have for a `set` or `delete` to apply. 0 means that the key must
-   * not exist.
+   * The condition of a `set` or `delete`: the store revision of the key's last change. The write
+   * applies only if the key still has this revision. 0 means that the key must not exist.
    */
   readonly ifRevision?: number;
   /**
@@ -96,7 +100,7 @@ export interface StoreFields {
   readonly keepTtl?: boolean;
   /** Whether a `set` applies only if the key already exists. */
   readonly ifPresent?: boolean;
-  /** The key range that an `entries`, `count` or `watch` operation covers. */
+  /** The key range that the operation lists (`entries`), counts (`count`) or watches (`watch`). */
   readonly range?: SeenRange;
   /** The maximum number of entries that a range read may return. */
   readonly limit?: number;
@@ -110,19 +114,24 @@ export interface StoreFields {
   /** The checks, reads and writes of a `transaction` operation, in order. */
   readonly steps?: readonly SeenStep[];
   /**
-   * Whether a `transaction` operation ran as a callback, as with `store.transaction()`. If so, all
-   * its writes to one key count as a single change.
+   * Whether the transaction ran as a callback, rather than as a fixed list of steps.
+   * `store.transaction()` runs such callbacks. If true, all of the transaction's writes to one key
+   * count as a single change.
    */
   readonly isInteractive?: boolean;
-  /** The result of each step in a transaction's `ok` event, or `null` for a step without one. */
+  /** The results of a successful transaction, one per step. A step without a result has `null`. */
   readonly results?: readonly Json[];
   /**
-   * The key-value entries that the response contained. For an `entries` operation these are all
-   * the entries that were read, and for a `watch` the changes. For a write whose condition did not
-   * hold, they are the entries that the store found instead.
+   * The key-value entries that the response contained. For a range read (the `entries` operation)
+   * these are all the entries that were read, and for a `watch` they are the changes. For a
+   * conditional write whose condition did not hold, they are the entries that the store found
+   * instead.
    */
   readonly entries?: readonly SeenEntry[];
-  /** Whether a `get` was a synchronous read from shared memory, as with `store.peek()`. */
+  /**
+   * Whether this `get` was made with `store.peek()`, the synchronous variant of `store.get()`. Such
+   * a read takes the value from shared memory instead of sending a request to a node.
+   */
   readonly peek?: boolean;
   /**
    * A name that links a write with its retries. The checker treats all calls with the same name as
@@ -132,8 +141,8 @@ export interface StoreFields {
   /** The idempotency key of a write. At most one write with this key may take effect. */
   readonly onceKey?: string;
   /**
-   * The fingerprint sent with a write's idempotency key (`onceKey`). Calls with the same key but
-   * different fingerprints count as different writes, not as retries.
+   * A value that describes the request, sent with a write's idempotency key (`onceKey`). Calls with
+   * the same idempotency key but different fingerprints count as different writes, not as retries.
    */
   readonly onceFingerprint?: string;
   /**
@@ -152,8 +161,9 @@ export interface StoreFields {
    */
   readonly isForced?: boolean;
   /**
-   * Whether this `ok` or `fail` outcome was unknown at first. If so, the client determined it later
-   * by calling `settle()` on the error.
+   * Whether the client learned this operation's outcome only after the call had failed. The call
+   * rejected with an error that left the outcome unknown, such as a timeout. The client then called
+   * `error.settle()`, which finds out whether the request took effect.
    */
   readonly isSettled?: boolean;
 }

@@ -64,18 +64,21 @@ export interface KeyResult {
   /** All operations that were checked, including failed ones, in invocation order. */
   readonly operations: readonly Operation[];
   /**
-   * The operations in a sequential order that explains their results. If the verdict is `illegal`,
-   * the order covers the longest prefix of the history that is linearizable. If the verdict is
-   * `unknown`, it is the longest partial order that the search found.
+   * The operations in a sequential order that explains their results. If the history is not
+   * linearizable (verdict `illegal`), the sequence covers its longest prefix that is. If the check
+   * gave up (verdict `unknown`), it is the longest valid sequence that the search found.
    */
   readonly linearization: readonly Operation[];
   /**
-   * The operations that cannot be appended to the partial order in `linearization`. The first one
-   * is where the history goes wrong: every result could be explained until it returned. Empty if
-   * the history is linearizable.
+   * The operations at which the linearizability check got stuck. None of them can come next after
+   * the valid sequence in `linearization`. The first one is where the history goes wrong: every
+   * result could be explained until that operation returned. Empty if the history is linearizable.
    */
   readonly stuck: readonly Operation[];
-  /** An explanation of why the first operation in `stuck` cannot be linearized, if known. */
+  /**
+   * Why the history is not linearizable, or `undefined` if no explanation is known. The text
+   * describes the first operation that fits no valid order, which is `stuck[0]`.
+   */
   readonly reason: string | undefined;
 }
 

@@ -47,7 +47,10 @@ export interface Call<Input, Output> {
   readonly completedAt?: Nanoseconds | undefined;
 }
 
-/** A call to `registerModel`: a `get`, `set`, `cas` or `delete` of one key, with its arguments. */
+/**
+ * The `input` of a call that `checkCalls` checks against `registerModel`, the model of a single
+ * key: a `get`, `set`, `cas` (compare-and-set) or `delete`, with its arguments.
+ */
 export interface RegisterInput {
   /** The operation to perform: `get`, `set`, `cas` (compare-and-set) or `delete`. */
   readonly op: RegisterName;
@@ -58,17 +61,19 @@ export interface RegisterInput {
 }
 
 /**
- * The result of a call to `registerModel`.
+ * The `output` of a call that `checkCalls` checks against `registerModel`, the model of a single
+ * key.
  *
  * A `get` returns the value, or `null` if the key does not exist. A `delete` returns whether the
- * key existed, or `null` if that is unknown. A `cas` returns whether the value matched. The result
- * of a `set` is ignored.
+ * key existed, or `null` if that is unknown. A `cas` (compare-and-set) returns whether the value
+ * matched. The result of a `set` is ignored.
  */
 export type RegisterOutput = Json;
 
 /**
- * A model for `checkCalls` of a single key that supports `get`, `set`, `cas` (compare-and-set) and
- * `delete`. The key does not exist at first, which the model represents as `null`.
+ * A model of a single key, to pass to the linearizability checker `checkCalls`. It supports `get`,
+ * `set`, `cas` (compare-and-set) and `delete`. The key does not exist at first, which the model
+ * represents as `null`.
  */
 export const registerModel: Model<Json, RegisterInput, RegisterOutput> = {
   name: 'register',
@@ -91,7 +96,10 @@ export const registerModel: Model<Json, RegisterInput, RegisterOutput> = {
   keyOf: canonicalJson,
 };
 
-/** A call to `casModel`: a read, a write or a compare-and-set of the register. */
+/**
+ * The `input` of a call that `checkCalls` checks against `casModel`, the model of a compare-and-set
+ * register: a read, a write or a compare-and-set.
+ */
 export type CasInput =
   | { readonly kind: 'read' }
   | { readonly kind: 'write'; readonly value: Json }
@@ -100,8 +108,9 @@ export type CasInput =
 const casOperations = { read: 'get', write: 'set', cas: 'cas' } as const;
 
 /**
- * A model for `checkCalls` of a compare-and-set register whose initial value is 0. A `read` returns
- * the value, and a `cas` returns whether it matched. The result of a `write` is ignored.
+ * A model of a compare-and-set register, to pass to the linearizability checker `checkCalls`. The
+ * initial value is 0. A `read` returns the value, and a `cas` returns whether it matched. The
+ * result of a `write` is ignored.
  */
 export const casModel: Model<Json, CasInput, Json> = {
   name: 'cas',
@@ -112,14 +121,17 @@ export const casModel: Model<Json, CasInput, Json> = {
   keyOf: canonicalJson,
 };
 
-/** A call to `appendModel`: appending a value to the list, or reading the whole list. */
+/**
+ * The `input` of a call that `checkCalls` checks against `appendModel`, the model of an append-only
+ * list: appending a value, or reading the whole list.
+ */
 export type AppendInput =
   | { readonly kind: 'append'; readonly value: Json }
   | { readonly kind: 'read' };
 
 /**
- * A model for `checkCalls` of an append-only list that is empty at first. A `read` returns the
- * whole list. The result of an `append` is ignored.
+ * A model of an append-only list, to pass to the linearizability checker `checkCalls`. The list is
+ * empty at first. A `read` returns the whole list. The result of an `append` is ignored.
  */
 export const appendModel: Model<readonly Json[], AppendInput, Json> = {
   name: 'append',
@@ -131,10 +143,16 @@ export const appendModel: Model<readonly Json[], AppendInput, Json> = {
   keyOf: canonicalJson,
 };
 
-/** The balances in `bankModel`, by account name. An unlisted account has a balance of 0. */
+/**
+ * The balances by account name in `bankModel`, the model of a bank for linearizability checks. An
+ * unlisted account has a balance of 0.
+ */
 export type Accounts = Readonly<Record<string, number>>;
 
-/** A call to `bankModel`: a transfer between two accounts, or a read of all balances. */
+/**
+ * The `input` of a call that `checkCalls` checks against `bankModel`, the model of a bank: a
+ * transfer between two accounts, or a read of all balances.
+ */
 export type BankInput =
   | {
       readonly kind: 'transfer';
@@ -145,7 +163,8 @@ export type BankInput =
   | { readonly kind: 'read' };
 
 /**
- * Creates a model for `checkCalls` of a bank in which no balance may fall below 0.
+ * Creates a model of a bank, to pass to the linearizability checker `checkCalls`. No balance may
+ * fall below 0.
  *
  * `initial` holds the opening balances. A `transfer` returns whether it succeeded, and a `read`
  * returns all balances.

@@ -19,7 +19,10 @@ import {
 } from './event.js';
 import type { Json } from './json.js';
 
-/** One client call in a history: its `invoke` event paired with its completion, if any. */
+/**
+ * One client call in a recorded history, as returned by `readHistory` and `operationsOf`. It pairs
+ * the event that started the call with the event that completed it, if there is one.
+ */
 export interface Operation {
   /** The id of the logical process (a client with one call at a time) that made the call. */
   readonly process: number;

@@ -44,10 +44,10 @@ export interface SimulateOptions {
   /**
    * The kinds of fault to inject at random. Default: `all`.
    *
-   * `all` means every fault except `client-crash`. It includes the four faults that occur only on
-   * etcd (`slow-call`, `connection-loss`, `clock-skew` and `late-expiry`) only if the application
-   * opens an `etcd://` address, or uses `retry` or `exactlyOnce`. Pass `['all', 'etcd']` to always
-   * include them.
+   * `all` means every fault except `client-crash`, with one more exception. Four faults occur only
+   * when a store is backed by etcd: `slow-call`, `connection-loss`, `clock-skew` and `late-expiry`.
+   * `all` includes them only if the code under test opens an `etcd://` address, or uses the `retry`
+   * or `exactlyOnce` option. Pass `['all', 'etcd']` to always include them.
    */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
   /**
@@ -56,19 +56,20 @@ export interface SimulateOptions {
    */
   readonly faultsExcept?: readonly (FaultName | 'etcd')[];
   /**
-   * Whether the stores in `sim.run()` retry calls until a fault has passed. This is the `retry`
-   * option of `openStore`. Default: false.
+   * Whether simulated clients retry their store calls until a fault has passed. This sets the
+   * `retry` option of `openStore` for each store that `sim.run()` provides. Default: false.
    */
   readonly retry?: boolean;
   /**
-   * Whether the stores in `sim.run()` act like etcd stores opened with `exactlyOnce`. A lost
-   * connection then never leaves the outcome of a write unknown. Default: false.
+   * Whether simulated clients act like etcd-backed stores opened with `exactlyOnce`. A lost
+   * connection then never leaves the outcome of a write unknown. This applies to each store that
+   * `sim.run()` provides. Default: false.
    */
   readonly exactlyOnce?: boolean;
   /** The number of nodes in the simulated cluster. From 1 to 9. Default: 3. */
   readonly size?: number;
   /**
-   * The timeout of store calls in `sim.run()`, in milliseconds of virtual time. A call's own
+   * The timeout of simulated clients' store calls, in milliseconds of virtual time. A call's own
    * `timeoutMs` overrides it. An integer > 0. Default: 5,000.
    */
   readonly requestTimeoutMs?: number;
@@ -88,14 +89,14 @@ export interface SimulateOptions {
    */
   readonly stateMachine?: URL;
   /**
-   * Whether to rerun a failed seed with fewer faults, to find those that cause the failure.
+   * Whether to rerun a failed test with fewer faults, to find those that cause the failure.
    * Default: true.
    */
   readonly shrink?: boolean;
   /**
-   * Whether to check that the test is deterministic by running seeds twice. The check covers the
-   * first seed and, unless `shrink` is false, a seed that fails. Default: true, unless `seed` or
-   * `BALSA_SEED` is set.
+   * Whether to check that the test is deterministic by running it twice with the same seed. The
+   * check covers the first random seed. It also covers a seed that fails, unless the `shrink`
+   * option is false. Default: true, unless `seed` or `BALSA_SEED` is set.
    */
   readonly checkRepeat?: boolean;
   /**

@@ -33,7 +33,8 @@ export interface SimCluster extends Client {
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
   /**
    * Waits until the cluster has a leader, and resolves to its name. Rejects with `RAFT_NO_LEADER`
-   * if there is still none after `requestTimeoutMs` and after all temporary faults have healed.
+   * if there is still none once the simulation's `requestTimeoutMs` has passed and all temporary
+   * faults have healed.
    */
   waitForLeader(): Promise<string>;
   /**

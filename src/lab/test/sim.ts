@@ -46,20 +46,23 @@ export interface Sim {
    */
   run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
   /**
-   * Drops all messages between the client `name` and the nodes. The fault lasts for `forMs` or
-   * until it is released, and meanwhile the client's leases expire after their `ttlMs`. Throws
-   * `RAFT_UNKNOWN_NODE` if `name` was never passed to `sim.run()`.
+   * Drops all messages between the cluster and the simulated client `name`. The fault lasts for
+   * `forMs`, or until you call `release()` on the result. Meanwhile, the client's leases expire
+   * when their TTL runs out. Throws `RAFT_UNKNOWN_NODE` if no client of that name was started with
+   * `sim.run()`.
    */
   cutOff(this: void, name: string, options?: ClientFaultOptions): ClientFault;
   /**
-   * Pauses the client `name` and its timers, as a long garbage collection would. The fault lasts
-   * for `forMs` or until it is released, and meanwhile the client's leases expire after their
-   * `ttlMs`. Throws `RAFT_UNKNOWN_NODE` if `name` was never passed to `sim.run()`.
+   * Pauses the simulated client `name` and its timers, as a long garbage collection would. The
+   * fault lasts for `forMs`, or until you call `release()` on the result. Meanwhile, the client's
+   * leases expire when their TTL runs out. Throws `RAFT_UNKNOWN_NODE` if no client of that name was
+   * started with `sim.run()`.
    */
   pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
   /**
-   * Drops the response to the next write of the client `name`. The write takes effect, but the call
-   * rejects with an unknown outcome, unless the client's store uses `retry`.
+   * Drops the response to the next write of the simulated client `name`. The write takes effect,
+   * but the call rejects with an error that leaves its outcome unknown, unless the client's store
+   * retries calls (the `retry` option).
    */
   loseReply(this: void, name: string): void;
   /**
@@ -84,14 +87,17 @@ export interface Sim {
    */
   skewClock(this: void, name: string, byMs: number): void;
   /**
-   * Asserts that at least one seed reaches this call while `condition` is true. Otherwise
-   * `simulate` rejects after the last seed. Use it to ensure that a test cannot pass without
-   * exercising the case it was written for.
+   * Asserts that `condition` is true at this call in at least one of the test's runs. `simulate`
+   * runs the test once per random seed, and rejects after the last run if the condition was never
+   * true. Use it to ensure that a test cannot pass without exercising the case it was written for.
    */
   sometimes(this: void, name: string, condition: unknown): void;
 }
 
-/** The options of `sim.cutOff` and `sim.pause`. */
+/**
+ * The options of `sim.cutOff` and `sim.pause`, which set how long a simulated client stays
+ * disconnected or paused.
+ */
 export interface ClientFaultOptions {
   /** How long the fault lasts, in milliseconds of virtual time. Default: until it is released. */
   readonly forMs?: number;

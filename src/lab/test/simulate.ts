@@ -41,8 +41,8 @@ export interface SimulationReport {
   /** The number of times that each kind of random fault was injected, across all seeds. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
   /**
-   * The number of seeds that met each `sim.sometimes()` condition, by the condition's name. Absent
-   * if the test never called `sim.sometimes()`.
+   * The number of test runs in which each condition passed to `sim.sometimes()` was true. The keys
+   * are the names of the conditions. Absent if the test never called `sim.sometimes()`.
    */
   readonly sometimes?: Readonly<Record<string, number>>;
 }

@@ -34,7 +34,8 @@ export interface TestClusterOptions extends ClusterOptions {
 
 /**
  * A live cluster for a single test, created by `createTestCluster`. Other tests cannot connect to
- * it by accident, because `connect()` finds it only by its `port()` or its full `options.name`.
+ * it by accident: balsa's `connect()` function finds it only if given the result of
+ * `cluster.port()`, or the unique name in `cluster.options.name`.
  */
 export interface TestCluster extends Cluster {
   /**

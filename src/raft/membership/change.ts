@@ -23,7 +23,10 @@ export interface MemberChange {
   readonly id: NodeId;
 }
 
-/** A rejected membership change, with the reason. */
+/**
+ * The result of `Raft.proposeChange` or `changeConfiguration` if the membership change is rejected.
+ * It has `accepted: false` and a `reason`.
+ */
 export interface ChangeRefusal {
   /** Always false, because the membership change was rejected. The configuration is unchanged. */
   readonly accepted: false;

@@ -28,8 +28,9 @@ import { changeConfiguration, leaveJoint, type MemberChange } from './change.js'
 /** The options of `Raft.proposeChange`, which can make a membership change conditional. */
 export interface ChangeOptions {
   /**
-   * Makes the membership change only if `Raft.membership.index` still has this value. Default: no
-   * condition.
+   * Makes the membership change conditional on the log index of the current configuration. Pass the
+   * `Raft.membership.index` that you last read, and the change is rejected if the configuration has
+   * changed since. Default: no condition.
    */
   readonly expectedIndex?: number;
 }

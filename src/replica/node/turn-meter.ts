@@ -18,7 +18,10 @@ export interface LongTurns {
   readonly longTurns: number;
 }
 
-/** Timings of a node's event-loop iterations, either while it writes snapshots or otherwise. */
+/**
+ * Timings of a node's event-loop iterations, as reported by `cluster.turns`. There is one set for
+ * the iterations during which the node was writing a snapshot, and one for all others.
+ */
 export interface TurnTimes extends LongTurns {
   /** The number of event-loop iterations that were measured. */
   readonly turns: number;
@@ -28,7 +31,10 @@ export interface TurnTimes extends LongTurns {
   readonly loopDelayMs: { readonly p99: number; readonly p999: number; readonly max: number };
 }
 
-/** The period during which a node wrote a snapshot, in ms on the monotonic clock. */
+/**
+ * The start and end times of one snapshot that a node wrote, as reported by `cluster.turns`. Both
+ * are in ms on the monotonic clock.
+ */
 export interface Save {
   /** When the node started writing the snapshot, in ms on the monotonic clock. */
   readonly beganMs: number;

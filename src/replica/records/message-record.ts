@@ -30,12 +30,18 @@ import { decodeMessage, fieldsOf } from '../wire.js';
 /** Any JSON value. */
 export type RecordValue = null | boolean | number | string | readonly RecordValue[] | RecordFields;
 
-/** The fields of a message by name, as JSON values. */
+/**
+ * The contents of a message between nodes, as an object that maps field names such as `term` to
+ * JSON values.
+ */
 export interface RecordFields {
   readonly [name: string]: RecordValue;
 }
 
-/** A message between nodes, as plain JSON data. */
+/**
+ * A message between nodes as plain JSON data, with a `type` and its `fields`. `cluster.inject`
+ * accepts messages in this form, and `cluster.onMessage` and `cluster.held` provide it as `record`.
+ */
 export interface MessageRecord {
   /** The message type in camel case, such as `requestVote` or `appendEntries`. */
   readonly type: string;

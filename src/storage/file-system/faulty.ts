@@ -38,7 +38,10 @@ export interface DiskFaults {
   readonly flipChance?: number;
   /** The probability that a write silently lands at the wrong offset in its file. */
   readonly misdirectChance?: number;
-  /** The maximum number of writes that are silently corrupted. Default: no limit. */
+  /**
+   * The maximum number of writes that `flipChance` and `misdirectChance` silently corrupt. Default:
+   * no limit.
+   */
   readonly silentMax?: number;
   /** The probability that a write or sync stalls for `stallMs`. */
   readonly stallChance?: number;
