@@ -28,41 +28,47 @@ import type {
 } from './store.js';
 
 /**
- * A store's backend, codec and limits, as returned by `store.info()`. These do not change while the
- * store is open.
+ * A store's backend, value encoding (codec) and size limits, as returned by `store.info()`. These
+ * do not change while the store is open.
  */
 export interface StoreInfo {
   /** Where the data is kept: on balsa nodes, in this or another process, or on an etcd server. */
   readonly engine: 'balsa' | 'etcd';
-  /** How this client serializes values. */
+  /** The format in which this client serializes values: `balsa`, `json` or `bytes`. */
   readonly codec: CodecName;
   /** The maximum size of one encoded value, in bytes. */
   readonly valueBytesMax: number;
   /** The maximum size of one write, in bytes. An etcd server may have a lower limit. */
   readonly writeBytesMax: number;
-  /** The maximum number of checks, and separately of writes, in one atomic write. */
+  /**
+   * The maximum number of operations, such as `set`, in one `store.atomic()` write. The same limit
+   * applies separately to its conditions (`check` calls).
+   */
   readonly operationsMax: number;
   /**
-   * An opaque object that identifies the underlying client. Two store handles use the same client
-   * if their `client` objects are equal under `===`.
+   * An opaque object that identifies the store's underlying connection. Several store objects, such
+   * as a store and a wrapper around it, can use one connection. They do if their `info().client`
+   * values are equal under `===`.
    */
   readonly client: object;
 }
 
 /**
- * An iterator over the changes to a key or a range. Close it with `await using`, or by calling
- * `return`.
+ * An async iterator over the changes to a key or a range, as returned by `store.watch()`. Each item
+ * is `{ revision, changes }`. Close the iterator with `await using`, or by calling its `return()`
+ * method.
  */
 export interface Watch<T = Value>
   extends AsyncIterableIterator<RevisionChanges<T>>,
     AsyncDisposable {}
 
-/** The options of a range read in a transaction. */
+/** The `limit` and `reverse` options of a transaction's `entries`, `keys` and `count` methods. */
 export type TransactionRangeOptions = Pick<RangeOptions, 'limit' | 'reverse'>;
 
 /**
- * A key range to read in a transaction, optionally with `limit` and `reverse`. If the call's
- * options set the same fields, the options take precedence.
+ * The first argument of a transaction's `entries`, `keys` and `count` methods: a key range such as
+ * `{ prefix: 'job/' }`, optionally with `limit` and `reverse`. If the second argument also sets one
+ * of those two, it takes precedence.
  */
 export type TransactionRange = KeyRange & TransactionRangeOptions;
 
@@ -119,7 +125,10 @@ export type TransactionCode<T, V = Value> = {
 }['run'] &
   object;
 
-/** Selects the keys that `move` renames: the first `limit` keys that start with `prefix`. */
+/**
+ * Selects the keys that an atomic write's `move()` renames: the first `limit` keys that start with
+ * `prefix`.
+ */
 export interface MoveRange {
   /** The prefix of the keys to move. A key that equals the prefix also matches. */
   readonly prefix: Key;
@@ -130,11 +139,15 @@ export interface MoveRange {
 /** The result of committing an atomic write that renames keys with `move`. */
 export interface MoveResult<T = Value> extends AtomicResult {
   /**
-   * The moved entries with their new keys, in key order. Empty if a check failed. A value that
-   * cannot be decoded is still moved, but is `undefined` here.
+   * The entries that `move()` renamed, with their new keys, in key order. Empty if a `check()`
+   * condition of the atomic write failed. A value that cannot be decoded is still moved, but its
+   * entry's `value` is `undefined` here.
    */
   readonly moved: readonly StoreEntry<T>[];
-  /** Whether any keys remain under the source prefix after the move. False if a check failed. */
+  /**
+   * Whether any keys remain under the prefix that `move()` took keys from. False if a `check()`
+   * condition of the atomic write failed.
+   */
   readonly hasMore: boolean;
 }
 
@@ -144,14 +157,15 @@ export interface MoveResult<T = Value> extends AtomicResult {
  */
 export interface BalsaAtomic<V = Value> extends Atomic<V> {
   /**
-   * Adds a write that renames the first keys under a prefix, replacing the prefix with `to`. The
-   * keys keep their values and their TTLs or leases, and overwrite any existing keys. An empty
-   * range is not an error.
+   * Adds an operation to the atomic write that renames the first `range.limit` keys that start with
+   * `range.prefix`, replacing that prefix with `to`. The keys keep their values and their TTLs or
+   * leases, and overwrite any existing keys. An empty range is not an error.
    *
    * To stay below about 256 KiB, or within etcd's operation limit, the write may move fewer than
    * `limit` keys, but always at least one. `commit` rejects with `RAFT_KEY_TOO_LONG` if a new key
-   * would be too long. It rejects with `RAFT_INVALID_OPTION` if there is a second move, the
-   * prefixes overlap, another write falls under either prefix, or `once` is an idempotency key.
+   * would be too long. It rejects with `RAFT_INVALID_OPTION` if the atomic write has a second move
+   * or writes another key under either prefix, if the two prefixes overlap, or if you pass an
+   * idempotency key as `commit`'s `once` option.
    *
    * @example
    * const write = store.atomic<BalsaAtomic>();
@@ -272,7 +286,8 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /**
    * Lets the process exit while the store is open but has no pending calls. This works like a
-   * timer's `unref`. Clients from `connect` and stores on etcd always behave this way.
+   * timer's `unref`. Stores on etcd, and clients that were opened with `connect()`, never keep an
+   * idle process alive, even without this call.
    */
   unref(): this;
 
@@ -280,15 +295,21 @@ export interface BalsaStore<V = Value> extends Store<V> {
   ref(): this;
 
   /**
-   * Returns the store's engine, codec and limits, without sending a request.
+   * Returns the store's backend (balsa or etcd), value encoding and size limits, without sending a
+   * request.
    *
-   * Every balsa store has this method; it is optional only for mocks and wrappers. A wrapper should
-   * forward it, because queues and adapters call it.
+   * Every store that balsa opens has this method. The type marks it as optional only so that your
+   * own mocks and wrappers can omit it. A wrapper should still forward it, because balsa's job
+   * queues and its adapters for other libraries call it.
    */
   info?(): StoreInfo;
 }
 
-/** The callback of `withLock`. `signal` is aborted when the lock is lost or the call is aborted. */
+/**
+ * The callback that `store.withLock()` runs while it holds the lock. It receives a store whose
+ * writes succeed only while the lock is held, and a signal that is aborted when the lock is lost or
+ * the `withLock` call is aborted.
+ */
 export type LockedCode<T, V = Value> = (
   locked: LockedStore<V>,
   signal: AbortSignal,
@@ -316,6 +337,9 @@ export interface LockedStore<V = Value>
     | ('set' | 'delete' | 'deleteMany' | 'increment' | 'cas' | 'setMany' | 'expire' | 'persist')
     | ('atomic' | 'transaction' | 'withLock')
   > {
-  /** The lock's fencing token, for protecting resources outside the store. */
+  /**
+   * The lock's fencing token, a number that increases with each new holder. Pass it to a resource
+   * outside the store, so that the resource can reject requests from earlier holders.
+   */
   readonly token: number;
 }

@@ -7,8 +7,9 @@
 export type LeaseId = string;
 
 /**
- * A lease, as in etcd: its keys are deleted when it is closed, is revoked or expires. A lease stays
- * alive only as long as the thread that opened it.
+ * A lease, as returned by `store.lease()`. As in etcd, the keys that are attached to a lease are
+ * deleted when it is closed, is revoked or expires. A lease stays alive only as long as the thread
+ * that opened it.
  */
 export interface Lease extends AsyncDisposable {
   /** The id of the lease. Pass it to `set` as `leaseId` to attach a key to the lease. */
@@ -27,7 +28,10 @@ export interface Lease extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** A held lock. It is released at the end of its `await using` scope, or when its thread exits. */
+/**
+ * An exclusive lock that you hold, as returned by `store.lock()`. It is released by `release()`, at
+ * the end of its `await using` scope, or when its thread exits.
+ */
 export interface Lock extends AsyncDisposable {
   /** The name of the lock. */
   readonly name: string;

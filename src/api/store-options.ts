@@ -31,7 +31,10 @@ export interface CallOptions {
   readonly node?: NodeId;
 }
 
-/** The options of `store.transaction()`. Other writes accept most of them too. */
+/**
+ * The options of `store.transaction()`, such as its timeout and idempotency key. Single writes such
+ * as `store.set()` accept most of them too.
+ */
 export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
    * An idempotency key of 1 to 1,000 bytes, which makes the write safe to retry. The write takes
@@ -51,10 +54,12 @@ export interface TransactionOptions extends CallOptions, ReserveOptions {
 export interface WriteOptions extends Omit<TransactionOptions, 'once' | 'reserveBytes'> {
   /**
    * Makes the write safe to retry: it takes effect only once, and a retry returns the first result.
-   * Pass an idempotency key of 1 to 1,000 bytes, which is remembered for a day by default, or `{
-   * session, serial }`, which is cheaper for a long sequence of writes. The cluster remembers the
-   * latest 65,536 serial numbers of a session (`outstandingMax`), and keeps a session for a day
-   * after its last write (`sessionTtlMs`). A store on etcd does not support `{ session, serial }`.
+   * Pass an idempotency key of 1 to 1,000 bytes, which is remembered for a day by default.
+   *
+   * For a long sequence of writes, `{ session, serial }` is cheaper: `session` is a name that you
+   * choose for the sequence, and `serial` is the write's number in it. The cluster remembers the
+   * latest 65,536 numbers of a sequence (cluster option `outstandingMax`), for a day after its last
+   * write (`sessionTtlMs`). A store on etcd does not support this form.
    */
   readonly once?: ((string | IdempotencyKey) & Partial<Record<keyof WriteName, never>>) | WriteName;
 }
@@ -65,15 +70,18 @@ export interface CommitOptions extends WriteOptions, ReserveOptions {}
 /** Options that let a write proceed when the store is full, for example in order to free space. */
 export interface ReserveOptions {
   /**
-   * The number of bytes that the call may add even if the store is full. The bytes come from
-   * reserved space that all calls share, as long as any is left. Data that the call deletes or
-   * replaces is subtracted. An integer from 0 to 1,048,576. etcd ignores this option. Default:
-   * none.
+   * The number of bytes that the call may add even if the store is full. The store keeps some space
+   * above its size limit for such calls, and they succeed only until that space is used up. Only
+   * net growth counts: data that the call deletes or replaces is subtracted from what it adds. An
+   * integer from 0 to 1,048,576. etcd ignores this option. Default: none.
    */
   readonly reserveBytes?: number;
 }
 
-/** The object form of the `once` option: an idempotency key, with its TTL and other settings. */
+/**
+ * An idempotency key with its settings, such as how long the store remembers it. Pass this object
+ * instead of a plain string as a write's `once` option, which makes the write safe to retry.
+ */
 export interface IdempotencyKey {
   /** The idempotency key, which identifies the write. A string of 1 to 1,000 bytes. */
   readonly key: string;
@@ -84,9 +92,9 @@ export interface IdempotencyKey {
   readonly ttlMs?: number;
   /**
    * A value that describes the request, such as its body, to detect reuse of the key. A call with
-   * the same idempotency key but a different fingerprint rejects with `RAFT_INVALID_OPTION`, even
-   * if it is a transaction. If the first call and the retry both have a fingerprint, their
-   * arguments are not compared. Default: none.
+   * the same idempotency key but a different fingerprint rejects with `RAFT_INVALID_OPTION`. This
+   * also works for transactions, which cannot otherwise be compared. Other writes are compared by
+   * their arguments, unless both the first call and the retry have a fingerprint. Default: none.
    */
   readonly fingerprint?: Value;
   /**
@@ -97,9 +105,9 @@ export interface IdempotencyKey {
 }
 
 /**
- * A session name and a serial number that identify a write, passed as `once` so that the write is
- * applied only once. For example, an import could use a file name and a line number. A retry must
- * use the same pair.
+ * Identifies a write as number `serial` in a sequence of writes that you name with `session`. Pass
+ * this object as the write's `once` option, so that it is applied only once even if you retry it.
+ * For example, an import could use a file name and a line number. A retry must use the same pair.
  */
 export interface WriteName {
   /**
@@ -108,8 +116,8 @@ export interface WriteName {
    */
   readonly session: string;
   /**
-   * The serial number that identifies the write within its session. Use the numbers in roughly
-   * ascending order. An integer > 0.
+   * The number of this write within the sequence of writes that `session` names. A retry with the
+   * same number is not applied again. Use the numbers in roughly ascending order. An integer > 0.
    */
   readonly serial: number;
 }
@@ -194,10 +202,10 @@ export interface IncrementOptions extends WriteOptions {
 /** The options of `watch`. */
 export interface WatchOptions {
   /**
-   * The store revision after which the watch starts reporting changes. Without this option, the
-   * watch reports every write that starts after the call, and possibly earlier ones that this
-   * client has not seen yet. The watch fails with `RAFT_INVALID_OPTION` if the store has not
-   * reached this revision.
+   * The store revision after which the watch starts reporting changes. The watch fails with
+   * `RAFT_INVALID_OPTION` if the store has not reached this revision. Without this option, the
+   * watch reports every write that starts after the `watch()` call, and possibly earlier ones that
+   * this client has not seen yet.
    */
   readonly since?: number;
   /**
@@ -209,7 +217,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The options of `lease` and `lock`. */
+/** The options of `store.lease()`, `store.lock()` and `store.withLock()`. */
 export interface LeaseOptions extends CallOptions, ReserveOptions {
   /**
    * The time to live of the lease or lock, in milliseconds. It expires at most this long after the
@@ -218,7 +226,7 @@ export interface LeaseOptions extends CallOptions, ReserveOptions {
   readonly ttlMs?: number;
 }
 
-/** The options of `breakLock`. */
+/** The options of `store.breakLock()`, which forcibly releases a lock that someone holds. */
 export interface BreakLockOptions extends CallOptions {
   /** Breaks the lock only if its holder has this fencing token. Default: whoever holds the lock. */
   readonly token?: number;

@@ -74,8 +74,9 @@ export type KeyRange =
     };
 
 /**
- * A key range for `entries`, `keys` or `count`, optionally with `limit`, `reverse` and `revision`.
- * If the call's options set the same fields, the options take precedence.
+ * The first argument of a store's `entries`, `keys` and `count` methods: a key range such as
+ * `{ prefix: 'user/' }`, optionally with `limit`, `reverse` and `revision`. If the second argument
+ * also sets one of those three, it takes precedence.
  */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
@@ -98,7 +99,10 @@ export interface StoreEntry<T = Value> {
   readonly leaseId: LeaseId | undefined;
 }
 
-/** The fields common to all write results. */
+/**
+ * The fields that the results of `store.set()`, `store.delete()` and similar writes share: whether
+ * the write was applied, and its store revision and log index.
+ */
 export interface WriteResult {
   /**
    * Whether the write was applied. False if one of its conditions failed, in which case nothing was
@@ -130,14 +134,18 @@ export interface DeleteResult extends WriteResult {
   readonly entry?: StoreEntry;
 }
 
-/** The result of `cas`. `succeeded` is true if the key had the expected value. */
+/**
+ * The result of `store.cas()` (compare-and-swap). `succeeded` is true if the key had the expected
+ * value.
+ */
 export type CasResult = SetResult;
 
 /** The result of committing an atomic write with `store.atomic().commit()`. */
 export interface AtomicResult extends WriteResult {
   /**
-   * The current entries of the checked keys, present if a check failed. An element is `undefined`
-   * if its key does not exist. Values are included only for the first 16 MiB of entries.
+   * The current entries of the keys that the atomic write passed to `check()`. Present only if one
+   * of those conditions failed. An element is `undefined` if its key does not exist. Values are
+   * included only for the first 16 MiB of entries.
    */
   readonly entries?: readonly (StoreEntry | undefined)[];
 }
@@ -146,8 +154,8 @@ export interface AtomicResult extends WriteResult {
 export interface SubmitResult<Result = Value> {
   /**
    * The index of the log entry that contains the command. The index is not unique, because
-   * concurrent commands share an entry, so do not use it as an id. A retry with the same `once`
-   * key returns the index of the first call.
+   * concurrent commands share an entry, so do not use it as an id. A retry with the same
+   * idempotency key (the `once` option) returns the index of the first call.
    */
   readonly index: number;
   /** The value that the state machine returned, which is the same on every node. */
@@ -202,7 +210,11 @@ export interface Transaction<V = Value> {
   delete(key: Key): void;
 }
 
-/** A change to one key, as reported by `watch`. */
+/**
+ * A change to one key, as reported by `store.watch()`. If `type` is `set`, the object has the key's
+ * new value and metadata. If it is `delete`, the object has the key and the revision of the
+ * deletion.
+ */
 export type Change<T = Value> =
   | ({ readonly type: 'set' } & StoreEntry<T>)
   | {
@@ -212,7 +224,10 @@ export type Change<T = Value> =
       readonly revision: number;
     };
 
-/** All changes that one revision made to a watched range, in the order they were written. */
+/**
+ * One item that `store.watch()` yields: all changes that one write made to the watched keys, in the
+ * order they were written, with the store revision of that write.
+ */
 export interface RevisionChanges<T = Value> {
   /** The revision of these changes. Pass it as `since` to resume the watch after them. */
   readonly revision: number;
@@ -265,9 +280,10 @@ export interface Store<V = Value> extends AsyncDisposable {
   /**
    * Reads a key synchronously, from any thread. The read is linearizable, like `get`.
    *
-   * `peek` never blocks and never returns a stale value. If the value is not immediately available,
-   * it throws `RAFT_TRY_GET`, and you should call `get` instead. On etcd it always throws. An
-   * expired key may still be returned until it is deleted, for at most half a second.
+   * `peek` never blocks and never returns a stale value. It reads the leader's shared memory. If
+   * that is not possible, for example during an election, it throws `RAFT_TRY_GET`, and you should
+   * call `get` instead. On etcd it always throws. An expired key may still be returned until it is
+   * deleted, for at most half a second.
    */
   peek<T = V>(key: Key): T | undefined;
 

@@ -83,14 +83,17 @@ export interface ErrorDetails {
   readonly nodeId?: string;
   /** The current leader, if the node that rejected the request knows it. */
   readonly leaderId?: string;
-  /** The full name of the invalid option. */
+  /** The name of the invalid option, with its path if nested, as in `electionTimeout.minMs`. */
   readonly option?: string;
   /** The timeout that expired, in milliseconds. */
   readonly timeoutMs?: number;
   readonly [name: string]: unknown;
 }
 
-/** The definite outcome of a failed request, as returned by `settle()`. */
+/**
+ * Whether a request took effect even though its call failed, for example with a timeout.
+ * `RaftError.settle()` resolves to this object.
+ */
 export interface Settled {
   /** Whether the request took effect. If it did not, it never will. */
   readonly done: boolean;
@@ -111,7 +114,10 @@ export interface RaftErrorOptions {
   readonly settle?: (() => Promise<Settled>) | undefined;
 }
 
-/** An error as plain data, including the fields that a structured clone would drop. */
+/**
+ * An error as a plain object, as returned by `RaftError.toJSON()`. It includes the fields that a
+ * structured clone of the error would drop, such as `code` and `details`.
+ */
 export interface ErrorRecord {
   /** The name of the error, such as `RaftError`. */
   readonly name: string;
@@ -193,10 +199,11 @@ export class RaftError extends Error {
   }
 
   /**
-   * Determines whether the failed request took effect, and resolves once that is certain.
+   * Finds out whether the request that failed with this error took effect anyway, as a write can
+   * after a timeout. Resolves once that is certain.
    *
-   * Rejects with the same error code if the outcome is still unknown. An error that was passed from
-   * another thread cannot resolve an unknown outcome.
+   * Rejects with this error's code if the outcome cannot be determined. Call the method in the
+   * thread that made the request: a copy of the error in another thread cannot look the request up.
    */
   async settle(): Promise<Settled> {
     if (this.details.outcome === 'rejected') return { done: false, revision: undefined };

@@ -14,8 +14,8 @@ import type { MachineSource, TypedMachineClient } from './typed-machine.js';
 export interface Client<V = Value> extends BalsaStore<V> {
   /**
    * The client's id, which you can pass to fault injection methods such as `cluster.isolate()`.
-   * This is the `id` passed to `connect`, or else `c` followed by a number. All handles to a client
-   * share its id.
+   * This is the `id` passed to `connect`, or else a generated one such as `c1`. When several
+   * `connect` calls in a thread share one connection, their results have the same id.
    */
   readonly id: string;
   /** Whether the client is closed, so that every call is rejected. */
@@ -23,8 +23,8 @@ export interface Client<V = Value> extends BalsaStore<V> {
   /** Counts of the client's pending work, and of its activity since it was opened. */
   readonly counters: ClientCounters;
   /**
-   * The id of the node that this client believes to be the leader, if it knows one. Requests
-   * without a `node` option are sent there.
+   * The id of the node that this client believes to be the leader, if it knows one. The client
+   * sends its requests there, unless a call names another node in its `node` option.
    */
   readonly leaderId: string | undefined;
   /**
@@ -90,9 +90,10 @@ export interface MachineClient {
    * cannot be encoded (`details.outcome` is `unknown`). `cause` is what the state machine threw,
    * with its stack.
    *
-   * Each state machine has its own namespace of idempotency keys (`once`). A duplicate call gets
-   * the first call's result or error, and only its `fingerprint` is compared, not its command. The
-   * option `lock` is not allowed.
+   * To make retries safe, pass an idempotency key as `options.once`. Each state machine has its own
+   * namespace of these keys. A later call with the same key gets the first call's result or error,
+   * even if its command differs. To detect such reuse of a key, describe the request in
+   * `once.fingerprint`. `options.lock` is not allowed.
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /**
@@ -105,7 +106,10 @@ export interface MachineClient {
   query(question: Value, options?: ReadOptions): Promise<Value>;
 }
 
-/** Diagnostic counters of a client: its pending work, and its activity since it was opened. */
+/**
+ * The diagnostic counters in `client.counters`: the client's pending work, and its activity since
+ * it was opened.
+ */
 export interface ClientCounters {
   /** The number of calls that have not settled yet. */
   readonly pendingCalls: number;

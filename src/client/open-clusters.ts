@@ -42,21 +42,24 @@ export interface ConnectOptions extends WaitOptions {
   /**
    * Opens a separate client with this id, so that injected faults can target it. For example:
    * `cluster.isolate('worker')`. The id has 1 to 100 characters, and must not be a node id, a role
-   * such as `leader`, or the id of an open client. Default: a handle to this thread's shared
-   * client, whose id is `c` and a number.
+   * such as `leader`, or the id of an open client. Default: the client that all `connect` calls in
+   * this thread share, which has a generated id such as `c1`.
    */
   readonly id?: string;
   /**
-   * Whether calls keep retrying through transient faults, with no default timeout. A value that
-   * differs from the cluster's `retry` option opens a separate client. Default: the cluster's
-   * setting.
+   * Whether calls keep retrying through transient faults, with no default timeout. `connect` calls
+   * in one thread normally share a client, but a value that differs from the cluster's `retry`
+   * option opens a separate one. Default: the cluster's setting.
    */
   readonly retry?: boolean;
 }
 
 /**
- * Opens a client of the cluster that `port` came from (`cluster.port()`), with its own `id` or
- * `retry` setting. An `id` lets injected faults target the client.
+ * Opens a store client in the calling thread. `port` is the result of `cluster.port()`, a plain
+ * object with the cluster's connection details.
+ *
+ * `options.id` names the client, so that injected faults can target it. `options.retry` sets
+ * whether its calls keep retrying through transient faults.
  *
  * Rejects with `RAFT_INVALID_OPTION` for an invalid argument or an id that is in use, with
  * `RAFT_STOPPED` if the cluster is closed, and with `RAFT_OVERLOADED` if about 1,000 clients are
@@ -70,17 +73,18 @@ export function connect<V = Value>(
   options: Pick<ConnectOptions, 'id' | 'retry'>,
 ): Promise<Client<V>>;
 /**
- * Opens a store client in the calling thread, for a cluster that runs in this process. Given the
- * result of `cluster.port()`, it connects to that cluster. Otherwise it finds a cluster that is
- * open in any thread of this process.
+ * Opens a store client in the calling thread, for a cluster that runs in this process. `target` can
+ * be the connection details that `cluster.port()` returns. Otherwise the call finds a cluster that
+ * is open in any thread of this process.
  *
- * Without a port or an `id`, a thread has one client per cluster, and each call returns a new
- * handle to it. Closing a handle leaves the others open. A client keeps the process alive only
- * while calls are pending. It is released when its thread exits.
+ * Unless you pass connection details or an `id` option, all calls in a thread share one client per
+ * cluster, and each returns a new handle to it. Closing a handle leaves the others open. A client
+ * keeps the process alive only while calls are pending. It is released when its thread exits.
  *
  * Rejects with `RAFT_INVALID_OPTION` for an invalid argument or if several clusters match, with
  * `RAFT_TIMEOUT` or the signal's reason if no cluster appears in time, with `RAFT_STOPPED` if the
- * port's cluster is closed, and with `RAFT_OVERLOADED` if about 1,000 clients are already open.
+ * connection details belong to a closed cluster, and with `RAFT_OVERLOADED` if about 1,000 clients
+ * are already open.
  *
  * @example
  * await using store = await connect();

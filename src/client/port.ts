@@ -52,11 +52,16 @@ export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly memoryReads?: boolean;
 }
 
-/** The options of `cluster.port()`, which apply to every client that is opened with the port. */
+/**
+ * The options of `cluster.port()`, which returns the connection details that another thread passes
+ * to `connect`. The options apply to every client that is opened with those details.
+ */
 export interface PortOptions {
   /**
-   * Whether the port's clients read directly from the leader's shared memory. If false, each read
-   * is sent to a node, as it would be over a network, and `peek` throws. Default: true.
+   * Whether clients read keys directly from the leader's shared memory. This applies to clients
+   * that connect with the result of this `cluster.port()` call. If false, each read is sent to a
+   * node, as it would be over a network, and the synchronous read `client.peek()` always throws.
+   * Default: true.
    */
   readonly memoryReads?: boolean;
   /**

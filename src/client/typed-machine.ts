@@ -14,10 +14,12 @@ import type { Machine, MachineFactory } from '../protocol/custom-machine.js';
 export type MachineSource = Machine | MachineFactory | { createStateMachine: MachineFactory };
 
 /**
- * A `MachineClient` that is typed for one state machine. If the state machine's `apply` or `query`
- * is overloaded, each command or query gets the result type of its overload. These types are not
- * checked at run time. If a method of the state machine returns a promise, calls to `submit` and
- * `query` do not compile.
+ * A client that sends commands and queries to one custom state machine, with the argument and
+ * result types of that machine. `client.machine<Source>(name)` returns one.
+ *
+ * If the state machine's `apply` or `query` method is overloaded, each command or query gets the
+ * result type of its overload. These types are not checked at run time. If a method of the state
+ * machine returns a promise, calls to `submit` and `query` do not compile.
  */
 export interface TypedMachineClient<Source extends MachineSource> {
   /**

@@ -152,12 +152,14 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /** @hidden Makes the method assignable to any callback type. No direct call matches `never`. */
   port(this: never, ignored?: PassedOn): Promise<ClientPort>;
   /**
-   * Creates a port, a handle that another thread passes to `connect` to get a client of this
-   * cluster.
+   * Resolves to the cluster's connection details, which another thread passes to `connect` to get a
+   * client of this cluster.
    *
-   * A port is plain data: you can send it as often as you like, and it uses no resources until a
-   * thread opens it. The method can be used as a callback, as in `names.map(cluster.port,
-   * cluster)`. It ignores an argument that contains neither an option nor a misspelling of one.
+   * The result is a plain object, not a `MessagePort`. You can send it to any number of threads,
+   * and it uses no resources until one of them connects.
+   *
+   * An argument that contains neither an option nor a misspelling of one is ignored, so the method
+   * also works as a callback, as in `names.map(cluster.port, cluster)`.
    */
   port(options?: PortOptions): Promise<ClientPort>;
   async port(options?: PortOptions): Promise<ClientPort> {
@@ -166,7 +168,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   // ── observation ──
 
-  /** The options that the cluster runs with. Their `seed` reproduces its random choices. */
+  /**
+   * The options that the cluster runs with, including defaults. Pass `options.seed` to
+   * `createCluster` to repeat this cluster's random choices, such as its election timeouts.
+   */
   get options(): ResolvedOptions {
     return this.#assembly.options;
   }
@@ -233,8 +238,9 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /**
    * Lists the leases known to a node, each with its remaining TTL in milliseconds.
    *
-   * A lease that is tied to a live thread reports its full TTL. Keys with the same expiry time
-   * count as one lease. Rejects with `RAFT_NODE_DOWN` if the node is down.
+   * A lease from `store.lease()` is renewed while its thread is running, so it reports its full
+   * TTL. Keys that were set with `ttlMs` are listed too, as one lease for all keys with the same
+   * expiry time. Rejects with `RAFT_NODE_DOWN` if the node is down.
    */
   leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
     return this.#observer.leases(node, options);
@@ -338,9 +344,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * Replaces all keys and the state of all custom state machines with the contents of a backup
    * file.
    *
-   * The import takes effect on all nodes in the same revision, or not at all. Client sessions are
-   * kept, and so are keys owned by a live thread, such as those of locks. The nodes do no other
-   * work during the last step, which takes seconds for a million keys and may cause an election.
+   * The import takes effect on all nodes in the same revision, or not at all. The records that
+   * detect duplicate writes (client sessions) are kept, and so are keys owned by a running thread,
+   * such as those of locks. The nodes do no other work while they switch to the imported state,
+   * which takes seconds for a million keys and may cause an election.
    *
    * Rejects with `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or
    * `RAFT_WRONG_MACHINE` for an invalid file, and with `RAFT_STORAGE_FAILED` if the file cannot be
@@ -389,8 +396,9 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Removes the selected nodes permanently, deletes their data, and resolves to their names. A
-   * leader transfers leadership before it is removed.
+   * Removes nodes permanently, deletes their data, and resolves to their names. `who` is a node
+   * name, a role such as `'leader'`, or a list of these. A leader transfers leadership before it is
+   * removed.
    *
    * Rejects with `RAFT_UNKNOWN_NODE`, and with `RAFT_INVALID_OPTION` if no voter would remain. Like
    * every membership change, it can also reject with `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
@@ -437,12 +445,13 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Kills the threads of the selected nodes, at whatever instruction they are executing. Resolves
-   * to the names of the nodes once the threads have exited.
+   * Kills the threads of the selected nodes, at whatever instruction they are executing. `who` is a
+   * node name, a role such as `'leader'`, or a list of these. Resolves to the names of the nodes
+   * once the threads have exited.
    *
-   * If `who` refers to the leader during an election, `crash`, `restart`, `pause` and `disk` wait
-   * for the new leader. They reject with `RAFT_NO_LEADER` if none can be elected, or after
-   * `requestTimeoutMs`.
+   * If `who` refers to the leader during an election, the call waits for the new leader. It rejects
+   * with `RAFT_NO_LEADER` if none can be elected, or after the cluster's `requestTimeoutMs`. The
+   * cluster's `restart`, `pause` and `disk` methods do the same.
    */
   crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     return this.#nodeFaults.crash(who, options);
@@ -475,7 +484,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /**
    * Partitions the network, and returns a `Fault` that heals the partition when it is disposed.
-   * Clients can still reach every node, unless `shape` names them.
+   * `shape` says which links to cut, as in `{ kind: 'halves' }`. A client can still reach every
+   * node, unless `shape` names that client.
    */
   partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
@@ -524,24 +534,30 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /**
    * Runs the cluster in slow motion until the returned handle is disposed. Each message between two
-   * nodes takes `hopMs`, from 0 to 60,000. All clocks of the cluster and its clients slow down too,
-   * so the leader keeps its role, and timeouts and leases last longer. A later call replaces this
-   * one. `heal` does not end slow motion.
+   * nodes takes `options.hopMs` milliseconds, from 0 to 60,000. All clocks of the cluster and its
+   * clients slow down too, so the leader keeps its role, and timeouts and leases last longer. A
+   * later call replaces this one. `cluster.heal()`, which removes network faults, does not end slow
+   * motion.
    */
   slowMotion(options: SlowMotionOptions): Disposable {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.slowMotion(options);
   }
 
-  /** How long a message takes in slow motion, in ms, or 0 if the cluster runs in real time. */
+  /**
+   * How long a message between two nodes takes while `cluster.slowMotion()` is in effect, in ms. 0
+   * if the cluster runs in real time.
+   */
   get hopMs(): number {
     return this.#assembly.networkFaults.hopMs;
   }
 
   /**
-   * Calls `viewer` for each message between nodes on a faulty or slow-motion link. Dispose the
-   * returned handle to stop. Read the message's `record` before `viewer` returns. Messages on other
-   * links go directly from thread to thread and cannot be observed.
+   * Calls `viewer` for each message between two nodes, such as an AppendEntries, whose link has an
+   * injected fault or is slowed by `cluster.slowMotion()`. Other messages go directly from thread
+   * to thread and cannot be observed. Dispose the returned handle to stop.
+   *
+   * `message.record` decodes the message's contents on access, so read it before `viewer` returns.
    */
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
     this.#assembly.assertOpen();
@@ -555,10 +571,11 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Delivers a handcrafted message to a node, bypassing every rule and partition. The message may
-   * break guarantees that hold between honest nodes. Returns false, and does nothing, if the
-   * message type is unknown or the node is down. Throws `RAFT_INVALID_OPTION` for invalid fields,
-   * `RAFT_UNKNOWN_NODE`, and `RAFT_OVERLOADED` when the node's mailbox is full.
+   * Delivers a handcrafted Raft message, such as a RequestVote, to a node, bypassing all injected
+   * network faults. A message that no correct node would send can break Raft's guarantees. Returns
+   * false, and does nothing, if the message type is unknown or the node is down. Throws
+   * `RAFT_INVALID_OPTION` for invalid fields, `RAFT_UNKNOWN_NODE` for an unknown node, and
+   * `RAFT_OVERLOADED` if the node's queue of incoming messages is full.
    */
   inject(message: InjectedMessage): boolean {
     this.#assembly.assertOpen();

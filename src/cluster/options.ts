@@ -51,9 +51,15 @@ interface ChangedOptions {
   readonly dataDir: Readonly<Record<string, string>> | undefined;
   /** The backup file to start from, or `undefined` if the cluster starts empty. */
   readonly restoreFrom: string | undefined;
-  /** The directory for input logs, or `undefined` if none are recorded. */
+  /**
+   * The directory in which each node records its input for later replay. `undefined` if the nodes
+   * record nothing.
+   */
   readonly recordTo: string | undefined;
-  /** The module URL of each custom state machine. The `stateMachine` option has the empty name. */
+  /**
+   * The module URL of each custom state machine, by name. A state machine that was set with the
+   * `stateMachine` option is listed under the name `''`.
+   */
   readonly machines: Readonly<Record<string, string>>;
   /** The URL of the script that the nodes' threads run, or `undefined` for the built-in one. */
   readonly worker: string | undefined;
@@ -67,13 +73,21 @@ type CheckedOptions = Required<
     readonly stateMachine: string | undefined;
   };
 
-/** The options of a running cluster, with every default filled in. */
+/**
+ * The options of a running cluster, as found in `cluster.options`, with every default filled in.
+ */
 export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMachine'> {
   /** The names of the nodes at startup. */
   readonly nodes: readonly string[];
-  /** The id that the cluster gets if it is new. It is random, regardless of the seed. */
+  /**
+   * The id that the cluster gets unless its data directory already holds one. The id is random, and
+   * does not depend on the `seed` option.
+   */
   readonly newClusterId: string;
-  /** The codec of the values, if the caller or the stored data sets it. */
+  /**
+   * The value encoding that was passed as the `codec` option or recorded in the stored data.
+   * `undefined` if neither names one.
+   */
   readonly statedCodec: CodecName | undefined;
   /**
    * The `logBytesMax` option as the caller passed it. If it is `undefined`, the size limit of an
@@ -82,7 +96,10 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly statedLogBytesMax: number | undefined;
   /** @internal `checkpointBytes`, if the caller set it. Otherwise a small state is saved sooner. */
   readonly statedCheckpointBytes: number | undefined;
-  /** Whether clients get values as their raw stored bytes, regardless of the codec. */
+  /**
+   * Whether reads return values as their stored bytes, without decoding them. Only the `balsa`
+   * command-line tool opens a cluster this way.
+   */
   readonly isRaw: boolean;
   /** @internal In a shared store, the version of each custom state machine that has one. */
   readonly machineVersions?: Readonly<Record<string, string>>;
@@ -102,20 +119,27 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
    */
   readonly durability: ResolvedDurability | undefined;
   /**
-   * The module URL of the unnamed custom state machine.
+   * The module URL of the custom state machine that was set with the `stateMachine` option, or
+   * `undefined` if there is none.
    *
    * @deprecated Use `machines['']` instead.
    */
   readonly stateMachine: string | undefined;
 }
 
-/** Where the nodes keep their data, and when they call fsync. */
+/**
+ * The type of `cluster.options.durability`: where the nodes keep their data, and when they call
+ * fsync.
+ */
 interface ResolvedDurability {
   /** The directory of each node. */
   readonly directories: Readonly<Record<string, string>>;
-  /** The value of the `syncPolicy` option. */
+  /**
+   * When a node calls fsync: before it acknowledges a write (`always`), periodically (`interval`),
+   * or never for writes, which leaves flushing to the operating system (`none`).
+   */
   readonly syncPolicy: SyncPolicy;
-  /** The value of the `syncIntervalMs` option. */
+  /** The time between fsyncs when `syncPolicy` is `interval`, in milliseconds. */
   readonly syncIntervalMs: number;
 }
 

@@ -51,8 +51,8 @@ export interface ClusterOptions {
    */
   readonly nodes?: readonly string[] | number;
   /**
-   * Whether the nodes start immediately. If false, each stays down until you call `restart`.
-   * Default true.
+   * Whether the nodes start immediately. If false, each stays down until you start it with
+   * `cluster.restart()`. Default true.
    */
   readonly autostart?: boolean;
   /**
@@ -117,31 +117,33 @@ export interface ClusterOptions {
    */
   readonly inflightEntriesMax?: number;
   /**
-   * The maximum unacknowledged payload in flight to one follower, in bytes. One entry always fits.
-   * From 1 to the default, which is twice `entryBytesMax` rounded up to a power of two (2 MiB).
+   * The maximum unacknowledged payload in flight to one follower, in bytes. A single entry is sent
+   * even if it is larger. From 1 to the default, which is twice `entryBytesMax` rounded up to a
+   * power of two (2 MiB).
    */
   readonly inflightBytesMax?: number;
   /**
    * The maximum size of one node's log, in bytes. Default: 256 MiB; with a `dataDir`, twice the
-   * size of its snapshot if that is more. Memory is used only as the log grows, and with a
-   * `dataDir` only for its newest entries. A quarter of the log is retained for lagging followers;
-   * those that lag further receive a snapshot. While the log is full, writes wait until a snapshot
-   * has freed space. Without a `dataDir`, a container's memory limit lowers the default.
+   * size of the node's snapshot if that is more. Memory is allocated only as the log grows. With a
+   * `dataDir`, only the newest entries are kept in memory. A quarter of the log is retained for
+   * lagging followers; those that lag further receive a snapshot. While the log is full, writes
+   * wait until a snapshot has freed space. Without a `dataDir`, a container's memory limit lowers
+   * the default.
    */
   readonly logBytesMax?: number;
   /**
    * How many bytes of log trigger a snapshot, after which the node trims its log. Default 16 MiB.
-   * For a large state, snapshots are taken less often on disk and more often in memory. If you do
-   * not set this option, a small state gets its snapshots sooner, so that a restart has little to
-   * replay, and a high write rate postpones them.
+   * If the state is large, a cluster with a `dataDir` takes snapshots less often than this, and an
+   * in-memory cluster more often. If you do not set this option, a small state gets its snapshots
+   * sooner, so that a restart has little to replay, and a high write rate postpones them.
    */
   readonly checkpointBytes?: number;
   /**
    * The size limit of the store. Keys, values, leases, locks and custom state machines count
-   * towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most 1.75
-   * GiB, which is also the default. A container or `ulimit -v` can lower that default. In a
-   * container, keys are then counted at their real memory cost. The store uses memory only as it
-   * grows.
+   * towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most
+   * 1.75 GiB, which is also the default. A container or `ulimit -v` can lower that default. If a
+   * container's memory limit lowers it, each key counts with the memory that it really uses. The
+   * store uses memory only as it grows.
    *
    * A full store rejects writes that add data with `RAFT_OVERLOADED`. All other calls still work.
    * The limit may differ from one start to the next, and may be less than the current size of the
@@ -151,14 +153,14 @@ export interface ClusterOptions {
   /** @deprecated Use `storeBytesMax`. This option only sets the default of `storeBytesMax`. */
   readonly snapshotBytesMax?: number;
   /**
-   * How many bytes of history each node always keeps for watches and reads at a revision. 0 to 256
-   * MiB, default 4 MiB.
+   * How many bytes of past changes each node always keeps. Watches and reads of earlier store
+   * revisions are served from this history. 0 to 256 MiB, default 4 MiB.
    */
   readonly historyBytes?: number;
   /**
-   * The maximum history that each node keeps for a lagging watch or scan, in bytes. A reader that
-   * lags further fails with `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB. A
-   * container's memory limit lowers the default.
+   * The maximum bytes of past changes that a node keeps for a slow watch or range read. A reader
+   * that lags further fails with `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB.
+   * A container's memory limit lowers the default.
    */
   readonly historyBytesMax?: number;
   /**
@@ -193,9 +195,10 @@ export interface ClusterOptions {
   /** Limits how often a node is restarted after its thread dies. */
   readonly restart?: RestartOptions;
   /**
-   * A directory in which each node records all of its input, in one input log per start. The
-   * command `balsa sim playback` replays such a log. Recording costs one file write per event-loop
-   * iteration of a node, and works only for in-memory key-value stores. Default: no input logs.
+   * A directory in which each node records all of its input, for later replay. A node begins a new
+   * file, called an input log, each time it starts. The command `balsa sim playback` replays such a
+   * log. Recording costs one file write per event-loop iteration of a node, and works only for
+   * in-memory key-value stores. Default: no input logs.
    */
   readonly recordTo?: string;
   /** How long a node's thread may take to start, in ms. An integer > 0, default 30,000. */
@@ -208,24 +211,26 @@ export interface ClusterOptions {
   readonly machines?: Readonly<Record<string, URL>>;
   /**
    * The module URL of a single, unnamed custom state machine. The module must export
-   * `createStateMachine`. Use it through `cluster.submit` and `cluster.query`.
+   * `createStateMachine`. Send commands to the state machine with `cluster.submit`, and queries
+   * with `cluster.query`.
    */
   readonly stateMachine?: URL;
   /**
    * How values are encoded. `balsa` (default) accepts whatever `structuredClone` does, while `json`
-   * and `bytes` can be read by applications in other languages. A `dataDir` and an export record
-   * their codec, which then becomes the default; any other codec is rejected.
+   * and `bytes` can be read by applications in other languages. A data directory or backup file
+   * remembers the codec that it was written with. When you open or restore it, that codec is the
+   * default, and any other is rejected.
    */
   readonly codec?: CodecName;
   /**
-   * How long a client's session lasts without a write, in ms. The nodes use sessions to detect
-   * duplicate writes. Default: a day.
+   * How long the nodes keep a client's session after its last write, in ms. A session is their
+   * record of the client's recent writes, which they use to detect duplicates. Default: a day.
    */
   readonly sessionTtlMs?: number;
   /**
    * How often the nodes compare their states while clients write, in ms. A node that differs from
-   * the majority is stopped. Above 2 MiB, the interval doubles each time the store size doubles. 0
-   * disables the check. Default 5,000.
+   * the majority is stopped. Once the store is larger than 2 MiB, the interval doubles each time
+   * its size doubles. 0 disables the check. Default 5,000.
    */
   readonly corruptionCheckMs?: number;
   /**

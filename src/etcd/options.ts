@@ -55,8 +55,9 @@ export interface EtcdOptions {
   readonly requestTimeoutMs?: number;
   /**
    * Retries calls through transient faults, such as the loss of an etcd member. Each call takes
-   * effect exactly once, because this option enables `exactlyOnce`. A call keeps retrying until its
-   * own `signal` or `timeoutMs` stops it. Default: false.
+   * effect exactly once, because this option also enables `exactlyOnce`, which adds an idempotency
+   * key to each write. A call keeps retrying until its own `signal` or `timeoutMs` stops it.
+   * Default: false.
    */
   readonly retry?: boolean;
   /**
@@ -81,9 +82,10 @@ export interface EtcdOptions {
    */
   readonly exactlyOnce?: boolean;
   /**
-   * Stores lock keys separately from the application's keys. `count`, `locks` and range deletes
-   * then do not have to inspect every key. All applications that share a lock must agree on this
-   * option. Default false: lock keys are stored where `etcdctl lock` stores them.
+   * Keeps the etcd keys that represent locks apart from the application's keys. `store.count()`,
+   * `store.locks()` and range deletes then do not have to inspect every key to tell the two kinds
+   * apart. All applications that share a lock must agree on this option. Default false: lock keys
+   * are stored where `etcdctl lock` stores them.
    */
   readonly separateLocks?: boolean;
   /**

@@ -37,8 +37,8 @@ import type { Value } from './value.js';
 export interface Machine {
   /**
    * The name of the state machine, such as `counter`. Must not be empty. A `dataDir` can be opened
-   * only with a state machine of the same name, and otherwise fails with `RAFT_WRONG_MACHINE`.
-   * Default: none; a name may be added later.
+   * only with a state machine of the same name, and otherwise fails with `RAFT_WRONG_MACHINE`. A
+   * `dataDir` that was written without a name can later be opened with one. Default: none.
    */
   readonly name?: string;
   /**
@@ -56,11 +56,12 @@ export interface Machine {
    */
   readonly replays?: readonly (string | number)[];
   /**
-   * Changes the state and returns the result of the command, which `submit` resolves to.
+   * Applies a committed command to the state, and returns its result. The client's `submit()` call,
+   * which sent the command, resolves to an object with this `result`.
    *
    * `apply` is called once for each command, even if the client had to resend it. Commands and
-   * results can be any value that the store accepts. An encoded result is limited to
-   * `valueBytesMax` or 4,096 bytes, whichever is larger.
+   * results can be any value that the store accepts. An encoded result is limited to the cluster's
+   * `valueBytesMax` option or 4,096 bytes, whichever is larger.
    *
    * `index` is the index of the log entry. It is not unique, because an entry contains a batch of
    * commands. To generate ids, keep a counter in the state: `const id = ++this.lastId`.
@@ -73,8 +74,9 @@ export interface Machine {
   /** Returns the result of a read-only query. It must not change the state. */
   query(question: Value): Value;
   /**
-   * Returns the whole state, as bytes or as pieces of them. Equal states should give equal bytes,
-   * because the corruption check and `waitForConverged` compare them.
+   * Serializes the whole state, as one `Uint8Array` or as an iterable of pieces. Equal states
+   * should give equal bytes, because balsa compares the nodes' bytes to detect corruption, and in
+   * `cluster.waitForConverged()`.
    *
    * The node copies the bytes immediately, so they may be a view of the live state.
    *
@@ -100,13 +102,17 @@ export interface Machine {
    * a snapshot, and when it lags so far behind that the leader sends it one. The state must be
    * complete when the method returns, so it cannot be `async`.
    *
-   * `snapshot` contains all pieces in its own `ArrayBuffer`, which you may keep and modify.
-   * `version` is the version of the state machine that wrote it, if it had one.
+   * The `snapshot` argument holds all bytes that the `snapshot()` method produced, joined in a
+   * separate `ArrayBuffer` that you may keep and modify. `version` is the version of the state
+   * machine that wrote it, if it had one.
    */
   restore(snapshot: Uint8Array, version?: string): void;
 }
 
-/** Deterministic inputs for `apply`, which are the same on every node. */
+/**
+ * The third argument of a custom state machine's `apply` method. It provides a time and random
+ * numbers that are the same on every node.
+ */
 export interface MachineContext {
   /**
    * The leader's time for this command, in milliseconds since the Unix epoch. Use it instead of

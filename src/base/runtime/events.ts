@@ -35,13 +35,16 @@ export type EventOf<E extends TaggedEvent, K extends E['kind']> = Extract<E, { r
 /** An event handler. It runs synchronously inside `emit`, so it delays the emitter. */
 export type Listener<E> = (event: E) => void;
 
-/** Options for waiting for an event. */
+/**
+ * The options of `once(kind, options)`, as in `cluster.once()`, which waits for the next event of a
+ * kind.
+ */
 export interface OnceOptions<E> {
   /** A signal that cancels the wait. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /**
-   * A filter for the awaited event. Events for which it returns false are ignored. Default: the
-   * first event of the kind matches.
+   * A filter for the awaited event. Events for which it returns false are ignored. Default: no
+   * filter, so `once` resolves to the next event of the requested kind.
    */
   readonly when?: (event: E) => boolean;
 }
@@ -55,7 +58,10 @@ export interface EventSource<E extends TaggedEvent> {
    */
   on<K extends E['kind']>(kind: K, listener: Listener<EventOf<E, K>>): Disposable;
 
-  /** Calls `listener` for every event, after the listeners for that specific kind. */
+  /**
+   * Calls `listener` for every event of any kind, until the returned object is disposed. For each
+   * event, the listeners that were added with `on` are called first.
+   */
   onAny(listener: Listener<E>): Disposable;
 
   /**

@@ -17,7 +17,10 @@ import { monotonicMs } from './thread-time.js';
 
 export { afterInput, type Cancel, mainProcess, nextTick, throwLater } from './real-timers.js';
 
-/** A source of time and timers. */
+/**
+ * A source of monotonic time and timers. Functions that have a `clock` option, such as those of
+ * `balsa/actor`, accept your own implementation, for example to control time in a test.
+ */
 export interface Clock {
   /**
    * Returns the monotonic time in milliseconds, with a fractional part. The origin is arbitrary but
@@ -37,27 +40,32 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
 
   /**
-   * A variant of this clock that keeps counting while the process is suspended. Present only on the
-   * clock for timeouts, which skips such time.
+   * A variant of this clock that keeps counting while the process is suspended. balsa measures
+   * timeouts with a clock that stops during a suspension, such as by SIGSTOP or a debugger. Only
+   * such a clock needs this property.
    */
   readonly steady?: Clock;
 }
 
-/** Options for `setTimer`. */
+/** The options of `Clock.setTimer()`, which schedules a callback like `setTimeout`. */
 export interface TimerOptions {
   /**
-   * Whether the timer keeps the process alive until it fires. Default: true. Time in which the
-   * process is suspended does not count towards the delay of such a timer.
+   * Whether the timer keeps the process alive until it fires. If true, the timer's countdown also
+   * stops while the process is suspended, such as by SIGSTOP or a debugger. Default: true.
    */
   readonly keepsAlive?: boolean;
   /**
-   * Whether the timer is only a fallback that polls for missed updates. A simulation fires such
-   * timers less often. Default false.
+   * Marks the timer as a periodic check that matters only if a notification was missed. The real
+   * clock ignores this option. The virtual clock of balsa's simulator fires such timers less often.
+   * Default false.
    */
   readonly isPoll?: boolean;
 }
 
-/** A handle that cancels a timer when disposed. Disposing it twice is allowed. */
+/**
+ * The handle that `Clock.setTimer()` returns, which cancels the timer when disposed. Disposing it
+ * twice is allowed.
+ */
 export type Timer = Disposable;
 
 /** Returns the wall clock time in milliseconds since 1970. It can jump forwards or backwards. */

@@ -18,7 +18,7 @@ import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.j
 import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { attempt, storageFailure } from '../../storage/storage-error.js';
 
-/** Describes the backup file that was written. */
+/** The result of `cluster.exportSnapshot()`, which describes the backup file that it wrote. */
 export interface ExportedSnapshot {
   /** The index of the last log entry that the backup file includes. */
   readonly index: number;

@@ -8,12 +8,20 @@ import { copyFields, fieldNames, isRecord } from '../../base/options/fields.js';
 import { optionError } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 
-/** The fault options `T`, with a `Client` object allowed wherever a client id is. */
+/**
+ * The argument type of fault injection methods such as `cluster.partition()` and `cluster.link()`.
+ * It is the options type `T`, except that a field that takes a client's id also takes the `Client`
+ * object itself.
+ */
 export type WithClients<T> = {
   [Key in keyof T]: Key extends ClientField ? OrClient<T[Key]> : T[Key];
 };
 
-/** A selection of nodes or clients in which a `Client` object can be used in place of its id. */
+/**
+ * The nodes or clients that a fault injection method such as `cluster.isolate()` targets. It is the
+ * type `T`, such as an id or a list of ids, except that you can pass a `Client` object in place of
+ * its id.
+ */
 export type OrClient<T> = T extends string
   ? string extends T
     ? T | Client

@@ -56,13 +56,16 @@ import { SlowMotion, type SlowMotionOptions, slowMotionOptions } from './slow-mo
  * and delivers any messages that it held back.
  */
 export interface Fault extends Disposable {
-  /** The name under which the fault appears in events and lists. */
+  /** The fault's name in the cluster's events and summary, such as `partition halves`. */
   readonly name: string;
   /** A description of the fault: its kind, and the links or rule that it was installed with. */
   readonly effect: FaultEffect;
   /** Whether the fault is still active. False once it is healed. */
   readonly isInstalled: boolean;
-  /** Removes the fault. Messages that it held back are delivered, unless `deliver` is false. */
+  /**
+   * Removes the network fault. Messages that the fault held back are delivered, unless you pass
+   * `{ deliver: false }`.
+   */
   release(options?: ReleaseOptions): void;
 }
 

@@ -13,7 +13,10 @@ import type { ResolvedOptions } from '../options.js';
 
 /** The options of `cluster.slowMotion`. */
 export interface SlowMotionOptions {
-  /** How long a message takes from node to node. Ms from 0 to 60,000. */
+  /**
+   * How long each message between two nodes takes while the cluster is in slow motion, in ms. From
+   * 0 to 60,000.
+   */
   readonly hopMs: number;
 }
 

@@ -30,7 +30,10 @@ import { clusterStatusOf } from '../../status/status-builder.js';
 import { type ReplaceNodeOptions, replaceNodeOptions } from '../membership/options.js';
 import { socketClock } from './socket-clock.js';
 
-/** The state of a shared store at one moment. */
+/**
+ * The result of `status()` on a store that several processes share: the state of its nodes, and the
+ * id of the process that runs them.
+ */
 export interface SharedStatus extends ClusterStatus {
   /**
    * The id of the process that runs the nodes, or `undefined` if its version of balsa is too old to
@@ -40,22 +43,29 @@ export interface SharedStatus extends ClusterStatus {
 }
 
 /**
- * A store that several processes on one machine share, opened with `openStore({ dataDir, shared:
- * true })`. One of them, the host, runs the nodes, and another takes over if it exits. The store
- * emits `SharedEvent`.
+ * A store that several processes on one machine share, opened with
+ * `openStore({ dataDir, shared: true })`. One of them, the host, runs the nodes, and another takes
+ * over if it exits. Use `on` to listen for the cluster's events, and for changes of the host such
+ * as `host-lost`.
  */
 export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEvent> {
-  /** Whether this process is the host, which runs the nodes. This changes at a host failover. */
+  /**
+   * Whether this process is the host: the one that runs the shared store's nodes. The value changes
+   * when one process takes over from another.
+   */
   readonly isHost: boolean;
   /**
-   * Returns the state of all nodes, whichever process runs them.
+   * Returns the state of all nodes of the shared store. Works in every process that shares the
+   * store, not only in the host, which runs the nodes.
    *
-   * The call puts no load on the nodes, and works even if the host process is busy. During a host
-   * failover, it waits for the next host, and rejects with `RAFT_TIMEOUT` after `timeoutMs`.
+   * The call puts no load on the nodes, and works even if the host process is busy. If the host has
+   * exited, the call waits for another process to take over, and rejects with `RAFT_TIMEOUT` after
+   * `timeoutMs`.
    */
   status(options?: WaitOptions): Promise<SharedStatus>;
   /**
-   * Returns the cluster's metrics, counted since the current host process opened the directory.
+   * Returns the cluster's metrics. They are counted since the host, the process that currently runs
+   * the shared store's nodes, opened the data directory.
    *
    * Rejects with `RAFT_TIMEOUT` if no host responds within `timeoutMs`, and with
    * `RAFT_INVALID_OPTION` if the host's version of balsa is too old to send metrics.
@@ -69,8 +79,8 @@ export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEve
    * Replaces one node with a new one without downtime, and resolves to the new node's name.
    *
    * Rejects with `RAFT_UNKNOWN_NODE`, `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
-   * `RAFT_TIMEOUT`, and with `RAFT_NODE_DOWN` if the host process exits first. A `signal` aborts
-   * the wait, but not the change.
+   * `RAFT_TIMEOUT`, and with `RAFT_NODE_DOWN` if the process that runs the nodes exits first. A
+   * `signal` aborts the wait, but not the change.
    */
   replaceNode(node: NodeId, options?: ReplaceNodeOptions): Promise<NodeId>;
 }

@@ -89,19 +89,22 @@ export class SessionStore extends BaseStore {
     return withCallback(callback, this.#sessions.destroy(id));
   }
 
-  /** Lists all sessions in the adapter's namespace at one point in time, each with its `id`. */
+  /**
+   * Lists all sessions that are stored under this session store's `namespace` option, each with its
+   * `id`. The list is a consistent snapshot.
+   */
   override all(
     callback?: (error: unknown, sessions?: (SessionData & { id: string })[]) => void,
   ): Promise<(SessionData & { id: string })[]> {
     return withCallback(callback, this.#sessions.all());
   }
 
-  /** Counts the sessions in the adapter's namespace. */
+  /** Counts the sessions that are stored under this session store's `namespace` option. */
   override length(callback?: (error: unknown, length?: number) => void): Promise<number> {
     return withCallback(callback, this.#sessions.length());
   }
 
-  /** Deletes all sessions in the adapter's namespace. */
+  /** Deletes all sessions that are stored under this session store's `namespace` option. */
   override clear(callback?: (error?: unknown) => void): Promise<void> {
     return withCallback(callback, this.#sessions.clear());
   }

@@ -29,8 +29,8 @@ class Origin {
 /**
  * A session store for `@fastify/session` that keeps sessions in a balsa store.
  *
- * The adapter uses the same keys and options as `SessionStore`, but does not need express-session.
- * `S` is the type of a session.
+ * The adapter uses the same keys and options as balsa's `SessionStore` for Express, but does not
+ * need express-session. `S` is the type of a session.
  *
  * Each method passes its result or error to the callback. Without a callback, it returns a promise
  * of the result.
@@ -94,19 +94,22 @@ export class FastifySessionStore<S extends object = any> {
     return withCallback(callback, this.#sessions.destroy(id));
   }
 
-  /** Lists all sessions in the adapter's namespace at one point in time, each with its `id`. */
+  /**
+   * Lists all sessions that are stored under this session store's `namespace` option, each with its
+   * `id`. The list is a consistent snapshot.
+   */
   all(
     callback?: (error: unknown, sessions?: (S & { id: string })[]) => void,
   ): Promise<(S & { id: string })[]> {
     return withCallback(callback, this.#sessions.all());
   }
 
-  /** Counts the sessions in the adapter's namespace. */
+  /** Counts the sessions that are stored under this session store's `namespace` option. */
   length(callback?: (error: unknown, length?: number) => void): Promise<number> {
     return withCallback(callback, this.#sessions.length());
   }
 
-  /** Deletes all sessions in the adapter's namespace. */
+  /** Deletes all sessions that are stored under this session store's `namespace` option. */
   clear(callback?: (error?: unknown) => void): Promise<void> {
     return withCallback(callback, this.#sessions.clear());
   }

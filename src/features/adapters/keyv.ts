@@ -41,7 +41,10 @@ export type { BoundOptions, TimeoutOptions };
 /** The options of a `KeyvStore`. Set the namespace and the TTL on Keyv itself. */
 export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {}
 
-/** The data that Keyv stored under a key. */
+/**
+ * What `KeyvStore.get()` resolves to: the value as Keyv stored it, which Keyv may have wrapped in
+ * `{ value, expires }`, or `undefined` if the key does not exist.
+ */
 export type KeyvData<T> = T | { value?: T; expires?: number | undefined } | undefined;
 
 /** One entry to write with `KeyvStore.setMany`. */
@@ -101,8 +104,8 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl } objects');
  */
 export class KeyvStore extends EventEmitter {
   /**
-   * Adapter settings that Keyv 4 and 5 read. They name a database dialect, because those versions
-   * offer `iterator()` only for dialects that they know.
+   * Settings that Keyv 4 and 5 read from a storage adapter. Those versions offer `iterator()` only
+   * for kinds of database that they know, so `opts.dialect` names one of those.
    */
   declare readonly opts: object;
   readonly #opening: Promise<Placement>;
@@ -241,8 +244,8 @@ export class KeyvStore extends EventEmitter {
    *
    * If `ttl` is omitted or 0, the key does not expire. A negative `ttl` deletes the key. With Keyv
    * 6, `ttl` may also be an expiry time in milliseconds since the Unix epoch, and the call resolves
-   * to `true`. If the adapter has a `bytesMax` limit, the call resolves to `false` if the value is
-   * too large for the cache.
+   * to `true`. With any Keyv version, it resolves to `false` if the value is not stored because it
+   * is too large for the adapter's size limit, the `bytesMax` option.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async set(key: string, value: unknown, ttl?: number): Promise<any> {
@@ -288,8 +291,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes all keys in the adapter's namespace, including those written by adapters with a
-   * different `bytesMax` setting.
+   * Deletes all keys in the adapter's namespace, including those written by a `KeyvStore` with a
+   * different size limit (the `bytesMax` option).
    *
    * Keys without a namespace count as a separate namespace. Rejects with `RAFT_INVALID_OPTION` if
    * several Keyv instances with different namespaces share the adapter.

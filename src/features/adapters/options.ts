@@ -6,7 +6,7 @@ import { callTimeout } from '../../api/bounds/call-limit.js';
 import { flag, integer, type OptionTable } from '../../base/options/options.js';
 import { namespaceOption } from './namespace.js';
 
-/** The timeout option of an adapter. */
+/** The `timeoutMs` option of balsa's adapters for other libraries, such as `KeyvStore`. */
 export interface TimeoutOptions {
   /**
    * The timeout for each adapter call, in milliseconds. It includes any time spent waiting for the
@@ -17,7 +17,10 @@ export interface TimeoutOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-/** The size limit option of an adapter that can evict entries. */
+/**
+ * The `bytesMax` option of balsa's adapters for Keyv and unstorage, which sets a size limit above
+ * which entries are evicted.
+ */
 export interface BoundOptions {
   /**
    * The maximum number of bytes that the adapter's namespace may use in the store. If set, entries
@@ -26,7 +29,10 @@ export interface BoundOptions {
   readonly bytesMax?: number | undefined;
 }
 
-/** The namespace and timeout options of an adapter. */
+/**
+ * The `namespace` and `timeoutMs` options of balsa's adapters for other libraries, such as
+ * `RateLimitStore` for express-rate-limit.
+ */
 export interface AdapterOptions extends TimeoutOptions {
   /**
    * The namespace under which the adapter stores its data. Adapters of the same kind share their

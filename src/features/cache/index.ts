@@ -25,8 +25,9 @@ export type * from './types.js';
 /**
  * Opens a named cache in `store`.
  *
- * The name can be up to 128 bytes long. You don't need to close the cache. While it is open, every
- * cache in the store evicts entries automatically when the store runs low on space.
+ * The name can be up to 128 bytes long. You don't need to close the cache. As long as at least one
+ * cache is open, entries are evicted automatically from all caches in the store when it runs low on
+ * space.
  *
  * `T` is the type of the cached values, and is checked only at compile time. Throws
  * `RAFT_INVALID_OPTION` if an argument is invalid.

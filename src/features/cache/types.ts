@@ -20,8 +20,9 @@ export interface CacheOptions {
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long `getOrLoad` waits for the store to respond, in milliseconds. After that, it continues
-   * without the cache. Default: 1,000, or `timeoutMs` if that is given.
+   * How long `cache.getOrLoad` waits for the underlying store to respond, in milliseconds. After
+   * that, it bypasses the cache and gets the value from your `load` function. Default: 1,000, or
+   * `timeoutMs` if that is given.
    */
   readonly storeWaitMs?: number | undefined;
   /**
@@ -84,14 +85,20 @@ export interface CacheChangeOptions extends CacheCallOptions {
  * the last `clear`.
  */
 export interface CacheStats {
-  /** The number of entries in the cache, including invalidated ones and loads in progress. */
+  /**
+   * The number of entries in the cache. This includes invalidated entries that have not been
+   * removed yet, and keys whose value `getOrLoad` is still loading.
+   */
   readonly entries: number;
   /**
-   * The bytes that the cache uses in the store, including keys and bookkeeping. Above 64 MiB, this
-   * is an upper bound.
+   * The bytes that the cache uses in the store, including keys and bookkeeping. For a cache larger
+   * than 64 MiB, the number is an estimate that may be too high, but not too low.
    */
   readonly bytes: number;
-  /** The cache's size limit in bytes, as it currently applies to this `Cache` object. */
+  /**
+   * The size limit that this `Cache` object currently obeys, in bytes. It can be lower than the
+   * `bytesMax` that you passed, if the same cache was opened elsewhere with a lower limit.
+   */
   readonly bytesMax: number;
   /** The number of `get` and `getOrLoad` calls that found a value. */
   readonly hits: number;
@@ -140,8 +147,10 @@ export interface Cache<T = Value> {
    * `undefined` is not cached. Rejects with the error from `load`, or with
    * `RAFT_VALUE_NOT_CLONEABLE` if the result cannot be serialized.
    *
-   * A cached entry that lacks one of the given `tags` is loaded again, and then gets both its old
-   * tags and the new ones, up to 128. `load` must not read through a transaction.
+   * `options.tags` labels the entry for `cache.invalidate`. A cached entry that lacks one of these
+   * tags is loaded again, and then gets both its old tags and the new ones, up to 128. `load` must
+   * not read through a transaction's `tx`, because an outdated or uncommitted value could be
+   * cached.
    *
    * @example
    * const html = await pages.getOrLoad(url, render, { tags: ['product/7'] });
@@ -153,18 +162,20 @@ export interface Cache<T = Value> {
   ): Promise<V>;
 
   /**
-   * Removes an entry. No later call gets the old value, even from a load that is still running.
+   * Removes an entry. No later call gets the old value, even if a `getOrLoad` that started earlier
+   * is still loading it.
    *
-   * Resolves to whether an entry was removed, even one that had already been invalidated. With
-   * `tx`, resolves to whether an entry exists at the time of the call.
+   * Resolves to whether an entry was removed, even one that had already been invalidated. If you
+   * pass a transaction as `options.tx`, the entry is removed when it commits, and the call resolves
+   * to whether an entry exists at the time of the call.
    */
   delete(key: string, options?: CacheChangeOptions): Promise<boolean>;
 
   /**
    * Invalidates all entries that have the given tag, or any tag in a list.
    *
-   * No later call gets an invalidated value, even from a load that is still running. The call costs
-   * one write per tag, however many entries have it.
+   * No later call gets an invalidated value, even if a `getOrLoad` that started earlier is still
+   * loading it. The call costs one write per tag, however many entries have it.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -176,7 +187,7 @@ export interface Cache<T = Value> {
 
   /**
    * Atomically removes all entries of the cache and resets its counters. No later call gets a
-   * removed value, even from a load that is still running.
+   * removed value, even if a `getOrLoad` that started earlier is still loading it.
    */
   clear(options?: CacheCallOptions): Promise<void>;
 

@@ -55,7 +55,8 @@ interface JobExtras {
 
   /**
    * Delays the job by `ms` milliseconds once the handler returns, and then runs it again. Snoozing
-   * does not use up an attempt, and the job keeps its priority and its place in its group.
+   * does not use up an attempt, and the job keeps its priority. If it was added with a `group`,
+   * whose jobs run one at a time, it keeps its place in that order.
    *
    * @example
    * mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
@@ -127,7 +128,10 @@ export interface WorkLimits {
   readonly windowMs?: number | undefined;
 }
 
-/** A queue's job counts and cumulative totals. `queue.clear` resets the totals to 0. */
+/**
+ * The result of `queue.metrics()`: the number of jobs in each state, and running totals of
+ * completed and failed jobs. `queue.clear` resets the totals to 0.
+ */
 export interface BalsaQueueMetrics extends QueueMetrics {
   /** The total number of jobs completed since the queue was created or last cleared. */
   readonly completedTotal: number;
@@ -165,13 +169,14 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
 
   /**
    * Reads one page of the jobs in the given state. Completed jobs are listed only if they were
-   * added with `keepMs`, and only for that long.
+   * added with the `keepMs` option, which retains them for that many milliseconds.
    */
   jobs(state: JobState | 'completed', options?: PageOptions): Promise<JobPage<T, R>>;
 
   /**
-   * Removes a job, including a completed one that `keepMs` retains. Resolves to false if there is
-   * no such job, or if a live worker is running it. To stop a running job, use `cancel`.
+   * Removes a job, including a completed one that is still stored because it was added with the
+   * `keepMs` option. Resolves to false if there is no such job, or if a live worker is running it.
+   * To stop a running job, use `cancel`.
    */
   remove(id: string, options?: BalsaRemoveOptions): Promise<boolean>;
 
@@ -185,7 +190,7 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   result(id: never, options?: PassedOn): Promise<R>;
   /**
    * Waits for a job to complete, and resolves to its handler's return value. The job must have been
-   * added with `keepMs`.
+   * added with the `keepMs` option, which retains its result after it completes.
    *
    * Rejects with the job's error if the job fails permanently, and with `RAFT_NO_JOB` if the job
    * does not exist. Pass `timeoutMs` to limit the wait, because the queue's `callTimeoutMs` does
@@ -205,7 +210,8 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
    * Cancels and removes a waiting, delayed or running job. Resolves to true if the job was
    * cancelled, and to false if it does not exist or has already completed or failed.
    *
-   * If the job is running, `job.signal` aborts with `RAFT_JOB_CANCELLED` and `job.finish` rejects.
+   * If the job is running, its handler sees `job.signal` abort with `RAFT_JOB_CANCELLED`, and can
+   * no longer complete the job: `job.finish()` rejects.
    */
   cancel(id: string, options?: JobChangeOptions): Promise<boolean>;
   cancel(id: string): Promise<boolean>;

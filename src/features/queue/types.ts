@@ -24,9 +24,10 @@ export interface QueueOptions {
    */
   readonly failedKeepMs?: number | undefined;
   /**
-   * The default timeout for queue calls and `job.finish`, in milliseconds. A call that times out
+   * The default timeout for the queue's methods, in milliseconds. It also applies to
+   * `job.finish()`, with which a handler completes its job in a transaction. A call that times out
    * rejects with `RAFT_TIMEOUT`. Without this option only the store's request timeout applies, so
-   * if the store was opened with `retry`, a call can wait indefinitely.
+   * if the store was opened with `retry: true`, a call can wait indefinitely.
    */
   readonly callTimeoutMs?: number | undefined;
 }
@@ -43,8 +44,9 @@ export interface QueueCallOptions {
 }
 
 /**
- * The timeout and abort signal of `add`, `addMany` and `schedule`. The timeout is named
- * `callTimeoutMs` here, because in these calls `timeoutMs` limits the job's handler.
+ * The timeout and abort signal of a call to `queue.add`, `queue.addMany` or `queue.schedule`. The
+ * timeout is named `callTimeoutMs`, because the `timeoutMs` option of these methods limits how long
+ * the job itself may run.
  */
 export interface AddCallOptions {
   /**
@@ -53,7 +55,8 @@ export interface AddCallOptions {
    */
   readonly callTimeoutMs?: number | undefined;
   /**
-   * Aborts the call, which then rejects with the signal's reason. The signal never aborts a job.
+   * Aborts the call, which then rejects with the signal's reason. A job that has already been added
+   * is not affected.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -133,8 +136,9 @@ export interface WorkOptions {
    */
   readonly concurrency?: number;
   /**
-   * The TTL of the worker's lease, in milliseconds. If the worker dies or is cut off from the store
-   * for this long, other workers take over its jobs. Default: 1,000, or 10,000 on etcd.
+   * How long a dead or disconnected worker keeps its running jobs, in milliseconds. This is the TTL
+   * of the lease that the worker holds in the store. When it expires, other workers take over the
+   * jobs. Default: 1,000, or 10,000 on etcd.
    */
   readonly leaseTtlMs?: number;
 }
@@ -216,7 +220,8 @@ export interface Job<T = Value> {
   readonly schedule: string | undefined;
   /**
    * A signal that tells the handler to stop. It aborts when the job times out or is cancelled, when
-   * the worker loses its lease or the job, or when `worker.close` stops waiting.
+   * `worker.close()` stops waiting for running jobs, or when the worker no longer owns the job, for
+   * example because it was cut off from the store and its lease expired.
    */
   readonly signal: AbortSignal;
   /**
@@ -241,8 +246,9 @@ export type JobHandler<T = Value> = (job: Job<T>) => unknown;
 /** The events of a worker, with the arguments that their listeners receive. */
 export interface WorkerEvents<T = Value> {
   /**
-   * Emitted when one of the worker's store requests fails, or when the worker loses its jobs.
-   * Without a listener, the error becomes a process warning.
+   * Emitted when one of the worker's store requests fails, or when the worker has to give up its
+   * running jobs, for example because it was cut off from the store for too long. Without a
+   * listener, the error becomes a process warning.
    */
   error: [error: Error & { readonly code?: string }];
   /**
@@ -288,7 +294,10 @@ export type JobState = 'waiting' | 'delayed' | 'active' | 'failed';
 /** How many jobs a queue has in each state. */
 export type JobCounts = Readonly<Record<JobState, number>>;
 
-/** The metrics of a queue, including the fields of `JobCounts`. */
+/**
+ * The result of `queue.metrics()`: the number of jobs in each state, and how long the oldest due
+ * job has been waiting.
+ */
 export interface QueueMetrics extends JobCounts {
   /**
    * How long the oldest due job has been waiting for a worker, in milliseconds. 0 if no job is
@@ -307,7 +316,8 @@ export interface JobError {
    */
   readonly message: string;
   /**
-   * The error's code, if it had one. The code is `RAFT_LEASE_ENDED` if the job's worker was lost.
+   * The error's code, if it had one. The code is `RAFT_LEASE_ENDED` if the worker that ran the job
+   * died or was cut off from the store.
    */
   readonly code?: string;
   /** The error's stack trace, which is stored only for a job's last attempt. */
@@ -319,7 +329,7 @@ export interface JobError {
  * is the type of its result. Times are in milliseconds since the Unix epoch.
  */
 export interface JobInfo<T = Value, R = unknown> {
-  /** The job's id, which you can pass to `job`, `retry` and `remove`. */
+  /** The job's id, which you can pass to `queue.job()`, `queue.retry()` and `queue.remove()`. */
   readonly id: string;
   /**
    * The job's current state. Its TypeScript type includes `completed` only if you pass a result
@@ -336,7 +346,10 @@ export interface JobInfo<T = Value, R = unknown> {
   readonly attemptsMax: number;
   /** When the job was added, in milliseconds since the Unix epoch. */
   readonly addedAt: number;
-  /** When the job's latest attempt became or will become due, in milliseconds since the epoch. */
+  /**
+   * The earliest start time of the job's latest attempt, in milliseconds since the Unix epoch. The
+   * time is in the future if the job is delayed.
+   */
   readonly dueAt: number;
   /**
    * When the job failed permanently, in milliseconds since the Unix epoch. Set only in the `failed`
@@ -349,7 +362,10 @@ export interface JobInfo<T = Value, R = unknown> {
   readonly schedule: string | undefined;
   /** The `group` that the job was added with, if any. Jobs in the same group run one at a time. */
   readonly group?: string;
-  /** The last value that the latest attempt passed to `job.progress`. */
+  /**
+   * The progress that the handler last reported with `job.progress()` in the latest attempt. Absent
+   * if it reported none.
+   */
   readonly progress?: Value;
   /**
    * When the job was completed, in milliseconds since the Unix epoch. Set only in the `completed`
@@ -364,11 +380,14 @@ export interface JobInfo<T = Value, R = unknown> {
 export interface JobPage<T = Value, R = unknown> {
   /**
    * The jobs on this page. Waiting jobs are listed in the order in which they will start, followed
-   * by those that are held back by another job, such as an earlier one in their group. Delayed,
-   * failed and completed jobs are sorted by time.
+   * by those that cannot start until another job ends, such as an earlier job that was added with
+   * the same `group` option. Delayed, failed and completed jobs are sorted by time.
    */
   readonly jobs: readonly JobInfo<T, R>[];
-  /** The cursor to pass as `after` for the next page. `undefined` on the last page. */
+  /**
+   * The cursor for the next page, to pass as the `after` option of `queue.jobs()`. `undefined` on
+   * the last page.
+   */
   readonly next: string | undefined;
 }
 
@@ -381,18 +400,21 @@ export interface ScheduleInfo {
   /** The IANA time zone of the schedule's cron pattern. */
   readonly timeZone: string;
   /**
-   * When the schedule next adds a job, in milliseconds since the Unix epoch. The time is in the
-   * past if the queue has had no worker since then.
+   * When the schedule next adds a job, in milliseconds since the Unix epoch. Only workers add
+   * scheduled jobs, so the time can be in the past if no worker is running.
    */
   readonly nextAt: number;
-  /** Set to `skip` if the schedule adds no job while its previous one is unfinished. */
+  /**
+   * `skip` if the schedule adds no job while its previous job is still waiting or running. Absent
+   * if the schedule's jobs may overlap.
+   */
   readonly overlap?: 'skip';
 }
 
 /**
  * A job queue that keeps its jobs in a store. `T` is the type of the jobs' data, and `R` is the
- * type of their results. These types are not checked at run time. `BalsaQueue` has additional
- * methods.
+ * type of their results. These types are not checked at run time. `openQueue` returns a
+ * `BalsaQueue`, which extends this interface with more methods.
  */
 export interface Queue<T = Value, R = unknown> {
   /** The name of the queue. */
@@ -463,7 +485,8 @@ export interface Queue<T = Value, R = unknown> {
   job(id: never, options?: PassedOn): Promise<JobInfo<T, R> | undefined>;
   /**
    * Reads a job by its id. Resolves to `undefined` if the id is unknown, if the job was removed, or
-   * if it completed and is not retained by `keepMs`.
+   * if it has completed and is no longer stored. A completed job is stored only for as long as its
+   * `keepMs` option says.
    */
   job(id: string, options?: QueueCallOptions): Promise<JobInfo<T, R> | undefined>;
   job(id: string): Promise<JobInfo<T, R> | undefined>;
@@ -486,8 +509,9 @@ export interface Queue<T = Value, R = unknown> {
   remove(id: string, options?: RemoveOptions): Promise<boolean>;
 
   /**
-   * Deletes all jobs and schedules of the queue. Workers lose the jobs that they are running, but
-   * stay open. The queue keeps its limits, and a paused queue stays paused.
+   * Deletes all jobs and schedules of the queue. Running jobs are deleted too, and their
+   * `job.signal` aborts, but the workers stay open. The queue keeps its concurrency and rate
+   * limits, and a paused queue stays paused.
    */
   clear(options?: QueueCallOptions): Promise<void>;
 }

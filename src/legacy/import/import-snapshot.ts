@@ -15,7 +15,9 @@ import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { type ExportedState, payloadOf } from './payload.js';
 
-/** The result of `importSnapshot`. */
+/**
+ * The result of `cluster.importSnapshot()`, which replaces the state with that of a backup file.
+ */
 export interface ImportedSnapshot {
   /** The index of the log entry at which the file's contents became the cluster's state. */
   readonly index: number;
