@@ -61,10 +61,11 @@ const backoffMsMax = 86_400_000;
  */
 const staggerMs = { gap: 1_000, all: 10_000 } as const;
 
+/** Job records store this error, so its wording is part of the stored format. */
 export const workerLostError: JobError = {
   name: 'RaftError',
   code: 'RAFT_LEASE_ENDED',
-  message: 'The worker that was running the job died or lost its lease.',
+  message: 'the worker of this attempt has died, or has lost its lease',
 };
 
 /** Tracks how many more operations and bytes fit into one commit. The first job always fits. */
