@@ -47,7 +47,10 @@ test('a socket.io-adapter that is too old is rejected with an error that names i
     const code = `try { ${load}('balsa/socket.io'); } catch (e) { console.log(e.code, e.message); }`;
     const { stdout } = await evaluate(cwd, code);
 
-    t.regex(stdout, /^RAFT_INVALID_OPTION socket.io-adapter is too old.*2\.5\.4.*npm install/);
+    t.regex(
+      stdout,
+      /^RAFT_INVALID_OPTION The installed socket.io-adapter package is too old.*2\.5\.4.*npm install/,
+    );
   }
 });
 

@@ -103,13 +103,13 @@ onEachStore('another namespace or windowMs counts apart, also for resetAll', asy
 test.serial('without a windowMs above 0, each call says so', async (t) => {
   await using store = await createCluster({ threads: 0 });
   const limiter = new RateLimitStore(store);
-  const invalid = { code: 'RAFT_INVALID_OPTION', message: /^windowMs/ };
+  const code = 'RAFT_INVALID_OPTION';
 
   for (const windowMs of [0, -1, Number.NaN, '60']) {
-    t.throws(() => limiter.init({ windowMs }), invalid);
+    t.throws(() => limiter.init({ windowMs }), { code, message: /^windowMs/ });
   }
   for (const method of ['increment', 'decrement', 'get', 'resetKey', 'resetAll']) {
-    await t.throwsAsync(limiter[method]('ann'), invalid);
+    await t.throwsAsync(limiter[method]('ann'), { code, message: /not initialized.*'windowMs'/ });
   }
 });
 

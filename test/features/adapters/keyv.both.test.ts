@@ -118,6 +118,15 @@ onEachStore(
   },
 );
 
+onEachStore('an option under a similar name gets a suggestion', async (t, store) => {
+  for (const options of [{ maxBytes: 2 ** 20 }, { timeoutMs: 1_000, maxBytes: 2 ** 20 }]) {
+    t.throws(() => new KeyvStore(store, options), {
+      code: 'RAFT_INVALID_OPTION',
+      message: "Unknown option 'maxBytes'. Did you mean 'bytesMax'?",
+    });
+  }
+});
+
 onEachStore('two Keyv on one adapter keep their entries, and cannot clear', async (t, store) => {
   const refused = { code: 'RAFT_INVALID_OPTION' };
   const adapter = new KeyvStore(store).on('error', () => undefined);

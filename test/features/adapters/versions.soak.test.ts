@@ -210,7 +210,7 @@ test.serial(
         for (const entry of ['level', 'express-rate-limit', 'express-session', 'keyv']) {
           const [Adapter] = Object.values(await load('balsa/' + entry));
           try { new Adapter(new Promise(() => {})); }
-          catch ({ code, message }) { console.log(code, message.split(';')[0]); }
+          catch ({ code, message }) { console.log(code, message.split('. Run')[0]); }
         }
       }`,
     });
@@ -218,11 +218,11 @@ test.serial(
     const { stdout } = await run(cwd, process.execPath, 'app.js');
 
     const lines = [
-      'abstract-level is version 2.0.2',
-      'express-rate-limit is version 5.5.1',
-      'express-session is version 2.0.0',
-      'keyv is version 7.0.0',
-    ].map((text) => `RAFT_INVALID_OPTION ${text}\n`);
+      'abstract-level 3, but found version 2.0.2',
+      'express-rate-limit 6 to 8, but found version 5.5.1',
+      'express-session 1, but found version 2.0.0',
+      'keyv 1 to 6, but found version 7.0.0',
+    ].map((text) => `RAFT_INVALID_OPTION balsa's adapter requires ${text}\n`);
     t.is(stdout, lines.join('').repeat(2));
   },
 );

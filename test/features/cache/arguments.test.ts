@@ -39,6 +39,22 @@ test.serial('a wrong argument is named, and changes nothing', async (t) => {
   t.true(await cache.set('k', 1, { tags: [...keysOf('t', 128), 't0'] }));
 });
 
+test.serial('an option under a similar name gets a suggestion', async (t) => {
+  const store = await storeOf(t);
+  const code = 'RAFT_INVALID_OPTION';
+
+  t.throws(() => openCache(store, 'c', { maxBytes: bytesMax }), {
+    code,
+    message: "Unknown option 'maxBytes'. Did you mean 'bytesMax'?",
+  });
+  for (const target of [cacheOf(store), store]) {
+    await t.throwsAsync(target.set('k', 1, { ttl: 60_000 }), {
+      code,
+      message: "Unknown option 'ttl'. Did you mean 'ttlMs'?",
+    });
+  }
+});
+
 test.serial('a wrapper whose methods are all asynchronous works', async (t) => {
   const store = await storeOf(t);
   const wrapper = new Proxy(store, {

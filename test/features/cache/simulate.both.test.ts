@@ -84,7 +84,7 @@ soak('the timers of a cache do not hide a program that is stuck', async (t) => {
   );
 
   t.is(cause.code, 'RAFT_SIMULATION_STUCK');
-  t.regex(message, /pages\.getOrLoad '\/'/);
+  t.regex(message, /pages\.getOrLoad\('\/'\)/);
   t.notRegex(message, /balsa-cache/);
 });
 
@@ -112,13 +112,13 @@ test('the page of a failed seed has the calls of a cache, and none of its keys',
   t.deepEqual(
     rows.filter(({ lane, kind }) => lane === 0 && kind !== 'answer').map(({ text }) => text),
     [
-      "pages.getOrLoad '/', { tags: [ 'price' ] }",
-      "get 'price'",
-      "pages.invalidate 'price', { tx: '…' }",
-      "transaction [set 'price', 2]",
-      "pages.get '/'",
-      'pages.stats',
-      'pages.clear',
+      "pages.getOrLoad('/', { tags: [ 'price' ] })",
+      "get('price')",
+      "pages.invalidate('price', { tx: '…' })",
+      "transaction() [set('price', 2)]",
+      "pages.get('/')",
+      'pages.stats()',
+      'pages.clear()',
     ],
   );
   // The log of a node shows the prefix that `clear` has deleted.

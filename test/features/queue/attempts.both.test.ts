@@ -211,7 +211,7 @@ test('a worker that reads its jobs again aborts one that the store no longer has
     await queue.add('next');
     await next;
 
-    t.is(signal.reason?.message.startsWith('this worker no longer has the job'), true);
+    t.is(signal.reason?.message.startsWith('This worker no longer owns job'), true);
   }));
 
 test('only the newest failed jobs are kept', (t) =>

@@ -73,13 +73,22 @@ test('an invalid argument is rejected with an error that names it, and nothing i
   const huge = new Uint8Array(2 ** 19);
   await t.throwsAsync(queue.addMany([1, () => {}]), {
     code: 'RAFT_VALUE_NOT_CLONEABLE',
-    message: /^list\[1]/,
+    message: /^Cannot add the job at list\[1]\. /,
   });
   await t.throwsAsync(queue.schedule('s', '@daily', { data: huge }), {
     code: 'RAFT_VALUE_TOO_LARGE',
   });
   t.deepEqual(await queue.addMany([]), []);
   t.is(await store.count(), 0);
+});
+
+test('an option under a similar name gets a suggestion', async (t) => {
+  await using store = await open();
+
+  await t.throwsAsync(openQueue(store, 'q').add(1, { maxAttempts: 3 }), {
+    code: 'RAFT_INVALID_OPTION',
+    message: "Unknown option 'maxAttempts'. Did you mean 'attemptsMax'?",
+  });
 });
 
 test('data comes back as a value of the store does', async (t) => {

@@ -68,7 +68,7 @@ sized(
       t.like(await queue.job('kept'), { state: 'completed' });
       t.is(errors.length, 1);
       t.like(errors[0], { code: 'RAFT_OVERLOADED', details: { resource: 'store' } });
-      t.regex(errors[0].message, /^[^()]*"q"[^()]* until there is space; delete keys[^()]*$/);
+      t.regex(errors[0].message, /^[^()]*"q"[^()]* until there is space\. Delete keys[^()]*$/);
       t.regex(errors[0].cause.message, /storeBytesMax/);
       await freeSpace();
       await sleep(resumeMs);

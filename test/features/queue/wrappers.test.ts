@@ -108,7 +108,7 @@ test('a tx is rejected only if it and the store identify different clients', asy
   await add(wrap(store), store);
   await add(store, wrap(store));
   await add(wrap(store, ['store']), wrap(store, ['tx']));
-  const message = /belongs to another store/;
+  const message = /belongs to a different store/;
   await t.throwsAsync(add(wrap(store, ['atomic']), wrap(other, ['tx'])), { message });
 
   t.deepEqual(await openQueue(store, 'q').counts(), { ...none, waiting: 3 });
@@ -126,8 +126,8 @@ test('a simulated store and its tx have the same info', (t) =>
 test('only a promise of a store gets the advice to await it', async (t) => {
   const store = await open(t);
 
-  t.throws(() => openQueue(Promise.resolve(store), 'q'), { message: /await the result/ });
+  t.throws(() => openQueue(Promise.resolve(store), 'q'), { message: /Await the result/ });
   for (const wrong of [undefined, 'q', {}, { lease() {} }, { lease() {}, atomic() {} }]) {
-    t.throws(() => openQueue(wrong, 'q'), { message: /or a wrapper that passes on all/ });
+    t.throws(() => openQueue(wrong, 'q'), { message: /or a wrapper that forwards all/ });
   }
 });

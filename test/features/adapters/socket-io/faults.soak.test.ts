@@ -171,7 +171,7 @@ test.serial('while the store is down, messages wait up to waitingBytesMax', asyn
   for (const n of numbers(10)) a.io.emit('n', n, 'x'.repeat(10_000));
 
   t.deepEqual(numbersOf(await received(a.io.local, [a])), numbers(10));
-  await t.throwsAsync(a.io.timeout(50).fetchSockets(), { message: /has not passed/ });
+  await t.throwsAsync(a.io.timeout(50).fetchSockets(), { message: /did not deliver the request/ });
   isDown = false;
   t.deepEqual(numbersOf(await received(a.io, [b])), numbers(3));
   t.deepEqual(codesOf(a), ['RAFT_OVERLOADED', 'RAFT_TIMEOUT']);
