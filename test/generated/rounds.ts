@@ -10,6 +10,7 @@ import { nowMs, type Outcome } from './agent.js';
 import { type Clients, clientsOn, type Listeners, observer } from './clients.js';
 import { type Call, Dice } from './dice.js';
 import { History, lineOf, type Made, type Round } from './history.js';
+import { messages } from './messages.js';
 import type { Stage } from './stage.js';
 
 /** The part that is the feature's own. */
@@ -243,7 +244,7 @@ export function isExcused(options, { kind, code, message }: Outcome, round: Roun
   if (code === 'aborted') return typeof signal === 'number';
   if (code === 'RAFT_TIMEOUT' && (callTimeoutMs < 1_000 || timeoutMs < 1_000)) return true;
   // A stale read has the state of one node, which may not have applied that revision yet.
-  if (consistency === 'stale' && /^revision \d+ does not exist yet/.test(message)) return true;
+  if (consistency === 'stale' && messages.futureRevision.test(message)) return true;
   const isOfFault = codesOfFaults.test(code) || /etcdserver: corrupt cluster/.test(message);
   return kind === 'ok' || (round.hasFaults && isOfFault);
 }

@@ -1,6 +1,8 @@
 /** What the calls of one machine may do. Its rows are the order, so nothing is searched. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { type History, lineOf, type Made, timesOf } from '../history.js';
+import { messages } from '../messages.js';
 import { valueBytesMax } from './calls.js';
 
 /** A command that the machine has applied. */
@@ -72,7 +74,7 @@ function problemOfSubmit(made: Made, applied: Applied[], isMixed: boolean): stri
   const sources = own ? [own] : firsts.filter((one) => !conflicts(made, one.made));
   if (own && (kind === 'rejected' || done === false)) return 'applied, although it was refused';
   if (
-    /result is lost/.test(message) &&
+    messages.resultLost.test(message) &&
     !sources.some((one) => argumentOf(one.made).chars >= valueBytesMax)
   )
     return 'a result that fits is lost';
@@ -89,9 +91,9 @@ function problemOfSubmit(made: Made, applied: Applied[], isMixed: boolean): stri
 function problemOfError(made: Made, calls: Made[]): string | undefined {
   const { message = '' } = made.outcome;
   const firsts = calls.filter((one) => mayRepeat(made, one));
-  if (/another fingerprint/.test(message) && !firsts.some((one) => conflicts(made, one)))
+  if (messages.otherFingerprint.test(message) && !firsts.some((one) => conflicts(made, one)))
     return 'refused without a conflict';
-  const id = Number(message.match(/threw: refused (\d+)/)?.[1]);
+  const id = Number(message.match(messages.machineThrew)?.[1]);
   const isSource = (one: Made) => argumentOf(one).id === id && argumentOf(one).throws;
   return id && ![made, ...firsts].some(isSource) ? 'the error of another call' : undefined;
 }

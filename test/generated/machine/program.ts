@@ -1,5 +1,7 @@
 /** A program of two custom machines, beside snapshots and changes of members. */
+
 import type { Made } from '../history.js';
+import { messages } from '../messages.js';
 import type { Plan, Program, Run } from '../rounds.js';
 import { machineCalls, machineNames, valueBytesMax } from './calls.js';
 import { verifyMachine } from './model.js';
@@ -13,18 +15,18 @@ function programOf({ dice, clients, history, look }: Run): Program {
     const { hasFaults } = history.round;
     if (code === 'RAFT_UNKNOWN_NODE') return hasFaults;
     if (code === 'RAFT_INVALID_OPTION')
-      return options.lock ? /^lock/.test(message) : /another fingerprint/.test(message);
+      return (options.lock ? messages.lockOnMachine : messages.otherFingerprint).test(message);
     // `settle()` gives a serial number up, and tiny bounds drop the answers of a named session.
     if (code === 'RAFT_SESSION_EXPIRED') {
-      const isGivenUp = /given this write up/.test(message);
+      const isGivenUp = messages.serialGivenUp.test(message);
       return options.once?.session ? isGivenUp || clients.hasSmallLimits : isGivenUp && isMixed;
     }
     if (code !== 'RAFT_MACHINE_FAILED') return false;
     // A node that has started from a snapshot does not know the stack.
     const end = `${hasFaults || isMixed ? '' : 'cause: '}refused ${args[0].id}`;
     const isRepeated =
-      options.once && /threw: refused/.test(message) && !message.endsWith(` ${args[0].id}`);
-    return isRepeated || /result is lost/.test(message) || message.endsWith(end);
+      options.once && messages.machineThrew.test(message) && !message.endsWith(` ${args[0].id}`);
+    return isRepeated || messages.resultLost.test(message) || message.endsWith(end);
   }
   return {
     isOfModel,

@@ -1,6 +1,8 @@
 /** How an agent makes the calls of `calls.ts`. */
+
 import { type Client, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
+import { messages } from '../messages.js';
 import { markPrefix, queueName, queueOf, work } from './handlers.js';
 
 function plain(client: Client, { method, args, options }: Call) {
@@ -28,15 +30,15 @@ const change = writing(({ handle }, isChanged) => (isChanged ? [`changed/${handl
 
 /** The call itself may fail with the same codes as a job. */
 const codesOfCalls = /^RAFT_(?!NO_JOB|VALUE_)|^aborted$/;
-const messagesOfJobs =
-  /has not ended within|worker of this attempt|closed before the job had ended/;
+const messagesOfJobs = [messages.jobTimedOut, messages.jobLostWorker, messages.jobInterrupted];
 
 /** The error of a job is an answer. */
 async function result(client: Client, call: Call) {
   try {
     return { value: await plain(client, call) };
   } catch (error) {
-    if (codesOfCalls.test(error.code) && !messagesOfJobs.test(error.message)) throw error;
+    const isOfJob = messagesOfJobs.some((pattern) => pattern.test(error.message));
+    if (codesOfCalls.test(error.code) && !isOfJob) throw error;
     // Only the failure of a call has an outcome. The model knows no answer with one.
     const outcome = error.code !== 'RAFT_NO_JOB' && error.details?.outcome;
     return { error: error.code, ...(outcome && { outcome }) };

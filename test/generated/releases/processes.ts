@@ -1,4 +1,5 @@
 /** The clients of a program as processes of one shared store, each with a release of its own. */
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -8,6 +9,7 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Event, Outcome } from '../agent.js';
 import { type Clients, type Listeners, observer } from '../clients.js';
 import type { Call } from '../dice.js';
+import { messages } from '../messages.js';
 import type { StoreSetup } from '../rounds.js';
 import { offersOf } from './surface.js';
 
@@ -109,7 +111,8 @@ export class Processes implements Clients, AsyncDisposable {
     if (code === 'RAFT_INVALID_OPTION')
       return (
         checkouts[name] !== checkouts[observer] ||
-        (this.isMixed && /^once names (?:a session|another)/.test(message))
+        (this.isMixed &&
+          (messages.sessionMustRead.test(message) || messages.serialReused.test(message)))
       );
     return checkouts.a !== checkouts[observer] && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
   };
