@@ -22,7 +22,7 @@ for (const flags of working) {
 test.serial('without the permission for threads, the error names the flag', async (t) => {
   const printed = await runProgram('one-write', [], { flags: permission });
 
-  t.regex(printed, /^RAFT_WORKER_FAILED .* --allow-worker$/);
+  t.regex(printed, /^RAFT_WORKER_FAILED .* --allow-worker\.$/);
   t.is(await runProgram('one-write', ['{ "threads": 0 }'], { flags: permission }), '1');
 });
 
@@ -34,7 +34,7 @@ test.serial(
 
     const printed = await runProgram('one-write', [JSON.stringify({ dataDir })], { flags });
 
-    t.regex(printed, /^RAFT_STORAGE_FAILED .* refuses fsync.* without --permission/);
+    t.regex(printed, /^RAFT_STORAGE_FAILED .* blocks fsync.* without --permission/);
     t.false(existsSync(dataDir));
   },
 );

@@ -35,7 +35,7 @@ export const runners: readonly Runner[] = [
       };
       const advance = (ms) => clock.tick(ms);
       const unfake = () => clock.restore();`,
-    failure: /seed \d+ fails: The test has failed/,
+    failure: /Seed \d+ failed: The test has failed/,
   },
   {
     name: 'vitest',
@@ -47,7 +47,7 @@ export const runners: readonly Runner[] = [
       const fake = () => vi.useFakeTimers();
       const advance = (ms) => vi.advanceTimersByTime(ms);
       const unfake = () => vi.useRealTimers();`,
-    failure: /seed \d+ fails: expected .*- +"count": 1,/s,
+    failure: /Seed \d+ failed: expected .*- +"count": 1,/s,
   },
   {
     name: 'jest',
@@ -60,7 +60,7 @@ export const runners: readonly Runner[] = [
     timers: `const fake = () => jest.useFakeTimers();
       const advance = (ms) => jest.advanceTimersByTime(ms);
       const unfake = () => jest.useRealTimers();`,
-    failure: /seed \d+ fails: expect\(received\)/,
+    failure: /Seed \d+ failed: expect\(received\)/,
   },
   {
     name: 'node-test',

@@ -118,7 +118,7 @@ for (const runner of runners) {
     for (const text of [`BALSA_SEED=${seed}`, ...faults, `${file}:${line}:`]) {
       t.true(printed.includes(text), `${text} is not in ${printed}`);
     }
-    t.regex(printed, /seed \d+ fails: Expected values to be strictly deep-equal/);
+    t.regex(printed, /Seed \d+ failed: Expected values to be strictly deep-equal/);
     t.regex(printed, runner.failure);
     t.notRegex(printed, /Failed to fully serialize/);
   });

@@ -52,7 +52,7 @@ soak('a machine is a second entry point, and the error without it is short', asy
   rmSync(join(outdir, 'jobs.js'));
   for (const options of [{}, { threads: 0 }]) {
     const failed = await serve(options);
-    t.regex(failed.stdout, /jobs\.js cannot be loaded: .* a file of its own/);
+    t.regex(failed.stdout, /Cannot load the state machine module \S+jobs\.js: .* a separate file/);
     t.true(failed.stdout.length < 10_000, `${failed.stdout.length} characters`);
   }
 });

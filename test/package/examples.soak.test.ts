@@ -6,9 +6,9 @@ import { run, unpacked } from './project.js';
 
 /** The last line of each example. Those with an empty one are modules of the others. */
 const lastLines: Readonly<Record<string, string>> = {
-  'bring-your-own-actor': 'counter is down: normal',
-  'bring-your-own-state-machine': 'all nodes have the same queue',
-  embed: 'the session is over: undefined',
+  'bring-your-own-actor': 'counter is down (reason: normal).',
+  'bring-your-own-state-machine': 'All nodes have the same queue.',
+  embed: 'After the session expired, reading it returns: undefined',
   'job-queue-machine': '',
   'order-book': '',
   orders: '',
@@ -36,6 +36,6 @@ test('Raft over TCP runs where it is installed, and sends a snapshot', async (t)
 
   const { stdout } = await run(cwd, process.execPath, demo);
 
-  t.regex(stdout, /has installed a snapshot/);
-  t.regex(stdout, /reads the last write: KEY-249\n.*all 250 keys are there\n/s);
+  t.regex(stdout, /installed a snapshot/);
+  t.regex(stdout, /read the last value written: KEY-249\n.*All 250 keys survived the restart\.\n/s);
 });

@@ -52,7 +52,7 @@ soak('bench report has the sections sync, snapshot and memory', async (t) => {
 
   t.regex(page, /\| through the thread pool \|.*\n\n.* Run `balsa bench sync --seconds 0.1`/);
   t.regex(page, /\| a restore ends \|[^#]* Run `balsa bench pauses --keys 10000 --rounds 1`/);
-  t.regex(page, /\| at the start \| at most \|/);
+  t.regex(page, /\| at the start \| peak \|/);
   t.regex(page, / MiB \|\n\n.* Run `balsa bench --no-baseline --seconds 0.6`/);
 });
 
@@ -79,8 +79,12 @@ test.serial('bench restart accepts 448 MiB of values, and no more', async (t) =>
   const most = await balsaHere([...args, '--value-bytes', '469000']);
   const more = await balsaHere([...args, '--value-bytes', '470000']);
 
-  t.regex(most.stderr, /--data-dir cannot be used/, 'the size was accepted');
-  t.regex(more.stderr, /--keys .* at most 448 MiB of values/);
+  t.regex(
+    most.stderr,
+    /Cannot create a temporary directory in --data-dir/,
+    'the size was accepted',
+  );
+  t.regex(more.stderr, /data limit of 448 MiB\. Reduce --keys/);
 });
 
 withEtcd('bench --peers etcd measures without h2load, too', async (t) => {

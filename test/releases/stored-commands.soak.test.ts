@@ -30,7 +30,7 @@ for (const [name, format, options] of formats) {
 
       t.is(verified.stdout.split(`data format ${format}`).length, 4);
       t.like(JSON.parse(inspected.stdout.trim().split('\n').at(-1) ?? ''), { format });
-      t.regex(exported.stdout, /has all that was acknowledged/);
+      t.regex(exported.stdout, /includes every acknowledged write/);
       t.deepEqual(await contentsIn({ restoreFrom: file, ...options }), expected);
       t.deepEqual(bytesIn(dataDir), before);
     },
@@ -80,7 +80,7 @@ test.serial(
 
     const { stdout } = await balsaHere(command);
 
-    t.regex(stdout, /has the state of .*: \d+ bytes, 2 nodes/);
+    t.regex(stdout, /Restored .* to .* \(\d+ bytes, 2 nodes\)/);
     t.deepEqual(await contentsIn(options), expected);
   },
 );

@@ -32,5 +32,7 @@ test('a new limit changes neither the other limits of a seed nor its later draws
 test('a limit without small values is rejected', (t) => {
   const draw = () => drawLimits(new Prng(1), defaults, { pageKeys: [1] });
 
-  t.throws(draw, { message: 'the limit windowBytes has no small values' });
+  t.throws(draw, {
+    message: "The simulator has no list of small test values for the limit 'windowBytes'.",
+  });
 });
