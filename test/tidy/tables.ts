@@ -211,9 +211,10 @@ export const importTable: ImportTable = {
     'lab/faults',
     'lab/check',
     'lab/recording',
+    'base/format',
     ...leaves,
   ],
-  'lab/check': ['lab/text', ...leaves],
+  'lab/check': ['lab/text', 'base/format', ...leaves],
   'lab/sim': [
     'sharing/gateway',
     'sharing/peer',
@@ -234,6 +235,7 @@ export const importTable: ImportTable = {
     'lab/faults',
     'lab/check',
     'lab/recording',
+    'base/format',
     ...leaves,
   ],
   'lab/chistributed': [
@@ -251,6 +253,7 @@ export const importTable: ImportTable = {
     'lab/sim',
     'lab/text',
     'lab/faults (types)',
+    'base/format',
     ...leaves,
   ],
   'lab/live': [
