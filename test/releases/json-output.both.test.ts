@@ -85,7 +85,7 @@ for (const block of readFileSync(list, 'utf8').trim().split(/\n\n/)) {
   run(`${command} prints the fields of every release @slow`, async (t) => {
     const { exitCode, stdout, stderr } = await balsaHere(words);
 
-    const complaints = stderr.replaceAll(/^(?:\d+ points|run \d+ of) .*\n/gm, '');
+    const complaints = stderr.replaceAll(/^(?:Measuring \d+ configurations|run \d+ of) .*\n/gm, '');
     t.deepEqual({ exitCode, complaints }, { exitCode: 0, complaints: '' });
     const all = stdout
       .trimEnd()

@@ -36,18 +36,25 @@ async function commandNames(words: readonly string[]): Promise<string[]> {
   const { stdout: help } = await balsaHere([...words, '--help']);
   const command = ['balsa', ...words].join(' ');
   const names = [`command ${command}`, ...flagsIn(help, command)];
-  for (const { term } of rowsOf(help, 'Commands')) {
+  const titles = words.length === 0 ? commandGroupsIn(help) : ['Commands'];
+  for (const { term } of titles.flatMap((title) => rowsOf(help, title))) {
     const [name = ''] = term.split(' ');
     if (name !== 'help') names.push(...(await commandNames([...words, name])));
   }
   return names;
 }
 
+/** The help of `balsa` itself lists its commands in groups, between its options and examples. */
+function commandGroupsIn(help: string): string[] {
+  const titles: string[] = help.match(/^\S.*(?=:$)/gm) ?? [];
+  return titles.slice(titles.indexOf('Options') + 1, titles.indexOf('Examples'));
+}
+
 /** Each flag, and each word that it accepts as its value. */
 function flagsIn(help: string, command: string): string[] {
   return rowsOf(help, 'Options').flatMap(({ term, text }) => {
     const flags = term.match(/(?<![\w-])-[\w-]+/g) ?? [];
-    const words = /: one of ([\w-]+(?:, [\w-]+)*)/.exec(text)?.[1]?.split(', ') ?? [];
+    const words = /\(one of ([\w-]+(?:, [\w-]+)*)/.exec(text)?.[1]?.split(', ') ?? [];
     const all = [...flags, ...words.map((word) => `${flags.at(-1)} ${word}`)];
     return all.map((flag) => `flag ${command} ${flag}`);
   });

@@ -60,7 +60,9 @@ test.serial('the export of a machine of format 1 has its snapshot, and says so',
   const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--allow-stale'];
   const { stdout } = await balsaHere(words);
 
-  const index = Number(/after entry (\d+), and nothing later/.exec(stdout)?.[1]);
+  const index = Number(
+    /up to log index (\d+) to .*\. Later writes are not included/.exec(stdout)?.[1],
+  );
   const saved = (expected as [string, number][]).filter(([, at]) => at <= index);
   t.true(saved.length > 0);
   t.deepEqual(await contentsIn({ restoreFrom: file, stateMachine: listMachine }), saved);
