@@ -286,7 +286,7 @@ function restart(replay: Replay): void {
     replay.apply(round);
     replay.compareStates();
     replay.subject = replay.create();
-    restore(replay, 'The second instance restarted and');
+    restore(replay, 'The second instance was recreated and');
   }
   replay.apply(replay.script.repeats);
 }

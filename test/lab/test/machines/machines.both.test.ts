@@ -64,7 +64,7 @@ test('one command on one node shows a field that the snapshot lacks', async (t) 
   t.is(cause.code, 'RAFT_BROKEN_INVARIANT');
   t.deepEqual(cause.message.split('\n  ').slice(1, 4), [
     "simulate() found this by replaying the test's commands on two instances.",
-    "The second instance restarted and restored a snapshot that the first took after apply([ 'a', 1 ]).",
+    "The second instance was recreated and restored a snapshot that the first took after apply([ 'a', 1 ]).",
     "Then, on the second instance, an additional apply([ 'a', 1 ]) returned 1, but should have returned 2.",
   ]);
 });
