@@ -22,8 +22,8 @@ export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 /** The options of `openStore` for an embedded cluster, as opposed to an etcd URL. */
 export interface OpenOptions extends ClusterOptions {
   /**
-   * Whether all local processes that open this `dataDir` share one store. One of them, the host,
-   * runs the nodes, and another one takes over when the host exits. If false, a second process that
+   * Whether all local processes that open this `dataDir` share one store. One process runs the Raft
+   * nodes, and another process takes over when that one exits. If false, a second process that
    * opens the directory fails with `RAFT_STORAGE_LOCKED`. Default: false.
    */
   readonly shared?: boolean;

@@ -24,7 +24,10 @@ import { type StartedThread, startThread } from './supervisor/thread-entry.js';
 
 type OnEnd = (end: IncarnationEnd) => void;
 
-/** A thread that runs several actors, as an alternative to one worker thread per actor. */
+/**
+ * A thread that several actors share. By default each actor gets its own worker thread. To run an
+ * actor on a shared thread instead, set `host` in the actor's `ChildSpec`.
+ */
 export interface Host {
   /** @internal The host's worker thread, while it is running. */
   readonly thread?: Refable | undefined;

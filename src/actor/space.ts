@@ -29,7 +29,7 @@ import { allocateSilences, Silences } from './silences.js';
 /** A small integer that identifies an actor among those of its supervisor, which has id 0. */
 export type ActorId = number;
 
-/** The supervisor's own actor id, 0. */
+/** The numeric id of a supervisor among the actors that it supervises. Always 0. */
 export const supervisorId: ActorId = 0;
 
 /**

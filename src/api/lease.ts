@@ -22,8 +22,9 @@ export interface Lease extends AsyncDisposable {
   /** A signal that is aborted when the lease is closed, is revoked or expires. */
   readonly signal: AbortSignal;
   /**
-   * Revokes the lease and deletes its keys. It is safe to close a lease twice. If the call rejects,
-   * the lease is revoked as soon as the cluster can be reached.
+   * Revokes the lease and deletes the keys that are attached to it. It is safe to close a lease
+   * twice. Even if this call rejects, the lease is still revoked as soon as the cluster can be
+   * reached.
    */
   close(): Promise<void>;
 }
@@ -36,8 +37,9 @@ export interface Lock extends AsyncDisposable {
   /** The name of the lock. */
   readonly name: string;
   /**
-   * The fencing token, which increases with each new holder. Have the protected resource reject
-   * lower tokens, so that an earlier holder that was presumed dead cannot do any harm.
+   * The lock's fencing token, a number that increases with each new holder. Send it with each
+   * request to the resource that the lock protects. The resource should reject any token lower than
+   * the highest it has seen, so that an earlier holder that was presumed dead cannot do any harm.
    */
   readonly token: number;
   /** A signal that is aborted when the lock is lost or released. */

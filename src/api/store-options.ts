@@ -39,8 +39,9 @@ export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
    * An idempotency key of 1 to 1,000 bytes, which makes the write safe to retry. The write takes
    * effect only once, however often any client retries it within a day, and a retry returns the
-   * first result. Outside a transaction, reusing the key for a different write rejects with
-   * `RAFT_INVALID_OPTION`. Default: none.
+   * first result. Reusing the key for a different write rejects with `RAFT_INVALID_OPTION`. Two
+   * different transactions are detected only if you pass the key as `{ key, fingerprint }`.
+   * Default: none.
    */
   readonly once?: string | IdempotencyKey;
   /**
@@ -91,10 +92,11 @@ export interface IdempotencyKey {
    */
   readonly ttlMs?: number;
   /**
-   * A value that describes the request, such as its body, to detect reuse of the key. A call with
-   * the same idempotency key but a different fingerprint rejects with `RAFT_INVALID_OPTION`. This
-   * also works for transactions, which cannot otherwise be compared. Other writes are compared by
-   * their arguments, unless both the first call and the retry have a fingerprint. Default: none.
+   * A value that describes the request, such as its body, to detect a reused idempotency key. A
+   * call with the same idempotency key but a different fingerprint rejects with
+   * `RAFT_INVALID_OPTION`. Unless both calls have a fingerprint, the store compares their arguments
+   * instead. That does not work for transactions, so they can be compared only by fingerprint.
+   * Default: none.
    */
   readonly fingerprint?: Value;
   /**
@@ -111,13 +113,15 @@ export interface IdempotencyKey {
  */
 export interface WriteName {
   /**
-   * A name for a sequence of idempotent writes, such as the name of a file being imported. A string
-   * of 1 to 1,024 bytes that no other application uses.
+   * A name for a sequence of idempotent writes, such as the name of a file being imported. Each
+   * write in the sequence has its own `serial` number, and is applied only once even if you retry
+   * it. A string of 1 to 1,024 bytes that no other application uses.
    */
   readonly session: string;
   /**
-   * The number of this write within the sequence of writes that `session` names. A retry with the
-   * same number is not applied again. Use the numbers in roughly ascending order. An integer > 0.
+   * The number of this write within a sequence of writes that you name with `session`. A retry with
+   * the same `session` and `serial` is not applied again. Use the numbers in roughly ascending
+   * order. An integer > 0.
    */
   readonly serial: number;
 }
@@ -178,14 +182,20 @@ export interface SetOptions extends WriteOptions, ExpiryOptions {
   readonly ifAbsent?: boolean;
   /** Sets the key only if it exists. Cannot be combined with `ifAbsent` or `ifRevision`. */
   readonly ifPresent?: boolean;
-  /** Sets the key only if it was last set at this revision. 0 means that the key must not exist. */
+  /**
+   * Sets the key only if it was last set at this store revision. A revision is a version number of
+   * the store, and `store.entry()` returns the one at which a key was last set. 0 means that the
+   * key must not exist.
+   */
   readonly ifRevision?: number;
 }
 
 /** The options of `delete`. */
 export interface DeleteOptions extends WriteOptions {
   /**
-   * Deletes the key only if it was last set at this revision. Not allowed when deleting a range.
+   * Deletes the key only if it was last set at this store revision. A revision is a version number
+   * of the store, and `store.entry()` returns the one at which a key was last set. Not allowed when
+   * deleting a range.
    */
   readonly ifRevision?: number;
 }
@@ -204,13 +214,13 @@ export interface WatchOptions {
   /**
    * The store revision after which the watch starts reporting changes. The watch fails with
    * `RAFT_INVALID_OPTION` if the store has not reached this revision. Without this option, the
-   * watch reports every write that starts after the `watch()` call, and possibly earlier ones that
-   * this client has not seen yet.
+   * watch reports every write that starts after the `watch()` call, and it may also report earlier
+   * writes that this client has not seen yet.
    */
   readonly since?: number;
   /**
-   * The id of the only node to receive changes from. No changes arrive while that node is
-   * partitioned. Default: the leader.
+   * The id of the node that the watch gets its changes from. No other node is used. No changes
+   * arrive while that node is partitioned. Default: the leader.
    */
   readonly node?: NodeId;
   /** Aborts the watch, which then fails with the signal's reason. */

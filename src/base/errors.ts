@@ -75,8 +75,8 @@ export type FailedOutcome = 'rejected' | 'unknown';
 /** Structured details of an error, as plain data that can be sent between threads. */
 export interface ErrorDetails {
   /**
-   * The outcome of the failed request. Absent if no request was involved, as when a thread or a
-   * disk fails.
+   * Whether the failed request had no effect (`rejected`) or may have had one (`unknown`). Absent
+   * if the error is not about a request, for example if a thread or a disk failed.
    */
   readonly outcome?: FailedOutcome;
   /** The id of the node, client or internal thread that the error is about. */
@@ -97,7 +97,10 @@ export interface ErrorDetails {
 export interface Settled {
   /** Whether the request took effect. If it did not, it never will. */
   readonly done: boolean;
-  /** The revision of the write, or `undefined` if the write was not applied. */
+  /**
+   * The store revision (version number) at which the write was applied. `undefined` if the write
+   * was not applied.
+   */
   readonly revision: number | undefined;
 }
 

@@ -65,10 +65,10 @@ export interface PortOptions {
    */
   readonly memoryReads?: boolean;
   /**
-   * How long clients wait for a response before they resend a call, in milliseconds. The wait is at
-   * most a third of the call's timeout, and restarts when the leader reports that a write is still
-   * being replicated. Raise it if the link between the client and the nodes is slow. An integer >
-   * 0. Default: 500.
+   * How long clients wait for a response before they resend a call, in milliseconds. A client waits
+   * at most a third of the call's timeout. The wait starts again when the leader reports that the
+   * write is still being replicated. Raise this option if the link between the client and the nodes
+   * is slow. An integer > 0. Default: 500.
    */
   readonly resendMs?: number;
 }

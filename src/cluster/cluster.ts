@@ -247,8 +247,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Returns a short summary of each of the last entries in a node's log. Rejects with
-   * `RAFT_NODE_DOWN` if the node is down.
+   * Reads the last entries of a node's Raft log (20 by default), and returns a short summary of
+   * each. Rejects with `RAFT_NODE_DOWN` if the node is down.
    */
   log(
     node: NodeId,
@@ -281,17 +281,18 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * Waits until the cluster has a leader, and resolves to its name.
    *
    * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with `RAFT_UNKNOWN_NODE` if
-   * `among` names an unknown node.
+   * `options.among`, the list of acceptable leaders, contains an unknown node.
    */
   waitForLeader(options: LeaderOptions = {}): Promise<NodeId> {
     return this.#waits.waitForLeader(options);
   }
 
   /**
-   * Waits until the nodes have applied the log up to `index`, which must be 0 or more.
+   * Waits until the nodes have applied the Raft log up to `index`, which must be 0 or more. The
+   * call waits for all running nodes, or for those that you list in `options.nodes`.
    *
    * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with `RAFT_UNKNOWN_NODE` if
-   * `nodes` names an unknown node.
+   * a listed node is unknown.
    */
   waitForApplied(
     index: number,
@@ -450,8 +451,9 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * once the threads have exited.
    *
    * If `who` refers to the leader during an election, the call waits for the new leader. It rejects
-   * with `RAFT_NO_LEADER` if none can be elected, or after the cluster's `requestTimeoutMs`. The
-   * cluster's `restart`, `pause` and `disk` methods do the same.
+   * with `RAFT_NO_LEADER` if no leader can be elected, or if the wait exceeds the cluster's
+   * `requestTimeoutMs`. The cluster's `restart`, `pause` and `disk` methods wait for a leader in
+   * the same way.
    */
   crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     return this.#nodeFaults.crash(who, options);
@@ -462,8 +464,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * of them are ready.
    *
    * Rejects with `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT`, `RAFT_STORAGE_FAILED`,
-   * `RAFT_WRONG_MACHINE` or `RAFT_MACHINE_FAILED` if one of them cannot serve. The others are still
-   * started.
+   * `RAFT_WRONG_MACHINE` or `RAFT_MACHINE_FAILED` if a node cannot load its data or its state
+   * machines. The other selected nodes are still started.
    */
   restart(who: Selector): Promise<NodeId[]> {
     return this.#nodeFaults.restart(who);
@@ -535,9 +537,9 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /**
    * Runs the cluster in slow motion until the returned handle is disposed. Each message between two
    * nodes takes `options.hopMs` milliseconds, from 0 to 60,000. All clocks of the cluster and its
-   * clients slow down too, so the leader keeps its role, and timeouts and leases last longer. A
-   * later call replaces this one. `cluster.heal()`, which removes network faults, does not end slow
-   * motion.
+   * clients slow down too, so the delay causes no elections, and timeouts and leases last longer.
+   * Calling `slowMotion` again replaces the previous setting. `cluster.heal()`, which removes
+   * network faults, does not end slow motion.
    */
   slowMotion(options: SlowMotionOptions): Disposable {
     this.#assembly.assertOpen();
@@ -553,11 +555,13 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Calls `viewer` for each message between two nodes, such as an AppendEntries, whose link has an
-   * injected fault or is slowed by `cluster.slowMotion()`. Other messages go directly from thread
-   * to thread and cannot be observed. Dispose the returned handle to stop.
+   * Calls `viewer` for each message that two nodes exchange over a faulty or slowed link. A link
+   * qualifies if it has an injected network fault, or if `cluster.slowMotion()` is in effect. On
+   * other links, messages go directly from thread to thread and cannot be observed. Dispose the
+   * returned handle to stop observing.
    *
-   * `message.record` decodes the message's contents on access, so read it before `viewer` returns.
+   * `message.record` holds the Raft message, such as an AppendEntries. It is decoded on access, so
+   * read it before `viewer` returns.
    */
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
     this.#assembly.assertOpen();
@@ -565,7 +569,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#assembly.networkFaults.onMessage(viewer);
   }
 
-  /** Returns the messages between nodes that faults are currently holding back, oldest first. */
+  /**
+   * Returns the messages between nodes that are being held back, oldest first. An injected network
+   * fault, such as a partition with `mode: 'hold'`, holds messages until it is removed.
+   */
   held(): HeldMessage[] {
     return this.#assembly.networkFaults.held();
   }
@@ -592,9 +599,9 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Injects faults into the disks of the selected nodes, and resolves to their names. The faults
-   * are `EIO`, a full disk, flipped bits, misdirected writes and stalls. Pass `{}` to repair the
-   * disks. A fault lasts until the node starts again.
+   * Injects faults into the disks of the selected nodes, and resolves to the nodes' names. The
+   * possible faults are `EIO` errors, a full disk, flipped bits, misdirected writes and stalls.
+   * Pass `{}` as `faults` to repair the disks. Otherwise a fault lasts until the node is restarted.
    *
    * Rejects with `RAFT_INVALID_OPTION` if the cluster keeps its data in memory or the faults are
    * invalid, and with `RAFT_NODE_DOWN` for a node that is down.

@@ -80,18 +80,19 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   /** The names of the nodes at startup. */
   readonly nodes: readonly string[];
   /**
-   * The id that the cluster gets unless its data directory already holds one. The id is random, and
-   * does not depend on the `seed` option.
+   * The id to use if this is a new cluster. An existing cluster keeps the id that is stored in its
+   * data directory. The id is random, and does not depend on the `seed` option.
    */
   readonly newClusterId: string;
   /**
-   * The value encoding that was passed as the `codec` option or recorded in the stored data.
-   * `undefined` if neither names one.
+   * The encoding of values, if the `codec` option or the stored data specifies one. `undefined` if
+   * the option was omitted and the stored data does not record an encoding.
    */
   readonly statedCodec: CodecName | undefined;
   /**
-   * The `logBytesMax` option as the caller passed it. If it is `undefined`, the size limit of an
-   * on-disk log grows with the node's snapshot.
+   * The size limit of a node's Raft log in bytes, as passed in the `logBytesMax` option.
+   * `undefined` if the option was omitted. In that case, the limit of an on-disk log grows with the
+   * size of the node's snapshot.
    */
   readonly statedLogBytesMax: number | undefined;
   /** @internal `checkpointBytes`, if the caller set it. Otherwise a small state is saved sooner. */

@@ -33,19 +33,19 @@ export interface EtcdCredentials {
 /** Options for how `openStore` connects to an external etcd and stores its data there. */
 export interface EtcdOptions {
   /**
-   * The TLS settings for connecting to etcd. `{}` enables TLS for a server certificate that Node.js
-   * trusts. Default: no TLS.
+   * The TLS settings for connecting to etcd. An empty object enables TLS, and verifies the server's
+   * certificate against the CAs that Node.js trusts. Default: no TLS.
    */
   readonly credentials?: EtcdCredentials;
   /** The etcd user name, if etcd has authentication enabled. */
   readonly username?: string;
   /** The password of the etcd user in `username`. Specify both or neither. */
   readonly password?: string;
-  /** A namespace that is prepended to all keys in etcd and hidden from the application. */
+  /** A prefix that the store adds to every key in etcd. Your code sees keys without the prefix. */
   readonly prefix?: string;
   /**
-   * How values are serialized. Default `balsa`, which other etcd clients cannot read; they can read
-   * `json` and `bytes`.
+   * The format in which values are stored in etcd. Other etcd clients can read the `json` and
+   * `bytes` formats, but not the `balsa` format. Default: `balsa`.
    */
   readonly codec?: CodecName;
   /**
@@ -69,23 +69,23 @@ export interface EtcdOptions {
   /**
    * The maximum encoded size in bytes of all writes that one client may have in flight. Further
    * writes reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default
-   * is an eighth of the memory limit, shared by all stores in a thread.
+   * is an eighth of the container's memory limit, and all stores in a thread share that amount.
    */
   readonly outstandingBytesMax?: number;
   /** The maximum number of open watches per client. 1 to 8,388,608, default 250,000. */
   readonly watchesMax?: number;
   /**
-   * Adds an idempotency key to each write automatically. This makes retries safe, and lets
-   * `error.settle()` determine whether a write was applied. Without it, a write has an unknown
-   * outcome if the connection to etcd is lost while it is in flight. With it, writes take longer;
-   * docs/benchmarks.md has figures. Default: false.
+   * Adds an idempotency key to each write automatically, which makes retries safe. If a write
+   * rejects, the error's `settle()` method can then determine whether the write was applied.
+   * Without this option, losing the connection to etcd during a write leaves the write's outcome
+   * unknown. The option makes writes slower; docs/benchmarks.md has figures. Default: false.
    */
   readonly exactlyOnce?: boolean;
   /**
-   * Keeps the etcd keys that represent locks apart from the application's keys. `store.count()`,
-   * `store.locks()` and range deletes then do not have to inspect every key to tell the two kinds
-   * apart. All applications that share a lock must agree on this option. Default false: lock keys
-   * are stored where `etcdctl lock` stores them.
+   * Keeps the etcd keys that represent locks apart from the application's keys. This saves
+   * `store.count()`, `store.locks()` and range deletes from checking whether each key is a lock.
+   * All applications that share a lock must use the same setting. If false, lock keys are stored
+   * where `etcdctl lock` stores them. Default: false.
    */
   readonly separateLocks?: boolean;
   /**

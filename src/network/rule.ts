@@ -28,10 +28,14 @@ export interface Rule {
   /** What the rule does to the messages that match, such as dropping or delaying them. */
   readonly effect: Effect;
   /**
-   * The links that the fault applies to. 'nodes' means all links between nodes. Default: 'nodes'.
+   * The network links that the fault applies to. The value `'nodes'` selects all links between
+   * nodes. Default: 'nodes'.
    */
   readonly between?: Between;
-  /** The kinds of message to match, such as `append-entries` or `write-reply`. Default: all. */
+  /**
+   * The kinds of network message that the rule matches. Examples are Raft's `append-entries`, and
+   * `write-reply`, which is a node's response to a client's write. Default: all.
+   */
   readonly kinds?: readonly string[];
   /** A filter on the fields of Raft messages, such as `{ term: 2 }`. Default: all messages. */
   readonly content?: ContentPredicate;
@@ -45,7 +49,8 @@ export interface Rule {
    */
   readonly seed?: number | string;
   /**
-   * The name of the rule in fault events, fault lists and traces. Default: the kind of its effect.
+   * The name that identifies the rule in events, traces and `cluster.faults`. Default: the kind of
+   * its effect.
    */
   readonly name?: string;
 }
@@ -58,8 +63,8 @@ export type Effect =
   /** Drops the message. */
   | { readonly kind: 'drop'; readonly rate?: number }
   /**
-   * Delays the message by `delay`, a number of milliseconds or a distribution. Messages on the link
-   * stay in order.
+   * Delays the message. `delay` is a number of milliseconds, or a probability distribution from
+   * which each delay is drawn. Messages on the same link stay in order.
    */
   | { readonly kind: 'delay'; readonly delay: number | Distribution }
   /** Duplicates the message: sends `copies` (1 to 100, default 1) extra copies after it. */
@@ -83,7 +88,10 @@ export type Effect =
       readonly bytesPerSecond: number;
       readonly queueBytesMax?: number;
     }
-  /** Holds messages back until the rule is released or disposed. */
+  /**
+   * Holds the matching messages back until the rule is removed. To remove the rule, call
+   * `release()` on the `Fault` that `cluster.rule()` returned, or dispose that `Fault`.
+   */
   | { readonly kind: 'hold' };
 
 /**
@@ -95,15 +103,18 @@ export type Between = 'nodes' | 'everyone' | Direction | readonly Link[];
 
 /**
  * Selects the network links that a fault applies to, by their senders (`from`) and receivers
- * (`to`). You can omit either field to select all nodes, but setting it to `undefined` or to an
- * empty list is an error in a cluster.
+ * (`to`). An omitted field selects all nodes. The methods of a `Cluster` throw if a field is
+ * explicitly set to `undefined` or to an empty list.
  */
 export interface Direction {
   /** The nodes or clients whose outgoing messages are affected. Default: 'nodes'. */
   readonly from?: Ends;
   /** The nodes or clients whose incoming messages are affected. Default: 'nodes'. */
   readonly to?: Ends;
-  /** Whether to include the links in the opposite direction. Default: false. */
+  /**
+   * Whether the fault also affects messages in the opposite direction, from `to` to `from`.
+   * Default: false.
+   */
   readonly bothWays?: boolean;
 }
 

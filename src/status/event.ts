@@ -48,12 +48,16 @@ export type ClusterEvent = At &
     | {
         readonly kind: 'node-diverged';
         readonly nodeId: NodeId;
-        /** The log index at which the nodes' states were compared. */
+        /**
+         * In a `node-diverged` event, the log index at which the node's state differed. The nodes
+         * periodically compare their states at the same log index to detect corruption.
+         */
         readonly index: number;
         /**
-         * Whether the node whose state differs from the others was stopped. True if a majority of
-         * the nodes agree on another state, in which case the node stays down. False if no state
-         * has a majority.
+         * Whether the node was stopped because its state differs from that of other nodes. The
+         * nodes periodically compare their states to detect corruption. If a majority of them agree
+         * on a different state, this node is stopped and stays down. If no state has a majority,
+         * the node keeps running.
          */
         readonly isStopped: boolean;
       }
@@ -74,7 +78,10 @@ export type ClusterEvent = At &
     | { readonly kind: 'leader-elected'; readonly nodeId: NodeId; readonly term: number }
     /** A leader went back to being a follower. */
     | { readonly kind: 'leader-stepped-down'; readonly nodeId: NodeId; readonly term: number }
-    /** A node became a candidate in this term. A pre-vote does not count. */
+    /**
+     * A node became a candidate and started an election for `term`. Pre-votes do not emit this
+     * event.
+     */
     | { readonly kind: 'campaign-started'; readonly nodeId: NodeId; readonly term: number }
     /** Network fault rules or a partition were installed. */
     | { readonly kind: 'fault-installed'; readonly name: string }

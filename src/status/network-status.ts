@@ -9,9 +9,10 @@ import type { NodeId } from '../raft/index.js';
 import type { MessageRecord } from '../replica/records/message-record.js';
 
 /**
- * The `effect` of an active network fault, which describes what the fault does. `kind` says whether
- * it is a partition, a faulty link or a rule, and the other fields hold its settings. Nodes that
- * were selected by a role such as 'leader' appear as node ids.
+ * A description of what an injected network fault does, as found in `Fault.effect`. `kind` says
+ * whether the fault is a partition, a faulty link or a rule that matches messages. The other fields
+ * hold the fault's settings. If you selected a node by a role such as 'leader', the settings
+ * contain the node's id instead.
  */
 export type FaultEffect =
   | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
@@ -43,8 +44,9 @@ export interface SeenMessage extends HeldMessage {
   /** When the message was sent, in ms on the monotonic clock. */
   readonly at: number;
   /**
-   * When the message will arrive, unless a fault is installed or healed meanwhile. Absent if the
-   * message is dropped or held.
+   * When the message is due to arrive, in ms on the monotonic clock. Adding or removing a network
+   * fault can still change the arrival time. `undefined` if a fault drops the message or holds it
+   * back.
    */
   readonly arrivesAt: number | undefined;
 }

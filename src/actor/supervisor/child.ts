@@ -27,9 +27,12 @@ export interface Child {
   readonly id: string;
   /** The child's numeric actor id, which stays the same across restarts. */
   readonly actor: ActorId;
-  /** The child actor's address. Pass it to `tell` or `ask` to send the child a message. */
+  /**
+   * The address at which other actors can send messages to this child actor. They pass it to
+   * `context.tell()` to send a message, or to `context.ask()` to also await a response.
+   */
   readonly ref: ActorRef;
-  /** The number of the child's current run, counting from 1, or 0 while the child is dead. */
+  /** How many times the child actor has been started, or 0 while the actor is dead. */
   readonly incarnation: number;
   /** The child's lifecycle state. */
   readonly state: ChildState;

@@ -39,8 +39,8 @@ export interface Backoff {
 
 export interface RestartLimits {
   /**
-   * The maximum number of restarts within `periodMs`, after which the supervisor gives up. Default:
-   * 5.
+   * The maximum number of restarts that a supervisor allows within `periodMs`. If an actor dies
+   * more often than that, the supervisor stops restarting it. Default: 5.
    */
   readonly intensity: number;
   /**
@@ -64,15 +64,16 @@ export interface SupervisorOptions extends Partial<Omit<RestartLimits, 'backoff'
    */
   readonly backoff?: Partial<Backoff>;
   /**
-   * The maximum number of actors, including the supervisor and those from `openGuest`. An integer
-   * from 2 to 65,536. Default: 256.
+   * The maximum number of actors in a supervisor's group. The supervisor itself counts, and so does
+   * each actor that joins from another thread with `openGuest`. An integer from 2 to 65,536.
+   * Default: 256.
    */
   readonly actorsMax?: number;
   /** The clock for timeouts and backoff. Default: the system clock. */
   readonly clock?: Clock;
   /**
-   * The default sizes of the ring buffers that carry messages between two actors. `connect` can
-   * override them.
+   * The default sizes of the ring buffers that carry messages between two actors.
+   * `supervisor.connect()` can override the sizes for one pair of actors.
    */
   readonly linkOptions?: RingOptions;
 }

@@ -52,9 +52,9 @@ export interface OnceOptions<E> {
 /** The subscriber's side of an event emitter. Only the owner can emit events. */
 export interface EventSource<E extends TaggedEvent> {
   /**
-   * Calls `listener` for every event of `kind`, until the returned object is disposed. Listeners
-   * are called in the order in which they were added. Throws `RAFT_INVALID_OPTION` for an unknown
-   * kind.
+   * Calls `listener` for every event whose `kind` field equals the `kind` argument. Dispose the
+   * returned object to remove the listener. Listeners are called in the order in which they were
+   * added. Throws `RAFT_INVALID_OPTION` for an unknown kind.
    */
   on<K extends E['kind']>(kind: K, listener: Listener<EventOf<E, K>>): Disposable;
 
@@ -65,11 +65,12 @@ export interface EventSource<E extends TaggedEvent> {
   onAny(listener: Listener<E>): Disposable;
 
   /**
-   * Resolves to the next event of `kind`.
+   * Waits for the next event of the given `kind`, and resolves to that event.
    *
-   * Rejects with the signal's reason if `signal` is aborted, with `RAFT_STOPPED` if the cluster
-   * closes first, with any error that `when` throws, and with `RAFT_INVALID_OPTION` for invalid
-   * arguments. The listener is removed in every case.
+   * Rejects with the signal's reason if `options.signal` is aborted, with `RAFT_STOPPED` if the
+   * cluster closes first, and with `RAFT_INVALID_OPTION` for invalid arguments. If the event filter
+   * `options.when` throws, the call rejects with that error. No listener is left behind in any
+   * case.
    */
   once<K extends E['kind']>(kind: K, options?: OnceOptions<EventOf<E, K>>): Promise<EventOf<E, K>>;
 }

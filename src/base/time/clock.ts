@@ -40,9 +40,9 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
 
   /**
-   * A variant of this clock that keeps counting while the process is suspended. balsa measures
-   * timeouts with a clock that stops during a suspension, such as by SIGSTOP or a debugger. Only
-   * such a clock needs this property.
+   * A variant of this clock that keeps counting while the process is suspended. Set this property
+   * only on a clock that stops counting during a suspension, such as by SIGSTOP or a debugger. The
+   * clock with which balsa measures timeouts stops in this way.
    */
   readonly steady?: Clock;
 }
@@ -55,9 +55,9 @@ export interface TimerOptions {
    */
   readonly keepsAlive?: boolean;
   /**
-   * Marks the timer as a periodic check that matters only if a notification was missed. The real
-   * clock ignores this option. The virtual clock of balsa's simulator fires such timers less often.
-   * Default false.
+   * Marks the timer as a fallback poll, which matters only if a notification gets lost. The real
+   * clock ignores this option. In a simulation, balsa's virtual clock fires such timers less often.
+   * Default: false.
    */
   readonly isPoll?: boolean;
 }

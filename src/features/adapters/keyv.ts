@@ -61,7 +61,7 @@ export interface KeyvWrite {
 
 /** The capabilities that the adapter reports to Keyv 6. */
 export interface KeyvCapabilities {
-  /** Tells Keyv 6 that the adapter has all the methods that it requires. */
+  /** Tells Keyv 6 that the adapter implements every method that Keyv requires. */
   readonly compatible: true;
   /** Tells Keyv 6 that this object is a storage adapter rather than a `Map`. */
   readonly store: 'keyvStorage';
@@ -104,8 +104,9 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl } objects');
  */
 export class KeyvStore extends EventEmitter {
   /**
-   * Settings that Keyv 4 and 5 read from a storage adapter. Those versions offer `iterator()` only
-   * for kinds of database that they know, so `opts.dialect` names one of those.
+   * Settings that Keyv 4 and 5 read from a storage adapter. Those versions offer `keyv.iterator()`
+   * only if `opts.dialect` names a database that they know. The adapter therefore reports the name
+   * of such a database.
    */
   declare readonly opts: object;
   readonly #opening: Promise<Placement>;
@@ -148,8 +149,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * The adapter's capabilities, which tell Keyv 6 to call it directly and to pass absolute expiry
-   * times.
+   * The features that this adapter reports to Keyv 6. They make Keyv use the adapter without a
+   * compatibility wrapper, and pass it absolute expiry times instead of TTLs.
    */
   get capabilities(): KeyvCapabilities {
     this.#wereCapabilitiesRead = true;
@@ -291,11 +292,11 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes all keys in the adapter's namespace, including those written by a `KeyvStore` with a
-   * different size limit (the `bytesMax` option).
+   * Deletes all keys in the adapter's namespace. This includes keys that another `KeyvStore` wrote
+   * to the namespace, even if that adapter has a different `bytesMax` size limit.
    *
-   * Keys without a namespace count as a separate namespace. Rejects with `RAFT_INVALID_OPTION` if
-   * several Keyv instances with different namespaces share the adapter.
+   * If the adapter has no namespace, only the keys without a namespace are deleted. Rejects with
+   * `RAFT_INVALID_OPTION` if several Keyv instances with different namespaces share the adapter.
    */
   async clear(): Promise<void> {
     if (this.#layouts.shared) throw sharedAdapterError();

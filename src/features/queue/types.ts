@@ -95,8 +95,8 @@ export interface JobOptions {
 /** The options of `queue.addMany`. They apply to every job in the list. */
 export interface AddManyOptions extends JobOptions, AddCallOptions {
   /**
-   * An open transaction on the queue's store. The job is added if and when that transaction
-   * commits.
+   * A transaction in which to add the jobs. The jobs are added only when the transaction commits.
+   * Pass the `tx` from `store.transaction()`, on the store that holds the queue.
    */
   readonly tx?: BalsaTransaction<never>;
   /** How long to wait before the job can start, in milliseconds. Default: 0. */
@@ -316,8 +316,8 @@ export interface JobError {
    */
   readonly message: string;
   /**
-   * The error's code, if it had one. The code is `RAFT_LEASE_ENDED` if the worker that ran the job
-   * died or was cut off from the store.
+   * The `code` property of the error that a job failed with, if it had one. The code is
+   * `RAFT_LEASE_ENDED` if the job's worker died or was cut off from the store.
    */
   readonly code?: string;
   /** The error's stack trace, which is stored only for a job's last attempt. */

@@ -53,7 +53,10 @@ export const operationNames = [
 /** The name of a store operation in a history, such as `get`, `set` or `cas` (compare-and-set). */
 export type OperationName = (typeof operationNames)[number];
 
-/** The name of an operation that only reads or writes the value of a single key. */
+/**
+ * The name of an operation on a register, that is, on the value of a single key. `cas` is
+ * compare-and-set.
+ */
 export type RegisterName = 'get' | 'set' | 'cas' | 'delete';
 
 /**
@@ -81,9 +84,9 @@ export interface HistoryEvent extends StoreFields {
    */
   readonly process: number;
   /**
-   * The display name of the client that makes the call, set in the `invoke` event. One client can
-   * span several `process` ids, because it continues under a new id after a call whose outcome is
-   * unknown. Default: `process N`.
+   * The display name of the client that makes the call, set in the `invoke` event. The same name
+   * can appear with several `process` ids, because a client takes a new id after each call whose
+   * outcome is unknown. Default: `process N`.
    */
   readonly client?: string;
   /**
@@ -98,16 +101,18 @@ export interface HistoryEvent extends StoreFields {
   /**
    * The operation's argument in an `invoke` event, or its result in an `ok` event.
    *
-   * The argument is required for `set` (where it must not be `null`), `cas` and `increment`. A
-   * result is reported by `get`, `increment`, `count`, `lock` and `ttl`. For `get` and `ttl`, a
-   * result of `null` means that the key does not exist. For `ttl`, -1 means that it has no TTL.
+   * The operations `set`, `cas` (compare-and-set) and `increment` require an argument, and the
+   * argument of `set` must not be `null`. The operations `get`, `increment`, `count`, `lock` and
+   * `ttl` report a result. For `get` and `ttl`, a result of `null` means that the key does not
+   * exist. For `ttl`, -1 means that the key has no TTL.
    */
   readonly value?: Json;
   /** The value that a `cas` (compare-and-set) expects, or `null` if the key must not exist. */
   readonly expected?: Json;
   /**
-   * Why the operation failed (`fail`) or has an unknown outcome (`info`). Use `precondition` for a
-   * write whose condition did not hold.
+   * Why the operation failed or has an unknown outcome, in an event of type `fail` or `info`. Set
+   * it to the string `precondition` if a conditional write failed because its condition did not
+   * hold.
    */
   readonly error?: string;
   /** When the event happened, in integer nanoseconds from any fixed origin. */

@@ -32,13 +32,16 @@ export interface Model<State, Input, Output> {
 
 /** One recorded call to the object under test, with its result and timing, for `checkCalls`. */
 export interface Call<Input, Output> {
-  /** The operation that was called and its arguments, in the form that the model expects. */
+  /**
+   * The operation that was called, with its arguments. The linearizability checker passes this
+   * value to the `step` function of the `Model` that it checks the call against.
+   */
   readonly input: Input;
   /** The value that the call returned, or `undefined` if it is unknown. */
   readonly output?: Output;
   /**
-   * Whether the call succeeded, failed, or has an unknown outcome (`info`). A failed call had no
-   * effect and is ignored.
+   * Whether the call succeeded (`ok`), failed (`fail`) or has an unknown outcome (`info`). A failed
+   * call had no effect, so the linearizability checker ignores it.
    */
   readonly outcome: 'ok' | 'fail' | 'info';
   /** When the call was invoked, in nanoseconds from any fixed origin. */

@@ -33,15 +33,15 @@ export interface TestClusterOptions extends ClusterOptions {
 }
 
 /**
- * A live cluster for a single test, created by `createTestCluster`. Other tests cannot connect to
- * it by accident: balsa's `connect()` function finds it only if given the result of
- * `cluster.port()`, or the unique name in `cluster.options.name`.
+ * A running cluster for a single test, created by `createTestCluster`. The cluster has a unique
+ * name, so other tests cannot connect to it by accident. To reach it with balsa's `connect()`
+ * function, pass that name (`cluster.options.name`) or the result of `cluster.port()`.
  */
 export interface TestCluster extends Cluster {
   /**
-   * Opens a client of this cluster, which closes together with the cluster. Pass an `id` to get a
-   * separate client that faults can target by name. Rejects with `RAFT_INVALID_OPTION` for an
-   * invalid `id`, and with `RAFT_STOPPED` if the cluster is closed.
+   * Opens a client of this cluster. The client closes when the cluster does. Pass an `id` to get a
+   * separate client that network faults can target by that id. Rejects with `RAFT_INVALID_OPTION`
+   * for an invalid `id`, and with `RAFT_STOPPED` if the cluster is closed.
    */
   connect(id?: string): Promise<Client>;
 }

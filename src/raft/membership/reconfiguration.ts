@@ -25,12 +25,15 @@ import type { LeaderState, RaftState } from '../state.js';
 import { adoptConfiguration } from './adoption.js';
 import { changeConfiguration, leaveJoint, type MemberChange } from './change.js';
 
-/** The options of `Raft.proposeChange`, which can make a membership change conditional. */
+/**
+ * The options of `Raft.proposeChange`, which proposes a membership change. Use them to make the
+ * change only if the membership has not changed since you last read it.
+ */
 export interface ChangeOptions {
   /**
-   * Makes the membership change conditional on the log index of the current configuration. Pass the
-   * `Raft.membership.index` that you last read, and the change is rejected if the configuration has
-   * changed since. Default: no condition.
+   * The log index that the current membership configuration must have. Pass the value of
+   * `raft.membership.index` that you last read. If the configuration has changed since then, your
+   * membership change is rejected. Default: no condition.
    */
   readonly expectedIndex?: number;
 }

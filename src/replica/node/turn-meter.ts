@@ -25,7 +25,10 @@ export interface LongTurns {
 export interface TurnTimes extends LongTurns {
   /** The number of event-loop iterations that were measured. */
   readonly turns: number;
-  /** The slowest iterations, excluding time that the thread waited for a CPU. Linux only. */
+  /**
+   * Statistics on the slowest event-loop iterations, not counting time spent waiting for a CPU.
+   * Available on Linux only.
+   */
   readonly own?: LongTurns;
   /** The event loop delay of the node's thread, measured with a 1 ms timer. */
   readonly loopDelayMs: { readonly p99: number; readonly p999: number; readonly max: number };
@@ -49,10 +52,14 @@ export interface TurnReport {
   /** Timings of the event-loop iterations during which the node was not writing a snapshot. */
   readonly otherwise: TurnTimes;
   /**
-   * The start and end times of the snapshots that the node finished, oldest first. At most 1,000.
+   * The start and end times of the snapshots that the node finished writing, oldest first. The list
+   * has at most 1,000 entries.
    */
   readonly saved: readonly Save[];
-  /** When the snapshot in progress began, in ms on the monotonic clock. Absent if there is none. */
+  /**
+   * When the node started writing its current snapshot, in ms on the monotonic clock. Absent if the
+   * node is not writing a snapshot.
+   */
   readonly savingSinceMs?: number;
 }
 

@@ -17,20 +17,22 @@ export interface SocketIoOptions {
    */
   readonly namespace?: string;
   /**
-   * How long a server waits for responses from other servers, in milliseconds. The same timeout
-   * applies to waiting for the store while the server closes. socket.io's `timeout` method
-   * overrides it for one `fetchSockets` or broadcast. Default: 5,000.
+   * How long a server waits for responses from other servers, in milliseconds. A server that is
+   * closing also waits at most this long for the store. socket.io's `timeout()` method overrides
+   * this option for a single `fetchSockets()` call or broadcast. Default: 5,000.
    */
   readonly timeoutMs?: number;
   /**
-   * The maximum size of the outgoing messages that wait to be written to the store, in bytes. A
-   * message that exceeds the limit reaches only this server's own clients. Default: 128 MiB.
+   * The maximum total size of the messages that are queued for other servers, in bytes. A message
+   * stays in this queue until it is written to the store, through which the socket.io servers
+   * communicate. A message that does not fit reaches only this server's own clients. Default: 128
+   * MiB.
    */
   readonly waitingBytesMax?: number;
   /**
-   * The maximum size of the sent messages that are kept for lagging servers, in bytes. Each server
-   * keeps its own messages in the store, and keeps fewer if the store is low on space. Default: 8
-   * MiB.
+   * The maximum total size of the sent messages that a server keeps in the store, in bytes. Other
+   * socket.io servers that have fallen behind read these messages to catch up. A server keeps fewer
+   * messages if the store is low on space. Default: 8 MiB.
    */
   readonly keptBytesMax?: number;
   /**

@@ -21,11 +21,12 @@ export interface UnstorageOptions extends AdapterOptions, BoundOptions {
    * closes it.
    */
   readonly dataDir?: string;
-  /** Additional options for `openStore`, such as `size` or `retry`. Allowed only with `dataDir`. */
-  readonly storeOptions?: Omit<OpenOptions, 'dataDir'>;
   /**
-   * The TTL in seconds for items that are written without their own. 0 means no expiry. Default: 0.
+   * Extra `openStore` options for the store that the driver opens in `dataDir`. Examples are `size`
+   * and `retry`. Allowed only together with the `dataDir` option.
    */
+  readonly storeOptions?: Omit<OpenOptions, 'dataDir'>;
+  /** The TTL in seconds for items that are written without a TTL. 0 means no expiry. Default: 0. */
   readonly ttl?: number;
   /** The driver's module name, which Nitro passes along with the options. The value is ignored. */
   readonly driver?: string;

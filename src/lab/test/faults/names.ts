@@ -49,8 +49,9 @@ export type EtcdFaultName = (typeof etcdFaultNames)[number];
 export type ClientFaultName = (typeof clientFaultNames)[number];
 
 /**
- * A kind of fault that `simulate` can inject into the nodes, the network or a client, such as
- * `partition`, `crash` or `client-pause`. docs/lab/simulate.md describes each one.
+ * The name of a kind of fault that the `simulate` function can inject into a simulated cluster.
+ * Examples are `partition`, `crash` and `client-pause`. A fault affects the nodes, the network or a
+ * client. docs/lab/simulate.md describes each kind.
  */
 export type FaultName =
   | (typeof nodeFaultNames)[number]
