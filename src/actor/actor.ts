@@ -48,14 +48,14 @@ export interface IncarnationEnd {
 /**
  * Runs an actor in the current worker thread. Call it from the module whose URL you pass to
  * `Supervisor.start` as `worker`. `start` creates the callbacks that implement the actor. If
- * several actors share the thread, it is called for each of them.
+ * several actors share the thread, `start` is called for each of them.
  *
  * Resolves once the actor is running. If the `start` function throws, the thread exits and
  * `Supervisor.start` rejects with `RAFT_WORKER_FAILED`.
  *
- * A thread with a single actor blocks for up to 1 ms to wait for messages before it returns to its
- * event loop. If the actor also serves sockets, turn this off with `canBlock: false`. A shared
- * thread never blocks in this way.
+ * If the thread runs a single actor, it blocks for up to 1 ms to wait for messages before it
+ * returns to its event loop. If the actor also serves sockets, turn the blocking off with
+ * `canBlock: false`. A thread that runs several actors never blocks in this way.
  *
  * @example
  * await runActor(messageActor(() => ({ double: ({ n }: { n: number }) => 2 * n })));

@@ -14,8 +14,8 @@ import type { MachineSource, TypedMachineClient } from './typed-machine.js';
 export interface Client<V = Value> extends BalsaStore<V> {
   /**
    * The client's id, which you can pass to fault injection methods such as `cluster.isolate()`.
-   * This is the `id` passed to `connect`, or else a generated one such as `c1`. When several
-   * `connect` calls in a thread share one connection, their results have the same id.
+   * This is the `id` passed to `connect`, or else a generated one such as `c1`. Several `connect`
+   * calls in one thread can share a connection. The clients that they return then have the same id.
    */
   readonly id: string;
   /** Whether the client is closed, so that every call is rejected. */
@@ -23,8 +23,8 @@ export interface Client<V = Value> extends BalsaStore<V> {
   /** Counts of the client's pending work, and of its activity since it was opened. */
   readonly counters: ClientCounters;
   /**
-   * The id of the node that this client believes to be the leader, if it knows one. The client
-   * sends its requests there, unless a call names another node in its `node` option.
+   * The id of the node that this client believes to be the leader, or `undefined` if unknown. The
+   * client sends its requests to that node, unless a call names another node in its `node` option.
    */
   readonly leaderId: string | undefined;
   /**
@@ -34,11 +34,12 @@ export interface Client<V = Value> extends BalsaStore<V> {
    */
   readIndex(options?: ReadOptions): Promise<number>;
   /**
-   * Returns a client for the custom state machine that has this name in `createCluster({ machines
-   * })`. Throws `RAFT_WRONG_MACHINE` if the cluster has none of that name. The state machine set by
-   * the `stateMachine` option has the name `''`.
+   * Returns a client for the custom state machine `name`, as defined in the `machines` option of
+   * `createCluster`. Throws `RAFT_WRONG_MACHINE` if the cluster has no such state machine. The
+   * state machine set by the `stateMachine` option has the name `''`.
    *
-   * With a type argument, commands, queries and results have the types of that state machine.
+   * To get typed commands, queries and results, pass the type of the state machine's module as the
+   * type argument.
    *
    * @example
    * const ledger = client.machine<typeof import('./ledger.js')>('ledger');
@@ -85,15 +86,15 @@ export interface MachineClient {
    *
    * The call is linearizable, and the command is applied exactly once. Like any write, it can
    * reject with `RAFT_TIMEOUT`, `RAFT_OVERLOADED` or `RAFT_VALUE_TOO_LARGE`. It also rejects with
-   * `RAFT_MACHINE_FAILED` in two cases: the state machine threw, so the command was not applied
-   * (`details.outcome` is `rejected`); or the command was applied, but its result is too large or
-   * cannot be encoded (`details.outcome` is `unknown`). `cause` is what the state machine threw,
-   * with its stack.
+   * `RAFT_MACHINE_FAILED` in two cases. If the state machine threw, the command was not applied:
+   * the error's `details.outcome` is `rejected`, and its `cause` is what was thrown, with its
+   * stack. If the result is too large or cannot be encoded, the command was applied, and
+   * `details.outcome` is `unknown`.
    *
    * To make retries safe, pass an idempotency key as `options.once`. Each state machine has its own
    * namespace of these keys. A later call with the same key gets the first call's result or error,
    * even if its command differs. To detect such reuse of a key, describe the request in
-   * `once.fingerprint`. `options.lock` is not allowed.
+   * `once.fingerprint`. Unlike store writes, commands do not accept the `lock` option.
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /**

@@ -10,7 +10,10 @@ import type { SyncPolicy } from '../storage/index.js';
 
 export type { SyncPolicy };
 
-/** The range of `electionTimeout`, in ms. Both bounds are inclusive. */
+/**
+ * The range from which a node picks each election timeout at random, in ms. This is the type of the
+ * cluster's `electionTimeout` option. Both bounds are inclusive.
+ */
 export interface TimeoutRange {
   /** The shortest election timeout. Must be at least two heartbeat intervals. Default 150 ms. */
   readonly minMs: number;
@@ -82,9 +85,10 @@ export interface ClusterOptions {
   /** The timeout in ms for calls that do not set `timeoutMs`. An integer > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
-   * Whether calls are retried automatically after transient failures, such as an election. Each
-   * call takes effect exactly once, and only its own `signal` or `timeoutMs` stops the retries. If
-   * more than `outstandingMax` calls are in flight, further calls wait. Default false.
+   * Whether calls are retried automatically after transient failures, such as an election. A
+   * retried call takes effect exactly once. The retries continue until the call's own `signal`
+   * aborts or its own `timeoutMs` expires. With retries enabled, if more than `outstandingMax`
+   * calls are in flight, further calls wait. Default false.
    */
   readonly retry?: boolean;
   /**
@@ -117,37 +121,41 @@ export interface ClusterOptions {
    */
   readonly inflightEntriesMax?: number;
   /**
-   * The maximum unacknowledged payload in flight to one follower, in bytes. A single entry is sent
-   * even if it is larger. From 1 to the default, which is twice `entryBytesMax` rounded up to a
-   * power of two (2 MiB).
+   * The maximum bytes of unacknowledged entries that a leader has in flight to one follower. A
+   * single entry is sent even if it exceeds this limit. From 1 to the default, which is twice
+   * `entryBytesMax` rounded up to a power of two (2 MiB).
    */
   readonly inflightBytesMax?: number;
   /**
    * The maximum size of one node's log, in bytes. Default: 256 MiB; with a `dataDir`, twice the
-   * size of the node's snapshot if that is more. Memory is allocated only as the log grows. With a
-   * `dataDir`, only the newest entries are kept in memory. A quarter of the log is retained for
-   * lagging followers; those that lag further receive a snapshot. While the log is full, writes
-   * wait until a snapshot has freed space. Without a `dataDir`, a container's memory limit lowers
-   * the default.
+   * size of the node's snapshot if that is more. Without a `dataDir`, a container's memory limit
+   * lowers the default.
+   *
+   * Memory is allocated only as the log grows. With a `dataDir`, only the newest entries are kept
+   * in memory. When a node trims its log, it keeps a quarter for lagging followers. A follower that
+   * lags further receives a snapshot. While the log is full, writes wait until a snapshot has freed
+   * space.
    */
   readonly logBytesMax?: number;
   /**
    * How many bytes of log trigger a snapshot, after which the node trims its log. Default 16 MiB.
-   * If the state is large, a cluster with a `dataDir` takes snapshots less often than this, and an
-   * in-memory cluster more often. If you do not set this option, a small state gets its snapshots
-   * sooner, so that a restart has little to replay, and a high write rate postpones them.
+   * If the store is large, nodes with a `dataDir` take snapshots less often than this, and
+   * in-memory nodes take them more often.
+   *
+   * If you do not set this option, the nodes also adapt the interval in two ways. They take
+   * snapshots sooner if the store is small, so that a restart has little to replay. They take
+   * snapshots later if the write rate is high.
    */
   readonly checkpointBytes?: number;
   /**
    * The size limit of the store. Keys, values, leases, locks and custom state machines count
    * towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most
-   * 1.75 GiB, which is also the default. A container or `ulimit -v` can lower that default. If a
-   * container's memory limit lowers it, each key counts with the memory that it really uses. The
-   * store uses memory only as it grows.
+   * 1.75 GiB, which is also the default. A container's memory limit or `ulimit -v` can lower that
+   * default. If a container lowers the default, each key is counted at its actual size in memory.
+   * The store uses memory only as it grows.
    *
    * A full store rejects writes that add data with `RAFT_OVERLOADED`. All other calls still work.
-   * The limit may differ from one start to the next, and may be less than the current size of the
-   * store.
+   * You can change the limit when you reopen the store, even to less than the store's current size.
    */
   readonly storeBytesMax?: number;
   /** @deprecated Use `storeBytesMax`. This option only sets the default of `storeBytesMax`. */
@@ -158,9 +166,9 @@ export interface ClusterOptions {
    */
   readonly historyBytes?: number;
   /**
-   * The maximum bytes of past changes that a node keeps for a slow watch or range read. A reader
-   * that lags further fails with `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB.
-   * A container's memory limit lowers the default.
+   * The maximum size in bytes of the change history that a node keeps for slow readers. A watch or
+   * range read that falls further behind fails with `RAFT_COMPACTED`. From `historyBytes` to
+   * 512 MiB, default 256 MiB. A container's memory limit lowers the default.
    */
   readonly historyBytesMax?: number;
   /**
@@ -174,9 +182,9 @@ export interface ClusterOptions {
    */
   readonly dataDir?: string | Readonly<Record<string, string>>;
   /**
-   * A file written by `exportSnapshot`, which provides the new cluster's initial state. Directories
-   * that already contain data are rejected: to reopen them, omit this option. Default: the cluster
-   * starts empty.
+   * A backup file from `exportSnapshot` that provides the new cluster's initial state. The nodes'
+   * data directories must not already contain data. To reopen existing directories, omit this
+   * option. Default: the cluster starts empty.
    */
   readonly restoreFrom?: string;
   /**
@@ -190,7 +198,10 @@ export interface ClusterOptions {
    * default 100.
    */
   readonly syncIntervalMs?: number;
-  /** The random seed for election timeouts, backoff and network faults. Default: a random one. */
+  /**
+   * The seed that randomizes election timeouts, retry delays and injected network faults.
+   * Default: a random one.
+   */
   readonly seed?: number;
   /** Limits how often a node is restarted after its thread dies. */
   readonly restart?: RestartOptions;
@@ -223,14 +234,15 @@ export interface ClusterOptions {
    */
   readonly codec?: CodecName;
   /**
-   * How long the nodes keep a client's session after its last write, in ms. A session is their
-   * record of the client's recent writes, which they use to detect duplicates. Default: a day.
+   * How long the nodes keep a client's session after the client's last write, in ms. A session is a
+   * record of the client's recent writes, which lets the nodes detect duplicates. Default: a day.
    */
   readonly sessionTtlMs?: number;
   /**
-   * How often the nodes compare their states while clients write, in ms. A node that differs from
-   * the majority is stopped. Once the store is larger than 2 MiB, the interval doubles each time
-   * its size doubles. 0 disables the check. Default 5,000.
+   * How often the nodes compare their data to detect corruption, in ms. The check runs only while
+   * clients write. A node whose data differs from the majority's is stopped. Once the store is
+   * larger than 2 MiB, the interval doubles each time the store's size doubles. 0 disables the
+   * check. Default 5,000.
    */
   readonly corruptionCheckMs?: number;
   /**

@@ -32,7 +32,7 @@ import type { ClusterObserver } from './observer.js';
 export interface LeaderOptions extends WaitOptions {
   /** Wait for a leader whose term is higher than this one. Default 0. */
   readonly afterTerm?: number;
-  /** Wait until one of these nodes is the leader. Default: all. */
+  /** The nodes to accept as leader. The call waits until one of them leads. Default: all. */
   readonly among?: readonly NodeId[];
 }
 

@@ -9,8 +9,9 @@ import { decimal, type Option, variants } from '../base/options/options.js';
 import type { Prng } from '../base/prng.js';
 
 /**
- * A probability distribution of message delays, for `delayMs` in `cluster.link` or the delay of a
- * network fault rule. All times are in milliseconds, from 0 to 3,600,000, and may be fractional.
+ * A probability distribution of message delays, for injecting network latency. Pass it as the
+ * `delayMs` option of `cluster.link`, or as the delay in a network fault rule. All times are in
+ * milliseconds, from 0 to 3,600,000, and may be fractional.
  */
 export type Distribution =
   /** A fixed delay, the same for every message. */
@@ -37,9 +38,10 @@ export type Distribution =
       readonly maxMs?: number;
     }
   /**
-   * The heavy-tailed delays of real networks: P(delay > x) = (minMs / x) ^ shape. `minMs` is at
-   * least 0.001. `shape` is 0.1 to 100; a smaller value gives a heavier tail, and 3 resembles a
-   * LAN. Delays are capped at `maxMs` (at least `minMs`, default 60,000).
+   * Pareto-distributed delays, which have a heavy tail like those of real networks: P(delay > x) =
+   * (minMs / x) ^ shape. `minMs` is at least 0.001. `shape` is 0.1 to 100; a smaller value gives a
+   * heavier tail, and 3 resembles a LAN. Delays are capped at `maxMs` (at least `minMs`, default
+   * 60,000).
    */
   | {
       readonly kind: 'pareto';

@@ -9,7 +9,10 @@
 import { checkOptions, flag, type OptionTable, oneOf, text } from '../base/options/options.js';
 import type { Coverage } from './coverage.js';
 
-/** Options for removing a network fault: what happens to the messages that it held back. */
+/**
+ * The options for ending an injected network fault. They decide whether the messages that the fault
+ * held back are delivered or dropped.
+ */
 export interface ReleaseOptions {
   /**
    * Whether the messages that the fault held back are delivered. Otherwise they are dropped, and
@@ -55,8 +58,9 @@ export interface PartitionOptions {
   readonly mode?: PartitionMode;
   /**
    * The name of the partition in fault events and in `cluster.faults`. Names need not be unique.
-   * Default: `isolate` for `isolate()`, and otherwise `partition` and the shape's kind, such as
-   * `partition halves`. In `simulate`, the default is always `partition`.
+   * Default: `isolate` for `isolate()`, and for `partition()` the word `partition` followed by the
+   * kind of partition, such as `partition halves`. In a `simulate` test, the default is always
+   * `partition`.
    */
   readonly name?: string;
 }

@@ -38,7 +38,7 @@ export interface Configuration {
 
 /** A cluster configuration and the index of its log entry. The object can be serialized as JSON. */
 export interface RaftMembership {
-  /** The index of the entry that holds the configuration, or 0 for the initial one. */
+  /** The log index of the configuration's entry, or 0 for the cluster's initial configuration. */
   readonly index: number;
   /** The voters and learners that are in effect from the log entry at `index` on. */
   readonly configuration: Configuration;

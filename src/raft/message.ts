@@ -37,13 +37,17 @@ export interface EntryHeader {
   readonly kind: EntryKind;
   /** The size of the payload in bytes, which is 0 for a no-op. */
   readonly byteLength: number;
-  /** The new members, in a `configuration` entry. Store and send this field with the header. */
+  /**
+   * The cluster's new configuration, if this entry's `kind` is `configuration`. Include this field
+   * whenever you store or send the entry.
+   */
   readonly configuration?: Configuration;
 }
 
 /**
- * A Raft log entry with its payload. The payload may be a view into a reused buffer. It is then
- * valid only until you have processed the next batch of work that `Raft.ready()` returns.
+ * A Raft log entry with its payload. The payload may be a view into a reused buffer. In that case,
+ * the payload is valid only until you have processed the next batch of work that `Raft.ready()`
+ * returns.
  */
 export interface Entry extends EntryHeader {
   /** The entry's data, as passed to `Raft.propose`. */
@@ -78,8 +82,8 @@ export interface Envelope {
 }
 
 /**
- * The type of a field in the wire format of a Raft message. `'number'` is an integer from 0 to 2^53
- * - 1, `'number?'` is such an integer that may be absent, and `'boolean'` is a flag.
+ * The type of a field in the wire format of a Raft message. `'number'` is a non-negative safe
+ * integer. `'number?'` is the same, but the field is optional. `'boolean'` is true or false.
  */
 export type FieldType = 'number' | 'number?' | 'boolean';
 
@@ -96,24 +100,31 @@ export const messageFields = {
     /** The term of the entry at `prevLogIndex`, or 0 at the start of the log. */
     prevLogTerm: 'number',
     /**
-     * The leader's commit index. The follower adopts it only as far as its log is known to match
-     * this leader's.
+     * The leader's commit index. The follower advances its own commit index to this value, but not
+     * past the last entry that is known to match the leader's log.
      */
     leaderCommit: 'number',
-    /** The index up to which all members have stored the log, so that it never needs resending. */
+    /**
+     * The index up to which all members have stored the log. The entries up to this index never
+     * need to be sent again.
+     */
     replicatedByAll: 'number',
   },
   /** The response to AppendEntries. A success is sent only after the entries are durable. */
   'append-entries-response': {
-    /** Whether the follower accepted the entries, or installed the complete snapshot. */
+    /**
+     * Whether the follower accepted the entries of the AppendEntries request. The value is also
+     * true when the follower reports that it has installed a complete snapshot.
+     */
     success: 'boolean',
     /**
-     * On success, the last index known to match the leader's log. The follower's log may be longer,
-     * but the rest of it is unverified.
+     * On success, the last index at which the follower's log is known to match the leader's. Any
+     * later entries in the follower's log are unverified.
      */
     matchIndex: 'number',
     /**
-     * The `prevLogIndex` of the AppendEntries request, so the leader can spot a stale rejection.
+     * The `prevLogIndex` of the AppendEntries request that this message responds to. The leader
+     * uses it to recognize an outdated rejection.
      */
     prevLogIndex: 'number',
     /**
@@ -139,8 +150,9 @@ export const messageFields = {
     /** The index up to which all members have stored the log. */
     replicatedByAll: 'number',
     /**
-     * The id of the pending ReadIndex request, or 0 if there is none. The response confirms the
-     * sender's leadership for that request.
+     * The id of the leader's pending linearizable read (ReadIndex), or 0 if there is none. By
+     * responding to this heartbeat, the follower confirms for that read that the sender is still
+     * the leader.
      */
     readId: 'number',
     /**
@@ -156,8 +168,8 @@ export const messageFields = {
     isResting: 'boolean',
   },
   /**
-   * The response to a heartbeat. It echoes `readId` and `sentAt`, or has 0 for both if the
-   * heartbeat came from an earlier term.
+   * The response to a heartbeat. It echoes the heartbeat's `readId` and `sentAt` fields. Both are 0
+   * if the heartbeat came from an earlier term.
    */
   'heartbeat-response': {
     /** The id of the leader's pending linearizable read (ReadIndex), echoed from its heartbeat. */
@@ -175,8 +187,8 @@ export const messageFields = {
     /** The term of the last entry in the candidate's log. */
     lastLogTerm: 'number',
     /**
-     * Whether the previous leader requested this election, or is known to have stopped. If so, a
-     * node may vote even though it has recently heard from that leader.
+     * Whether this election follows a leadership transfer or the known end of the old leader. If
+     * true, the recipient may grant its vote even if it has recently heard from that leader.
      */
     isTransfer: 'boolean',
   },
@@ -196,8 +208,8 @@ export const messageFields = {
     lastLogTerm: 'number',
   },
   /**
-   * The response to PreVote. A rejection carries the voter's own term, so that the pre-candidate
-   * can catch up.
+   * The response to PreVote. A rejection carries the voter's own term, so that the node that asked
+   * for the vote can update its term.
    */
   'pre-vote-response': {
     /** Whether the sender would vote for the pre-candidate. */
@@ -216,11 +228,17 @@ export const messageFields = {
     /** The id of the ReadIndex request. A node never reuses an id, even after a restart. */
     readId: 'number',
   },
-  /** The response to ReadIndex, with the index that the follower must wait for. */
+  /**
+   * The leader's response to a ReadIndex request. It carries the log index that the follower must
+   * apply before it serves the read.
+   */
   'read-index-response': {
     /** The id of the ReadIndex request that this message responds to. */
     readId: 'number',
-    /** The index that must be applied before the read is served, or 0 on rejection. */
+    /**
+     * The log index that the follower must apply before it serves the read. The value is 0 if the
+     * ReadIndex request was rejected.
+     */
     readIndex: 'number',
     /** The leader's commit index, capped at the index that the follower has acknowledged. */
     leaderCommit: 'number',
@@ -243,8 +261,9 @@ export const messageFields = {
     offset: 'number',
   },
   /**
-   * The response to a snapshot part, with the offset to continue from. The last part gets an
-   * `append-entries-response` instead, once the snapshot is installed.
+   * The response to one part of an InstallSnapshot transfer, with the offset to continue from.
+   * After the last part, the follower installs the snapshot and responds with an
+   * `append-entries-response` instead.
    */
   'install-snapshot-response': {
     /** The index of the last entry that the snapshot covers, echoed from the request. */

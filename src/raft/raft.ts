@@ -90,9 +90,10 @@ export class Raft {
    * Tells the node that time has passed, without firing any timers. Call it before you pass the
    * messages that arrived during that time to `step`.
    *
-   * The clock for read leases advances by the full number of ticks. The election and heartbeat
-   * timers advance by at most one heartbeat interval between two calls to `tick`, so a stall of
-   * this node does not depose a leader.
+   * A leader's read lease, which lets it serve reads without contacting a quorum, is timed by a
+   * clock that advances by the full number of ticks. The election and heartbeat timers advance by
+   * at most one heartbeat interval between two calls to `tick`, so a stall of this node does not
+   * depose a leader.
    *
    * Lease reads are safe only if every node passes all elapsed ticks to `elapse` or `tick` before
    * each `step`.
@@ -103,9 +104,9 @@ export class Raft {
 
   /**
    * Advances the node's time by a number of ticks, and fires any election or heartbeat timer that
-   * is due. Pass 0 if you have already reported the ticks with `elapse`. Pass `isAwaited: false` if
-   * no client is waiting and all nodes are reachable, which lets an idle cluster stop sending
-   * heartbeats.
+   * is due. Pass 0 if you have already reported the ticks with `elapse`. To let an idle cluster
+   * stop sending heartbeats, pass `isAwaited: false`. Do so only if no client is waiting and all
+   * nodes are reachable.
    */
   tick(elapsedTicks: number = 1, { isAwaited = true }: TickOptions = {}): void {
     const state = this.#state;
@@ -117,9 +118,9 @@ export class Raft {
   }
 
   /**
-   * The number of ticks until `tick` should next be called. While an idle cluster has stopped its
-   * heartbeats, the value is `Infinity`: the node needs no tick until a message arrives or a client
-   * is waiting.
+   * The number of ticks until `tick` should next be called. An idle cluster can stop sending
+   * heartbeats. The value is then `Infinity`, because the node needs no tick until a message
+   * arrives or a client is waiting.
    */
   get dueTicks(): number {
     return dueTicks(this.#state);
@@ -136,18 +137,18 @@ export class Raft {
   }
 
   /**
-   * Appends a command to the leader's log. Any other node rejects the proposal, and names the
-   * leader if it knows one. The entry is committed once `commitIndex` reaches its index, unless a
-   * later leader has replaced it.
+   * Appends a command to the log, if this node is the leader. Otherwise the result is a rejection,
+   * which includes the leader's id if it is known. The new entry is committed once `commitIndex`
+   * reaches the entry's index, unless a later leader has replaced the entry.
    */
   propose(payload: Uint8Array): ProposeResult {
     return propose(this.#state, payload);
   }
 
   /**
-   * Starts a membership change on the leader. All the steps are applied as one change, and only one
-   * change can be in progress at a time. The change is complete when `membership` has no outgoing
-   * voters and is committed.
+   * Starts a membership change on the leader. The steps in `changes` are applied as one change, and
+   * only one change can be in progress at a time. The change is complete once the configuration in
+   * `raft.membership` is committed and is not joint (it has no `outgoing` voters).
    */
   proposeChange(
     changes: readonly MemberChange[],
@@ -157,8 +158,9 @@ export class Raft {
   }
 
   /**
-   * Whether a peer is responsive and has the entries committed as of two heartbeats ago. Wait for
-   * this before you promote a learner. Returns false if this node is not the leader.
+   * Whether the peer `id` is responsive and has nearly caught up with this leader's log. The peer
+   * must have every entry that was committed two heartbeats ago. Wait until this method returns
+   * true before you promote a learner. Returns false if this node is not the leader.
    */
   isCaughtUp(id: NodeId): boolean {
     return isCaughtUp(this.#state, id);
@@ -166,9 +168,9 @@ export class Raft {
 
   /**
    * Starts an election immediately, as if the election timeout had expired. Does nothing on a
-   * leader or a learner. With the `checkQuorum` option, it also does nothing while this node is in
-   * contact with a leader, because that leader may be serving reads under a lease that relies on
-   * this node. Use `transferLeadership` to replace a live leader.
+   * leader or a learner. With the `checkQuorum` option, the call also does nothing while this node
+   * is in contact with a leader. That leader may be serving reads under a lease, which is safe only
+   * if this node does not start an election. Use `transferLeadership` to replace a live leader.
    */
   campaign(): void {
     const state = this.#state;
@@ -180,14 +182,14 @@ export class Raft {
    * Tells the node that the leader of `term` has stopped permanently, to speed up the next
    * election.
    *
-   * The node may then vote without waiting for the read lease of that leader, or of any earlier
-   * one, to expire. If `campaigns` is true, the node starts an election immediately. If the node is
-   * already in a later term, its role and leader are unaffected, so a late call never harms the new
-   * leader.
+   * A node normally refuses to vote while a leader may still be serving reads under a lease. After
+   * this call, the node no longer waits for the lease of that leader or any earlier leader. If
+   * `campaigns` is true, the node starts an election immediately. If the node is already in a later
+   * term, its role and leader are unaffected, so a late call never harms the new leader.
    *
    * `committed` is an index that another node knows to be committed. This node does not campaign
-   * until its log reaches that index. With a shorter log it could win only if a majority had lost
-   * entries, for example because they were restored from old copies of their data.
+   * until its log reaches that index. With a shorter log, this node could win an election only if a
+   * majority had lost entries, for example because those nodes were restored from old backups.
    */
   leaderEnded(
     term: number,
@@ -223,10 +225,12 @@ export class Raft {
   }
 
   /**
-   * Returns the log index to apply before this leader serves a read without contacting a quorum.
-   * That is safe only while it holds a lease from recently acknowledged heartbeats. Returns
-   * `undefined` if this node holds no valid lease. `elapsedTicks` is the time that has passed since
-   * the last call to `elapse` or `tick`.
+   * Returns the log index that this leader must apply before it serves a lease read.
+   *
+   * A lease read does not contact a quorum. Such a read is safe only while the leader holds a
+   * lease, which it gets when a quorum acknowledges its heartbeats. Returns `undefined` if this
+   * node holds no valid lease. `elapsedTicks` is the time since the last call to `elapse` or
+   * `tick`.
    */
   leaseReadIndex(elapsedTicks: number = 0): number | undefined {
     const state = this.#state;
@@ -252,9 +256,11 @@ export class Raft {
   }
 
   /**
-   * Tells the node that its term, its vote and its log up to entry (index, term) are on stable
-   * storage. Call it after you have persisted a batch of work from `ready()`. `batch` is the number
-   * (`Ready.batch`) of the last batch that you persisted. If you omit it, the call covers all
+   * Tells the node that its term, vote and log are on stable storage. Call this method after you
+   * have persisted a batch of work from `ready()`.
+   *
+   * `index` and `term` identify the last log entry that you persisted. `batch` is the number in the
+   * `batch` field of the last batch that you persisted. If you omit `batch`, the call covers all
    * batches returned so far.
    */
   durable(index: number, term: number, batch: number = this.#state.handed.batch): void {
@@ -298,7 +304,10 @@ export class Raft {
     compactThrough(this.#state.log, index);
   }
 
-  /** Reports that the caller has saved a snapshot of the log up to entry (index, term). */
+  /**
+   * Tells the node that you have saved a snapshot of the state machine. `index` and `term` identify
+   * the last log entry that the snapshot covers.
+   */
   snapshotTaken(index: number, term: number): void {
     const state = this.#state;
     assert(
@@ -312,22 +321,25 @@ export class Raft {
    * Tells the node that a snapshot from the leader has been stored and loaded, so that the state
    * machine has applied everything up to `index`.
    *
-   * For `membership`, pass the field of that name from the InstallSnapshot messages, which
-   * `ready()` returned in `snapshotParts`. You may omit it only if you have not passed a message to
-   * `step` since `ready()` returned the last of them.
+   * `ready()` returned the snapshot's InstallSnapshot messages in `snapshotParts`. Pass their
+   * `membership` field as `membership`. You may omit this argument only if you have not called
+   * `step` since `ready()` returned the last part of the snapshot.
    */
   installed(index: number, term: number, membership?: RaftMembership): void {
     completeInstall(this.#state, { index, term }, membership);
   }
 
-  /** Reports that the received snapshot is unusable, so that the leader has to send it again. */
+  /**
+   * Tells this follower that the snapshot it received is unusable. The leader then has to send the
+   * snapshot again.
+   */
   installRefused(): void {
     rejectInstall(this.#state);
   }
 
   /**
-   * Reports that the caller no longer has the snapshot that is being sent to `to`. The transfer
-   * restarts with the newest snapshot.
+   * Tells this leader that you no longer have the snapshot that it is sending to the peer `to`. The
+   * leader restarts the transfer with the newest snapshot.
    */
   snapshotGone(to: NodeId): void {
     const state = this.#state;
@@ -363,8 +375,9 @@ export class Raft {
   }
 
   /**
-   * The peers that this leader has heard from recently. That means within `electionTicksMax` of the
-   * latest response from any peer. Empty if this node is not the leader.
+   * The peers that this leader has heard from recently, or none if this node is not the leader. A
+   * peer is included if its last response arrived at most `electionTicksMax` ticks before the most
+   * recent response from any peer.
    */
   get heardPeers(): NodeId[] {
     return recentlyActivePeers(this.#state);
@@ -379,8 +392,8 @@ export class Raft {
   }
 
   /**
-   * Returns the highest log index that has at least `byteLength` payload bytes after it. Pass the
-   * result to `compact` to keep that much of the log.
+   * Returns the highest index up to which you can compact the log and still keep `byteLength` bytes
+   * of entry payloads. Pass the result to `compact`.
    */
   indexLeaving(byteLength: number): number {
     return indexLeaving(this.#state.log, byteLength);
@@ -445,7 +458,8 @@ export class Raft {
   }
 
   /**
-   * The index up to which all members have stored the log. It is reset to 0 when a member is added.
+   * The index up to which all members have stored the log. The value is reset to 0 when a member is
+   * added.
    */
   get replicatedByAll(): number {
     return this.#state.replicatedByAll;

@@ -38,8 +38,8 @@ const counts = {
   /** The number of log entries that the node has proposed as leader since it last started. */
   entriesProposed: 0,
   /**
-   * The number of read requests that the node has served since it last started. Reads that clients
-   * make directly from shared memory are not counted.
+   * The number of read requests that the node has served since it last started. A client can also
+   * read directly from shared memory without sending a request, and those reads are not counted.
    */
   readsServed: 0,
   /** The number of elections that the node has initiated since it last started. */
@@ -58,8 +58,9 @@ const counts = {
   /** The size of the store in bytes, as counted against the cluster's `storeBytesMax` limit. */
   storeBytes: 0,
   /**
-   * How full the node's fullest resource is, from 0 to 1. The resources are store bytes, keys,
-   * memory and disk. At 1, writes that add data are rejected.
+   * How close the node is to running out of space, from 0 to 1. This is the highest usage among
+   * four limits: store size, number of keys, memory and disk. At 1, writes that add data are
+   * rejected.
    */
   usedRatio: 0,
 };

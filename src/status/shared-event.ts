@@ -12,7 +12,7 @@ import { type ClusterEvent, eventKinds } from './event.js';
 export type HostEvent = {
   /** The time of the event in ms on the monotonic clock. Only differences are meaningful. */
   readonly at: number;
-} & /** This process has reconnected to the process that runs the nodes, or now runs them. */ (
+} & /** This process now runs a shared store's nodes, or reconnected to a process that does. */ (
   | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number | undefined }
   /**
    * This process lost its connection to the host, the process that runs a shared store's nodes.
@@ -25,8 +25,8 @@ export type HostEvent = {
    */
   | { readonly kind: 'host-stepped-down'; readonly code: string; readonly message: string }
   /**
-   * This process could neither reach the process that runs a shared store's nodes, nor run them
-   * itself. It will try again.
+   * This process failed both to connect to a shared store's host and to become the host. The host
+   * is the process that runs the store's nodes. This process will try again.
    */
   | { readonly kind: 'takeover-failed'; readonly code: string; readonly message: string }
 );

@@ -9,9 +9,11 @@ import type { FileSystem } from './file-system/file-system.js';
  *
  * With `always`, a node syncs before it responds, so a power failure loses no acknowledged write.
  * With `interval`, it syncs once `syncIntervalMs` have passed since the last sync. With `none`, it
- * leaves flushing to the operating system. Under these two policies, a power failure may lose
- * acknowledged writes. A crash of the process alone never loses any, and term and vote are always
- * synced.
+ * leaves flushing to the operating system. With `interval` or `none`, a power failure may lose
+ * acknowledged writes.
+ *
+ * Under every policy, the node syncs its term and vote, and a crash of the process alone loses no
+ * acknowledged write.
  */
 export type SyncPolicy = 'always' | 'interval' | 'none';
 

@@ -63,9 +63,9 @@ export interface LinkCounters {
   /** The number of frames (binary messages) rejected because the link's ring buffer was full. */
   readonly refusedFull: number;
   /**
-   * The number of binary messages on this link that still wait at the supervisor. Messages pass
-   * through the supervisor, instead of going directly to the receiving actor, so that it can inject
-   * network faults. It then forwards or drops each one.
+   * The number of this link's messages that are waiting for the supervisor to relay them. When
+   * network faults are injected, messages pass through the supervisor instead of going directly to
+   * the receiving actor. The supervisor then forwards or drops each message.
    */
   readonly routedInFlight: number;
 }
@@ -277,8 +277,9 @@ export class LinkWriter {
   /** The id of the actor that receives from this link. */
   readonly destination: ActorId;
   /**
-   * The memory that the two actors of this link share. It holds the traffic counters, and a flag
-   * that sends messages through the supervisor for fault injection.
+   * The memory that the two actors of this link share. It holds the traffic counters and a routing
+   * flag. While that flag is set, the supervisor relays the link's messages so that it can inject
+   * faults.
    */
   readonly memory: LinkMemory;
   /** The buffer to write the message body into, starting at `offset`. Valid after `begin`. */
@@ -288,12 +289,13 @@ export class LinkWriter {
    */
   offset = 0;
   /**
-   * The run of the receiving actor that the message being written is addressed to. It is 1 for the
-   * actor's first run, 2 after a restart, and so on. Valid after a successful call to `begin`.
+   * The incarnation number of the actor that will receive the message being written. The number is
+   * 1 when the actor first starts, 2 after a restart, and so on. Valid after a successful call to
+   * `begin`.
    */
   destinationIncarnation = 0;
   /**
-   * Why the last failed attempt to send on this link failed. The link's buffer was `full`, the
+   * The reason for the most recent failure to send on this link. The link's buffer was `full`, the
    * receiving actor was `dead` or disconnected, or the message was `too-large` for the buffer.
    */
   refusal: Refusal = 'full';
@@ -337,8 +339,9 @@ export class LinkWriter {
   }
 
   /**
-   * Whether the message last started with `begin` travels through the supervisor. Such a message is
-   * subject to injected network faults, while other messages go directly to the receiving actor.
+   * Whether the supervisor relays the message that `begin` most recently started. The supervisor
+   * can inject network faults into the messages that it relays. All other messages go directly to
+   * the receiving actor.
    */
   get isDetoured(): boolean {
     return this.#isRouted;
@@ -348,9 +351,10 @@ export class LinkWriter {
    * Starts sending a frame (binary message) by reserving up to `bodyBytesMax` bytes for its body.
    * Write the body to this link's `bytes` buffer at its `offset`, and then call `end`.
    *
-   * Returns false, and stores the reason in `refusal`, if the frame cannot be sent. `incarnation`
-   * restricts delivery to one run of the receiving actor: 1 is its first run, 2 follows a restart,
-   * and 0 means whichever run is current.
+   * Returns false, and stores the reason in `refusal`, if the frame cannot be sent. An actor's
+   * incarnation number is 1 at first, and increases with each restart. Pass `incarnation` to send
+   * the frame only if the receiving actor still has that number. The default, 0, accepts any
+   * incarnation.
    */
   begin(
     lane: Lane,
@@ -383,7 +387,7 @@ export class LinkWriter {
 
   /**
    * Sends the frame (binary message) that `begin` reserved, and wakes the receiving actor.
-   * `bodyBytes` is the actual length of the body.
+   * `bodyBytes` is the number of bytes that you wrote to the frame's body.
    */
   end(bodyBytes: number): void {
     const at = this.offset - envelopeBytes;

@@ -24,16 +24,16 @@ export interface Frame {
   /** The id of the actor that sent this message. */
   readonly source: ActorId;
   /**
-   * The run of the sending actor that sent this message: 1 at first, 2 after a restart, etc. Pass
-   * it to `LinkWriter.begin` when you respond, so that the response is not delivered to a restarted
-   * sender.
+   * The sending actor's incarnation number: 1 at first, 2 after a restart, and so on. When you
+   * respond, pass this number to `LinkWriter.begin`, so that the response is not delivered if the
+   * sender has since restarted.
    */
   readonly sourceIncarnation: number;
   /** The id of the actor that this message is addressed to. */
   readonly destination: ActorId;
   /**
-   * The message type that the sender passed to `LinkWriter.begin` or `send`. Types 0 to 239 are
-   * available to applications.
+   * The message type that the sender passed to `LinkWriter.begin` or `LinkWriter.send`. Types 0 to
+   * 239 are available to applications.
    */
   readonly kind: number;
   /** The ring buffer in which this message arrived: `control` (high priority) or `bulk`. */
@@ -73,7 +73,7 @@ export interface MailboxCounters {
   readonly bytes: number;
   /** How many times the actor has checked its mailbox for messages, with `Mailbox.drain`. */
   readonly drains: number;
-  /** The number of messages dropped because their sender or recipient had died since the send. */
+  /** The number of messages dropped because the sender or recipient died before delivery. */
   readonly stale: number;
   /** The number of messages dropped because their checksum did not match. */
   readonly corrupt: number;
@@ -151,8 +151,8 @@ export class Mailbox {
 
   /**
    * Applies backpressure to the actor `source`, by leaving its ordinary (`bulk`) messages unread
-   * until `unhold` is called. Messages that travel through the supervisor for fault injection are
-   * still delivered, because they share a ring buffer with those of other senders.
+   * until `unhold` is called. Messages that the supervisor relays for fault injection are still
+   * delivered, because the relayed messages of all senders share one ring buffer.
    */
   hold(source: ActorId): void {
     const link = this.#linkOf(source);

@@ -12,9 +12,11 @@ import type { Clock } from '../../base/time/clock.js';
 export interface AskOptions {
   /**
    * How long to wait for the actor's response, in milliseconds. Must be greater than 0. When the
-   * timeout expires, the call rejects with `RAFT_TIMEOUT`. Default for a request sent with `ask`:
-   * 5,000; a method invoked with `Child.call` has no timeout, and waits for as long as the actor is
-   * alive.
+   * timeout expires, the call rejects with `RAFT_TIMEOUT`. Default for a message sent with `ask`:
+   * 5,000.
+   *
+   * `Child.call`, which runs a function in a supervised actor's thread, has no default timeout. It
+   * waits for as long as the actor is alive.
    */
   readonly timeoutMs?: number;
   /**

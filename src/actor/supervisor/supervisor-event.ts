@@ -19,7 +19,10 @@ export type ChildNews =
   | Omit<DownNotice, 'actor'>
   /** The child actor will be restarted in `afterMs` milliseconds. */
   | { readonly kind: 'restarting'; readonly afterMs: number }
-  /** The child actor exceeded its restart limit, and stays down until you call `restart`. */
+  /**
+   * The child actor crashed too often, so the supervisor has stopped restarting it. The actor stays
+   * down until you call `Supervisor.restart`.
+   */
   | { readonly kind: 'gave-up' };
 
 /**
@@ -68,16 +71,22 @@ export type ChildReport = Pick<Child, 'id' | 'actor' | 'incarnation' | 'state'>;
 export interface SupervisorCounters {
   /** The name, id and lifecycle state of each child actor. */
   readonly children: readonly ChildReport[];
-  /** The number of connected guests: actors that other threads created with `openGuest`. */
+  /**
+   * The number of guest actors that are connected to the supervisor. A guest is an actor that
+   * another thread created with `openGuest`, so the supervisor did not start it.
+   */
   readonly guests: number;
   /** The traffic counters of each link from one actor to another. */
   readonly links: readonly LinkReport[];
-  /** The supervisor's own message counters, including the messages that it relays for others. */
+  /**
+   * The supervisor's own message counters. They include the messages that the supervisor relays
+   * between other actors.
+   */
   readonly own: ActorCounters;
   /**
-   * The number of actors' messages that were dropped on their way through the supervisor.
-   * Messages take that route for fault injection, and are dropped if no `Supervisor.onRouted`
-   * callback is set to forward them.
+   * The number of messages that the supervisor dropped because it had no way to relay them. To
+   * inject network faults, the supervisor passes actors' messages to the `Supervisor.onRouted`
+   * callback, which forwards them. If no callback is set, the messages are dropped.
    */
   readonly unrouted: number;
 }

@@ -79,8 +79,9 @@ export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEve
    * Replaces one node with a new one without downtime, and resolves to the new node's name.
    *
    * Rejects with `RAFT_UNKNOWN_NODE`, `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
-   * `RAFT_TIMEOUT`, and with `RAFT_NODE_DOWN` if the process that runs the nodes exits first. A
-   * `signal` aborts the wait, but not the change.
+   * `RAFT_TIMEOUT`, and with `RAFT_NODE_DOWN` if the process that runs the nodes exits before the
+   * replacement is complete. Aborting `options.signal` rejects the call, but the replacement
+   * continues.
    */
   replaceNode(node: NodeId, options?: ReplaceNodeOptions): Promise<NodeId>;
 }

@@ -102,7 +102,10 @@ const windowOption = decimal({ min: Number.MIN_VALUE });
  * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: counts }));
  */
 export class RateLimitStore {
-  /** Always false, because the counters are shared with other processes. */
+  /**
+   * Tells express-rate-limit whether the request counts are private to this instance. Always false,
+   * because the counts are shared with other processes.
+   */
   readonly localKeys: boolean = false;
   readonly #opening: Promise<OpenedStore>;
   readonly #writes = new KeyQueues();

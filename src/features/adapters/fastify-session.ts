@@ -65,17 +65,17 @@ export class FastifySessionStore<S extends object = any> {
   /**
    * Saves a session as JSON, or deletes it if its cookie has expired.
    *
-   * For a session that was read earlier, only the properties changed since then are saved, and
-   * nothing is saved if the session no longer exists.
+   * If the session was read from this store earlier, only the properties that have changed since
+   * that read are saved. If such a session no longer exists in the store, nothing is saved.
    */
   set(id: string, session: S, callback?: (error?: unknown) => void): Promise<void> {
     return withCallback(callback, this.#sessions.set(id, this.#linkToOrigin(session)));
   }
 
   /**
-   * Saves a session only if the stored one has the given `generation`, the token with which
-   * `@fastify/session` detects a regenerated session. Fails with the code `ENOENT` if the session
-   * has expired, or was destroyed or regenerated.
+   * Saves a session only if the stored session has the given `generation`. The generation is a
+   * token that `@fastify/session` uses to detect that a session was regenerated. Fails with the
+   * code `ENOENT` if the session has expired, or was destroyed or regenerated.
    */
   compareAndSet(
     id: string,

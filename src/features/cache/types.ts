@@ -45,7 +45,7 @@ export interface CacheCallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options that control when an entry expires or is invalidated. */
+/** Options that control when a cache entry expires or is invalidated. */
 export interface CacheEntryOptions {
   /**
    * The entry's time to live in milliseconds, or `Infinity` for no expiry. Default: `ttlMs` of the
@@ -65,8 +65,8 @@ export interface CacheSetOptions extends CacheEntryOptions, CacheCallOptions {}
 /** The options of `cache.getOrLoad`. */
 export interface CacheLoadOptions extends CacheEntryOptions {
   /**
-   * Aborts the call, which then rejects with the signal's reason. A load that has started continues
-   * for other callers.
+   * Aborts the call, which then rejects with the signal's reason. If the `load` function has
+   * already started, it keeps running so that other callers can use its result.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -120,9 +120,9 @@ export interface CacheStats {
  * store uses. An object with a custom `toJSON` method, at any depth, is replaced by the result of
  * that method.
  *
- * Writes through one `Cache` object are applied in the order of the calls. An invalid argument
- * rejects with `RAFT_INVALID_OPTION`. All methods except `getOrLoad` also reject with the store's
- * errors.
+ * Writes through one `Cache` object are applied in the order of the calls. A call rejects with
+ * `RAFT_INVALID_OPTION` if an argument is invalid. If the underlying store fails, all methods
+ * except `getOrLoad` reject with the store's error.
  */
 export interface Cache<T = Value> {
   /** The name that was passed to `openCache`. */
@@ -165,9 +165,9 @@ export interface Cache<T = Value> {
    * Removes an entry. No later call gets the old value, even if a `getOrLoad` that started earlier
    * is still loading it.
    *
-   * Resolves to whether an entry was removed, even one that had already been invalidated. If you
-   * pass a transaction as `options.tx`, the entry is removed when it commits, and the call resolves
-   * to whether an entry exists at the time of the call.
+   * Resolves to true if an entry was removed, even if that entry had already been invalidated. If
+   * you pass a transaction as `options.tx`, the entry is removed when the transaction commits. The
+   * call then resolves to true if the entry exists at the time of the call.
    */
   delete(key: string, options?: CacheChangeOptions): Promise<boolean>;
 
@@ -194,8 +194,9 @@ export interface Cache<T = Value> {
   /**
    * Reads the cache's size and its counters, such as hits and misses.
    *
-   * The counts of other threads and processes can lag by up to a second. On etcd, those of a
-   * process that makes few calls can lag by up to 30 seconds.
+   * The counters include calls from other threads and processes, which can take up to a second to
+   * appear. If the cache is in an etcd-backed store (`openEtcdStore`), calls from a mostly idle
+   * process can take up to 30 seconds to appear.
    */
   stats(options?: CacheCallOptions): Promise<CacheStats>;
 }

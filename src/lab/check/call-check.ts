@@ -61,12 +61,12 @@ const clockOption: Option<Pick<Clock, 'nowMs'>> = {
 
 /** The result of `checkCalls`. Calls are identified by their index in the input. */
 export interface CallsResult {
-  /** Whether the calls are linearizable: `illegal` if not, and `unknown` if undecided. */
+  /** The outcome of the check: `linearizable`, `illegal` (not linearizable) or `unknown`. */
   readonly verdict: Verdict;
   /**
-   * The limit (time or memory) that made the check give up with the verdict `unknown`. The value is
-   * `undefined` if no limit was reached, even if the verdict is `unknown` because no call
-   * succeeded.
+   * The limit (time, memory or search steps) that made the check give up with the verdict
+   * `unknown`. The value is `undefined` if no limit was reached, even if the verdict is `unknown`
+   * because no call succeeded.
    */
   readonly exhausted: Exhausted | undefined;
   /**
@@ -83,7 +83,8 @@ export interface CallsResult {
 }
 
 /**
- * Checks whether the calls of one object are linearizable with respect to a model.
+ * Checks whether the recorded calls to one object, such as a register, are linearizable. `model`
+ * describes how the object behaves when calls run one at a time.
  *
  * If no call has the outcome `ok`, there is nothing to check, and the verdict is `unknown`.
  *

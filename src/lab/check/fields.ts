@@ -8,7 +8,10 @@
  */
 import type { Json } from './json.js';
 
-/** A key range in a history event, given by a prefix, bounds, or both. `{}` matches all keys. */
+/**
+ * The range of keys that a recorded store operation covers, for `checkHistory`. The range is given
+ * by a prefix, bounds, or both. `{}` matches all keys.
+ */
 export interface SeenRange {
   /** Limits the range to keys that start with this prefix. */
   readonly prefix?: string;
@@ -27,7 +30,7 @@ export interface SeenRange {
  * field that the response did not include.
  */
 export interface SeenEntry {
-  /** The entry's key. */
+  /** The key of the key-value entry that the client saw in a response. */
   readonly key: string;
   /** The entry's value, or `null` if the key does not exist or was deleted. */
   readonly value?: Json;
@@ -42,13 +45,14 @@ export interface SeenEntry {
 }
 
 /**
- * One step of a transaction in a history event: a revision check, a read or a write. All `check`
- * steps are evaluated first. Every other step sees the effects of the steps before it.
+ * One step of a transaction that is recorded for `checkHistory`: a revision check, a read or a
+ * write. All `check` steps are evaluated first. Every other step sees the effects of the steps
+ * before it.
  */
 export type SeenStep =
   /**
-   * A step that fails the transaction unless `key` was last changed at this store `revision`. A
-   * revision of 0 means that the key must not exist.
+   * A step that checks the store revision at which `key` was last changed. The transaction fails
+   * unless that revision equals `revision`. A `revision` of 0 means that the key must not exist.
    */
   | { readonly op: 'check'; readonly key: string; readonly revision: number }
   | { readonly op: 'get'; readonly key: string }
@@ -78,10 +82,10 @@ export function isRead({ op }: SeenStep): boolean {
 /** The fields of an event that apply only to certain operations. */
 export interface StoreFields {
   /**
-   * The store revision (store-wide change counter) that the operation read at or produced. In the
-   * event that starts the operation (`invoke`), this is the revision to read at. In the event that
-   * completes it, this is the store's revision after the operation, or for a `watch` the revision
-   * of the reported changes.
+   * The store revision (store-wide change counter) that the operation read at or produced. The
+   * meaning depends on the event. When the operation starts (`invoke`), this is the revision to
+   * read at. When the operation completes, this is the store's revision afterwards. For a completed
+   * `watch`, this is the revision of the reported changes.
    */
   readonly revision?: number;
   /**
@@ -94,11 +98,17 @@ export interface StoreFields {
    * revoked.
    */
   readonly leaseId?: string | null;
-  /** The time to live, in milliseconds, that a `set`, `cas` or `expire` gives the key. */
+  /**
+   * The time to live, in milliseconds, that this write gives the key. Applies to the operations
+   * `set`, `cas` (compare-and-swap) and `expire`.
+   */
   readonly ttlMs?: number;
-  /** Whether a `set` or `cas` keeps the key's existing TTL or lease. */
+  /**
+   * Whether this write keeps the key's existing time to live or lease. Applies to the operations
+   * `set` and `cas` (compare-and-swap).
+   */
   readonly keepTtl?: boolean;
-  /** Whether a `set` applies only if the key already exists. */
+  /** Whether this `set` operation takes effect only if the key already exists. */
   readonly ifPresent?: boolean;
   /** The key range that the operation lists (`entries`), counts (`count`) or watches (`watch`). */
   readonly range?: SeenRange;
@@ -107,25 +117,25 @@ export interface StoreFields {
   /** Whether a range read returns its entries in descending key order. */
   readonly reverse?: boolean;
   /**
-   * The revision after which a `watch` reports changes. If omitted, the watch starts at the current
-   * revision.
+   * The store revision (store-wide change counter) after which a `watch` reports changes. If
+   * omitted, the watch starts at the current revision.
    */
   readonly since?: number;
   /** The checks, reads and writes of a `transaction` operation, in order. */
   readonly steps?: readonly SeenStep[];
   /**
-   * Whether the transaction ran as a callback, rather than as a fixed list of steps.
-   * `store.transaction()` runs such callbacks. If true, all of the transaction's writes to one key
-   * count as a single change.
+   * Whether the transaction ran as a callback passed to `store.transaction()`. Otherwise it was a
+   * fixed list of steps. If true, all of the transaction's writes to one key count as a single
+   * change.
    */
   readonly isInteractive?: boolean;
   /** The results of a successful transaction, one per step. A step without a result has `null`. */
   readonly results?: readonly Json[];
   /**
-   * The key-value entries that the response contained. For a range read (the `entries` operation)
-   * these are all the entries that were read, and for a `watch` they are the changes. For a
-   * conditional write whose condition did not hold, they are the entries that the store found
-   * instead.
+   * The key-value entries that the store returned to the client. For a range read (the `entries`
+   * operation), these are all the entries that were read. For a `watch`, they are the changes. For
+   * a conditional write whose condition failed, they are the entries that the store held at the
+   * time.
    */
   readonly entries?: readonly SeenEntry[];
   /**
@@ -134,20 +144,21 @@ export interface StoreFields {
    */
   readonly peek?: boolean;
   /**
-   * A name that links a write with its retries. The checker treats all calls with the same name as
-   * one write, which must take effect at most once.
+   * A name shared by a write and its retries. The linearizability checker treats all calls with the
+   * same name as one write, which must take effect at most once.
    */
   readonly writeName?: string;
   /** The idempotency key of a write. At most one write with this key may take effect. */
   readonly onceKey?: string;
   /**
-   * A value that describes the request, sent with a write's idempotency key (`onceKey`). Calls with
-   * the same idempotency key but different fingerprints count as different writes, not as retries.
+   * A fingerprint of the write, which the client sent with its idempotency key (`onceKey`). Calls
+   * with the same idempotency key but different fingerprints count as different writes, not as
+   * retries.
    */
   readonly onceFingerprint?: string;
   /**
-   * Whether the store reported the write as a duplicate of an earlier one. Set in the completion of
-   * a call that has an idempotency key (`onceKey`).
+   * Whether the store reported the write as a duplicate of an earlier write. This field appears in
+   * the event that completes a call, if the call has an idempotency key (`onceKey`).
    */
   readonly isRepeat?: boolean;
   /**
@@ -156,14 +167,14 @@ export interface StoreFields {
    */
   readonly fencedBy?: { readonly name: string; readonly token: number };
   /**
-   * Whether an `unlock` forcibly releases a lock that another client holds. The holder may still
-   * record its own `unlock` for the same token.
+   * Whether this `unlock` operation forcibly releases a lock that another client holds. The history
+   * may also contain the holder's own `unlock`, with the same fencing token.
    */
   readonly isForced?: boolean;
   /**
-   * Whether the client learned this operation's outcome only after the call had failed. The call
-   * rejected with an error that left the outcome unknown, such as a timeout. The client then called
-   * `error.settle()`, which finds out whether the request took effect.
+   * Whether the client learned this operation's outcome only after the call had failed. After an
+   * error such as a timeout, a client does not know whether its request took effect. It can find
+   * out by calling `error.settle()`.
    */
   readonly isSettled?: boolean;
 }

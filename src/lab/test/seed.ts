@@ -29,8 +29,8 @@ import { isDeadlocked, realWorkOf, stuckError } from './stuck.js';
 import { type RecordingLevel, type SimulationSetup, TestBed } from './test-bed.js';
 
 /**
- * The test function that `simulate` runs once for each random seed. The seed fails if the function
- * throws or its promise rejects.
+ * The test function that `simulate` runs once for each random seed. The test fails for that seed if
+ * the function throws or its promise rejects.
  */
 export type SimulatedTest = (sim: Sim) => unknown;
 

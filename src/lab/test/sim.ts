@@ -33,8 +33,9 @@ export interface Sim {
   /** The random seed of this run, which determines its faults and the order of its messages. */
   readonly seed: number;
   /**
-   * The simulated cluster, for the test's own reads and writes and for injecting faults. Store
-   * calls on it wait until the cluster responds, and client faults do not affect them.
+   * The simulated cluster, for the test's own reads and writes and for injecting faults. These
+   * reads and writes wait until the cluster responds. They are not affected by faults that you
+   * inject into simulated clients.
    */
   readonly cluster: SimCluster;
   /**
@@ -61,8 +62,8 @@ export interface Sim {
   pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
   /**
    * Drops the response to the next write of the simulated client `name`. The write takes effect,
-   * but the call rejects with an error that leaves its outcome unknown, unless the client's store
-   * retries calls (the `retry` option).
+   * but the call rejects with an error that does not tell the client whether it did. If the `retry`
+   * option is set, the client retries the call instead.
    */
   loseReply(this: void, name: string): void;
   /**
@@ -87,9 +88,12 @@ export interface Sim {
    */
   skewClock(this: void, name: string, byMs: number): void;
   /**
-   * Asserts that `condition` is true at this call in at least one of the test's runs. `simulate`
-   * runs the test once per random seed, and rejects after the last run if the condition was never
-   * true. Use it to ensure that a test cannot pass without exercising the case it was written for.
+   * Asserts that `condition` is true in at least one of the test's runs. `name` identifies the
+   * condition.
+   *
+   * `simulate` runs the test once per random seed, and rejects after the last run if the condition
+   * was never true. Use this method to ensure that a test cannot pass without exercising the case
+   * it was written for.
    */
   sometimes(this: void, name: string, condition: unknown): void;
 }
@@ -103,7 +107,10 @@ export interface ClientFaultOptions {
   readonly forMs?: number;
 }
 
-/** The fault that `sim.cutOff()` or `sim.pause()` injected. Release or dispose of it to end it. */
+/**
+ * A fault that `sim.cutOff()` or `sim.pause()` injected into a simulated client. To end the fault,
+ * call `release()` or dispose of this object.
+ */
 export interface ClientFault extends Disposable {
   /** Ends the fault, so that the client reconnects or resumes. Calling it again has no effect. */
   release(): void;

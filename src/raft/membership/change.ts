@@ -64,9 +64,10 @@ const kinds: readonly unknown[] = ['add-learner', 'promote', 'demote', 'remove']
 /**
  * Computes the configuration that results from a membership change, without proposing it.
  *
- * The steps are applied in order, as one change. If the voters change, the result is a joint
- * configuration, and `leaveJoint` returns the final one. The final configuration must have a voter,
- * but the intermediate steps need not. An invalid change returns `accepted: false` with a reason.
+ * The steps in `changes` are applied in order, as one change. If the voters change, the result is a
+ * joint configuration, which you can pass to `leaveJoint` to get the final configuration. At least
+ * one voter must remain after the last step, but there may be none between steps. An invalid change
+ * returns `accepted: false` with a reason.
  */
 export function changeConfiguration(
   configuration: Configuration,
@@ -102,8 +103,8 @@ export function changeConfiguration(
 }
 
 /**
- * Returns the final configuration that follows a joint one. For a configuration that is not joint,
- * it returns an equal one.
+ * Returns the final configuration that follows a joint configuration. If `configuration` is not
+ * joint, the result has the same voters and learners.
  */
 export function leaveJoint({ voters, learners, demoted = [] }: Configuration): Configuration {
   return { voters, learners: [...learners, ...demoted] };

@@ -14,8 +14,9 @@ import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
  */
 export interface DiskFaults {
   /**
-   * The random seed that decides when disk faults occur. If several nodes are selected, each gets
-   * its own seed, counting up from this one. Default: the cluster's seed.
+   * The random seed that decides when disk faults occur. If you inject the faults into several
+   * nodes at once, the first node uses this seed, the second uses this seed plus 1, and so on.
+   * Default: the cluster's seed.
    */
   readonly seed?: number;
   /**
@@ -39,8 +40,8 @@ export interface DiskFaults {
   /** The probability that a write silently lands at the wrong offset in its file. */
   readonly misdirectChance?: number;
   /**
-   * The maximum number of writes that `flipChance` and `misdirectChance` silently corrupt. Default:
-   * no limit.
+   * The maximum number of writes that are silently corrupted. This limit covers both flipped bits
+   * (`flipChance`) and writes to the wrong offset (`misdirectChance`). Default: no limit.
    */
   readonly silentMax?: number;
   /** The probability that a write or sync stalls for `stallMs`. */

@@ -19,9 +19,12 @@ import { webPage } from './web-page.js';
 
 /** A labelled period, such as a fault, that `historyPage` draws along its time axis. */
 export interface Band {
-  /** The label that the page shows for the period, such as `n1 crashed`. */
+  /** The label of this period on the HTML timeline from `historyPage`, such as `n1 crashed`. */
   readonly name: string;
-  /** When the period began, in nanoseconds on the same clock as the history's events. */
+  /**
+   * When the period began, in nanoseconds. Use the same clock as for the operations that you passed
+   * to `checkHistory`.
+   */
   readonly at: Nanoseconds;
   /** When the period ended, in nanoseconds. Omit it if the period lasts until the history ends. */
   readonly until?: Nanoseconds | undefined;
@@ -33,17 +36,23 @@ export interface PageLeader {
   readonly leader: string;
   /** The Raft term in which the node was the leader. */
   readonly term: number;
-  /** When the node became leader, in nanoseconds on the same clock as the history's events. */
+  /**
+   * When the node became leader, in nanoseconds. Use the same clock as for the operations that you
+   * passed to `checkHistory`.
+   */
   readonly at: Nanoseconds;
-  /** When the node stopped leading, in nanoseconds. Omit it if it leads until the history ends. */
+  /**
+   * When the node stopped being the leader, in nanoseconds. Omit this field if the node is still
+   * the leader at the end of the recorded history.
+   */
   readonly until?: Nanoseconds | undefined;
 }
 
 /** A checked history for `historyPage` to draw, optionally with its faults and leaders. */
 export interface PageHistory {
-  /** The name that the page shows for the history, such as its file name. */
+  /** The title of this history on the HTML page from `historyPage`, such as its file name. */
   readonly name: string;
-  /** The result that `checkHistory` returned for this history. */
+  /** The result of the linearizability check to draw, as returned by `checkHistory`. */
   readonly result: HistoryResult;
   /** Labelled periods, such as injected faults, to draw along the page's time axis. */
   readonly bands?: readonly Band[];
