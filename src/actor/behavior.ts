@@ -77,8 +77,8 @@ export interface ActorContext<Data = unknown> {
 
 /**
  * The logic of an actor, as a set of callbacks that the runtime calls. The main one is `turn`,
- * which handles incoming messages. It runs to completion, without any other code of the actor
- * running in between.
+ * which handles incoming messages. Each call to `turn` runs to completion before any other code of
+ * the actor runs.
  */
 export interface Behavior {
   /**
@@ -104,8 +104,8 @@ export interface Behavior {
   /** Called when another actor is connected to this one after this one has started. */
   linkAttached?(peer: ActorId): void;
   /**
-   * Called when the actor `peer` is disconnected from this one. From then on, every attempt to send
-   * to `peer` over the link from `context.link(peer)` fails.
+   * Called when the actor `peer` is disconnected from this one. If you kept the link that
+   * `context.link(peer)` returned, sending on that link now fails.
    */
   linkDetached?(peer: ActorId): void;
   /** Called when a connected actor dies. If that actor is restarted, it keeps its id. */
@@ -117,9 +117,9 @@ export interface Behavior {
    */
   close?(): void | Promise<void>;
   /**
-   * Called when the actor is killed but its thread keeps running, as a shared thread does. It
-   * should release the actor's resources and do nothing else. The actor is not restarted until it
-   * finishes.
+   * Called when the actor is killed but its thread keeps running, for example because other actors
+   * share the thread. The callback should release the actor's resources and do nothing else. The
+   * actor is not restarted until the callback finishes.
    */
   abandon?(): void | Promise<void>;
 }

@@ -31,7 +31,7 @@ export interface DownNotice {
   readonly incarnation: number;
   /** Why the actor died. */
   readonly reason: DownReason;
-  /** The error that caused the death, if one is known. */
+  /** The error that caused the actor to die, if one is known. */
   readonly error?: ErrorRecord;
 }
 

@@ -36,9 +36,9 @@ import { type ActorRecord, RunningActor } from './running-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
 /**
- * An address that another thread passes to `openGuest` to join a supervisor's actors.
- * `Supervisor.openPort` creates it. The port is plain data, so any number of threads can open it,
- * each any number of times.
+ * An address with which another thread can exchange messages with a supervisor's actors. Create it
+ * with `Supervisor.openPort`, and pass it to `openGuest` in the other thread. The address is plain
+ * data, so any number of threads can use it, and a thread can use it repeatedly.
  */
 export interface GuestPort {
   readonly threadId: number;
@@ -80,8 +80,9 @@ export type StartGuest = (context: ActorContext) => Behavior;
 export const guestLeft = 'guest-left';
 
 /**
- * Runs a guest actor, which lets a thread that the supervisor did not start exchange messages with
- * its actors. The guest runs in the current thread, alongside the thread's other work.
+ * Creates an actor in the current thread, so that the thread can exchange messages with a
+ * supervisor's actors. Use it in a thread that the supervisor did not start. The new actor is
+ * called a guest, and runs alongside the thread's other work.
  *
  * `port` comes from `Supervisor.openPort`, and `start` creates the guest's behavior. By default,
  * the guest can send with `tell` and `ask` but has no handlers. A guest keeps the process alive

@@ -47,8 +47,8 @@ export interface StoreInfo {
   readonly operationsMax: number;
   /**
    * An opaque object that identifies the store's underlying connection. Several store objects, such
-   * as a store and a wrapper around it, can use one connection. They do if their `info().client`
-   * values are equal under `===`.
+   * as a store and a wrapper around it, can use one connection. Two stores share a connection if
+   * `a.info().client === b.info().client`.
    */
   readonly client: object;
 }
@@ -67,8 +67,8 @@ export type TransactionRangeOptions = Pick<RangeOptions, 'limit' | 'reverse'>;
 
 /**
  * The first argument of a transaction's `entries`, `keys` and `count` methods: a key range such as
- * `{ prefix: 'job/' }`, optionally with `limit` and `reverse`. If the second argument also sets one
- * of those two, it takes precedence.
+ * `{ prefix: 'job/' }`, optionally with `limit` and `reverse`. If both arguments set `limit` or
+ * `reverse`, the second argument takes precedence.
  */
 export type TransactionRange = KeyRange & TransactionRangeOptions;
 
@@ -145,8 +145,8 @@ export interface MoveResult<T = Value> extends AtomicResult {
    */
   readonly moved: readonly StoreEntry<T>[];
   /**
-   * Whether any keys remain under the prefix that `move()` took keys from. False if a `check()`
-   * condition of the atomic write failed.
+   * Whether any keys with the old prefix remain after `move()` has renamed a batch of them. False
+   * if a `check()` condition of the atomic write failed.
    */
   readonly hasMore: boolean;
 }
@@ -183,8 +183,9 @@ export interface BalsaAtomic<V = Value> extends Atomic<V> {
  */
 export interface MovingAtomic<V = Value, T = V> extends Atomic<V> {
   /**
-   * Commits the atomic write: applies the move and all other operations in one revision, or none of
-   * them. The result lists the moved entries, and has `succeeded: false` if a check failed.
+   * Commits an atomic write that renames keys with `move`. Either all of its operations are applied
+   * in one store revision, or none is applied. The result lists the renamed entries, and has
+   * `succeeded: false` if a `check()` condition failed.
    */
   commit(options?: CommitOptions): Promise<MoveResult<T>>;
 }
@@ -218,7 +219,7 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /**
    * Removes a key's TTL or detaches it from its lease, so that the key no longer expires. Resolves
-   * to false if it had neither.
+   * to false if the key had no TTL and no lease.
    */
   persist(key: Key, options?: WriteOptions): Promise<boolean>;
 
@@ -299,8 +300,8 @@ export interface BalsaStore<V = Value> extends Store<V> {
    * request.
    *
    * Every store that balsa opens has this method. The type marks it as optional only so that your
-   * own mocks and wrappers can omit it. A wrapper should still forward it, because balsa's job
-   * queues and its adapters for other libraries call it.
+   * own mocks and wrappers can omit it. A wrapper should still forward the method, because balsa's
+   * job queues and library adapters call it.
    */
   info?(): StoreInfo;
 }
@@ -316,8 +317,8 @@ export type LockedCode<T, V = Value> = (
 ) => Promise<T> | T;
 
 /**
- * The store that `withLock` passes to its callback. Writes succeed only while the lock is still
- * held.
+ * The store that `store.withLock()` passes to its callback. Writes through this store succeed only
+ * while the caller still holds the lock.
  */
 export interface LockedStore<V = Value>
   extends Pick<

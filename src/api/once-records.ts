@@ -7,8 +7,9 @@ import { onceStart } from '../protocol/once-keys.js';
 import { keyText } from './key-range.js';
 
 /**
- * The key range in which the store keeps its idempotency records, which hold the results of writes
- * made with the `once` option. Other ranges never include these keys.
+ * The key range in which the store keeps its idempotency records. A record holds the result of a
+ * write that was made with the `once` option, so that a retry is not applied twice. No other key
+ * range includes these records.
  *
  * `store.count(onceRange)` counts the records, and `store.delete(onceRange)` frees their space,
  * even in a full store. If you retry a write after its record is deleted, it is applied again.

@@ -75,12 +75,14 @@ export type KeyRange =
 
 /**
  * The first argument of a store's `entries`, `keys` and `count` methods: a key range such as
- * `{ prefix: 'user/' }`, optionally with `limit`, `reverse` and `revision`. If the second argument
- * also sets one of those three, it takes precedence.
+ * `{ prefix: 'user/' }`, optionally with `limit`, `reverse` and `revision`. If both arguments set
+ * the same option, the second argument takes precedence.
  */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
-/** A stored key with its value and metadata, as returned by `entry` and `entries`. */
+/**
+ * A stored key with its value and metadata, as returned by `store.entry()` and `store.entries()`.
+ */
 export interface StoreEntry<T = Value> {
   /** The key, as a string. */
   readonly key: string;
@@ -143,9 +145,9 @@ export type CasResult = SetResult;
 /** The result of committing an atomic write with `store.atomic().commit()`. */
 export interface AtomicResult extends WriteResult {
   /**
-   * The current entries of the keys that the atomic write passed to `check()`. Present only if one
-   * of those conditions failed. An element is `undefined` if its key does not exist. Values are
-   * included only for the first 16 MiB of entries.
+   * The current entries of the keys that the atomic write passed to `check()`. Present only if a
+   * `check()` condition failed. An element is `undefined` if its key does not exist. After the
+   * first 16 MiB of entries, the remaining entries have no values.
    */
   readonly entries?: readonly (StoreEntry | undefined)[];
 }
@@ -153,9 +155,9 @@ export interface AtomicResult extends WriteResult {
 /** The result of a command that was committed and applied by a custom state machine. */
 export interface SubmitResult<Result = Value> {
   /**
-   * The index of the log entry that contains the command. The index is not unique, because
-   * concurrent commands share an entry, so do not use it as an id. A retry with the same
-   * idempotency key (the `once` option) returns the index of the first call.
+   * The index of the log entry that contains the command. Concurrent commands can share an entry,
+   * so do not use the index as a unique id. A retry with the same idempotency key (the `once`
+   * option) returns the index of the first call.
    */
   readonly index: number;
   /** The value that the state machine returned, which is the same on every node. */
@@ -168,8 +170,8 @@ export interface SubmitResult<Result = Value> {
  */
 export interface Atomic<V = Value> {
   /**
-   * Adds a condition to the atomic write: the key must have last been set at `revision`. If
-   * `revision` is 0 or omitted, the key must not exist.
+   * Adds a condition to the atomic write: the key's most recent write must have the given
+   * `revision`. If `revision` is 0 or omitted, the key must not exist.
    */
   check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
   /** Adds an operation to the atomic write that sets `key` to `value`. */
@@ -229,9 +231,15 @@ export type Change<T = Value> =
  * order they were written, with the store revision of that write.
  */
 export interface RevisionChanges<T = Value> {
-  /** The revision of these changes. Pass it as `since` to resume the watch after them. */
+  /**
+   * The store revision at which these changes were made. To resume watching after them, pass this
+   * revision as the `since` option of `store.watch()`.
+   */
   readonly revision: number;
-  /** The keys that were set or deleted. */
+  /**
+   * The changes that one write made to the watched keys. Each describes a key that was set or
+   * deleted.
+   */
   readonly changes: readonly Change<T>[];
 }
 
@@ -400,7 +408,8 @@ export interface Store<V = Value> extends AsyncDisposable {
 
   /**
    * Iterates over the changes to a key or a range. Every change is delivered exactly once and in
-   * order, and a revision is never split. The watch continues across leader changes and restarts.
+   * order, and all changes of one store revision arrive in the same item. The watch continues
+   * across leader changes and restarts.
    *
    * Unread changes are kept in the store's history, which is limited in size. A watch that falls
    * too far behind fails with `RAFT_COMPACTED`; `details.revision` is the oldest revision to resume

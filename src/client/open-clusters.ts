@@ -40,16 +40,17 @@ export interface ConnectOptions extends WaitOptions {
    */
   readonly name?: string;
   /**
-   * Opens a separate client with this id, so that injected faults can target it. For example:
-   * `cluster.isolate('worker')`. The id has 1 to 100 characters, and must not be a node id, a role
-   * such as `leader`, or the id of an open client. Default: the client that all `connect` calls in
-   * this thread share, which has a generated id such as `c1`.
+   * Opens a separate client with this id, so that injected faults can target the client. For
+   * example, `cluster.isolate('worker')` cuts off the client whose id is `worker`. The id has 1 to
+   * 100 characters, and must not be a node id, a role such as `leader`, or the id of an open
+   * client. Without an id, all `connect` calls in a thread share one client. Default: a generated
+   * id such as `c1`.
    */
   readonly id?: string;
   /**
-   * Whether calls keep retrying through transient faults, with no default timeout. `connect` calls
-   * in one thread normally share a client, but a value that differs from the cluster's `retry`
-   * option opens a separate one. Default: the cluster's setting.
+   * Whether calls keep retrying through transient faults, with no default timeout. All `connect`
+   * calls in a thread normally share one client. If this value differs from the cluster's `retry`
+   * option, `connect` opens a separate client. Default: the cluster's setting.
    */
   readonly retry?: boolean;
 }

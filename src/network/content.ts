@@ -8,12 +8,12 @@ import { isRecord } from '../base/options/fields.js';
 import type { Option } from '../base/options/options.js';
 
 /**
- * The `content` filter of a network fault rule, which selects the Raft messages that it affects.
- * Pass a predicate function, or an object of the field values that a message must have.
+ * The `content` option of a network fault, which limits the fault to matching Raft messages. Pass a
+ * predicate function, or an object of the field values that a message must have.
  *
- * Fields are compared with `Object.is`. The function receives a `Message` from `balsa/raft`, whose
- * bytes are valid only during the call. If the function throws, the error becomes an uncaught
- * exception and the message does not match.
+ * Fields are compared with `Object.is`. The function receives the decoded message (the `Message`
+ * type of `balsa/raft`). Any byte arrays in the message are valid only during the call. If the
+ * function throws, the error becomes an uncaught exception and the message does not match.
  */
 export type ContentPredicate =
   | ((content: unknown) => boolean)

@@ -32,8 +32,8 @@ export type PartitionShape =
    */
   | { readonly kind: 'symmetric'; readonly groups: readonly Selector[] }
   /**
-   * Blocks messages from the `from` nodes to the `to` nodes, but not the other way. If you omit one
-   * of the two, it means all other nodes.
+   * Blocks messages from the `from` nodes to the `to` nodes, but not the other way. If you omit
+   * `from`, it defaults to all nodes that are not in `to`, and vice versa.
    */
   | { readonly kind: 'one-way'; readonly from?: Selector; readonly to?: Selector }
   /** Cuts each of the selected nodes off from every other node. */
@@ -46,8 +46,8 @@ export type PartitionShape =
   /** Cuts a minority of the nodes off from the rest: the given `minority`, or a random one. */
   | { readonly kind: 'majority-minority'; readonly minority?: Selector }
   /**
-   * Splits the nodes into two random halves, with one node connected to both: the given `bridge`,
-   * or a random one.
+   * Splits the nodes into two random halves that cannot reach each other. One node, `bridge`, stays
+   * connected to both halves. If you omit `bridge`, a random node is chosen.
    */
   | { readonly kind: 'bridge'; readonly bridge?: Selector }
   /**

@@ -36,28 +36,30 @@ import type { Value } from './value.js';
  */
 export interface Machine {
   /**
-   * The name of the state machine, such as `counter`. Must not be empty. A `dataDir` can be opened
-   * only with a state machine of the same name, and otherwise fails with `RAFT_WRONG_MACHINE`. A
-   * `dataDir` that was written without a name can later be opened with one. Default: none.
+   * The name of the state machine, such as `counter`. Must not be empty. The name is recorded in
+   * the cluster's data directory (`dataDir`). Reopening the directory with a differently named
+   * state machine fails with `RAFT_WRONG_MACHINE`. If the directory has no name recorded, any name
+   * is accepted. Default: none.
    */
   readonly name?: string;
   /**
    * The version of the state machine's code. Change it whenever a command could produce a different
-   * result. The log records it as a string, and a node that would have to replay commands of
-   * another version fails with `RAFT_WRONG_MACHINE`. Closing the cluster saves a snapshot of a
-   * versioned state machine, so the next version starts from that snapshot instead of replaying old
-   * commands. Default: none, and code changes are not detected.
+   * result. The version is recorded in the log as a string. If a node would have to replay commands
+   * that were logged under another version, it fails with `RAFT_WRONG_MACHINE`. If a version is
+   * set, closing the cluster saves a snapshot of the state machine. The next version then starts
+   * from that snapshot instead of replaying old commands. Default: none, and code changes are not
+   * detected.
    */
   readonly version?: string | number;
   /**
-   * Other versions of this state machine whose logged commands this code can replay. The results
-   * must be identical to the original ones. In `apply`, `context.version` tells you which version a
-   * command was logged under. Default: none.
+   * Other versions of this state machine whose logged commands this version can replay. Replaying
+   * such a command must give the same result as it gave originally. In `apply`, `context.version`
+   * tells you which version a command was logged under. Default: none.
    */
   readonly replays?: readonly (string | number)[];
   /**
-   * Applies a committed command to the state, and returns its result. The client's `submit()` call,
-   * which sent the command, resolves to an object with this `result`.
+   * Applies a committed command to the state, and returns its result. The `submit()` call that sent
+   * the command resolves to an object whose `result` field holds the return value.
    *
    * `apply` is called once for each command, even if the client had to resend it. Commands and
    * results can be any value that the store accepts. An encoded result is limited to the cluster's
@@ -67,8 +69,8 @@ export interface Machine {
    * commands. To generate ids, keep a counter in the state: `const id = ++this.lastId`.
    *
    * If a command cannot be carried out, report that in the result. If `apply` throws, `submit`
-   * rejects with `RAFT_MACHINE_FAILED`. A command that throws must leave the state unchanged, and
-   * must do so on every node.
+   * rejects with `RAFT_MACHINE_FAILED`. A command that throws must throw on every node, and must
+   * leave the state unchanged.
    */
   apply(command: Value, index: number, context: MachineContext): Value;
   /** Returns the result of a read-only query. It must not change the state. */
@@ -99,12 +101,12 @@ export interface Machine {
   snapshot(): Uint8Array | Iterable<Uint8Array>;
   /**
    * Replaces the whole state with that of a snapshot. A node calls this method when it starts from
-   * a snapshot, and when it lags so far behind that the leader sends it one. The state must be
-   * complete when the method returns, so it cannot be `async`.
+   * a snapshot, and when it lags so far behind that the leader sends it a snapshot. The method
+   * cannot be `async`, because the state must be complete when the method returns.
    *
    * The `snapshot` argument holds all bytes that the `snapshot()` method produced, joined in a
    * separate `ArrayBuffer` that you may keep and modify. `version` is the version of the state
-   * machine that wrote it, if it had one.
+   * machine that wrote the snapshot, or `undefined` if that state machine declared no version.
    */
   restore(snapshot: Uint8Array, version?: string): void;
 }
@@ -119,7 +121,10 @@ export interface MachineContext {
    * `Date.now()`. It never decreases, even if the system clock is set back.
    */
   readonly nowMs: number;
-  /** The version of the state machine when the command was submitted, if it had one. */
+  /**
+   * The `version` that the state machine had when this command was submitted. The value is
+   * `undefined` if the state machine declared no version.
+   */
   readonly version?: string | undefined;
   /**
    * Returns a pseudorandom number from 0 up to 1 that is the same on every node. Use it instead of

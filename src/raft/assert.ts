@@ -7,8 +7,8 @@
  */
 
 /**
- * Thrown when one of Raft's invariants is violated. The cause is either a bug in the core, or a
- * peer or storage layer that broke its contract. The node must be stopped.
+ * Thrown when one of Raft's invariants is violated. The cause is either a bug in balsa's Raft
+ * implementation, or a peer or storage layer that broke its contract. The node must be stopped.
  */
 export class InvariantError extends Error {
   /** The error's name, which is always `'InvariantError'`. */

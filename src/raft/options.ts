@@ -23,21 +23,22 @@ export interface RecoveredLog {
   /** The term of the last entry that the snapshot covers, or 0 without a snapshot. */
   readonly snapshotTerm: number;
   /**
-   * The headers of the stored entries, which must be consecutive. The first index is at most
-   * `snapshotIndex + 1`. It can be lower, because a node keeps older entries for lagging followers.
+   * The header of each stored log entry, that is, the entry without its payload. The indexes must
+   * be consecutive. The first index is at most `snapshotIndex + 1`. It can be lower, because a node
+   * keeps older entries for lagging followers.
    */
   readonly entries: readonly EntryHeader[];
   /**
-   * The term of the entry just before `entries`. It is needed only if `entries` starts at or below
-   * `snapshotIndex`. If you omit it in that case, the first entry is treated as compacted and can
-   * no longer be sent to followers.
+   * The term of the log entry that precedes the first stored entry, `entries[0]`. The term is
+   * needed only if the index of `entries[0]` is at most `snapshotIndex`. If you omit it in that
+   * case, `entries[0]` is treated as compacted and can no longer be sent to followers.
    */
   readonly baseTerm?: number;
   /**
-   * The cluster membership in effect at the stored snapshot. For a snapshot that this node took,
-   * use what `Raft.configurationAt(snapshotIndex)` returned. For one from the leader, use the
-   * `membership` of its InstallSnapshot messages. You may omit it only if the membership had never
-   * changed by then.
+   * The cluster membership as of the last entry that the stored snapshot covers. If this node took
+   * the snapshot, pass what `Raft.configurationAt(snapshotIndex)` returned. If the leader sent the
+   * snapshot, pass the `membership` field of the leader's InstallSnapshot messages. You may omit
+   * this field only if the cluster still had its initial membership at that entry.
    */
   readonly membership?: RaftMembership;
 }
@@ -69,14 +70,15 @@ export interface RaftOptions {
   /** The interval between a leader's heartbeats, in ticks. */
   readonly heartbeatTicks: number;
   /**
-   * Returns a random election timeout in ticks, an integer from `min` to `max`. This is the core's
-   * only source of randomness. Each node needs a different random sequence, or elections can end in
-   * split votes indefinitely (Raft paper §5.2).
+   * Returns a random election timeout in ticks, an integer from `min` to `max`. A `Raft` node has
+   * no other source of randomness. Each node needs a different random sequence, or elections can
+   * end in split votes indefinitely (Raft paper §5.2).
    */
   readonly drawElectionTicks: (min: number, max: number) => number;
   /**
-   * Encodes a configuration as the payload of its log entry. Use this if your storage or transport
-   * carries only payloads. Default: the payload is empty.
+   * Encodes a cluster configuration as bytes, which become the payload of its log entry. Use this
+   * option if your storage or transport keeps only an entry's payload, and would lose its
+   * `configuration` field. Default: the payload is empty.
    */
   readonly encodeConfiguration?: (configuration: Configuration) => Uint8Array;
   /** Whether to run a PreVote round before each election (Raft dissertation 9.6). Default: true. */
@@ -101,40 +103,44 @@ export interface RaftOptions {
    */
   readonly appendBytesMax?: number;
   /**
-   * The maximum number of uncommitted payload bytes from a leader's own term. Beyond this limit,
-   * the leader rejects proposals. Default: 64 MiB.
+   * The maximum total payload size of a leader's uncommitted entries, in bytes. Only entries from
+   * the leader's current term count. Beyond this limit, the leader rejects proposals. Default: 64
+   * MiB.
    */
   readonly uncommittedBytesMax?: number;
   /** The maximum number of pending ReadIndex reads, local or from followers. Default: 65,536. */
   readonly readsMax?: number;
   /**
-   * The maximum clock drift between two nodes during `electionTicksMin`, in ticks. The leader's
-   * read lease, during which it serves reads without contacting a quorum, is shortened by this many
-   * ticks, in addition to a margin for rounding. Default: 2.
+   * The maximum clock drift between two nodes over a period of `electionTicksMin`, in ticks. A
+   * leader can serve reads without contacting a quorum while it holds a read lease. The lease is
+   * shortened by this many ticks, plus a margin for rounding. Default: 2.
    */
   readonly leaseDriftTicks?: number;
   /**
-   * Whether the node may have promised a leader, before it restarted, not to vote for others.
+   * Whether this node might still be bound by a promise that it made before it restarted.
    *
-   * A leader relies on such promises for its read lease, during which it serves reads without
-   * contacting a quorum. If this option is true, the node keeps the promise for `electionTicksMin`
-   * after it starts. Pass false if all possible leaders are known to have stopped, so that the node
-   * can vote and campaign from its first tick. Default: true for a node that ran before.
+   * A follower that hears from a leader promises not to vote for another node for a while. The
+   * leader relies on these promises to serve reads without contacting a quorum (a read lease). If
+   * this option is true, the node keeps such a promise for `electionTicksMin` after it starts. Pass
+   * false if all possible leaders are known to have stopped, so that the node can vote and campaign
+   * from its first tick. Default: true for a node that ran before.
    */
   readonly mayHavePromised?: boolean;
   /**
    * The minimum delay before the node starts its first election, in ticks.
    *
-   * The delay ends early if the node hears from a leader. If your code starts all the nodes, the
-   * delay gives it time to choose the first candidate, by calling
-   * `leaderEnded(term, { campaigns: true })` on that node. Any call to `leaderEnded` also shortens
-   * the remaining delay to at most three election timeouts. Default: 0.
+   * The delay ends early if the node hears from a leader. If you start all the nodes yourself, the
+   * delay gives you time to choose the first candidate. Call
+   * `raft.leaderEnded(term, { campaigns: true })` on the chosen node to make it start an election
+   * immediately. Without `campaigns`, that call shortens the remaining delay to at most three
+   * election timeouts. Default: 0.
    */
   readonly startTicks?: number;
   /**
-   * A number that must be different each time the node starts. It keeps read ids unique across
-   * restarts, so that a late response to an earlier run is not mistaken for a current one. An
-   * integer from 0 to 1,000,000. Default: 0.
+   * A number that must be different each time the node starts. The node uses it to keep the ids of
+   * its ReadIndex requests unique across restarts. Otherwise a late response to a request from
+   * before a restart could be taken for the response to a new request. An integer from 0 to
+   * 1,000,000. Default: 0.
    */
   readonly incarnation?: number;
 }

@@ -19,12 +19,13 @@ import type { ProgressState } from './progress.js';
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
 /**
- * A linearizable read that may be served once the state machine has applied the log up to `index`.
+ * A linearizable read that the leader has confirmed, as listed in `Raft.ready().reads`. Serve the
+ * read once the state machine has applied the log up to `index`.
  */
 export interface ConfirmedRead {
-  /** The id that `Raft.readIndex` returned. */
+  /** The id of this read, as returned by the `Raft.readIndex` call that started it. */
   readonly readId: number;
-  /** The index that must be applied before the read is served. */
+  /** The log index that the state machine must have applied before you serve this read. */
   readonly index: number;
 }
 
@@ -66,15 +67,16 @@ export interface Ready {
    */
   readonly messagesAfterDurable: readonly OutboundMessage[];
   /**
-   * The chunks of a snapshot that this node has received from the leader. Store them in order,
-   * after this batch's log `entries`. Once the last chunk is stored, replace the state machine's
-   * state with the snapshot and call `Raft.installed`.
+   * The chunks of a snapshot that this node has received from the leader. First store the log
+   * `entries` from the same `Raft.ready()` result, and then store the chunks in order. Once the
+   * last chunk is stored, replace the state machine's state with the snapshot and call
+   * `Raft.installed`.
    */
   readonly snapshotParts: readonly SnapshotPart[];
   /**
-   * The index up to which log entries are committed and may be applied. You can apply them in
-   * chunks of any size. The index never decreases, and only covers entries that you have: those
-   * that were in your storage at startup, or that `Raft.ready()` has returned.
+   * The index up to which log entries are committed and may be applied. You can apply the entries
+   * in chunks of any size. The index never decreases. You already have every entry up to this
+   * index: each was either in your storage at startup or returned by `Raft.ready()`.
    */
   readonly commitIndex: number;
   /**
@@ -87,9 +89,10 @@ export interface Ready {
   /** The node's role, leader and term, if any of them changed since the last `Raft.ready()`. */
   readonly leadership?: Leadership;
   /**
-   * The cluster configuration in effect, if it changed since the last `Raft.ready()`. A log
-   * truncation can also restore an earlier configuration. Handle this field first, because the
-   * messages, commits and reads that are returned with it may depend on it.
+   * The cluster configuration in effect, if it changed since the last `Raft.ready()`. The change
+   * can be a return to an earlier configuration, if the log was truncated. Handle this field first,
+   * because the messages, commits and reads in the same `ready()` result may depend on the new
+   * configuration.
    */
   readonly membership?: RaftMembership;
 }
@@ -106,12 +109,12 @@ export type ProposeResult =
     };
 
 /**
- * The result of `Raft.proposeChange`. An accepted membership change is in the leader's log and in
- * effect there, but is not committed yet.
+ * The result of `Raft.proposeChange`. If the membership change is accepted, the leader has appended
+ * it to its log and already uses the new configuration. The change is not committed yet.
  *
  * The rejection reason `no-commit-in-term` means that the leader is newly elected, so retry
- * shortly. `stale-configuration` means that you passed the `expectedIndex` option, and it is not
- * the log index of the current configuration.
+ * shortly. `stale-configuration` means that you passed the `expectedIndex` option, and its value is
+ * not the log index of the current configuration.
  */
 export type ProposeChangeResult =
   | { readonly accepted: true; readonly index: number; readonly term: number }
@@ -159,11 +162,15 @@ export interface ProgressStatus {
   readonly inflightEntries: number;
   /** The number of payload bytes that were sent to the peer but not yet acknowledged. */
   readonly inflightBytes: number;
-  /** During a snapshot transfer, the snapshot's index and the bytes received so far. */
+  /**
+   * The progress of the snapshot that the leader is sending to the peer, if any. `index` is the
+   * last log index that the snapshot covers, and `offset` is the number of bytes that the peer has
+   * received.
+   */
   readonly snapshot?: { readonly index: number; readonly offset: number };
 }
 
-/** A point-in-time copy of a node's state, as plain data. */
+/** The result of `Raft.status()`: a point-in-time copy of a node's state, as plain data. */
 export interface RaftStatus {
   /** The id of the node. */
   readonly id: NodeId;
@@ -187,17 +194,20 @@ export interface RaftStatus {
   readonly firstLogIndex: number;
   /** The highest index up to which the log is on this node's stable storage. */
   readonly stableIndex: number;
-  /** The index up to which all members have stored the log. */
+  /** The highest log index that every member of the cluster is known to have stored. */
   readonly replicatedByAll: number;
   /** The target of the leadership transfer in progress, if any. */
   readonly transferee?: NodeId;
   /** The number of pending ReadIndex reads at this node, both local and from followers. */
   readonly readsWaiting: number;
-  /** The configuration in effect. It is committed if its index is at most `commitIndex`. */
+  /**
+   * The cluster configuration that the node is using, and the index of its log entry. The
+   * configuration is committed if `membership.index` is at most `commitIndex`.
+   */
   readonly membership?: RaftMembership;
   /**
-   * On a leader, the replication progress of every other member. Removed nodes are included until
-   * their removal is committed.
+   * On a leader, the replication progress of every other member. A node that is being removed from
+   * the cluster is included until its removal is committed.
    */
   readonly progress?: Readonly<Record<NodeId, ProgressStatus>>;
 }
@@ -205,13 +215,17 @@ export interface RaftStatus {
 /** A node's election timer and recent vote rejections, for monitoring. */
 export interface ElectionStatus {
   /**
-   * The state of the election timer. Absent on a leader, on a node that may not campaign, and while
-   * an idle cluster has stopped its heartbeats.
+   * The state of the election timer. Absent on a leader, and on a node that cannot start an
+   * election, such as a learner. Also absent while the cluster is idle and has suspended its
+   * heartbeats and elections.
    */
   readonly timer?: {
     /** The randomized election timeout, in ticks. */
     readonly timeoutTicks: number;
-    /** The ticks left until the node starts an election, unless it hears from a leader or votes. */
+    /**
+     * The number of ticks left until the node starts an election. The countdown restarts when the
+     * node hears from a leader or grants a vote.
+     */
     readonly leftTicks: number;
   };
   /** The last eight vote requests that the node rejected, oldest first. */

@@ -4,13 +4,19 @@
  */
 import type { NodeId } from '../raft/index.js';
 
-/** A resource that can run out: the store's bytes or keys, or a node's memory or disk. */
+/**
+ * The resource that a usage warning is about. `bytes` and `keys` are the store's total size and its
+ * number of keys. `memory` and `disk` are those of one node.
+ */
 export type Resource = 'bytes' | 'keys' | 'memory' | 'disk';
 
 /** A warning that the store, or a node's memory or disk, is at least 80% full. */
 export interface UsageWarning {
   readonly resource: Resource;
-  /** The fraction of the resource that is in use. At 1, new data is rejected. */
+  /**
+   * The fraction of the nearly full resource, such as memory or disk, that is in use. When the
+   * fraction reaches 1, the store rejects new data.
+   */
   readonly usedRatio: number;
 }
 

@@ -19,14 +19,14 @@ export type { ReportQuery, Reports } from '../replica/node/node-reports.js';
 export type { TurnReport } from '../replica/node/turn-meter.js';
 
 /**
- * The lifecycle state of a node. `starting` includes waiting for an automatic restart. A node that
- * is `down` stays down until `restart` is called.
+ * The lifecycle state of a node. A node that is waiting for an automatic restart counts as
+ * `starting`. A node that is `down` stays down until you call `cluster.restart`.
  */
 export type NodeState = 'starting' | 'running' | 'paused' | 'down';
 
 /**
- * The status of one node. It is read from shared memory, so it is available even if the node is
- * paused or down.
+ * The status of one node. The status is read from shared memory, so it is available even if the
+ * node is paused or down.
  */
 export interface NodeStatus extends Gauges {
   /** The name of the node. */
@@ -35,7 +35,7 @@ export interface NodeStatus extends Gauges {
   readonly state: NodeState;
   /** Whether the node is a learner, which receives the log but does not vote. */
   readonly isLearner: boolean;
-  /** How many times this node was started. 0 while it is down. */
+  /** The number of times that this node has been started, or 0 while the node is down. */
   readonly incarnation: number;
   /** The storage error that keeps the node down, if any. */
   readonly failure?: { readonly code: string; readonly message: string };
@@ -45,8 +45,8 @@ export interface NodeStatus extends Gauges {
    */
   readonly isDiverged?: true;
   /**
-   * The faults that `cluster.disk` is injecting into this node's disk. They last until the node
-   * next starts. Absent if there are none.
+   * The disk faults that have been injected into this node with `cluster.disk`. They last until the
+   * node is restarted. Absent if there are none.
    */
   readonly diskFaults?: DiskFaults;
 }
@@ -60,7 +60,10 @@ export interface ClusterStatus {
   readonly leaderId: NodeId | undefined;
   /** The newest term that any node knows. */
   readonly currentTerm: number;
-  /** The voters and the learners. During joint consensus, `outgoing` lists the old voters. */
+  /**
+   * The cluster's voters and learners. During a membership change that uses joint consensus,
+   * `configuration.outgoing` lists the old voters.
+   */
   readonly configuration: Configuration;
   /** All nodes, whether or not they are running. */
   readonly nodes: readonly NodeStatus[];
@@ -84,7 +87,10 @@ export interface LinkTraffic extends Link {
 export interface Inspection {
   /** The index of the last log entry that the node has applied. */
   readonly lastApplied: number;
-  /** A hash of the state, equal on all nodes that have applied the same entries. */
+  /**
+   * A hash of the node's replicated state. Nodes that have applied the same log entries have the
+   * same hash.
+   */
   readonly digest: string;
   /** The number of keys in the node's copy of the store. */
   readonly keys: number;
@@ -101,9 +107,15 @@ export interface ClusterMetrics {
   readonly elections: number;
   /** The number of node restarts, not counting each node's first start. */
   readonly restarts: number;
-  /** How many times the nodes' states were compared to detect corruption. */
+  /**
+   * The number of corruption checks so far. In each check, the cluster compares the nodes'
+   * replicated states, which should be identical.
+   */
   readonly corruptionChecks: number;
-  /** The number of nodes whose state differs from the others. */
+  /**
+   * The number of nodes whose replicated state differs from that of the other nodes. The nodes
+   * compare their states periodically to detect corruption.
+   */
   readonly divergedNodes: number;
   /** The current number of voters, both old and new during joint consensus. */
   readonly voters: number;
@@ -111,7 +123,10 @@ export interface ClusterMetrics {
   readonly learners: number;
   /** The counters of each node, by node id. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
-  /** Counts of what injected network faults did to messages, by name, such as `dropped`. */
+  /**
+   * Counts of the messages that have passed through network fault injection. Each key names what
+   * happened to the messages, such as `dropped`, `delayed` or `delivered`.
+   */
   readonly network: Readonly<Record<string, number>>;
   /** Resident memory of the process, in bytes. */
   readonly rssBytes: number;
@@ -121,7 +136,10 @@ export interface ClusterMetrics {
 export interface NodeMetrics extends Gauges {
   /** How many times this node was started. */
   readonly incarnation: number;
-  /** Counters of the node's incoming message queue. Absent while the node cannot respond. */
+  /**
+   * The counters of the node's incoming message queue. Absent if the node cannot respond to the
+   * request for its metrics, for example because it is down.
+   */
   readonly mailbox?: MailboxCounters;
   /** The number of messages that the node could not send because an outgoing queue was full. */
   readonly refusedFull: number;

@@ -19,14 +19,15 @@ import type { Delivered } from './messenger.js';
 export type StartHandlers<Data = unknown> = (context: ActorContext<Data>) => Handlers;
 
 /**
- * The options of `messageActor`: optional callbacks to add to the actor, such as `close` for
- * cleanup. Any member of `Behavior` is allowed, except for the message loop, `turn`.
+ * The second argument of `messageActor`: extra callbacks for the actor, such as `close` for
+ * cleanup. You can pass any callback of the `Behavior` interface except `turn`, the message loop,
+ * which `messageActor` implements for you.
  */
 export type MessageActorOptions = Omit<Behavior, 'turn'>;
 
 /**
- * Defines an actor that dispatches each message to the handler named by its `kind`. `start` returns
- * the handlers. Pass the result to `runActor`.
+ * Defines an actor that passes each message to the handler named by the message's `kind` field.
+ * `start` is a function that returns the handlers. Pass the result of `messageActor` to `runActor`.
  *
  * For a request sent with `ask`, the value that the handler returns or resolves to is the response,
  * and an error rejects the request. For a one-way message sent with `tell`, no sender is waiting,

@@ -48,8 +48,9 @@ export interface ActorRef<H = any> {
 }
 
 /**
- * The messages that an actor with handlers `H` accepts. `kind` names a handler, and the other
- * fields are those of that handler's parameter.
+ * The type of the messages that you can send to an actor. `H` is the actor's object of message
+ * handlers. A message's `kind` field names a handler, and its other fields match that handler's
+ * parameter.
  */
 export type MessageTo<H> = {
   [K in keyof H & string]: { readonly kind: K } & (H[K] extends () => unknown
@@ -61,7 +62,8 @@ export type MessageTo<H> = {
 
 /**
  * The type of the response when you send the request `M` to an actor with `ask`. `H` is the actor's
- * object of message handlers, and the response is the awaited result of the handler for `M`.
+ * object of message handlers. The response has the awaited return type of the handler that `M`'s
+ * `kind` field names.
  */
 export type AnswerTo<H, M> = M extends { readonly kind: infer K extends keyof H }
   ? H[K] extends (...args: never[]) => infer R

@@ -45,7 +45,7 @@ export interface Delivered {
   readonly message: unknown;
   /** The id of the actor that sent the message. */
   readonly sender: ActorId;
-  /** Whether the sender is waiting for a response. */
+  /** Whether the message was sent with `ask`, so that its sender is waiting for a response. */
   readonly isAsked: boolean;
   /** Responds to this request, so that the sender's call to `ask` resolves to `value`. */
   answer(value: unknown): void;
@@ -60,13 +60,13 @@ export interface MessengerCounters {
   /** The number of responses to `ask` that are queued because the recipient's buffer is full. */
   readonly answersWaiting: number;
   /**
-   * The number of responses to `ask` that were dropped because too many were queued. Their requests
-   * time out.
+   * The number of responses to `ask` requests that this actor dropped instead of sending. A
+   * response is dropped if too many are already waiting to be sent. Its request then times out.
    */
   readonly answersDropped: number;
   /**
-   * The number of raw binary messages that the actor dropped because it had no use for them. An
-   * actor defined with `messageActor` drops every message that was not sent with `tell` or `ask`.
+   * The number of raw binary messages that the actor dropped without handling them. An actor
+   * defined with `messageActor` drops every message that was not sent with `tell` or `ask`.
    */
   readonly unhandled: number;
 }

@@ -37,7 +37,10 @@ export interface ChildSpec {
   readonly actor?: ActorId;
   /** The URL of the module that the actor's worker thread runs. The module must call `runActor`. */
   readonly worker: URL;
-  /** A shared thread to run the actor in. Default: a dedicated worker thread. */
+  /**
+   * A thread in which to run this actor together with other actors. Default: a dedicated worker
+   * thread.
+   */
   readonly host?: Host;
   /**
    * When the supervisor restarts the actor after it dies. The choices are always (`permanent`),
@@ -46,12 +49,12 @@ export interface ChildSpec {
   readonly restart?: RestartType;
   /**
    * The startup data for the actor, which it reads as `context.data`. If you pass a function, the
-   * supervisor calls it on each start and passes its result instead.
+   * supervisor calls the function each time the actor starts, and the actor receives the return
+   * value.
    */
   readonly data?: unknown;
   /**
-   * How long the actor may take to become ready, in milliseconds. Must be greater than 0. Default:
-   * 30,000.
+   * How long the actor may take to start, in milliseconds. Must be greater than 0. Default: 30,000.
    */
   readonly startTimeoutMs?: number;
   /**
@@ -59,9 +62,12 @@ export interface ChildSpec {
    * 5,000.
    */
   readonly shutdownTimeoutMs?: number;
-  /** The limits of the thread's JavaScript heap, as in `node:worker_threads`. */
+  /** The memory limits of the actor's worker thread, as in `node:worker_threads`. */
   readonly resourceLimits?: ResourceLimits;
-  /** The `execArgv` and `env` of the actor's thread. Default: those of the supervisor's thread. */
+  /**
+   * The Node.js flags (`execArgv`) and environment (`env`) of the actor's worker thread.
+   * Default: those of the supervisor's thread.
+   */
   readonly inheritance?: Inheritance;
 }
 

@@ -18,7 +18,7 @@ export interface Preload {
   readonly specifier: string;
 }
 
-/** The `Worker` options that determine which flags and environment a thread inherits. */
+/** The Node.js flags (`execArgv`) and environment (`env`) for an actor's worker thread. */
 export type Inheritance = Pick<WorkerOptions, 'execArgv' | 'env'>;
 
 const preloadFlags: Readonly<Record<string, Preload['flag']>> = {

@@ -93,8 +93,9 @@ export class Supervisor implements AsyncDisposable {
    */
   readonly ask: Messenger['ask'];
   /**
-   * A callback for each message that the supervisor is to relay between two other actors. Relaying
-   * lets it inject network faults. Without a callback, such messages are dropped.
+   * Called with each message that the supervisor receives for relaying to another actor. Messages
+   * between two actors can be routed through the supervisor in order to inject network faults. If
+   * no callback is set, those messages are dropped.
    */
   onRouted: ((frame: Frame) => void) | undefined;
   /**
@@ -103,8 +104,8 @@ export class Supervisor implements AsyncDisposable {
    */
   onTurn: (() => boolean) | undefined;
   /**
-   * A callback for each actor that joins with `openGuest`. It receives the new actor's id before
-   * that actor can send anything.
+   * Called when another thread creates an actor for this supervisor with `openGuest`. The callback
+   * receives the new actor's id before that actor can send anything.
    */
   onGuest: ((actor: ActorId, name?: string) => void) | undefined;
   /** @internal Validates the name that a guest requests, and throws to reject the guest. */
@@ -112,8 +113,8 @@ export class Supervisor implements AsyncDisposable {
   /** @internal Returns the peers to connect a new guest to, overriding those in its port. */
   peersOfGuests: (() => readonly ActorId[]) | undefined;
   /**
-   * The startup data for actors that other threads create with `openGuest`. Each of them reads it
-   * as `context.data`.
+   * The startup data for guest actors, which other threads create by calling `openGuest`. Each
+   * guest reads this value as `context.data`.
    */
   guestData: unknown;
   /** @internal Creates each guest's data, overriding `guestData`. Its `port` is transferred. */
@@ -189,7 +190,7 @@ export class Supervisor implements AsyncDisposable {
     return this.#children.all;
   }
 
-  /** Returns the child with this name. Throws `RAFT_UNKNOWN_NODE` if there is none. */
+  /** Returns the child actor whose name is `id`. Throws `RAFT_UNKNOWN_NODE` if there is none. */
   child(id: string): Child {
     return this.#children.get(id);
   }
@@ -248,8 +249,8 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Starts several child actors one after another. If one fails, the earlier ones are stopped in
-   * reverse order.
+   * Starts several child actors one after another. If a child fails to start, the children that
+   * this call has already started are stopped in reverse order.
    */
   async startAll(specs: readonly ChildSpec[]): Promise<Child[]> {
     const list = checkOption(anyList<ChildSpec>('specs'), 'specs', specs);
@@ -297,8 +298,9 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Stops a child actor if it is running, and starts it again. This also resets the count of recent
-   * restarts, which makes the supervisor give up when it exceeds the `intensity` option.
+   * Stops a child actor if it is running, and starts it again. The call also resets the count of
+   * recent automatic restarts. The supervisor stops restarting a child when that count exceeds the
+   * `intensity` option.
    */
   async restart(id: string): Promise<Child> {
     const child = this.#children.get(id);
@@ -307,8 +309,9 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Stops a child actor, giving it `shutdownTimeoutMs` to close. The child keeps its name, its id
-   * and its connections, so `restart` can start it again.
+   * Stops a child actor. The child has a limited time to close, which is set by the
+   * `shutdownTimeoutMs` option that it was started with. The child keeps its name, its id and its
+   * connections, so `restart` can start it again.
    */
   async stop(id: string): Promise<void> {
     await this.#children.stop(this.#children.get(id));
@@ -351,8 +354,9 @@ export class Supervisor implements AsyncDisposable {
    * Connects two actors so that they can send each other messages. Does nothing if they are already
    * connected.
    *
-   * Resolves once whichever of them are running have opened the connection. Messages sent before
-   * then are buffered. The connection survives restarts of either actor.
+   * Resolves once both actors have opened the connection, but does not wait for an actor that is
+   * not running. Messages that are sent before the connection is open are buffered. The connection
+   * survives restarts of either actor.
    */
   async connect(a: ActorName, b: ActorName, options: RingOptions = {}): Promise<void> {
     this.#assertOpen();
@@ -378,8 +382,9 @@ export class Supervisor implements AsyncDisposable {
 
   /**
    * Returns the shared memory of the one-way channel from one actor to another, or `undefined` if
-   * they are not connected. The memory holds the traffic counters, and a flag that sends messages
-   * through the supervisor for fault injection.
+   * they are not connected. The memory holds the channel's traffic counters and its routing mode.
+   * The mode determines whether messages travel directly, or are relayed by the supervisor so that
+   * it can inject faults.
    */
   linkMemory(source: ActorName, destination: ActorName): LinkMemory | undefined {
     return this.#links.memory(this.#actorOf(source), this.#actorOf(destination));
@@ -394,9 +399,10 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Returns an address, as plain data, with which other threads can join this supervisor's actors.
-   * A thread passes it to `openGuest`, which creates a guest actor there that is connected to
-   * `peers`. When a guest closes or its thread exits, it is disconnected and its id is freed.
+   * Returns an address with which other threads can exchange messages with this supervisor's
+   * actors. The address is plain data. A thread passes it to `openGuest`, which creates an actor (a
+   * guest) in that thread and connects it to `peers`. When a guest closes or its thread exits, the
+   * guest is disconnected and its id is freed.
    */
   openPort(peers: readonly ActorName[]): GuestPort {
     this.#assertOpen();

@@ -56,9 +56,12 @@ import { SlowMotion, type SlowMotionOptions, slowMotionOptions } from './slow-mo
  * and delivers any messages that it held back.
  */
 export interface Fault extends Disposable {
-  /** The fault's name in the cluster's events and summary, such as `partition halves`. */
+  /**
+   * The fault's name, such as `partition halves`. The cluster uses this name when it reports the
+   * fault in its events and its summary.
+   */
   readonly name: string;
-  /** A description of the fault: its kind, and the links or rule that it was installed with. */
+  /** What the network fault does: its kind, and the links or messages that it affects. */
   readonly effect: FaultEffect;
   /** Whether the fault is still active. False once it is healed. */
   readonly isInstalled: boolean;

@@ -19,12 +19,12 @@ import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
 
 /** The options of `cluster.crash`. */
 export interface CrashOptions {
-  /** Whether the crashed nodes restart automatically. Default true. */
+  /** Whether the crashed nodes restart automatically. Default: true. */
   readonly restart?: boolean;
   /**
-   * Whether the other nodes are notified of the crash immediately. Default true. If false, they
-   * detect a dead leader through their election timeout, as on a real network. Clients and the
-   * `node-down` event still see the crash.
+   * Whether the other nodes are notified of the crash immediately. If false, they detect a dead
+   * leader only through their election timeout, as on a real network. In either case, clients
+   * notice the crash and the cluster emits `node-down`. Default: true.
    */
   readonly announce?: boolean;
 }

@@ -22,8 +22,8 @@ import type {
 } from './types.js';
 
 /**
- * One attempt at a job, as passed to a worker's handler. Extends `Job` with `group`, `progress` and
- * `snooze`.
+ * One attempt at a job, as passed to a worker's handler. In addition to the basic `Job` interface,
+ * it has the job's `group`, and methods to report `progress` and to postpone the job (`snooze`).
  */
 export interface BalsaJob<T = Value> extends WithExtras<Job<T>> {}
 
@@ -47,16 +47,16 @@ interface JobExtras {
    * Reports the job's progress, which `queue.job(id)` then returns as `progress`. The value can be
    * up to 16 KiB. You don't need to await the call.
    *
-   * Resolves when the value is stored. After 10 calls in quick succession, it resolves immediately
-   * instead, and the latest value is stored about ten times per second. Rejects with the reason of
-   * `job.signal` if this worker no longer owns the job.
+   * Resolves when the value is stored. After 10 calls in quick succession, further calls are
+   * throttled: they resolve immediately, and the latest value is stored about ten times per second.
+   * Rejects with the reason of `job.signal` if this worker no longer owns the job.
    */
   progress(value: Value): Promise<void>;
 
   /**
    * Delays the job by `ms` milliseconds once the handler returns, and then runs it again. Snoozing
-   * does not use up an attempt, and the job keeps its priority. If it was added with a `group`,
-   * whose jobs run one at a time, it keeps its place in that order.
+   * does not use up an attempt, and the job keeps its priority. Jobs that were added with the same
+   * `group` option run one at a time, in order. A snoozed job keeps its place in its group.
    *
    * @example
    * mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
@@ -79,8 +79,8 @@ export interface BalsaWorkerEvents<T = Value> extends WorkerEvents<T> {
 }
 
 /**
- * A worker that runs a queue's jobs until it is closed, as returned by `queue.work`. Extends
- * `Worker` with the `completed` event.
+ * A worker that runs a queue's jobs until it is closed, as returned by `queue.work`. In addition to
+ * the events of balsa's basic `Worker` interface, it emits `completed`.
  */
 export interface BalsaWorker<T = Value> extends Worker<T> {
   /**
@@ -111,7 +111,7 @@ export interface BalsaWorker<T = Value> extends Worker<T> {
 
 /** The options of `BalsaQueue.remove`. */
 export interface BalsaRemoveOptions extends JobChangeOptions {
-  /** Removes the job only if it is still in this state. Default: any state. */
+  /** The state that the job must be in for `queue.remove()` to remove it. Default: any state. */
   readonly state?: JobState | 'completed';
 }
 
@@ -140,9 +140,9 @@ export interface BalsaQueueMetrics extends QueueMetrics {
 }
 
 /**
- * A job queue, as returned by `openQueue`. Extends `Queue` with job results, cancellation, pausing,
- * and concurrency and rate limits. `T` is the type of the jobs' data, and `R` is the type of their
- * results.
+ * A job queue, as returned by `openQueue`. Extends the basic `Queue` interface with job results,
+ * cancellation, pausing, and concurrency and rate limits. `T` is the type of the jobs' data, and
+ * `R` is the type of their results.
  */
 export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /**

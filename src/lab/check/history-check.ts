@@ -36,8 +36,8 @@ import type { Exhausted, Verdict } from './search.js';
 /** Options for `checkHistory`, which limit the time, memory and threads that it may use. */
 export interface HistoryCheckOptions extends Partial<CheckLimits> {
   /**
-   * The maximum number of worker threads for keys that take long to check. An integer from 1.
-   * Default: 1.5 per CPU core.
+   * The maximum number of worker threads that the linearizability check uses. Only keys that are
+   * slow to check are moved to worker threads. An integer from 1. Default: 1.5 per CPU core.
    */
   readonly threads?: number;
   /** Aborts the check, which then rejects with the signal's reason. */
@@ -51,33 +51,38 @@ export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
 };
 
 /**
- * The result of the linearizability check for one key, or for the whole store if its keys could not
- * be checked independently.
+ * The result of `checkHistory`'s linearizability check for one key. If the keys could not be
+ * checked independently, a single `KeyResult` covers the whole store.
  */
 export interface KeyResult {
   /** The key that was checked, or `undefined` if the whole store was checked as one unit. */
   readonly key: string | undefined;
   /** Whether the key's operations are linearizable: `illegal` if not, `unknown` if undecided. */
   readonly verdict: Verdict;
-  /** The limit (time or memory) that made the check give up, if the verdict is `unknown`. */
+  /**
+   * The limit (time or memory) that made the linearizability check give up on this key. The value
+   * is `undefined` unless the verdict is `unknown`.
+   */
   readonly exhausted: Exhausted | undefined;
   /** All operations that were checked, including failed ones, in invocation order. */
   readonly operations: readonly Operation[];
   /**
-   * The operations in a sequential order that explains their results. If the history is not
-   * linearizable (verdict `illegal`), the sequence covers its longest prefix that is. If the check
-   * gave up (verdict `unknown`), it is the longest valid sequence that the search found.
+   * The operations in a sequential order that explains their results. If the verdict is `illegal`,
+   * the list covers only the longest linearizable prefix of the history. If the check gave up
+   * (verdict `unknown`), the list is the longest valid order that the check found.
    */
   readonly linearization: readonly Operation[];
   /**
-   * The operations at which the linearizability check got stuck. None of them can come next after
-   * the valid sequence in `linearization`. The first one is where the history goes wrong: every
-   * result could be explained until that operation returned. Empty if the history is linearizable.
+   * The operations at which the linearizability check got stuck. The check found a valid order for
+   * the operations in `linearization`, but could not extend it with any operation in this list. The
+   * history was linearizable until the first operation in this list returned. Empty if the history
+   * is linearizable.
    */
   readonly stuck: readonly Operation[];
   /**
    * Why the history is not linearizable, or `undefined` if no explanation is known. The text
-   * describes the first operation that fits no valid order, which is `stuck[0]`.
+   * describes the first operation whose result cannot be explained. That operation is the first
+   * element of this result's `stuck` list.
    */
   readonly reason: string | undefined;
 }
@@ -92,7 +97,10 @@ export interface HistoryResult {
   readonly verdict: Verdict;
   /** The check result for each key, in the order in which the keys were first used. */
   readonly keys: readonly KeyResult[];
-  /** Why there was nothing to check. Present only if the history is empty or no call succeeded. */
+  /**
+   * Why the linearizability check had nothing to check. Present only if the history is empty or
+   * none of its operations succeeded.
+   */
   readonly reason?: string;
 }
 

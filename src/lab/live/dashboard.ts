@@ -67,13 +67,14 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
 /** A running dashboard server. It closes automatically when its cluster closes. */
 export interface Dashboard extends AsyncDisposable {
   /**
-   * The dashboard's URL, to open in a browser on this machine. Keep it secret: it contains a token
-   * that grants everything that the `access` option allows.
+   * The dashboard's URL, to open in a browser on this machine. Keep the URL secret, because it
+   * contains an access token. Anyone who has the token can do everything that the dashboard's
+   * `access` option allows.
    */
   readonly url: string;
   /**
-   * Stops the dashboard server and heals any faults that were injected through it. Changes to the
-   * data and to the membership are not undone.
+   * Stops the dashboard server and removes any faults that users injected from the dashboard. Their
+   * changes to the data and to the cluster's membership are not undone.
    */
   close(): Promise<void>;
 }

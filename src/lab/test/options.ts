@@ -44,26 +44,27 @@ export interface SimulateOptions {
   /**
    * The kinds of fault to inject at random. Default: `all`.
    *
-   * `all` means every fault except `client-crash`, with one more exception. Four faults occur only
-   * when a store is backed by etcd: `slow-call`, `connection-loss`, `clock-skew` and `late-expiry`.
-   * `all` includes them only if the code under test opens an `etcd://` address, or uses the `retry`
-   * or `exactlyOnce` option. Pass `['all', 'etcd']` to always include them.
+   * `all` does not include `client-crash`. Four other faults imitate a store that is backed by an
+   * etcd server: `slow-call`, `connection-loss`, `clock-skew` and `late-expiry`. `all` includes
+   * those four only if the code under test opens an `etcd://` address, or uses the `retry` or
+   * `exactlyOnce` option. Pass `['all', 'etcd']` to always include them.
    */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
   /**
-   * The kinds of fault never to inject, even if `faults` includes them. `etcd` excludes all faults
-   * that occur only on etcd. Default: none.
+   * The kinds of fault never to inject, even if `faults` includes them. A balsa store can be backed
+   * by an etcd server, so `simulate` can also imitate faults that are specific to etcd. List
+   * `'etcd'` to exclude all of those faults. Default: none.
    */
   readonly faultsExcept?: readonly (FaultName | 'etcd')[];
   /**
-   * Whether simulated clients retry their store calls until a fault has passed. This sets the
-   * `retry` option of `openStore` for each store that `sim.run()` provides. Default: false.
+   * Whether simulated clients keep retrying their store calls through transient faults. This sets
+   * the `retry` option of `openStore` for each store that `sim.run()` provides. Default: false.
    */
   readonly retry?: boolean;
   /**
-   * Whether simulated clients act like etcd-backed stores opened with `exactlyOnce`. A lost
-   * connection then never leaves the outcome of a write unknown. This applies to each store that
-   * `sim.run()` provides. Default: false.
+   * Whether a simulated write always has a known outcome, even if its connection is lost. This
+   * imitates the `exactlyOnce` option of `openStore`, which is meant for stores that are backed by
+   * an etcd server. It applies to each store that `sim.run()` provides. Default: false.
    */
   readonly exactlyOnce?: boolean;
   /** The number of nodes in the simulated cluster. From 1 to 9. Default: 3. */
@@ -79,13 +80,14 @@ export interface SimulateOptions {
    */
   readonly codec?: CodecName;
   /**
-   * The module URLs of the custom state machines to run, by name. `simulate` also checks that they
-   * are deterministic and that their snapshots are complete. Default: none.
+   * The module URLs of the custom state machines to run, by name. `simulate` also checks that each
+   * one is deterministic, and that its snapshots capture its whole state. Default: none.
    */
   readonly machines?: Readonly<Record<string, URL>>;
   /**
    * The module URL of a single, unnamed custom state machine to run. `simulate` also checks that
-   * it is deterministic and that its snapshots are complete. Default: none.
+   * the state machine is deterministic, and that its snapshots capture its whole state.
+   * Default: none.
    */
   readonly stateMachine?: URL;
   /**
@@ -95,8 +97,8 @@ export interface SimulateOptions {
   readonly shrink?: boolean;
   /**
    * Whether to check that the test is deterministic by running it twice with the same seed. The
-   * check covers the first random seed. It also covers a seed that fails, unless the `shrink`
-   * option is false. Default: true, unless `seed` or `BALSA_SEED` is set.
+   * first seed is repeated. A seed that fails is also repeated, unless the `shrink` option is
+   * false. Default: true, unless `seed` or `BALSA_SEED` is set.
    */
   readonly checkRepeat?: boolean;
   /**
@@ -106,8 +108,8 @@ export interface SimulateOptions {
    */
   readonly stepsMax?: number;
   /**
-   * The path at which to write an HTML page that replays a failed seed. Its directory is created if
-   * necessary. Default: no page.
+   * The path at which to write an HTML page that replays the test run if it fails. The directory is
+   * created if necessary. Default: no page.
    */
   readonly page?: string;
   /**

@@ -26,7 +26,10 @@ export interface SeedFailure {
    * `simulate` first tries to remove the faults that are not needed to reproduce the failure.
    */
   readonly faults: readonly string[];
-  /** The absolute path of the HTML replay of the failed run, if the `page` option wrote one. */
+  /**
+   * The absolute path of the HTML page that replays the failed run. The value is `undefined` if no
+   * page was written. To get a page, pass the `page` option to `simulate`.
+   */
   readonly page: string | undefined;
   /** Additional lines for the error message. */
   readonly notes: readonly string[];

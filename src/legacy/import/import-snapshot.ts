@@ -19,7 +19,7 @@ import { type ExportedState, payloadOf } from './payload.js';
  * The result of `cluster.importSnapshot()`, which replaces the state with that of a backup file.
  */
 export interface ImportedSnapshot {
-  /** The index of the log entry at which the file's contents became the cluster's state. */
+  /** The index of the log entry at which the imported snapshot replaced the cluster's state. */
   readonly index: number;
   /** The size of the imported state in bytes. */
   readonly byteLength: number;

@@ -35,7 +35,7 @@ export interface ItemOptions {
 
 /** One item to write with `setItems`. */
 export interface ItemWrite {
-  /** The key, relative to the mount point. */
+  /** The item's key, without the prefix at which the driver is mounted in unstorage. */
   readonly key: string;
   /** The value, as serialized by unstorage. */
   readonly value: string;
@@ -50,7 +50,7 @@ export interface ItemWrite {
 export interface UnstorageDriver {
   /** The driver's name, `balsa`. */
   readonly name: string;
-  /** Tells unstorage that items can expire. */
+  /** The features that this driver declares to unstorage. `ttl` means that items can expire. */
   readonly flags: { readonly ttl: boolean };
   /**
    * Resolves to the underlying balsa store, which you can use for transactions, locks and queues.
@@ -80,11 +80,17 @@ export interface UnstorageDriver {
    * any previous value and TTL.
    */
   setItemRaw(key: string, value: unknown, options?: ItemOptions): Promise<void>;
-  /** Sets any number of items, non-atomically. Rejects with the first error. */
+  /**
+   * Writes any number of items, but not atomically. If any writes fail, the call rejects with the
+   * error of the first one.
+   */
   setItems(items: readonly ItemWrite[], options?: ItemOptions): Promise<void>;
   /** Removes an item. */
   removeItem(key: string): Promise<void>;
-  /** Removes the items whose keys start with a base prefix, or all items in the namespace. */
+  /**
+   * Removes the items whose keys start with the prefix `base`, such as `user:`. Without `base`,
+   * removes all items of this driver.
+   */
   clear(base?: string): Promise<void>;
   /**
    * Calls `listener` for every change to an item, in order, whichever process made it. An expiry or
