@@ -36,9 +36,11 @@ import { type ActorRecord, RunningActor } from './running-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
 /**
- * An address with which another thread can exchange messages with a supervisor's actors. Create it
- * with `Supervisor.openPort`, and pass it to `openGuest` in the other thread. The address is plain
- * data, so any number of threads can use it, and a thread can use it repeatedly.
+ * An address that lets a thread of your own exchange messages with the actors (message-driven
+ * workers) that a `Supervisor` runs.
+ *
+ * Create the address with `Supervisor.openPort`, and pass it to `openGuest` in your thread. It is
+ * plain data, so any number of threads can use it, and a thread can use it repeatedly.
  */
 export interface GuestPort {
   readonly threadId: number;
@@ -56,23 +58,29 @@ export interface GuestPort {
   readonly guestName?: string | undefined;
 }
 
-/** An actor in a thread that its supervisor did not start. `openGuest` creates one. */
+/**
+ * A connection from a thread of your own to the actors (message-driven workers) that a `Supervisor`
+ * runs. Create one with `openGuest`, and send messages through its `context`. To the actors, the
+ * guest is just another actor.
+ */
 export interface Guest extends AsyncDisposable {
   /** The object through which this actor sends messages (`tell`) and requests (`ask`). */
   readonly context: ActorContext;
   /**
-   * Closes this guest (an actor created by `openGuest`) and disconnects it from all other actors.
+   * Closes this connection, created by `openGuest`, between the current thread and a `Supervisor`'s
+   * actors.
    *
-   * Its pending `ask` requests reject with `RAFT_STOPPED`. Closing again has no effect. Disposing
-   * the supervisor also closes the guest. In both cases the actor's cleanup callback,
-   * `Behavior.close`, is called.
+   * Pending `ask` requests reject with `RAFT_STOPPED`. If you gave `openGuest` a cleanup callback
+   * (`Behavior.close`), that callback is called. Disposing the supervisor has the same effects.
+   * Closing again does nothing.
    */
   close(): Promise<void>;
 }
 
 /**
- * The function that you pass to `openGuest`. It returns the callbacks that implement the new actor
- * (its `Behavior`).
+ * The setup function that you can pass to `openGuest`, which connects your thread to a
+ * `Supervisor`'s actors. The function returns a `Behavior`: the callbacks that handle the messages
+ * sent to your thread.
  */
 export type StartGuest = (context: ActorContext) => Behavior;
 
@@ -80,13 +88,14 @@ export type StartGuest = (context: ActorContext) => Behavior;
 export const guestLeft = 'guest-left';
 
 /**
- * Creates an actor in the current thread, so that the thread can exchange messages with a
- * supervisor's actors. Use it in a thread that the supervisor did not start. The new actor is
- * called a guest, and runs alongside the thread's other work.
+ * Connects the current thread to the actors (message-driven workers) that a `Supervisor` runs, so
+ * that the thread can exchange messages with them. Use it in a thread that the supervisor did not
+ * start. The thread takes part as an extra actor, called a guest, and can still do its other work.
  *
- * `port` comes from `Supervisor.openPort`, and `start` creates the guest's behavior. By default,
- * the guest can send with `tell` and `ask` but has no handlers. A guest keeps the process alive
- * only while an `ask` is pending, and it cannot be paused. `clock` measures the timeouts of `ask`.
+ * `port` comes from `Supervisor.openPort`. `start` returns the callbacks that handle incoming
+ * messages. By default, the guest has no handlers, but can send messages (`tell`) and requests
+ * (`ask`). A guest keeps the process alive only while an `ask` is pending, and it cannot be paused.
+ * `clock` measures the timeouts of `ask`.
  *
  * The returned promise is also a `Guest` itself, for applications that do not await it. Reading its
  * `context` blocks the thread until the supervisor responds, for at most 10 s, so prefer `await`.

@@ -26,10 +26,17 @@ import type { Clock } from '../base/time/clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
 import { allocateSilences, Silences } from './silences.js';
 
-/** A small integer that identifies an actor among those of its supervisor, which has id 0. */
+/**
+ * The id of an actor, a unit of code that communicates with others through messages. The id is a
+ * small integer, unique among the actors that one `Supervisor` manages. The supervisor itself has
+ * id 0.
+ */
 export type ActorId = number;
 
-/** The numeric id of a supervisor among the actors that it supervises. Always 0. */
+/**
+ * The id that a `Supervisor` has when it exchanges messages with the actors (message-driven
+ * workers) that it manages. Always 0.
+ */
 export const supervisorId: ActorId = 0;
 
 /**

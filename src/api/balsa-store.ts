@@ -32,7 +32,10 @@ import type {
  * do not change while the store is open.
  */
 export interface StoreInfo {
-  /** Where the data is kept: on balsa nodes, in this or another process, or on an etcd server. */
+  /**
+   * The store's backend. `balsa` means that the data is on balsa's own Raft nodes, in this process
+   * or another. `etcd` means that it is on an etcd server.
+   */
   readonly engine: 'balsa' | 'etcd';
   /** The format in which this client serializes values: `balsa`, `json` or `bytes`. */
   readonly codec: CodecName;
@@ -66,9 +69,11 @@ export interface Watch<T = Value>
 export type TransactionRangeOptions = Pick<RangeOptions, 'limit' | 'reverse'>;
 
 /**
- * The first argument of a transaction's `entries`, `keys` and `count` methods: a key range such as
- * `{ prefix: 'job/' }`, optionally with `limit` and `reverse`. If both arguments set `limit` or
- * `reverse`, the second argument takes precedence.
+ * A range of keys to read in a transaction, such as `{ prefix: 'job/' }`. Pass it to `tx.entries`,
+ * `tx.keys` or `tx.count`.
+ *
+ * The range can also include `limit` and `reverse`. If you set one of these in the method's
+ * `options` argument too, the value in `options` is used.
  */
 export type TransactionRange = KeyRange & TransactionRangeOptions;
 
@@ -81,9 +86,9 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
    * Iterates over the entries of a range within the transaction, in key order. The transaction is
    * retried if another write adds, changes or deletes a key in the part of the range that was read.
    *
-   * The result includes the transaction's own writes from before the iteration started. Their
-   * entries have `revision` 0. On etcd, a transaction that writes can read about 125 keys through
-   * ranges; beyond that it rejects with `RAFT_INVALID_OPTION`.
+   * The result includes writes that the transaction made before the iteration started. Those
+   * entries have `revision` 0. If the store is backed by etcd, a read-write transaction can read
+   * only about 125 keys through ranges. Beyond that, it rejects with `RAFT_INVALID_OPTION`.
    *
    * @example
    * for await (const { key } of tx.entries({ prefix: 'job/', limit: 1 })) tx.delete(key);
@@ -157,9 +162,11 @@ export interface MoveResult<T = Value> extends AtomicResult {
  */
 export interface BalsaAtomic<V = Value> extends Atomic<V> {
   /**
-   * Adds an operation to the atomic write that renames the first `range.limit` keys that start with
-   * `range.prefix`, replacing that prefix with `to`. The keys keep their values and their TTLs or
-   * leases, and overwrite any existing keys. An empty range is not an error.
+   * Renames a batch of keys as part of the atomic write, by replacing their prefix with `to`.
+   *
+   * The batch is the first `range.limit` keys that start with `range.prefix`. The keys keep their
+   * values and their TTLs or leases, and overwrite any existing keys. An empty range is not an
+   * error.
    *
    * To stay below about 256 KiB, or within etcd's operation limit, the write may move fewer than
    * `limit` keys, but always at least one. `commit` rejects with `RAFT_KEY_TOO_LONG` if a new key

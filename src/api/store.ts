@@ -51,12 +51,12 @@ export type { Consistency, Settled, Value };
 export type Key = string | Uint8Array;
 
 /**
- * A range of keys, selected by a `prefix`, by bounds (`gt`, `gte`, `lt`, `lte`), or by both. `{
- * prefix: '' }` selects all keys.
+ * A range of keys, selected by a `prefix`, by bounds (`gt`, `gte`, `lt`, `lte`), or by both.
+ * `{ prefix: '' }` selects all keys.
  *
- * A bound that is explicitly `undefined` is rejected with `RAFT_INVALID_OPTION`. The exception is a
- * range with a prefix that is passed to `entries`, `keys` or `count`: they ignore such a bound, so
- * `{ prefix, gt: cursor }` also works for the first page, before you have a cursor.
+ * A bound that is explicitly `undefined` is normally rejected with `RAFT_INVALID_OPTION`. However,
+ * `entries`, `keys` and `count` ignore such a bound if the range has a prefix. So when you
+ * paginate, `{ prefix, gt: cursor }` also works for the first page, before you have a cursor.
  */
 export type KeyRange =
   | {
@@ -74,9 +74,11 @@ export type KeyRange =
     };
 
 /**
- * The first argument of a store's `entries`, `keys` and `count` methods: a key range such as
- * `{ prefix: 'user/' }`, optionally with `limit`, `reverse` and `revision`. If both arguments set
- * the same option, the second argument takes precedence.
+ * A range of keys to read, such as `{ prefix: 'user/' }`. Pass it to a store's `entries`, `keys` or
+ * `count` method.
+ *
+ * The range can also include `limit`, `reverse` and `revision`. If you set one of these in the
+ * method's `options` argument too, the value in `options` is used.
  */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
@@ -102,8 +104,8 @@ export interface StoreEntry<T = Value> {
 }
 
 /**
- * The fields that the results of `store.set()`, `store.delete()` and similar writes share: whether
- * the write was applied, and its store revision and log index.
+ * The basic result of a write such as `store.set()` or `store.delete()`. It says whether the write
+ * was applied, and gives its store revision and log index.
  */
 export interface WriteResult {
   /**
@@ -145,9 +147,9 @@ export type CasResult = SetResult;
 /** The result of committing an atomic write with `store.atomic().commit()`. */
 export interface AtomicResult extends WriteResult {
   /**
-   * The current entries of the keys that the atomic write passed to `check()`. Present only if a
-   * `check()` condition failed. An element is `undefined` if its key does not exist. After the
-   * first 16 MiB of entries, the remaining entries have no values.
+   * The current entries of the keys named in the atomic write's `check()` conditions. Present only
+   * if one of those conditions failed. An element is `undefined` if its key does not exist. After
+   * the first 16 MiB of entries, the remaining entries have no values.
    */
   readonly entries?: readonly (StoreEntry | undefined)[];
 }
@@ -197,8 +199,9 @@ export interface Atomic<V = Value> {
  */
 export interface Transaction<V = Value> {
   /**
-   * Reads a key within the transaction, and resolves to `undefined` if it does not exist. All reads
-   * of one attempt see the same store revision, plus the attempt's own earlier writes.
+   * Reads a key within the transaction, and resolves to `undefined` if it does not exist. During
+   * one run of the transaction's callback, all reads see the same snapshot of the store, plus the
+   * writes that this run has already made.
    */
   get<T = V>(key: Key): Promise<T | undefined>;
   /**
@@ -251,9 +254,10 @@ export interface RevisionChanges<T = Value> {
  * the call returns, so modifying them afterwards has no effect on the store. A `Buffer` is read
  * back as a `Uint8Array`.
  *
- * The revision is a single counter for the whole store, as in etcd. Each write increments it once,
- * however many keys it changes. Reads do not increment it, and neither do writes that set or delete
- * no key. `lock` also uses one revision, as its fencing token.
+ * The store has a revision number: a single counter for all keys, as in etcd. Each write increments
+ * it once, however many keys it changes. Reads do not increment it, and neither do writes that set
+ * or delete no key. `lock` also increments it, and uses the new revision as the lock's fencing
+ * token.
  *
  * Any call can reject with the following codes. A call with an invalid argument changes nothing.
  *
@@ -424,12 +428,13 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): AsyncIterableIterator<RevisionChanges<T>>;
 
   /**
-   * Creates a lease. Keys that are set with its id as `leaseId` are deleted when the lease is
+   * Creates a lease, which ties the lifetime of keys to that of their owner. To attach a key, pass
+   * the lease's id as the `leaseId` option of `set`. Attached keys are deleted when the lease is
    * closed, is revoked or expires.
    *
    * The lease is renewed automatically while the thread that created it is running. In an embedded
-   * cluster it survives a blocked event loop. On etcd it expires if the thread is blocked for
-   * `ttlMs`.
+   * cluster, renewal continues even if that thread's event loop is blocked. If the store is backed
+   * by etcd, the lease expires once the thread has been blocked for `ttlMs`.
    *
    * @example
    * await using lease = await store.lease();
@@ -438,9 +443,10 @@ export interface Store<V = Value> extends AsyncDisposable {
   lease(options?: LeaseOptions): Promise<Lease>;
 
   /**
-   * Acquires an exclusive lock; waiters get it in FIFO order. The lock is held until it is released
-   * or its thread exits. The call waits indefinitely unless you pass `timeoutMs`, after which it
-   * rejects with `RAFT_TIMEOUT`. Lock names are separate from keys.
+   * Acquires an exclusive lock. Waiting callers get the lock in FIFO order. The lock is held until
+   * you release it or the thread that acquired it exits. The call waits indefinitely unless you
+   * pass `timeoutMs`, after which it rejects with `RAFT_TIMEOUT`. A lock does not affect a key of
+   * the same name.
    *
    * @example
    * await using lock = await store.lock('report');

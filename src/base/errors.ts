@@ -191,8 +191,8 @@ export class RaftError extends Error {
   /**
    * Whether the failure is transient and the request is safe to retry.
    *
-   * If the outcome is unknown, a retry counts as safe only if the write has an idempotency key
-   * (`once`).
+   * A failed write may still have been applied, for example after a timeout. Such a write is safe
+   * to retry only if it has an idempotency key (the `once` option).
    */
   get retryable(): boolean {
     const { outcome, once, resource, answer, failures, heals, isUnproven } = this.details;

@@ -9,7 +9,10 @@
 
 import { group, type Option, text } from '../base/options/options.js';
 
-/** A one-way link between two endpoints: nodes or clients. */
+/**
+ * One direction of the network connection between two nodes, or between a client and a node. A
+ * network partition, for example, is described by the links that it cuts.
+ */
 export interface Link {
   /** The id of the node or client that sends on this link. */
   readonly source: string;

@@ -65,8 +65,9 @@ export interface MessengerCounters {
    */
   readonly answersDropped: number;
   /**
-   * The number of raw binary messages that the actor dropped without handling them. An actor
-   * defined with `messageActor` drops every message that was not sent with `tell` or `ask`.
+   * The number of incoming messages that the actor dropped because it could not handle them. For
+   * example, an actor defined with `messageActor` handles only messages sent with `tell` or `ask`,
+   * and drops raw binary messages.
    */
   readonly unhandled: number;
 }
@@ -96,8 +97,8 @@ export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | 
 };
 
 /**
- * Implements `tell` and `ask` for one actor: sends and receives its messages, and matches responses
- * to requests.
+ * Sends and receives messages for one actor (a message-driven worker). It supports one-way messages
+ * (`tell`) and requests (`ask`), and matches each response to its request.
  */
 export class Messenger {
   readonly #clock: Clock;
@@ -184,9 +185,11 @@ export class Messenger {
   }
 
   /**
-   * Handles a frame (binary message) that you read from the actor's mailbox, if it was sent with
-   * `tell` or `ask` or is the response to an `ask`. Returns false for any other frame, which your
-   * own code must handle. The frame is not retained.
+   * Passes an incoming binary message (a frame) to the messenger, and returns whether the messenger
+   * handled it.
+   *
+   * The messenger handles messages that were sent with `tell` or `ask`, and responses to `ask`.
+   * Your own code must handle any other frame. The messenger keeps no reference to the frame.
    */
   accept(frame: Frame): boolean {
     switch (frame.kind) {
@@ -206,8 +209,8 @@ export class Messenger {
   }
 
   /**
-   * Counts a received binary message as dropped, in `counters.unhandled`. Call it if `accept`
-   * returned false for the message and your own code does not handle it either.
+   * Adds one to `counters.unhandled`, the number of incoming messages that were dropped. Call it
+   * when you drop a message that neither `Messenger.accept` nor your own code handles.
    */
   countUnhandled(): void {
     this.#unhandled += 1;

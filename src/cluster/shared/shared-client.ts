@@ -43,10 +43,11 @@ export interface SharedStatus extends ClusterStatus {
 }
 
 /**
- * A store that several processes on one machine share, opened with
- * `openStore({ dataDir, shared: true })`. One of them, the host, runs the nodes, and another takes
- * over if it exits. Use `on` to listen for the cluster's events, and for changes of the host such
- * as `host-lost`.
+ * A store that several processes on one machine share. Open it with
+ * `openStore({ dataDir, shared: true })`.
+ *
+ * One process, called the host, runs the Raft nodes. If the host exits, another process takes over.
+ * Use `on` to listen for cluster events, and for host events such as `host-lost`.
  */
 export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEvent> {
   /**
@@ -64,8 +65,10 @@ export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEve
    */
   status(options?: WaitOptions): Promise<SharedStatus>;
   /**
-   * Returns the cluster's metrics. They are counted since the host, the process that currently runs
-   * the shared store's nodes, opened the data directory.
+   * Returns the metrics of the shared store's cluster.
+   *
+   * The metrics come from the host, which is the process that currently runs the nodes. They cover
+   * the time since that process opened the data directory.
    *
    * Rejects with `RAFT_TIMEOUT` if no host responds within `timeoutMs`, and with
    * `RAFT_INVALID_OPTION` if the host's version of balsa is too old to send metrics.

@@ -60,11 +60,12 @@ export class SessionStore extends BaseStore {
   }
 
   /**
-   * Replaces a session only if the stored one has the given `generation`, the token with which
-   * `@fastify/session` detects a regenerated session. Otherwise, fails with the code `ENOENT`.
+   * Replaces a session only if it has not been regenerated: the stored session must still have the
+   * given `generation` token. Otherwise, the call fails with the code `ENOENT`.
    *
-   * This method is for `@fastify/session`. With Fastify, prefer `balsa/fastify-session`, which also
-   * merges the changes of concurrent requests and does not need express-session.
+   * This method is for `@fastify/session`, which supplies the token. With Fastify, prefer
+   * `balsa/fastify-session`, which also merges the changes of concurrent requests and does not need
+   * express-session.
    */
   compareAndSet(
     id: string,
@@ -90,8 +91,8 @@ export class SessionStore extends BaseStore {
   }
 
   /**
-   * Lists all sessions that are stored under this session store's `namespace` option, each with its
-   * `id`. The list is a consistent snapshot.
+   * Lists all sessions in this session store, each with its `id`. The list is a consistent
+   * snapshot. Sessions with a different `namespace` are not listed.
    */
   override all(
     callback?: (error: unknown, sessions?: (SessionData & { id: string })[]) => void,
@@ -99,12 +100,15 @@ export class SessionStore extends BaseStore {
     return withCallback(callback, this.#sessions.all());
   }
 
-  /** Counts the sessions that are stored under this session store's `namespace` option. */
+  /**
+   * Counts the sessions in this session store. Sessions with a different `namespace` are not
+   * counted.
+   */
   override length(callback?: (error: unknown, length?: number) => void): Promise<number> {
     return withCallback(callback, this.#sessions.length());
   }
 
-  /** Deletes all sessions that are stored under this session store's `namespace` option. */
+  /** Deletes all sessions in this session store. Sessions with a different `namespace` are kept. */
   override clear(callback?: (error?: unknown) => void): Promise<void> {
     return withCallback(callback, this.#sessions.clear());
   }

@@ -31,8 +31,8 @@ export interface CacheOptions {
    */
   readonly loadWaitMs?: number | undefined;
   /**
-   * A callback for store errors that the cache tolerates, such as those during `getOrLoad`.
-   * Default: none.
+   * A callback for store errors that do not make a cache call fail. For example, if the store is
+   * down, `getOrLoad` still returns the loaded value and reports the error here. Default: none.
    */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
@@ -147,10 +147,12 @@ export interface Cache<T = Value> {
    * `undefined` is not cached. Rejects with the error from `load`, or with
    * `RAFT_VALUE_NOT_CLONEABLE` if the result cannot be serialized.
    *
-   * `options.tags` labels the entry for `cache.invalidate`. A cached entry that lacks one of these
-   * tags is loaded again, and then gets both its old tags and the new ones, up to 128. `load` must
-   * not read through a transaction's `tx`, because an outdated or uncommitted value could be
-   * cached.
+   * `options.tags` labels the entry, so that `cache.invalidate` can invalidate it by tag. If the
+   * key is already cached but lacks one of these tags, its value is loaded again. The entry then
+   * has both its old tags and the new ones, up to 128.
+   *
+   * Do not read from an open store transaction inside `load`, because an outdated or uncommitted
+   * value could be cached.
    *
    * @example
    * const html = await pages.getOrLoad(url, render, { tags: ['product/7'] });

@@ -26,7 +26,8 @@ import { formatJson, type Json, parseJson } from './json.js';
 
 export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
 /**
- * The type of a history event: the start of an operation, or one of three outcomes.
+ * The `type` of an event in a recorded history of store calls. It says whether the event is the
+ * start of an operation or one of three outcomes.
  *
  * An operation starts with `invoke`. It completes with `ok` if it took effect, with `fail` if it
  * did not, and with `info` if the outcome is unknown.
@@ -50,12 +51,15 @@ export const operationNames = [
   'persist',
   'ttl',
 ] as const;
-/** The name of a store operation in a history, such as `get`, `set` or `cas` (compare-and-set). */
+/**
+ * The name of a store operation, such as `get`, `set` or `cas` (compare-and-set). It is the `op`
+ * field of the events that you record for the linearizability checker.
+ */
 export type OperationName = (typeof operationNames)[number];
 
 /**
- * The name of an operation on a register, that is, on the value of a single key. `cas` is
- * compare-and-set.
+ * The name of an operation on a single key: `get`, `set`, `cas` (compare-and-set) or `delete`. The
+ * linearizability checker calls a single key a register.
  */
 export type RegisterName = 'get' | 'set' | 'cas' | 'delete';
 
@@ -79,14 +83,14 @@ export const keyUsed = 'key used';
  */
 export interface HistoryEvent extends StoreFields {
   /**
-   * The integer id of the logical process that makes the call. As in Jepsen, a process has at most
-   * one operation in progress.
+   * An integer that identifies the caller. This is a logical id, as in Jepsen, not an operating
+   * system process id. Each caller has at most one operation in progress.
    */
   readonly process: number;
   /**
-   * The display name of the client that makes the call, set in the `invoke` event. The same name
-   * can appear with several `process` ids, because a client takes a new id after each call whose
-   * outcome is unknown. Default: `process N`.
+   * The display name of the client that makes the call, set in the `invoke` event. The name stays
+   * the same even when the client's numeric id (the `process` field) changes, as it does after each
+   * call whose outcome is unknown. Default: `process N`.
    */
   readonly client?: string;
   /**
@@ -99,7 +103,8 @@ export interface HistoryEvent extends StoreFields {
   /** The key, lease id or lock name that the operation acts on, or `''` if it has none. */
   readonly key: string;
   /**
-   * The operation's argument in an `invoke` event, or its result in an `ok` event.
+   * The argument or the result of the recorded store operation. An `invoke` event (the start of the
+   * call) holds the argument, and an `ok` event (its success) holds the result.
    *
    * The operations `set`, `cas` (compare-and-set) and `increment` require an argument, and the
    * argument of `set` must not be `null`. The operations `get`, `increment`, `count`, `lock` and
@@ -154,8 +159,11 @@ export function validateEvent(event: Json, line: number): HistoryEvent {
 }
 
 /**
- * Formats a history event as one line of JSON, without a trailing newline. Unlike `JSON.stringify`,
- * it supports `bigint` values. `readHistory` and `balsa check` read files of such lines.
+ * Formats the recorded start or completion of a store call as one line of JSON.
+ *
+ * A file of such lines is a history, which `readHistory` and `balsa check` read for linearizability
+ * checking. The line has no trailing newline. Unlike `JSON.stringify`, this function supports
+ * `bigint` values.
  */
 export function formatEvent(event: HistoryEvent): string {
   return formatJson(event as unknown as Json);

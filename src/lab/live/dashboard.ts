@@ -73,8 +73,8 @@ export interface Dashboard extends AsyncDisposable {
    */
   readonly url: string;
   /**
-   * Stops the dashboard server and removes any faults that users injected from the dashboard. Their
-   * changes to the data and to the cluster's membership are not undone.
+   * Stops the dashboard server and removes any faults that users injected from the dashboard.
+   * Changes that users made to the data or to the cluster's membership are not undone.
    */
   close(): Promise<void>;
 }

@@ -33,9 +33,9 @@ export interface Sim {
   /** The random seed of this run, which determines its faults and the order of its messages. */
   readonly seed: number;
   /**
-   * The simulated cluster, for the test's own reads and writes and for injecting faults. These
-   * reads and writes wait until the cluster responds. They are not affected by faults that you
-   * inject into simulated clients.
+   * The simulated cluster. Use it to inject faults, and to read and write directly from the test.
+   * Direct reads and writes wait until the cluster responds. They are not affected by faults that
+   * you inject into simulated clients.
    */
   readonly cluster: SimCluster;
   /**
@@ -62,8 +62,8 @@ export interface Sim {
   pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
   /**
    * Drops the response to the next write of the simulated client `name`. The write takes effect,
-   * but the call rejects with an error that does not tell the client whether it did. If the `retry`
-   * option is set, the client retries the call instead.
+   * but the call rejects with an error that reports the outcome as unknown. If you passed
+   * `retry: true` to `simulate`, the client retries the call instead.
    */
   loseReply(this: void, name: string): void;
   /**

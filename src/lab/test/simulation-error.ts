@@ -22,8 +22,9 @@ export interface SeedFailure {
   /** What the test threw, or why it could not finish. */
   readonly cause: unknown;
   /**
-   * Descriptions of the random faults in the failing run, in order. Unless `shrink` is false,
-   * `simulate` first tries to remove the faults that are not needed to reproduce the failure.
+   * Descriptions of the random faults that were injected into the failing run, in order. `simulate`
+   * tries to reduce this list to the faults that are needed to reproduce the failure, unless you
+   * pass `shrink: false`.
    */
   readonly faults: readonly string[];
   /**

@@ -31,7 +31,7 @@ import { changeConfiguration, leaveJoint, type MemberChange } from './change.js'
  */
 export interface ChangeOptions {
   /**
-   * The log index that the current membership configuration must have. Pass the value of
+   * The log index of the membership configuration that you expect to be current. Pass the value of
    * `raft.membership.index` that you last read. If the configuration has changed since then, your
    * membership change is rejected. Default: no condition.
    */
