@@ -12,16 +12,17 @@ import type { ActorId } from './space.js';
 /**
  * Why an actor died.
  * - `normal`: it exited without an error, or was asked to stop.
- * - `crashed`: `Supervisor.crash` killed it, or it was created by `openGuest` and its thread
- *   exited.
+ * - `crashed`: `Supervisor.crash` killed it. This reason is also given when you have created an
+ *   actor in a thread of your own with `openGuest`, and that thread exits.
  * - `error`: it threw an uncaught error, or its thread exited with a non-zero code.
  * - `gave-up`: it died too often, and the supervisor no longer restarts it.
  */
 export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
 
 /**
- * The notification that an actor has died. It is passed to listeners registered with `monitor`, and
- * to the `peerDown` callback of each actor that was connected to it.
+ * The notification that an actor has died. Listeners receive it if they were registered with
+ * `supervisor.monitor()` or `context.monitor()`. Each actor that was connected to the dead actor
+ * also receives it, in its `Behavior.peerDown` callback.
  */
 export interface DownNotice {
   readonly kind: 'down';

@@ -48,9 +48,10 @@ export interface ConnectOptions extends WaitOptions {
    */
   readonly id?: string;
   /**
-   * Whether calls keep retrying through transient faults, with no default timeout. All `connect`
-   * calls in a thread normally share one client. If this value differs from the cluster's `retry`
-   * option, `connect` opens a separate client. Default: the cluster's setting.
+   * Whether the client's requests keep retrying through transient faults. If true, requests have no
+   * default timeout. If this value differs from the cluster's `retry` option, `connect` opens a
+   * separate client instead of reusing the one that the thread shares. Default: the cluster's
+   * setting.
    */
   readonly retry?: boolean;
 }
@@ -75,12 +76,13 @@ export function connect<V = Value>(
 ): Promise<Client<V>>;
 /**
  * Opens a store client in the calling thread, for a cluster that runs in this process. `target` can
- * be the connection details that `cluster.port()` returns. Otherwise the call finds a cluster that
- * is open in any thread of this process.
+ * be the connection details that `cluster.port()` returns. Without those details, `connect`
+ * searches all threads of the process for an open cluster.
  *
- * Unless you pass connection details or an `id` option, all calls in a thread share one client per
- * cluster, and each returns a new handle to it. Closing a handle leaves the others open. A client
- * keeps the process alive only while calls are pending. It is released when its thread exits.
+ * Unless you pass connection details or an `id` option, all `connect` calls in a thread share one
+ * client per cluster. Each call returns a new handle to that client, and closing a handle leaves
+ * the others open. A client keeps the process alive only while requests are pending. The client is
+ * released when its thread exits.
  *
  * Rejects with `RAFT_INVALID_OPTION` for an invalid argument or if several clusters match, with
  * `RAFT_TIMEOUT` or the signal's reason if no cluster appears in time, with `RAFT_STOPPED` if the

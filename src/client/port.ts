@@ -58,9 +58,10 @@ export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
  */
 export interface PortOptions {
   /**
-   * Whether clients read keys directly from the leader's shared memory. This applies to clients
-   * that connect with the result of this `cluster.port()` call. If false, each read is sent to a
+   * Whether clients read keys directly from the leader's memory, without sending a request. This is
+   * possible because nodes and clients are threads of one process. If false, each read is sent to a
    * node, as it would be over a network, and the synchronous read `client.peek()` always throws.
+   * The option applies to clients that connect with the result of this `cluster.port()` call.
    * Default: true.
    */
   readonly memoryReads?: boolean;

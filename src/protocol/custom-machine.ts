@@ -52,9 +52,10 @@ export interface Machine {
    */
   readonly version?: string | number;
   /**
-   * Other versions of this state machine whose logged commands this version can replay. Replaying
-   * such a command must give the same result as it gave originally. In `apply`, `context.version`
-   * tells you which version a command was logged under. Default: none.
+   * The other versions of this state machine that the current code is compatible with. A node may
+   * replay commands that were logged under these versions. Each such command must give the same
+   * result as it gave originally. In `apply`, `context.version` tells you which version a command
+   * was logged under. Default: none.
    */
   readonly replays?: readonly (string | number)[];
   /**
@@ -77,8 +78,8 @@ export interface Machine {
   query(question: Value): Value;
   /**
    * Serializes the whole state, as one `Uint8Array` or as an iterable of pieces. Equal states
-   * should give equal bytes, because balsa compares the nodes' bytes to detect corruption, and in
-   * `cluster.waitForConverged()`.
+   * should give equal bytes, because balsa compares the nodes' snapshots to detect corruption.
+   * `cluster.waitForConverged()` compares them too.
    *
    * The node copies the bytes immediately, so they may be a view of the live state.
    *
@@ -117,8 +118,9 @@ export interface Machine {
  */
 export interface MachineContext {
   /**
-   * The leader's time for this command, in milliseconds since the Unix epoch. Use it instead of
-   * `Date.now()`. It never decreases, even if the system clock is set back.
+   * The timestamp that the leader gave this command, in milliseconds since the Unix epoch. It is
+   * the same on every node, so use it instead of `Date.now()`. Timestamps never decrease, even if
+   * the system clock is set back.
    */
   readonly nowMs: number;
   /**

@@ -21,15 +21,18 @@ import type { Thread, ThreadState } from './thread.js';
  */
 export type ChildState = Exclude<ThreadState, 'ended'> | 'waiting' | 'down';
 
-/** A handle to an actor that a supervisor has started. It remains valid across restarts. */
+/**
+ * A handle to a child actor: code that runs in a worker thread and handles messages. A `Supervisor`
+ * starts the actor and can restart it when it dies. The handle remains valid across restarts.
+ */
 export interface Child {
   /** The child actor's name, as given in `ChildSpec.id`. */
   readonly id: string;
   /** The child's numeric actor id, which stays the same across restarts. */
   readonly actor: ActorId;
   /**
-   * The address at which other actors can send messages to this child actor. They pass it to
-   * `context.tell()` to send a message, or to `context.ask()` to also await a response.
+   * The address at which other actors can send messages to this child actor. Pass it to
+   * `ActorContext.tell` to send a message, or to `ActorContext.ask` to also await a response.
    */
   readonly ref: ActorRef;
   /** How many times the child actor has been started, or 0 while the actor is dead. */

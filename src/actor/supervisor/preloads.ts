@@ -18,7 +18,10 @@ export interface Preload {
   readonly specifier: string;
 }
 
-/** The Node.js flags (`execArgv`) and environment (`env`) for an actor's worker thread. */
+/**
+ * The Node.js flags (`execArgv`) and environment (`env`) to start an actor's worker thread with.
+ * They replace the ones that the thread would inherit from its parent.
+ */
 export type Inheritance = Pick<WorkerOptions, 'execArgv' | 'env'>;
 
 const preloadFlags: Readonly<Record<string, Preload['flag']>> = {

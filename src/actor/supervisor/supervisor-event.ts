@@ -26,8 +26,9 @@ export type ChildNews =
   | { readonly kind: 'gave-up' };
 
 /**
- * A lifecycle event of a supervised actor. `id` is the actor's name, and `at` is the time in
- * milliseconds on the supervisor's clock.
+ * A lifecycle event of a supervised actor. `id` is the actor's name, and `at` is the time of the
+ * event in milliseconds. The time comes from the supervisor's `clock` option, which is monotonic by
+ * default.
  */
 export type ChildEvent = ChildNews & {
   readonly at: number;
@@ -37,7 +38,10 @@ export type ChildEvent = ChildNews & {
 
 /** An event reporting that two actors were connected to or disconnected from each other. */
 export type LinkEvent = ({ readonly kind: 'connected' } | { readonly kind: 'disconnected' }) & {
-  /** The time of the event, in milliseconds on the supervisor's clock. */
+  /**
+   * The time of the event, in milliseconds. It comes from the supervisor's `clock` option, which is
+   * monotonic by default.
+   */
   readonly at: number;
   /** The ids of the two actors that were connected or disconnected. */
   readonly actors: readonly [ActorId, ActorId];
@@ -50,7 +54,8 @@ export type LinkEvent = ({ readonly kind: 'connected' } | { readonly kind: 'disc
 export type SupervisorEvent = ChildEvent | LinkEvent;
 
 /**
- * The traffic counters of the link from one actor to another, accumulated across their restarts.
+ * Counters for the messages that one actor sends to another. The counters are not reset when either
+ * actor restarts.
  */
 export interface LinkReport extends LinkCounters {
   /** The id of the actor that sends over this link. */
@@ -65,15 +70,15 @@ export interface LinkReport extends LinkCounters {
 export type ChildReport = Pick<Child, 'id' | 'actor' | 'incarnation' | 'state'>;
 
 /**
- * A supervisor's statistics, as returned by `Supervisor.counters`. Every dropped or rejected
- * message is counted.
+ * Statistics on the actors that a `Supervisor` manages, and on the messages between them.
+ * `Supervisor.counters` returns this object. Every dropped or rejected message is counted.
  */
 export interface SupervisorCounters {
   /** The name, id and lifecycle state of each child actor. */
   readonly children: readonly ChildReport[];
   /**
-   * The number of guest actors that are connected to the supervisor. A guest is an actor that
-   * another thread created with `openGuest`, so the supervisor did not start it.
+   * The number of guests that are connected to the supervisor. A thread of your own becomes a guest
+   * by calling `openGuest`, which lets it exchange messages with the supervisor's actors.
    */
   readonly guests: number;
   /** The traffic counters of each link from one actor to another. */
@@ -84,9 +89,9 @@ export interface SupervisorCounters {
    */
   readonly own: ActorCounters;
   /**
-   * The number of messages that the supervisor dropped because it had no way to relay them. To
-   * inject network faults, the supervisor passes actors' messages to the `Supervisor.onRouted`
-   * callback, which forwards them. If no callback is set, the messages are dropped.
+   * The number of messages that were dropped because no `Supervisor.onRouted` callback was set.
+   * Messages between actors can be routed through the supervisor to inject network faults. That
+   * callback is responsible for forwarding them.
    */
   readonly unrouted: number;
 }

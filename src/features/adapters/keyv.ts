@@ -42,8 +42,8 @@ export type { BoundOptions, TimeoutOptions };
 export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {}
 
 /**
- * What `KeyvStore.get()` resolves to: the value as Keyv stored it, which Keyv may have wrapped in
- * `{ value, expires }`, or `undefined` if the key does not exist.
+ * A stored value, as returned by `KeyvStore.get()`. Keyv may have wrapped the value in
+ * `{ value, expires }`. The result is `undefined` if the key does not exist.
  */
 export type KeyvData<T> = T | { value?: T; expires?: number | undefined } | undefined;
 
@@ -149,8 +149,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * The features that this adapter reports to Keyv 6. They make Keyv use the adapter without a
-   * compatibility wrapper, and pass it absolute expiry times instead of TTLs.
+   * The features that this adapter reports to Keyv 6. As a result, Keyv uses the adapter without a
+   * compatibility wrapper. Keyv also passes absolute expiry times instead of TTLs.
    */
   get capabilities(): KeyvCapabilities {
     this.#wereCapabilitiesRead = true;
@@ -195,8 +195,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * The namespace of the adapter's keys, which Keyv sets. Setting a namespace longer than 128 bytes
-   * throws `RAFT_INVALID_OPTION`.
+   * The namespace in which the adapter stores its keys. Keyv sets this property. Setting a
+   * namespace longer than 128 bytes throws `RAFT_INVALID_OPTION`.
    */
   get namespace(): string | undefined {
     return this.#namespace;
@@ -228,8 +228,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Resolves to whether a key exists. With Keyv 4 or 5 the adapter does not have this method, so
-   * call Keyv's own `has`.
+   * Resolves to whether a key exists. This method is not available when the adapter is used with
+   * Keyv 4 or 5. With those versions, call `keyv.has()` instead.
    */
   async has(key: string): Promise<boolean> {
     return (await this.get(key)) !== undefined;
@@ -282,8 +282,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes several keys, non-atomically. Resolves to whether all of them existed, or with Keyv 6
-   * to one boolean per key.
+   * Deletes several keys, non-atomically. Resolves to whether all of them existed. With Keyv 6, the
+   * result is instead an array that says whether each key existed.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async deleteMany(keys: string[]): Promise<any> {
@@ -292,8 +292,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes all keys in the adapter's namespace. This includes keys that another `KeyvStore` wrote
-   * to the namespace, even if that adapter has a different `bytesMax` size limit.
+   * Deletes all keys in the adapter's namespace. This includes keys that other `KeyvStore`
+   * instances wrote to the namespace, whatever their size limit (the `bytesMax` option).
    *
    * If the adapter has no namespace, only the keys without a namespace are deleted. Rejects with
    * `RAFT_INVALID_OPTION` if several Keyv instances with different namespaces share the adapter.

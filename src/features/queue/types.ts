@@ -24,10 +24,10 @@ export interface QueueOptions {
    */
   readonly failedKeepMs?: number | undefined;
   /**
-   * The default timeout for the queue's methods, in milliseconds. It also applies to
-   * `job.finish()`, with which a handler completes its job in a transaction. A call that times out
-   * rejects with `RAFT_TIMEOUT`. Without this option only the store's request timeout applies, so
-   * if the store was opened with `retry: true`, a call can wait indefinitely.
+   * The default timeout for the queue's methods and for `job.finish()`, in milliseconds. A call
+   * that times out rejects with `RAFT_TIMEOUT`. Without this option, only the store's request
+   * timeout applies. A store opened with `retry: true` has no default timeout, so a call can then
+   * wait indefinitely.
    */
   readonly callTimeoutMs?: number | undefined;
 }
@@ -138,7 +138,8 @@ export interface WorkOptions {
   /**
    * How long a dead or disconnected worker keeps its running jobs, in milliseconds. This is the TTL
    * of the lease that the worker holds in the store. When it expires, other workers take over the
-   * jobs. Default: 1,000, or 10,000 on etcd.
+   * jobs. The default is longer if the store is backed by an etcd server. Default: 1,000, or 10,000
+   * on etcd.
    */
   readonly leaseTtlMs?: number;
 }
@@ -261,8 +262,8 @@ export interface WorkerEvents<T = Value> {
 }
 
 /**
- * A worker, which runs the jobs of a queue until it is closed. `BalsaWorker` adds the `completed`
- * event.
+ * A queue worker, which runs jobs until you close it. `queue.work()` returns a `BalsaWorker`, which
+ * extends this interface with a `completed` event.
  */
 export interface Worker<T = Value> extends AsyncDisposable {
   /** Adds a listener for the worker's `failed`, `error` or `close` event. */
@@ -320,7 +321,7 @@ export interface JobError {
    * `RAFT_LEASE_ENDED` if the job's worker died or was cut off from the store.
    */
   readonly code?: string;
-  /** The error's stack trace, which is stored only for a job's last attempt. */
+  /** The error's stack trace. It is stored only if the job has failed permanently. */
   readonly stack?: string;
 }
 
@@ -347,8 +348,8 @@ export interface JobInfo<T = Value, R = unknown> {
   /** When the job was added, in milliseconds since the Unix epoch. */
   readonly addedAt: number;
   /**
-   * The earliest start time of the job's latest attempt, in milliseconds since the Unix epoch. The
-   * time is in the future if the job is delayed.
+   * When the job is or was due to run, in milliseconds since the Unix epoch. Each retry sets a new
+   * due time. The time is in the future if the job is delayed.
    */
   readonly dueAt: number;
   /**
@@ -379,9 +380,9 @@ export interface JobInfo<T = Value, R = unknown> {
 /** One page of jobs, as returned by `queue.jobs`. */
 export interface JobPage<T = Value, R = unknown> {
   /**
-   * The jobs on this page. Waiting jobs are listed in the order in which they will start, followed
-   * by those that cannot start until another job ends, such as an earlier job that was added with
-   * the same `group` option. Delayed, failed and completed jobs are sorted by time.
+   * The jobs on this page. Waiting jobs are listed in the order in which they will start. Jobs that
+   * must wait for another job come last, for example those behind an earlier job in their `group`.
+   * Delayed, failed and completed jobs are sorted by time.
    */
   readonly jobs: readonly JobInfo<T, R>[];
   /**
@@ -405,8 +406,8 @@ export interface ScheduleInfo {
    */
   readonly nextAt: number;
   /**
-   * `skip` if the schedule adds no job while its previous job is still waiting or running. Absent
-   * if the schedule's jobs may overlap.
+   * Whether the schedule prevents overlapping jobs. With `skip`, it adds no job while its previous
+   * job is still waiting or running. The field is absent if the schedule's jobs may overlap.
    */
   readonly overlap?: 'skip';
 }

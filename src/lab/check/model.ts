@@ -12,8 +12,9 @@ import type { Nanoseconds, RegisterName } from './event.js';
 import { canonicalJson, type Json } from './json.js';
 
 /**
- * The sequential specification of an object, against which `checkCalls` checks concurrent calls.
- * The model's functions must be pure and must not mutate states.
+ * A description of how an object, such as a register, behaves when it is called sequentially. The
+ * linearizability checker `checkCalls` compares recorded concurrent calls with this model. The
+ * model's functions must be pure and must not mutate states.
  */
 export interface Model<State, Input, Output> {
   /** The model's name, such as `register`. */
@@ -30,11 +31,14 @@ export interface Model<State, Input, Output> {
   readonly keyOf: (state: State) => string;
 }
 
-/** One recorded call to the object under test, with its result and timing, for `checkCalls`. */
+/**
+ * One recorded call to the object under test, with its result and timing. Pass a list of calls to
+ * `checkCalls` to check that they are linearizable.
+ */
 export interface Call<Input, Output> {
   /**
    * The operation that was called, with its arguments. The linearizability checker passes this
-   * value to the `step` function of the `Model` that it checks the call against.
+   * value to the model's `step` function.
    */
   readonly input: Input;
   /** The value that the call returned, or `undefined` if it is unknown. */
@@ -51,8 +55,9 @@ export interface Call<Input, Output> {
 }
 
 /**
- * The `input` of a call that `checkCalls` checks against `registerModel`, the model of a single
- * key: a `get`, `set`, `cas` (compare-and-set) or `delete`, with its arguments.
+ * An operation on a single key, with its arguments: `get`, `set`, `cas` (compare-and-set) or
+ * `delete`. Use it as a recorded call's `input` when you check linearizability with
+ * `registerModel`.
  */
 export interface RegisterInput {
   /** The operation to perform: `get`, `set`, `cas` (compare-and-set) or `delete`. */
@@ -64,8 +69,8 @@ export interface RegisterInput {
 }
 
 /**
- * The `output` of a call that `checkCalls` checks against `registerModel`, the model of a single
- * key.
+ * The result of an operation on a single key. Use it as a recorded call's `output` when you check
+ * linearizability with `registerModel`.
  *
  * A `get` returns the value, or `null` if the key does not exist. A `delete` returns whether the
  * key existed, or `null` if that is unknown. A `cas` (compare-and-set) returns whether the value
@@ -100,8 +105,8 @@ export const registerModel: Model<Json, RegisterInput, RegisterOutput> = {
 };
 
 /**
- * The `input` of a call that `checkCalls` checks against `casModel`, the model of a compare-and-set
- * register: a read, a write or a compare-and-set.
+ * An operation on a register: a read, a write or a compare-and-set. Use it as a recorded call's
+ * `input` when you check linearizability with `casModel`.
  */
 export type CasInput =
   | { readonly kind: 'read' }
@@ -125,8 +130,8 @@ export const casModel: Model<Json, CasInput, Json> = {
 };
 
 /**
- * The `input` of a call that `checkCalls` checks against `appendModel`, the model of an append-only
- * list: appending a value, or reading the whole list.
+ * An operation on an append-only list: appending a value, or reading the whole list. Use it as a
+ * recorded call's `input` when you check linearizability with `appendModel`.
  */
 export type AppendInput =
   | { readonly kind: 'append'; readonly value: Json }
@@ -147,14 +152,14 @@ export const appendModel: Model<readonly Json[], AppendInput, Json> = {
 };
 
 /**
- * The balances by account name in `bankModel`, the model of a bank for linearizability checks. An
- * unlisted account has a balance of 0.
+ * An object that maps bank account names to balances. It is the state of `bankModel`, a model for
+ * linearizability checks. An unlisted account has a balance of 0.
  */
 export type Accounts = Readonly<Record<string, number>>;
 
 /**
- * The `input` of a call that `checkCalls` checks against `bankModel`, the model of a bank: a
- * transfer between two accounts, or a read of all balances.
+ * An operation on a bank: a transfer between two accounts, or a read of all balances. Use it as a
+ * recorded call's `input` when you check linearizability with `bankModel`.
  */
 export type BankInput =
   | {

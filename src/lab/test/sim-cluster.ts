@@ -22,9 +22,8 @@ import { openSimulated } from './open-simulated.js';
 import type { TestBed } from './test-bed.js';
 
 /**
- * The simulated cluster in a `simulate` test (`sim.cluster`). It is a store for the test's own
- * reads and writes, and has methods to inject faults and change the membership, like a live
- * `Cluster`.
+ * The simulated cluster in a `simulate` test (`sim.cluster`). Like a real `Cluster`, it has methods
+ * to read and write keys, inject faults and change the membership.
  */
 export interface SimCluster extends Client {
   /** The names of the nodes that are currently in the simulated cluster, such as `n1`. */
@@ -32,9 +31,9 @@ export interface SimCluster extends Client {
   /** Returns the name of the current leader, if there is one, and the state of each node. */
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
   /**
-   * Waits until the cluster has a leader, and resolves to its name. Rejects with `RAFT_NO_LEADER`
-   * if there is still none once the simulation's `requestTimeoutMs` has passed and all temporary
-   * faults have healed.
+   * Waits until the cluster has a leader, and resolves to the leader's name. Rejects with
+   * `RAFT_NO_LEADER` if no leader is elected. The call gives up only after the simulation's
+   * `requestTimeoutMs` has passed and all temporary faults have healed.
    */
   waitForLeader(): Promise<string>;
   /**

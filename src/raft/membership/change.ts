@@ -48,7 +48,10 @@ export interface ChangeRefusal {
     | 'already-learner'
     | 'no-voters'
     | 'no-change';
-  /** The id of the node in the invalid step, if one step of the change caused the rejection. */
+  /**
+   * The id of the node that could not be added, promoted, demoted or removed. Absent if the
+   * rejection does not concern a particular node.
+   */
   readonly id?: NodeId;
 }
 
