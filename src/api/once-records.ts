@@ -8,8 +8,8 @@ import { keyText } from './key-range.js';
 
 /**
  * The key range in which the store keeps its idempotency records. A record holds the result of a
- * write that was made with the `once` option, so that a retry is not applied twice. No other key
- * range includes these records.
+ * write that was made with the `once` option, so that a retry is not applied twice. The records are
+ * visible only through this range.
  *
  * `store.count(onceRange)` counts the records, and `store.delete(onceRange)` frees their space,
  * even in a full store. If you retry a write after its record is deleted, it is applied again.

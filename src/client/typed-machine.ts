@@ -8,9 +8,9 @@ import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import type { Machine, MachineFactory } from '../protocol/custom-machine.js';
 
 /**
- * The type argument of `client.machine<Source>()`, from which the types of commands, queries and
- * results are inferred. Pass the type of a custom state machine, the type of its
- * `createStateMachine` function, or the type of the module that exports that function.
+ * A type that describes a custom state machine, for use in `client.machine<Source>()`. TypeScript
+ * infers the types of commands, queries and results from it. Pass the type of the state machine, of
+ * its `createStateMachine` function, or of the module that exports that function.
  */
 export type MachineSource = Machine | MachineFactory | { createStateMachine: MachineFactory };
 

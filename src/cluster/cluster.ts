@@ -158,8 +158,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * The result is a plain object, not a `MessagePort`. You can send it to any number of threads,
    * and it uses no resources until one of them connects.
    *
-   * An argument that contains neither an option nor a misspelling of one is ignored, so the method
-   * also works as a callback, as in `names.map(cluster.port, cluster)`.
+   * You can use the method as a callback, as in `names.map(cluster.port, cluster)`. It ignores its
+   * argument unless the argument contains an option or a misspelled option.
    */
   port(options?: PortOptions): Promise<ClientPort>;
   async port(options?: PortOptions): Promise<ClientPort> {
@@ -345,10 +345,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * Replaces all keys and the state of all custom state machines with the contents of a backup
    * file.
    *
-   * The import takes effect on all nodes in the same revision, or not at all. The records that
-   * detect duplicate writes (client sessions) are kept, and so are keys owned by a running thread,
-   * such as those of locks. The nodes do no other work while they switch to the imported state,
-   * which takes seconds for a million keys and may cause an election.
+   * The import takes effect on all nodes in the same revision, or not at all. The cluster keeps the
+   * records with which it detects duplicate writes. It also keeps the keys that last only as long
+   * as a running thread, such as the keys of held locks. The nodes do no other work while they
+   * switch to the imported state, which takes seconds for a million keys and may cause an election.
    *
    * Rejects with `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or
    * `RAFT_WRONG_MACHINE` for an invalid file, and with `RAFT_STORAGE_FAILED` if the file cannot be
@@ -524,7 +524,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /**
    * Revokes all leases and locks of a client, and cancels its pending lock requests. Resolves when
-   * the nodes have done so. The client detects the revocation automatically.
+   * the nodes have done so. The client is notified that it has lost its leases and locks.
    *
    * Rejects with `RAFT_UNKNOWN_NODE` for an unknown client, and with `RAFT_TIMEOUT` after
    * `timeoutMs` (default 10,000). After a timeout, the leases are still revoked as soon as there is
@@ -555,10 +555,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Calls `viewer` for each message that two nodes exchange over a faulty or slowed link. A link
-   * qualifies if it has an injected network fault, or if `cluster.slowMotion()` is in effect. On
-   * other links, messages go directly from thread to thread and cannot be observed. Dispose the
-   * returned handle to stop observing.
+   * Calls `viewer` for each message that two nodes exchange over a faulty or slowed link. Messages
+   * are visible only if their link has an injected network fault, or while `cluster.slowMotion()`
+   * is in effect. All other messages go directly from thread to thread and cannot be observed.
+   * Dispose the returned handle to stop observing.
    *
    * `message.record` holds the Raft message, such as an AppendEntries. It is decoded on access, so
    * read it before `viewer` returns.

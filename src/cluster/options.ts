@@ -41,7 +41,7 @@ import type { ClusterOptions, RestartOptions, TimeoutRange } from './public-opti
 
 /** The options whose type changes during validation. */
 interface ChangedOptions {
-  /** The name by which other threads find the cluster. */
+  /** The name by which other threads find the cluster, or `undefined` if it has no name. */
   readonly name: string | undefined;
   /** The minimum and maximum election timeout. */
   readonly electionTimeout: TimeoutRange;
@@ -52,8 +52,8 @@ interface ChangedOptions {
   /** The backup file to start from, or `undefined` if the cluster starts empty. */
   readonly restoreFrom: string | undefined;
   /**
-   * The directory in which each node records its input for later replay. `undefined` if the nodes
-   * record nothing.
+   * The directory in which each node records everything it receives, for later replay. `undefined`
+   * if recording is off.
    */
   readonly recordTo: string | undefined;
   /**
@@ -85,8 +85,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
    */
   readonly newClusterId: string;
   /**
-   * The encoding of values, if the `codec` option or the stored data specifies one. `undefined` if
-   * the option was omitted and the stored data does not record an encoding.
+   * The encoding of values, as set by the `codec` option or recorded in the stored data.
+   * `undefined` if neither specifies an encoding.
    */
   readonly statedCodec: CodecName | undefined;
   /**

@@ -45,9 +45,10 @@ export interface EntryHeader {
 }
 
 /**
- * A Raft log entry with its payload. The payload may be a view into a reused buffer. In that case,
- * the payload is valid only until you have processed the next batch of work that `Raft.ready()`
- * returns.
+ * A Raft log entry with its payload.
+ *
+ * The payload may be a view into a buffer that is reused. Such a payload is valid only until you
+ * have processed the result of the next `Raft.ready()` call. Copy the payload to keep it longer.
  */
 export interface Entry extends EntryHeader {
   /** The entry's data, as passed to `Raft.propose`. */
@@ -90,9 +91,9 @@ export type FieldType = 'number' | 'number?' | 'boolean';
 /** The fields of each kind of message, in wire order. The kinds of responses end in `-response`. */
 export const messageFields = {
   /**
-   * The AppendEntries request, with which a leader sends a follower entries and the log position
-   * that they must follow (Raft paper §5.3). Without entries, the message only checks whether the
-   * logs match at that position.
+   * The AppendEntries request, with which a leader replicates log entries to a follower (Raft paper
+   * §5.3). `prevLogIndex` and `prevLogTerm` identify the entry that precedes them. A request
+   * without entries only checks whether the follower has that preceding entry.
    */
   'append-entries': {
     /** The index of the entry that precedes the new ones, or 0 at the start of the log. */
@@ -128,10 +129,12 @@ export const messageFields = {
      */
     prevLogIndex: 'number',
     /**
-     * On rejection, the last index at which the two logs may match. This is the follower's last
-     * index that is at most `prevLogIndex` and whose term is at most `prevLogTerm`. The logs are
-     * certain to differ after it, up to `prevLogIndex`, so the leader can skip whole terms at a
-     * time (Raft paper §5.3, dissertation 3.5).
+     * If an AppendEntries was rejected, the last index at which the two logs may still match. The
+     * leader uses this hint to skip whole terms when it retries (Raft paper §5.3, dissertation
+     * 3.5).
+     *
+     * The follower picks its last entry with an index of at most `prevLogIndex` and a term of at
+     * most `prevLogTerm`. After that entry, the logs are certain to differ up to `prevLogIndex`.
      */
     conflictIndex: 'number?',
     /** On rejection, the term of the follower's entry at `conflictIndex`. */
@@ -145,7 +148,10 @@ export const messageFields = {
    * the logs match.
    */
   heartbeat: {
-    /** The leader's commit index, capped at the index that this follower has acknowledged. */
+    /**
+     * The index up to which the follower may commit. This is the leader's commit index, or the last
+     * index that the follower has acknowledged if that is lower.
+     */
     leaderCommit: 'number',
     /** The index up to which all members have stored the log. */
     replicatedByAll: 'number',
@@ -156,14 +162,14 @@ export const messageFields = {
      */
     readId: 'number',
     /**
-     * When the leader sent this heartbeat, in ticks on its own clock. Once a quorum responds, the
-     * leader's read lease (the period in which it may serve reads without contacting a quorum) runs
-     * from this time.
+     * The time at which the leader sent this heartbeat, in ticks on its own clock. Once a quorum
+     * has responded, the leader may serve reads on its own for a limited period. That period, the
+     * read lease, is measured from this time.
      */
     sentAt: 'number',
     /**
-     * Whether the cluster is idle, so that the leader may stop sending heartbeats. The follower
-     * then pauses its election timer for as long as the cluster stays idle.
+     * Whether the leader is announcing that the cluster is idle and heartbeats may stop. If true,
+     * the follower pauses its election timer for as long as the cluster stays idle.
      */
     isResting: 'boolean',
   },
@@ -187,8 +193,8 @@ export const messageFields = {
     /** The term of the last entry in the candidate's log. */
     lastLogTerm: 'number',
     /**
-     * Whether this election follows a leadership transfer or the known end of the old leader. If
-     * true, the recipient may grant its vote even if it has recently heard from that leader.
+     * Whether the old leader transferred its leadership or is known to have stopped. If true, the
+     * recipient may vote for the candidate even if it has recently heard from that leader.
      */
     isTransfer: 'boolean',
   },
@@ -240,7 +246,10 @@ export const messageFields = {
      * ReadIndex request was rejected.
      */
     readIndex: 'number',
-    /** The leader's commit index, capped at the index that the follower has acknowledged. */
+    /**
+     * The index up to which the follower may commit. This is the leader's commit index, or the last
+     * index that the follower has acknowledged if that is lower.
+     */
     leaderCommit: 'number',
     /**
      * Whether the ReadIndex request was rejected and should be retried. This happens if the
@@ -323,16 +332,17 @@ type BodyOf<K extends MessageKind, Load> = { readonly kind: K } & Properties<
   (K extends keyof Load ? Load[K] : unknown);
 
 /**
- * An outgoing Raft message without its `from`, `to` and `term` fields. Like `OutboundMessage`, it
- * lacks the data that your code adds before sending: each entry's `payload`, and a snapshot part's
- * `bytes` and `isLast`.
+ * An outgoing Raft message without its `from`, `to` and `term` fields.
+ *
+ * Entry payloads and snapshot data are missing too, because they are in your storage. Before you
+ * send the message, add each entry's `payload`, or a snapshot chunk's `bytes` and `isLast`.
  */
 export type MessageBody = { [K in MessageKind]: BodyOf<K, SentLoad> }[MessageKind];
 
 /**
  * An outgoing Raft message, as returned by `Raft.ready()`. It has the same kinds and fields as an
- * incoming `Message`, but no entry payloads or snapshot bytes. You must complete two kinds before
- * sending them, and can send all others as they are:
+ * incoming `Message`, but no entry payloads or snapshot bytes, because those are in your storage.
+ * Add the missing data to the two kinds of message below, and send all others as they are:
  *
  * - `'append-entries'`: each of `entries` holds only an entry's metadata. Add the `payload` that
  *   your log has at its `index`.

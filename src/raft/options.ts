@@ -16,7 +16,10 @@ import {
 } from './configuration.js';
 import type { EntryHeader, HardState, NodeId } from './message.js';
 
-/** The log metadata that your storage read at startup, for restarting a `Raft` node. */
+/**
+ * A description of a node's stored log and snapshot, which you pass to `Raft` after a restart. It
+ * contains only metadata, such as indexes and terms. Entry payloads stay in your storage.
+ */
 export interface RecoveredLog {
   /** The index of the last entry that the snapshot covers, or 0 without a snapshot. */
   readonly snapshotIndex: number;
@@ -29,9 +32,9 @@ export interface RecoveredLog {
    */
   readonly entries: readonly EntryHeader[];
   /**
-   * The term of the log entry that precedes the first stored entry, `entries[0]`. The term is
-   * needed only if the index of `entries[0]` is at most `snapshotIndex`. If you omit it in that
-   * case, `entries[0]` is treated as compacted and can no longer be sent to followers.
+   * The term of the log entry just before `entries[0]`, the first stored entry. Pass it if the
+   * snapshot also covers `entries[0]`. If you omit it in that case, the node treats `entries[0]` as
+   * compacted and cannot send it to followers. In all other cases, the term is not needed.
    */
   readonly baseTerm?: number;
   /**
@@ -57,7 +60,10 @@ export interface RaftOptions {
   readonly configuration?: ConfigurationOptions;
   /** The term and vote that the node persisted. Default: term 0 and no vote, as for a new node. */
   readonly hardState?: HardState;
-  /** The log metadata that the node persisted before a restart. Default: an empty log. */
+  /**
+   * A description of the log that the node stored before a restart, without entry payloads.
+   * Default: an empty log.
+   */
   readonly log?: RecoveredLog;
   /**
    * The highest log index that the state machine has already applied. Default: `log.snapshotIndex`.
@@ -117,23 +123,23 @@ export interface RaftOptions {
    */
   readonly leaseDriftTicks?: number;
   /**
-   * Whether this node might still be bound by a promise that it made before it restarted.
+   * Whether this node may have promised a leader, before restarting, not to vote for others.
    *
-   * A follower that hears from a leader promises not to vote for another node for a while. The
-   * leader relies on these promises to serve reads without contacting a quorum (a read lease). If
-   * this option is true, the node keeps such a promise for `electionTicksMin` after it starts. Pass
-   * false if all possible leaders are known to have stopped, so that the node can vote and campaign
-   * from its first tick. Default: true for a node that ran before.
+   * A follower makes this short-lived promise each time it hears from a leader. The leader relies
+   * on these promises to serve reads without contacting a quorum (a read lease). If this option is
+   * true, the node keeps such a promise for `electionTicksMin` after it starts. Pass false if all
+   * possible leaders are known to have stopped, so that the node can vote and campaign from its
+   * first tick. Default: true for a node that ran before.
    */
   readonly mayHavePromised?: boolean;
   /**
    * The minimum delay before the node starts its first election, in ticks.
    *
    * The delay ends early if the node hears from a leader. If you start all the nodes yourself, the
-   * delay gives you time to choose the first candidate. Call
-   * `raft.leaderEnded(term, { campaigns: true })` on the chosen node to make it start an election
-   * immediately. Without `campaigns`, that call shortens the remaining delay to at most three
-   * election timeouts. Default: 0.
+   * delay gives you time to choose the first candidate.
+   * `raft.leaderEnded(term, { campaigns: true })` tells the chosen node that the leader of `term`
+   * is gone, and makes it start an election immediately. Without `campaigns`, that call only
+   * shortens the remaining delay to at most three election timeouts. Default: 0.
    */
   readonly startTicks?: number;
   /**

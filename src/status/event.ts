@@ -42,8 +42,8 @@ export type ClusterEvent = At &
         readonly message: string;
       }
     /**
-     * The nodes compared their states, as they do periodically to detect corruption, and this
-     * node's state differs from that of other nodes.
+     * A node's state differs from that of other nodes. The nodes periodically compare their states
+     * to detect such corruption.
      */
     | {
         readonly kind: 'node-diverged';
@@ -83,9 +83,9 @@ export type ClusterEvent = At &
      * event.
      */
     | { readonly kind: 'campaign-started'; readonly nodeId: NodeId; readonly term: number }
-    /** Network fault rules or a partition were installed. */
+    /** A network fault, such as a partition or message loss, was injected. */
     | { readonly kind: 'fault-installed'; readonly name: string }
-    /** Network fault rules or a partition were removed. */
+    /** An injected network fault, such as a partition or message loss, was removed. */
     | { readonly kind: 'fault-healed'; readonly name: string }
     /** The cluster has closed. No event follows. */
     | { readonly kind: 'closed' }

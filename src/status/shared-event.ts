@@ -6,35 +6,35 @@
 import { type ClusterEvent, eventKinds } from './event.js';
 
 /**
- * An event that a store shared by several processes (`shared: true`) emits about its host. The host
- * is the one process that runs the Raft nodes, and the others connect to it.
+ * An event about the host of a store that several processes share (`shared: true`). The host is the
+ * process that runs the store's Raft nodes. The other processes connect to it.
  */
 export type HostEvent = {
   /** The time of the event in ms on the monotonic clock. Only differences are meaningful. */
   readonly at: number;
-} & /** This process now runs a shared store's nodes, or reconnected to a process that does. */ (
+} & /** This process became the host (the one that runs the nodes), or reconnected to the host. */ (
   | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number | undefined }
   /**
-   * This process lost its connection to the host, the process that runs a shared store's nodes.
-   * Store calls wait until there is a host again.
+   * This process lost its connection to the host. When several processes share a store, the host is
+   * the one that runs the Raft nodes. Store calls wait until there is a host again.
    */
   | { readonly kind: 'host-lost' }
   /**
-   * This process stopped running the nodes of a shared store, because they kept failing. `code` and
-   * `message` describe the error.
+   * This process stopped running a store's Raft nodes, because they kept failing. It had been
+   * running them for all processes that share the store. `code` and `message` describe the error.
    */
   | { readonly kind: 'host-stepped-down'; readonly code: string; readonly message: string }
   /**
-   * This process failed both to connect to a shared store's host and to become the host. The host
-   * is the process that runs the store's nodes. This process will try again.
+   * This process could not reach the host or become the host itself, and will try again. When
+   * several processes share a store, the host is the one that runs the Raft nodes.
    */
   | { readonly kind: 'takeover-failed'; readonly code: string; readonly message: string }
 );
 
 /**
- * An event that a store shared by several processes (`shared: true`) emits. It is either a cluster
- * event, or an event about the one process that runs the nodes. A `closed` event means only that
- * this process closed its store.
+ * An event from a store that several processes share (`shared: true`). One of those processes, the
+ * host, runs the Raft nodes. A `ClusterEvent` is about the nodes, and a `HostEvent` is about the
+ * host. A `closed` event means only that this process closed its store.
  */
 export type SharedEvent = ClusterEvent | HostEvent;
 

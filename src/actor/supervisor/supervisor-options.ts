@@ -17,20 +17,25 @@ import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { RingOptions } from '../mailbox/link.js';
 
 /**
- * Which actors a supervisor restarts when one dies. `one-for-one` restarts only that actor, and
- * `one-for-all` restarts all of them.
+ * Which actors a `Supervisor` restarts when one dies. An actor is a message handler that runs in a
+ * worker thread. `one-for-one` restarts only the dead actor, and `one-for-all` restarts all of
+ * them.
  */
 export type Strategy = 'one-for-one' | 'one-for-all';
 
 /**
- * The exponential backoff before a supervisor restarts an actor. The delay is `initialMs` after the
- * actor's first death, and is multiplied by `factor` after each further one.
+ * How long a `Supervisor` waits before it restarts an actor that died. An actor is a message
+ * handler that runs in a worker thread. The delay starts at `initialMs`, and is multiplied by
+ * `factor` each time the actor dies again.
  */
 export interface Backoff {
-  /** The delay before an actor's first restart, in milliseconds. Default: 50. */
+  /**
+   * The delay before a dead actor is first restarted, in milliseconds. An actor is a message
+   * handler that runs in a worker thread. Default: 50.
+   */
   readonly initialMs: number;
   /**
-   * The factor by which the restart delay grows each time the actor dies. At least 1. Default: 2.
+   * The factor by which the restart delay grows with each further restart. At least 1. Default: 2.
    */
   readonly factor: number;
   /** The maximum delay before a restart, in milliseconds. At least `initialMs`. Default: 5,000. */
@@ -39,41 +44,47 @@ export interface Backoff {
 
 export interface RestartLimits {
   /**
-   * The maximum number of restarts that a supervisor allows within `periodMs`. If an actor dies
-   * more often than that, the supervisor stops restarting it. Default: 5.
+   * The maximum number of restarts that a supervisor allows within `periodMs`. If an actor (a
+   * message handler in a worker thread) dies more often, it is no longer restarted. Default: 5.
    */
   readonly intensity: number;
   /**
-   * The sliding window in which a supervisor counts restarts, in milliseconds. It gives up if more
-   * than `intensity` restarts fall within the window. Must be greater than 0. Default: 10,000.
+   * The sliding window in which a supervisor counts restarts, in milliseconds. The supervisor
+   * allows at most `intensity` restarts within the window, and then stops restarting. Must be
+   * greater than 0. Default: 10,000.
    */
   readonly periodMs: number;
   readonly backoff: Backoff;
 }
 
-/** The options of a `Supervisor`: how it restarts its actors, and how many it can have. */
+/**
+ * The options of a `Supervisor`: how it restarts its actors, and how many it can have. An actor is
+ * a message handler that runs in a worker thread.
+ */
 export interface SupervisorOptions extends Partial<Omit<RestartLimits, 'backoff'>> {
   /**
-   * Which children to restart when one dies. `one-for-one` restarts only that child, and
-   * `one-for-all` restarts all of them. Default: `one-for-one`.
+   * Which actors the supervisor restarts when one dies. An actor is a message handler that runs in
+   * a worker thread. `one-for-one` restarts only the dead actor, and `one-for-all` restarts all of
+   * them. Default: `one-for-one`.
    */
   readonly strategy?: Strategy;
   /**
-   * The delay before a dead actor is restarted. Default: 50 ms, doubling each time, at most 5,000
-   * ms.
+   * The delay before the supervisor restarts an actor that died. An actor is a message handler that
+   * runs in a worker thread. Default: 50 ms, doubling each time, at most 5,000 ms.
    */
   readonly backoff?: Partial<Backoff>;
   /**
-   * The maximum number of actors in a supervisor's group. The supervisor itself counts, and so does
-   * each actor that joins from another thread with `openGuest`. An integer from 2 to 65,536.
-   * Default: 256.
+   * The maximum number of actors under one supervisor. An actor is a message handler that runs in a
+   * worker thread. The supervisor itself counts as one, and so does each `openGuest` connection
+   * from another thread. An integer from 2 to 65,536. Default: 256.
    */
   readonly actorsMax?: number;
   /** The clock for timeouts and backoff. Default: the system clock. */
   readonly clock?: Clock;
   /**
-   * The default sizes of the ring buffers that carry messages between two actors.
-   * `supervisor.connect()` can override the sizes for one pair of actors.
+   * The default sizes of the ring buffers that carry messages between two actors. An actor is a
+   * message handler that runs in a worker thread. `supervisor.connect()` can override the sizes for
+   * one pair of actors.
    */
   readonly linkOptions?: RingOptions;
 }

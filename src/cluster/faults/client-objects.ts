@@ -9,18 +9,16 @@ import { optionError } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 
 /**
- * The argument type of fault injection methods such as `cluster.partition()` and `cluster.link()`.
- * It is the options type `T`, except that a field that takes a client's id also takes the `Client`
- * object itself.
+ * The options of a network fault, as passed to `cluster.partition()` or `cluster.link()`. The
+ * fields are those of `T`. Wherever `T` takes a client's id, you can also pass the `Client` object.
  */
 export type WithClients<T> = {
   [Key in keyof T]: Key extends ClientField ? OrClient<T[Key]> : T[Key];
 };
 
 /**
- * The nodes or clients that a fault injection method such as `cluster.isolate()` targets. It is the
- * type `T`, such as an id or a list of ids, except that you can pass a `Client` object in place of
- * its id.
+ * The nodes or clients to inject a fault into, as passed to a method such as `cluster.isolate()`.
+ * `T` is typically an id or a list of ids. You can also pass a `Client` object in place of its id.
  */
 export type OrClient<T> = T extends string
   ? string extends T

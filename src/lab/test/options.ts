@@ -44,10 +44,12 @@ export interface SimulateOptions {
   /**
    * The kinds of fault to inject at random. Default: `all`.
    *
-   * `all` does not include `client-crash`. Four other faults imitate a store that is backed by an
-   * etcd server: `slow-call`, `connection-loss`, `clock-skew` and `late-expiry`. `all` includes
-   * those four only if the code under test opens an `etcd://` address, or uses the `retry` or
-   * `exactlyOnce` option. Pass `['all', 'etcd']` to always include them.
+   * `all` never includes `client-crash`.
+   *
+   * A balsa store can be backed by an etcd server, and four faults imitate such a store:
+   * `slow-call`, `connection-loss`, `clock-skew` and `late-expiry`. `all` includes those four only
+   * if the code under test opens an `etcd://` address, or uses the `retry` or `exactlyOnce` option.
+   * Pass `['all', 'etcd']` to always include them.
    */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
   /**
@@ -62,9 +64,10 @@ export interface SimulateOptions {
    */
   readonly retry?: boolean;
   /**
-   * Whether a simulated write always has a known outcome, even if its connection is lost. This
-   * imitates the `exactlyOnce` option of `openStore`, which is meant for stores that are backed by
-   * an etcd server. It applies to each store that `sim.run()` provides. Default: false.
+   * Whether simulated clients can always find out if a write was applied. Without this option, a
+   * simulated connection loss during a write leaves the outcome unknown, as it does for a store
+   * that is backed by an etcd server. This sets the `exactlyOnce` option of `openStore` for each
+   * store that `sim.run()` provides. Default: false.
    */
   readonly exactlyOnce?: boolean;
   /** The number of nodes in the simulated cluster. From 1 to 9. Default: 3. */

@@ -23,16 +23,15 @@ export interface SocketIoOptions {
    */
   readonly timeoutMs?: number;
   /**
-   * The maximum total size of the messages that are queued for other servers, in bytes. A message
-   * stays in this queue until it is written to the store, through which the socket.io servers
-   * communicate. A message that does not fit reaches only this server's own clients. Default: 128
-   * MiB.
+   * The maximum total size of the messages waiting to go to other socket.io servers, in bytes. The
+   * servers exchange messages through the store, so each message waits until it is written there. A
+   * message that would exceed the limit reaches only this server's own clients. Default: 128 MiB.
    */
   readonly waitingBytesMax?: number;
   /**
-   * The maximum total size of the sent messages that a server keeps in the store, in bytes. Other
-   * socket.io servers that have fallen behind read these messages to catch up. A server keeps fewer
-   * messages if the store is low on space. Default: 8 MiB.
+   * The maximum total size of the sent messages that a server keeps in the store, in bytes. The
+   * socket.io servers exchange messages through the store, so a server that falls behind can catch
+   * up by reading the kept messages. Fewer are kept if the store is low on space. Default: 8 MiB.
    */
   readonly keptBytesMax?: number;
   /**
