@@ -46,16 +46,18 @@ export interface IncarnationEnd {
 }
 
 /**
- * Runs an actor in the current worker thread. Call it from the module whose URL you pass to
- * `Supervisor.start` as `worker`. `start` creates the callbacks that implement the actor. If
- * several actors share the thread, `start` is called for each of them.
+ * Runs an actor, a task that handles messages, in the current worker thread. Call this function in
+ * the worker's module, whose URL you pass to `Supervisor.start` as `worker`.
  *
- * Resolves once the actor is running. If the `start` function throws, the thread exits and
+ * The first argument is a factory function that returns the actor's callbacks. If several actors
+ * share the thread, the factory is called once for each of them.
+ *
+ * Resolves once the actor is running. If the factory throws, the thread exits and
  * `Supervisor.start` rejects with `RAFT_WORKER_FAILED`.
  *
- * If the thread runs a single actor, it blocks for up to 1 ms to wait for messages before it
- * returns to its event loop. If the actor also serves sockets, turn the blocking off with
- * `canBlock: false`. A thread that runs several actors never blocks in this way.
+ * A thread that runs a single actor waits for messages by blocking its event loop for up to 1 ms at
+ * a time. If the actor also serves sockets, turn the blocking off with `canBlock: false`. A thread
+ * that runs several actors never blocks in this way.
  *
  * @example
  * await runActor(messageActor(() => ({ double: ({ n }: { n: number }) => 2 * n })));

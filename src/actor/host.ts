@@ -25,8 +25,9 @@ import { type StartedThread, startThread } from './supervisor/thread-entry.js';
 type OnEnd = (end: IncarnationEnd) => void;
 
 /**
- * A thread that several actors share. By default each actor gets its own worker thread. To run an
- * actor on a shared thread instead, set `host` in the actor's `ChildSpec`.
+ * A thread that runs several actors (tasks that communicate by messages). By default, each actor
+ * gets its own worker thread. To share a thread instead, pass a `Host` as the `host` option of
+ * `Supervisor.start`.
  */
 export interface Host {
   /** @internal The host's worker thread, while it is running. */

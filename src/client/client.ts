@@ -8,8 +8,9 @@ import type { ReadOptions, SubmitResult, Value, WriteOptions } from '../api/stor
 import type { MachineSource, TypedMachineClient } from './typed-machine.js';
 
 /**
- * One thread's connection to the store of a cluster in this process. `connect` opens a client, and
- * `cluster.client` is the client on the thread that created the cluster.
+ * A client for the key-value store of a cluster that runs in this process. Each client belongs to
+ * one thread. Use `cluster.client` in the thread that created the cluster, or call `connect` to
+ * open a client.
  */
 export interface Client<V = Value> extends BalsaStore<V> {
   /**
@@ -93,16 +94,18 @@ export interface MachineClient {
    *
    * To make retries safe, pass an idempotency key as `options.once`. Each state machine has its own
    * namespace of these keys. A later call with the same key gets the first call's result or error,
-   * even if its command differs. To detect such reuse of a key, describe the request in
-   * `once.fingerprint`. Unlike store writes, commands do not accept the `lock` option.
+   * even if its command differs. To catch that mistake, set `once.fingerprint` to a value that
+   * identifies the command. A call with the same key but another fingerprint is then rejected.
+   *
+   * Unlike writes to the key-value store, commands do not accept the `lock` option.
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /**
    * Sends a read-only query to the state machine, and resolves to its result.
    *
    * The query is linearizable by default. Rejects with `RAFT_TIMEOUT` after `timeoutMs`, and with
-   * `RAFT_MACHINE_FAILED` if the state machine threw or its result cannot be encoded. A custom
-   * state machine keeps no history, so the option `revision` has no effect.
+   * `RAFT_MACHINE_FAILED` if the state machine threw or its result cannot be encoded. A query
+   * cannot read past versions of the state, so the `revision` option has no effect.
    */
   query(question: Value, options?: ReadOptions): Promise<Value>;
 }

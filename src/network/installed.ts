@@ -58,9 +58,8 @@ export interface PartitionOptions {
   readonly mode?: PartitionMode;
   /**
    * The name of the partition in fault events and in `cluster.faults`. Names need not be unique.
-   * Default: `isolate` for `isolate()`, and for `partition()` the word `partition` followed by the
-   * kind of partition, such as `partition halves`. In a `simulate` test, the default is always
-   * `partition`.
+   * Default: `isolate` if you call `isolate()`, or `partition <kind>` (such as `partition halves`)
+   * if you call `partition()`. In a `simulate` test, the default is always `partition`.
    */
   readonly name?: string;
 }

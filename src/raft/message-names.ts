@@ -14,8 +14,9 @@ export type AppendEntries<E extends EntryHeader = Entry> = Omit<
 > & { readonly entries: readonly E[] };
 
 /**
- * @deprecated The old type name for an InstallSnapshot request, without the snapshot data. Use
- * `OutboundMessage`, or `MessageOf<'install-snapshot'>` for an incoming message.
+ * @deprecated The old type name for an InstallSnapshot request. This type omits the snapshot data.
+ * Use `OutboundMessage` for an outgoing message, or `MessageOf<'install-snapshot'>` for an incoming
+ * one.
  */
 export type InstallSnapshot = Omit<MessageOf<'install-snapshot'>, 'bytes' | 'isLast'>;
 

@@ -50,8 +50,8 @@ import { step } from './step.js';
 /** The options of `Raft.tick`, which tell the node whether the cluster is idle. */
 export interface TickOptions {
   /**
-   * Whether the cluster must keep sending heartbeats. Pass true if a client is waiting for the
-   * cluster, or if a node is down, paused or cut off. Passing false lets an idle cluster stop its
+   * Whether anything is waiting for the cluster, such as a client with a pending request. Also pass
+   * true while a node is down, paused or cut off. Passing false lets an idle cluster stop sending
    * heartbeats. Default: true.
    */
   readonly isAwaited?: boolean;
@@ -87,16 +87,15 @@ export class Raft {
   }
 
   /**
-   * Tells the node that time has passed, without firing any timers. Call it before you pass the
-   * messages that arrived during that time to `step`.
+   * Tells the node that time has passed, without firing any timers. If messages arrived during that
+   * time, call this method before you pass them to `step`.
    *
-   * A leader's read lease, which lets it serve reads without contacting a quorum, is timed by a
-   * clock that advances by the full number of ticks. The election and heartbeat timers advance by
-   * at most one heartbeat interval between two calls to `tick`, so a stall of this node does not
-   * depose a leader.
+   * All of the ticks count toward the expiry of the leader's lease. The lease is the period in
+   * which a leader may serve reads without contacting a quorum. Such reads are safe only if every
+   * node reports all elapsed ticks, with `elapse` or `tick`, before each `step`.
    *
-   * Lease reads are safe only if every node passes all elapsed ticks to `elapse` or `tick` before
-   * each `step`.
+   * The election and heartbeat timers advance by at most one heartbeat interval between two calls
+   * to `tick`. A stall of this node therefore does not depose a leader.
    */
   elapse(ticks: number): void {
     elapse(this.#state, ticks);
@@ -118,9 +117,9 @@ export class Raft {
   }
 
   /**
-   * The number of ticks until `tick` should next be called. An idle cluster can stop sending
-   * heartbeats. The value is then `Infinity`, because the node needs no tick until a message
-   * arrives or a client is waiting.
+   * The number of ticks from now until you should call `tick` again. The value is `Infinity` while
+   * the cluster is idle and has stopped its heartbeats. In that state, the node needs no tick until
+   * a message arrives or a client is waiting.
    */
   get dueTicks(): number {
     return dueTicks(this.#state);
@@ -168,9 +167,11 @@ export class Raft {
 
   /**
    * Starts an election immediately, as if the election timeout had expired. Does nothing on a
-   * leader or a learner. With the `checkQuorum` option, the call also does nothing while this node
-   * is in contact with a leader. That leader may be serving reads under a lease, which is safe only
-   * if this node does not start an election. Use `transferLeadership` to replace a live leader.
+   * leader or a learner.
+   *
+   * If the `checkQuorum` option is on, the call also does nothing while this node is in contact
+   * with a leader. An election would be unsafe then, because that leader may be serving lease reads
+   * (reads that do not contact a quorum). Use `transferLeadership` to replace a live leader.
    */
   campaign(): void {
     const state = this.#state;
@@ -182,14 +183,16 @@ export class Raft {
    * Tells the node that the leader of `term` has stopped permanently, to speed up the next
    * election.
    *
-   * A node normally refuses to vote while a leader may still be serving reads under a lease. After
-   * this call, the node no longer waits for the lease of that leader or any earlier leader. If
-   * `campaigns` is true, the node starts an election immediately. If the node is already in a later
-   * term, its role and leader are unaffected, so a late call never harms the new leader.
+   * A node normally refuses to vote until the leader's lease has expired. The lease is the period
+   * in which a leader may serve reads without contacting a quorum. After this call, the node no
+   * longer waits for the lease of that leader or any earlier leader. If the node is already in a
+   * later term, its role and leader are unaffected, so a late call never harms the new leader.
    *
-   * `committed` is an index that another node knows to be committed. This node does not campaign
-   * until its log reaches that index. With a shorter log, this node could win an election only if a
-   * majority had lost entries, for example because those nodes were restored from old backups.
+   * Set `options.campaigns` to make this node start an election immediately.
+   *
+   * Set `options.committed` to a log index that another node knows to be committed. This node then
+   * starts no election until its log reaches that index. With a shorter log, it could win only if a
+   * majority had lost entries, for example by being restored from old backups.
    */
   leaderEnded(
     term: number,
@@ -225,12 +228,12 @@ export class Raft {
   }
 
   /**
-   * Returns the log index that this leader must apply before it serves a lease read.
+   * Starts a lease read, which a leader serves without contacting a quorum. Returns the log index
+   * that the state machine must have applied before you serve the read.
    *
-   * A lease read does not contact a quorum. Such a read is safe only while the leader holds a
-   * lease, which it gets when a quorum acknowledges its heartbeats. Returns `undefined` if this
-   * node holds no valid lease. `elapsedTicks` is the time since the last call to `elapse` or
-   * `tick`.
+   * A leader gets a time-limited lease when a quorum acknowledges its heartbeats. Returns
+   * `undefined` if this node holds no valid lease, because the read would be unsafe. `elapsedTicks`
+   * is the time since the last call to `elapse` or `tick`.
    */
   leaseReadIndex(elapsedTicks: number = 0): number | undefined {
     const state = this.#state;
@@ -288,9 +291,12 @@ export class Raft {
   }
 
   /**
-   * Compacts the log by discarding the metadata of the entries up to and including `index`. Those
-   * entries must be applied, durable and covered by a snapshot. A follower that needs one of them
-   * is sent the snapshot instead.
+   * Discards the log entries up to and including `index` from the node's memory. Those entries must
+   * be applied, durable and covered by a snapshot. A follower that needs one of them is sent the
+   * snapshot instead.
+   *
+   * The node keeps only metadata about these entries, such as their terms. Their payloads are in
+   * your storage, and this call does not delete them.
    */
   compact(index: number): void {
     assert(
@@ -318,12 +324,12 @@ export class Raft {
   }
 
   /**
-   * Tells the node that a snapshot from the leader has been stored and loaded, so that the state
-   * machine has applied everything up to `index`.
+   * Tells the node that you have stored a snapshot from the leader and loaded it into the state
+   * machine. `index` and `term` identify the last log entry that the snapshot covers.
    *
-   * `ready()` returned the snapshot's InstallSnapshot messages in `snapshotParts`. Pass their
-   * `membership` field as `membership`. You may omit this argument only if you have not called
-   * `step` since `ready()` returned the last part of the snapshot.
+   * `membership` is the cluster configuration at that entry. Take it from the snapshot's chunks,
+   * which `ready()` returns in `snapshotParts`. You may omit `membership` only if you have not
+   * called `step` since `ready()` returned the last chunk.
    */
   installed(index: number, term: number, membership?: RaftMembership): void {
     completeInstall(this.#state, { index, term }, membership);
@@ -375,9 +381,10 @@ export class Raft {
   }
 
   /**
-   * The peers that this leader has heard from recently, or none if this node is not the leader. A
-   * peer is included if its last response arrived at most `electionTicksMax` ticks before the most
-   * recent response from any peer.
+   * The peers that this leader has heard from recently. Empty if this node is not the leader.
+   *
+   * Recency is measured from the latest response that any peer sent, not from the current time. A
+   * peer is included if it has responded since `electionTicksMax` ticks before that response.
    */
   get heardPeers(): NodeId[] {
     return recentlyActivePeers(this.#state);

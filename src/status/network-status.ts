@@ -11,8 +11,8 @@ import type { MessageRecord } from '../replica/records/message-record.js';
 /**
  * A description of what an injected network fault does, as found in `Fault.effect`. `kind` says
  * whether the fault is a partition, a faulty link or a rule that matches messages. The other fields
- * hold the fault's settings. If you selected a node by a role such as 'leader', the settings
- * contain the node's id instead.
+ * hold the fault's settings. The settings identify nodes by id, even if you created the fault with
+ * a role such as 'leader' in place of an id.
  */
 export type FaultEffect =
   | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
@@ -37,7 +37,10 @@ export interface HeldMessage {
  * observed only on links that have an injected fault, or that `cluster.slowMotion` slows down.
  */
 export interface SeenMessage extends HeldMessage {
-  /** The kind of message, such as `append-entries`, as used in a fault rule's `kinds`. */
+  /**
+   * The kind of message, such as `append-entries`. To inject a fault into messages of this kind,
+   * list this name in the `kinds` option of `cluster.rule`.
+   */
   readonly kind: string;
   /** The size of the message in bytes. */
   readonly byteLength: number;

@@ -74,8 +74,8 @@ export interface LinkTraffic extends Link {
   /** The number of messages sent on the link. */
   readonly messages: number;
   /**
-   * The total size of the messages sent on the link, in bytes. `cluster.traffic()` always includes
-   * this field.
+   * The total size of the messages sent on the link, in bytes. Although the field is declared
+   * optional, it is always present in the result of `cluster.traffic()`.
    */
   readonly bytes?: number;
 }
@@ -124,8 +124,9 @@ export interface ClusterMetrics {
   /** The counters of each node, by node id. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
   /**
-   * Counts of the messages that have passed through network fault injection. Each key names what
-   * happened to the messages, such as `dropped`, `delayed` or `delivered`.
+   * Message counts that show the effects of injected network faults. Each key is an outcome, such
+   * as `dropped`, `delayed` or `delivered`. Only messages that were routed through fault injection
+   * are counted.
    */
   readonly network: Readonly<Record<string, number>>;
   /** Resident memory of the process, in bytes. */

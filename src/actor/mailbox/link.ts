@@ -33,8 +33,9 @@ import {
 import { type RingLayout, RingReader, RingWriter, warmBytes } from './ring.js';
 
 /**
- * The shared memory behind a link, the one-way channel from one actor to another. The object is
- * structured-cloneable, and both actors open the link from it.
+ * The shared memory and buffer sizes of a link, which is a one-way channel between two actors. The
+ * object is structured-cloneable, so it can be sent to the threads of both actors. Each actor uses
+ * its copy to open its end of the link.
  */
 export interface LinkBuffers {
   readonly source: ActorId;
@@ -45,18 +46,23 @@ export interface LinkBuffers {
 }
 
 /**
- * Selects one of the two ring buffers that carry messages from one actor to another. The receiver
- * reads the small `control` buffer before the large `bulk` buffer.
+ * The priority of a message between actors: `control` (high) or `bulk` (ordinary). Each priority
+ * has its own ring buffer. The receiver reads the small `control` buffer before the large `bulk`
+ * buffer.
  */
 export type Lane = 'control' | 'bulk';
 
 /**
- * Why a `LinkWriter` could not send a message: the ring buffer is `full`, the receiving actor is
- * `dead` or disconnected, or the message is `too-large` for the buffer.
+ * The reason that a message from one actor to another could not be sent. The buffer between them is
+ * `full`, the receiver is `dead` or disconnected, or the message is `too-large` for the buffer.
+ * `LinkWriter.refusal` holds this value after a failed send.
  */
 export type Refusal = 'full' | 'dead' | 'too-large';
 
-/** The traffic counters of a link, the one-way channel from one actor to another. */
+/**
+ * Message counts for a link, which is a one-way channel between two actors. An actor is a task that
+ * communicates by messages, usually in its own thread.
+ */
 export interface LinkCounters {
   /** The number of frames (binary messages) sent over the link. It wraps around to 0 at 2^32. */
   readonly sent: number;
@@ -95,7 +101,10 @@ const word = {
 } as const;
 const headerBytes = 384;
 
-/** The sizes of the two ring buffers that carry messages from one actor to another. */
+/**
+ * The buffer sizes for a connection between two actors, as passed to `Supervisor.connect`. Each
+ * direction has two ring buffers: one for high-priority messages and one for ordinary messages.
+ */
 export interface RingOptions {
   /**
    * The capacity in bytes of the ring buffer for high-priority (`control`) messages. Must be a
@@ -263,8 +272,8 @@ export class LinkMemory implements FrameMemory {
 }
 
 /**
- * The sending end of a link, the one-way channel from one actor to another. It writes frames
- * (binary messages) directly into shared memory.
+ * The sending end of a link, which is a one-way channel between two actors (tasks that communicate
+ * by messages). The writer puts binary messages, called frames, directly into shared memory.
  *
  * @example
  * if (!link.begin('bulk', kind, bodyBytesMax)) return link.refusal;
@@ -289,9 +298,8 @@ export class LinkWriter {
    */
   offset = 0;
   /**
-   * The incarnation number of the actor that will receive the message being written. The number is
-   * 1 when the actor first starts, 2 after a restart, and so on. Valid after a successful call to
-   * `begin`.
+   * The number of times that the receiving actor has been started. The number is 1 after the first
+   * start, 2 after a restart, and so on. Each successful call to `begin` updates it.
    */
   destinationIncarnation = 0;
   /**
@@ -339,9 +347,9 @@ export class LinkWriter {
   }
 
   /**
-   * Whether the supervisor relays the message that `begin` most recently started. The supervisor
-   * can inject network faults into the messages that it relays. All other messages go directly to
-   * the receiving actor.
+   * Whether the current message takes a detour through the supervisor. The detour lets the
+   * supervisor inject network faults. If false, the message goes directly to the receiving actor.
+   * Each call to `begin` starts a new current message.
    */
   get isDetoured(): boolean {
     return this.#isRouted;
@@ -349,12 +357,12 @@ export class LinkWriter {
 
   /**
    * Starts sending a frame (binary message) by reserving up to `bodyBytesMax` bytes for its body.
-   * Write the body to this link's `bytes` buffer at its `offset`, and then call `end`.
+   * Write the body to this link's `bytes` buffer at its `offset`, and then call `end`. Returns
+   * false, and stores the reason in `refusal`, if the frame cannot be sent.
    *
-   * Returns false, and stores the reason in `refusal`, if the frame cannot be sent. An actor's
-   * incarnation number is 1 at first, and increases with each restart. Pass `incarnation` to send
-   * the frame only if the receiving actor still has that number. The default, 0, accepts any
-   * incarnation.
+   * To avoid sending to an actor that has restarted, pass the `incarnation` that you expect it to
+   * have. An actor's incarnation is the number of times that it has been started. The default, 0,
+   * accepts any incarnation.
    */
   begin(
     lane: Lane,

@@ -8,15 +8,17 @@ import { RaftError } from '../../base/errors.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Clock } from '../../base/time/clock.js';
 
-/** The timeout and abort signal of a request to an actor. */
+/**
+ * The timeout and abort signal for a call that waits for a response, such as `Supervisor.ask`. The
+ * response comes from an actor, a task that handles messages, usually in another thread.
+ */
 export interface AskOptions {
   /**
    * How long to wait for the actor's response, in milliseconds. Must be greater than 0. When the
-   * timeout expires, the call rejects with `RAFT_TIMEOUT`. Default for a message sent with `ask`:
-   * 5,000.
+   * timeout expires, the call rejects with `RAFT_TIMEOUT`.
    *
-   * `Child.call`, which runs a function in a supervised actor's thread, has no default timeout. It
-   * waits for as long as the actor is alive.
+   * The default depends on the method. `ask` waits for 5,000 ms. `Child.call`, which runs a
+   * function in the actor's thread, waits for as long as the actor is alive.
    */
   readonly timeoutMs?: number;
   /**

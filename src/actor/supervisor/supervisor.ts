@@ -59,8 +59,9 @@ const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 export type ActorName = string | ActorId;
 
 /**
- * Starts, connects, monitors and restarts actors that run in worker threads, in the style of
- * Erlang/OTP.
+ * Starts, connects, monitors and restarts actors, in the style of Erlang/OTP. An actor is a task
+ * that communicates by messages, usually in its own worker thread. The actors that a supervisor
+ * starts are called its children.
  *
  * If a child dies of an error and no `subscribe` or `monitor` listener is notified, the process
  * emits the warning `BALSA_ACTOR_CRASHED`.
@@ -78,9 +79,15 @@ export class Supervisor implements AsyncDisposable {
    * provides their common clock.
    */
   readonly space: Space;
-  /** The mailbox for messages that the supervisor receives or relays for others. */
+  /**
+   * The supervisor's queue of incoming messages. It holds both the messages addressed to the
+   * supervisor and those that the supervisor relays between actors.
+   */
   readonly mailbox: Mailbox;
-  /** The object that implements the supervisor's `tell` (send) and `ask` (request) methods. */
+  /**
+   * The object that sends the supervisor's messages and requests to actors. The supervisor's `tell`
+   * and `ask` methods call it.
+   */
   readonly messenger: Messenger;
   /**
    * Sends a message to an actor without expecting a response. Returns false if the recipient is
@@ -93,9 +100,9 @@ export class Supervisor implements AsyncDisposable {
    */
   readonly ask: Messenger['ask'];
   /**
-   * Called with each message that the supervisor receives for relaying to another actor. Messages
-   * between two actors can be routed through the supervisor in order to inject network faults. If
-   * no callback is set, those messages are dropped.
+   * A callback that receives each message that the supervisor is asked to relay. Actors can send
+   * their messages through the supervisor so that it can inject network faults. The callback is
+   * responsible for forwarding those messages. If no callback is set, they are dropped.
    */
   onRouted: ((frame: Frame) => void) | undefined;
   /**
@@ -104,8 +111,8 @@ export class Supervisor implements AsyncDisposable {
    */
   onTurn: (() => boolean) | undefined;
   /**
-   * Called when another thread creates an actor for this supervisor with `openGuest`. The callback
-   * receives the new actor's id before that actor can send anything.
+   * A callback that runs when a guest connects. A guest is an actor that another thread creates by
+   * calling `openGuest`. The callback receives the guest's id before the guest can send anything.
    */
   onGuest: ((actor: ActorId, name?: string) => void) | undefined;
   /** @internal Validates the name that a guest requests, and throws to reject the guest. */
@@ -113,8 +120,9 @@ export class Supervisor implements AsyncDisposable {
   /** @internal Returns the peers to connect a new guest to, overriding those in its port. */
   peersOfGuests: (() => readonly ActorId[]) | undefined;
   /**
-   * The startup data for guest actors, which other threads create by calling `openGuest`. Each
-   * guest reads this value as `context.data`.
+   * The startup data that the supervisor gives to every guest. A guest is an actor that another
+   * thread creates by calling `openGuest`. The guest finds this value in the `data` field of its
+   * `context`.
    */
   guestData: unknown;
   /** @internal Creates each guest's data, overriding `guestData`. Its `port` is transferred. */
@@ -298,9 +306,10 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Stops a child actor if it is running, and starts it again. The call also resets the count of
-   * recent automatic restarts. The supervisor stops restarting a child when that count exceeds the
-   * `intensity` option.
+   * Stops a child actor if it is running, and starts it again.
+   *
+   * The call also resets the count of recent automatic restarts. The supervisor's `intensity`
+   * option limits how many of those restarts are allowed.
    */
   async restart(id: string): Promise<Child> {
     const child = this.#children.get(id);
@@ -399,10 +408,11 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Returns an address with which other threads can exchange messages with this supervisor's
-   * actors. The address is plain data. A thread passes it to `openGuest`, which creates an actor (a
-   * guest) in that thread and connects it to `peers`. When a guest closes or its thread exits, the
-   * guest is disconnected and its id is freed.
+   * Returns an address that lets other threads talk to the actors listed in `peers`.
+   *
+   * The address is plain data, so you can send it to a thread. That thread passes it to
+   * `openGuest`, which creates an actor (a guest) that is connected to `peers`. When the guest
+   * closes or its thread exits, the guest is disconnected and its id is freed.
    */
   openPort(peers: readonly ActorName[]): GuestPort {
     this.#assertOpen();

@@ -72,7 +72,10 @@ export interface Fault extends Disposable {
   release(options?: ReleaseOptions): void;
 }
 
-/** A handcrafted Raft message for `cluster.inject`. */
+/**
+ * A Raft message that you write yourself, to test how a node reacts to it. `cluster.inject`
+ * delivers the message as if another node had sent it.
+ */
 export interface InjectedMessage extends MessageRecord {
   /** The node that the message claims to come from. */
   readonly source: NodeId;

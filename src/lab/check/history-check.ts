@@ -73,10 +73,10 @@ export interface KeyResult {
    */
   readonly linearization: readonly Operation[];
   /**
-   * The operations at which the linearizability check got stuck. The check found a valid order for
-   * the operations in `linearization`, but could not extend it with any operation in this list. The
-   * history was linearizable until the first operation in this list returned. Empty if the history
-   * is linearizable.
+   * The operations that the linearizability check could not place in a valid order. The check
+   * ordered the operations in this result's `linearization` list, but none of the operations here
+   * can come next. The history was linearizable until the first operation here returned. Empty if
+   * the history is linearizable.
    */
   readonly stuck: readonly Operation[];
   /**

@@ -8,7 +8,10 @@
  */
 import { mapOutsideStrings, withoutStrings } from '../text/scanning.js';
 
-/** A JSON value in a history. Integers outside the safe range of `number` are `bigint`s. */
+/**
+ * A JSON value, such as an argument or result in a recorded history of client calls. Integers
+ * outside the safe range of `number` are `bigint`s.
+ */
 export type Json =
   | null
   | boolean

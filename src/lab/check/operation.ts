@@ -105,11 +105,13 @@ export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
 }
 
 /**
- * Converts history events into the operations that `checkHistory` takes.
+ * Converts a recorded history of client calls into the operations that `checkHistory` takes.
  *
- * Each `invoke` event is paired with the next completion of the same process. The events may be in
- * any order, and the operations are returned in invocation order. In errors and in
- * `Operation.line`, an event's line number is its position in `events`, starting at 1.
+ * The history has an `invoke` event for the start of each call, and another event for its
+ * completion. Each `invoke` event is paired with the next completion that has the same `process`
+ * (client id). The events may be in any order, and the operations are returned in invocation order.
+ * In errors and in `Operation.line`, an event's line number is its position in `events`, starting
+ * at 1.
  *
  * Throws `RAFT_INVALID_HISTORY` if an event is malformed, or does not match the operation that its
  * process has in progress.

@@ -41,9 +41,9 @@ export interface SimulationReport {
   /** The number of times that each kind of random fault was injected, across all seeds. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
   /**
-   * For each named condition that the test passed to `sim.sometimes()`, how often it was true. Each
-   * key is the name of a condition, and its value is the number of test runs in which the condition
-   * was true. Absent if the test never called `sim.sometimes()`.
+   * The number of test runs in which each named condition was true. A test reports a condition by
+   * calling `sim.sometimes()`, and the keys here are the names that it passed. Absent if the test
+   * never called `sim.sometimes()`.
    */
   readonly sometimes?: Readonly<Record<string, number>>;
 }

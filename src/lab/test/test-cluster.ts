@@ -13,7 +13,10 @@ import { openWith } from '../../cluster/opening.js';
 import { openAfterCommands, rejectSharedOption } from '../../cluster/other-processes.js';
 import type { ClusterOptions } from '../../cluster/public-options.js';
 
-/** A test runner's hook, such as ava's `t.teardown`, that runs `close` when the test finishes. */
+/**
+ * A test runner's function for registering cleanup, such as ava's `t.teardown`. `createTestCluster`
+ * passes it a callback that closes the cluster. The runner calls that callback when the test ends.
+ */
 export type Teardown = (close: () => Promise<void>) => unknown;
 
 /** The options of `createTestCluster`: those of `createCluster`, plus `teardown`. */

@@ -30,9 +30,9 @@ export interface DiskFaults {
    */
   readonly fullChance?: number;
   /**
-   * The disk's free space from now on, in bytes. A write that grows a file uses up this
-   * space, or throws `ENOSPC` if too little is left. Removing a file returns its space. Default:
-   * that of the real disk.
+   * The simulated free space on the disk, in bytes, at the time the fault is injected. A write that
+   * grows a file uses up this space, or throws `ENOSPC` if too little is left. Removing a file
+   * returns its space. Default: that of the real disk.
    */
   readonly freeBytes?: number;
   /** The probability that a write succeeds but silently has one bit flipped. */
