@@ -56,15 +56,15 @@ export function openStore<V = Value>(
 ): Promise<BalsaStore<V>>;
 /**
  * Opens a store that all local processes with the same `dataDir` share (docs/guide/processes.md).
- * One of the processes, the host, runs the Raft nodes, and another one takes over when it exits.
- * The store keeps the process alive until it is closed.
+ * One of the processes, the host, runs the Raft nodes. When the host exits, another process takes
+ * over. An open store keeps its process alive.
  *
  * In addition to the errors of `createCluster`, the call can reject with:
  *
  * - `RAFT_INVALID_OPTION` without a `dataDir`, or if an option differs from the host's
  * - `RAFT_STORAGE_LOCKED` if another process has opened the directory without `shared`
- * - `RAFT_WRONG_MACHINE` if this process's custom state machines could not take over from the
- *   host's
+ * - `RAFT_WRONG_MACHINE` if this process's custom state machines are incompatible with those of the
+ *   host
  * - `RAFT_WRONG_SERVER` if the host runs a release with a different protocol
  * - `RAFT_TIMEOUT` if the host is frozen, and `RAFT_OVERLOADED` if it already has 1,024 clients
  *

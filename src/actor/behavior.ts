@@ -32,14 +32,15 @@ export interface ActorContext<Data = unknown> {
   /** The mailbox from which the actor reads its incoming frames (binary messages). */
   readonly mailbox: Mailbox;
   /**
-   * The startup data that was passed to `Supervisor.start` as this actor's `data`. An actor that
-   * joined from another thread with `openGuest` gets the value of `Supervisor.guestData` instead.
+   * This actor's startup data: the `data` option that was passed to `Supervisor.start`. An actor
+   * can also be created by another thread, with `openGuest`. Its startup data is then the
+   * supervisor's `guestData` property.
    */
   readonly data: Data;
   /**
-   * The object that implements this actor's `tell` (send) and `ask` (request) methods. If the actor
-   * uses those methods and also reads `mailbox` itself, it must pass each message that it reads to
-   * `messenger.accept`.
+   * The object that implements this actor's `tell` (send) and `ask` (request) methods. Responses
+   * arrive in the actor's `mailbox`. So if you use these methods and read the mailbox yourself,
+   * pass each message that you read to `messenger.accept`.
    */
   readonly messenger: Messenger;
   /**
@@ -101,7 +102,10 @@ export interface Behavior {
    * invokes one with `child.call(name, args)`, where `child` is the result of `Supervisor.start`.
    */
   readonly control?: ControlMethods;
-  /** Called when another actor is connected to this one after this one has started. */
+  /**
+   * Called when the actor `peer` is connected to this actor. It is not called for connections that
+   * already exist when this actor starts.
+   */
   linkAttached?(peer: ActorId): void;
   /**
    * Called when the actor `peer` is disconnected from this one. If you kept the link that

@@ -24,9 +24,9 @@ export interface CallOptions {
    */
   readonly signal?: AbortSignal;
   /**
-   * The id of the only node to send the call to. Any node works, because it forwards writes and
-   * linearizable reads to the leader, but the call fails if this node does not respond. Default:
-   * the last known leader, then other nodes if it does not respond.
+   * Sends the call to the node with this id, and to no other. The call fails if that node does not
+   * respond. You can name a follower, because followers forward writes and linearizable reads to
+   * the leader. Default: the last known leader, then other nodes if it does not respond.
    */
   readonly node?: NodeId;
 }
@@ -39,9 +39,9 @@ export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
    * An idempotency key of 1 to 1,000 bytes, which makes the write safe to retry. The write takes
    * effect only once, however often any client retries it within a day, and a retry returns the
-   * first result. Reusing the key for a different write rejects with `RAFT_INVALID_OPTION`. Two
-   * different transactions are detected only if you pass the key as `{ key, fingerprint }`.
-   * Default: none.
+   * first result. Reusing the key for a different write rejects with `RAFT_INVALID_OPTION`. To get
+   * this check for transactions, pass `{ key, fingerprint }`, where `fingerprint` is a value that
+   * describes the request. Default: none.
    */
   readonly once?: string | IdempotencyKey;
   /**
@@ -71,10 +71,10 @@ export interface CommitOptions extends WriteOptions, ReserveOptions {}
 /** Options that let a write proceed when the store is full, for example in order to free space. */
 export interface ReserveOptions {
   /**
-   * The number of bytes that the call may add even if the store is full. The store keeps some space
-   * above its size limit for such calls, and they succeed only until that space is used up. Only
-   * net growth counts: data that the call deletes or replaces is subtracted from what it adds. An
-   * integer from 0 to 1,048,576. etcd ignores this option. Default: none.
+   * The number of bytes that the call may add even if the store is full. These bytes come from a
+   * reserve above the store's size limit. Once the reserve is used up, this option no longer helps.
+   * Only net growth counts: data that the call deletes or replaces is subtracted from what it adds.
+   * An integer from 0 to 1,048,576. etcd ignores this option. Default: none.
    */
   readonly reserveBytes?: number;
 }
@@ -94,9 +94,8 @@ export interface IdempotencyKey {
   /**
    * A value that describes the request, such as its body, to detect a reused idempotency key. A
    * call with the same idempotency key but a different fingerprint rejects with
-   * `RAFT_INVALID_OPTION`. Unless both calls have a fingerprint, the store compares their arguments
-   * instead. That does not work for transactions, so they can be compared only by fingerprint.
-   * Default: none.
+   * `RAFT_INVALID_OPTION`. If either call has no fingerprint, the store compares the arguments of
+   * the two calls instead. Transactions can be compared only by fingerprint. Default: none.
    */
   readonly fingerprint?: Value;
   /**
@@ -183,24 +182,24 @@ export interface SetOptions extends WriteOptions, ExpiryOptions {
   /** Sets the key only if it exists. Cannot be combined with `ifAbsent` or `ifRevision`. */
   readonly ifPresent?: boolean;
   /**
-   * Sets the key only if it was last set at this store revision. A revision is a version number of
-   * the store, and `store.entry()` returns the one at which a key was last set. 0 means that the
-   * key must not exist.
+   * Sets the key only if its revision equals this number. A key's revision is the value of the
+   * store-wide change counter when the key was last set. Read it with `store.entry()`. 0 means that
+   * the key must not exist.
    */
   readonly ifRevision?: number;
 }
 
-/** The options of `delete`. */
+/** The options of `store.delete()`, which deletes a key or a range of keys. */
 export interface DeleteOptions extends WriteOptions {
   /**
-   * Deletes the key only if it was last set at this store revision. A revision is a version number
-   * of the store, and `store.entry()` returns the one at which a key was last set. Not allowed when
-   * deleting a range.
+   * Deletes the key only if its revision equals this number. A key's revision is the value of the
+   * store-wide change counter when the key was last set. Read it with `store.entry()`. Not allowed
+   * when deleting a range.
    */
   readonly ifRevision?: number;
 }
 
-/** The options of `increment`. */
+/** The options of `store.increment()`, which adds to the number stored at a key. */
 export interface IncrementOptions extends WriteOptions {
   /**
    * The key's time to live in milliseconds, applied only if the increment creates the key. The
@@ -209,7 +208,7 @@ export interface IncrementOptions extends WriteOptions {
   readonly ttlMs?: number;
 }
 
-/** The options of `watch`. */
+/** The options of `store.watch()`, which reports changes to a key or a range of keys. */
 export interface WatchOptions {
   /**
    * The store revision after which the watch starts reporting changes. The watch fails with

@@ -99,7 +99,8 @@ export interface ClusterOptions {
   /**
    * The maximum encoded size of the writes that one client may have in flight. Further writes
    * reject with `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is at
-   * most an eighth of the memory limit, and all clients of the cluster share that eighth.
+   * most an eighth of the container's memory limit. All clients of the cluster then also share one
+   * budget, which is an eighth of that memory limit.
    */
   readonly outstandingBytesMax?: number;
   /**
@@ -122,25 +123,25 @@ export interface ClusterOptions {
   readonly inflightEntriesMax?: number;
   /**
    * The maximum bytes of unacknowledged entries that a leader has in flight to one follower. A
-   * single entry is sent even if it exceeds this limit. From 1 to the default, which is twice
-   * `entryBytesMax` rounded up to a power of two (2 MiB).
+   * single entry is sent even if it exceeds this limit. The minimum is 1. The maximum is twice
+   * `entryBytesMax`, rounded up to a power of two. The default is that maximum, normally 2 MiB.
    */
   readonly inflightBytesMax?: number;
   /**
-   * The maximum size of one node's log, in bytes. Default: 256 MiB; with a `dataDir`, twice the
-   * size of the node's snapshot if that is more. Without a `dataDir`, a container's memory limit
-   * lowers the default.
+   * The maximum size of one node's log, in bytes. Default: 256 MiB. With a `dataDir`, the default
+   * grows with the data, so that it is at least twice the size of the node's snapshot. Without a
+   * `dataDir`, a container's memory limit lowers the default.
    *
    * Memory is allocated only as the log grows. With a `dataDir`, only the newest entries are kept
-   * in memory. When a node trims its log, it keeps a quarter for lagging followers. A follower that
-   * lags further receives a snapshot. While the log is full, writes wait until a snapshot has freed
-   * space.
+   * in memory. When a node trims its log, it keeps up to a quarter of this maximum for lagging
+   * followers. A follower that lags further receives a snapshot. While the log is full, writes wait
+   * until a snapshot has freed space.
    */
   readonly logBytesMax?: number;
   /**
-   * How many bytes of log trigger a snapshot, after which the node trims its log. Default 16 MiB.
-   * If the store is large, nodes with a `dataDir` take snapshots less often than this, and
-   * in-memory nodes take them more often.
+   * How many bytes a node's log may grow before the node takes a snapshot and trims the log.
+   * Default 16 MiB. If the store is large, nodes with a `dataDir` take snapshots less often than
+   * this, and in-memory nodes take them more often.
    *
    * If you do not set this option, the nodes also adapt the interval in two ways. They take
    * snapshots sooner if the store is small, so that a restart has little to replay. They take
@@ -148,14 +149,16 @@ export interface ClusterOptions {
    */
   readonly checkpointBytes?: number;
   /**
-   * The size limit of the store. Keys, values, leases, locks and custom state machines count
-   * towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most
-   * 1.75 GiB, which is also the default. A container's memory limit or `ulimit -v` can lower that
-   * default. If a container lowers the default, each key is counted at its actual size in memory.
-   * The store uses memory only as it grows.
+   * The size limit of the store, in bytes. Keys, values, leases, locks and custom state machines
+   * count towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Whatever the limit, keys and
+   * values can use at most 1.75 GiB. The store uses memory only as it grows.
    *
-   * A full store rejects writes that add data with `RAFT_OVERLOADED`. All other calls still work.
-   * You can change the limit when you reopen the store, even to less than the store's current size.
+   * The default is 1.75 GiB, but a container's memory limit or `ulimit -v` can lower it. If a
+   * container lowers the default, each key is counted at its actual size in memory.
+   *
+   * When the store is full, writes that add data reject with `RAFT_OVERLOADED`. All other calls
+   * still work. You can change the limit when you reopen the store, even to less than the store's
+   * current size.
    */
   readonly storeBytesMax?: number;
   /** @deprecated Use `storeBytesMax`. This option only sets the default of `storeBytesMax`. */
@@ -247,13 +250,14 @@ export interface ClusterOptions {
   readonly corruptionCheckMs?: number;
   /**
    * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes, the
-   * nodes share them. Individual calls are faster with `1`. They are fastest with `0`, where the
-   * nodes run on the caller's thread and are blocked while it is busy. See docs/guide/cluster.md
-   * for how to choose. Default: one thread for each node.
+   * nodes share threads. With `1`, a call has lower latency than with several threads. With `0`,
+   * latency is lowest, but the nodes run on the caller's thread and are blocked while it is busy.
+   * See docs/guide/cluster.md for how to choose. Default: one thread for each node.
    */
   readonly threads?: number;
   /**
-   * The URL of a copy of `balsa/worker`, the script that the nodes' threads run. Default: the
+   * The URL of the script that the nodes' worker threads run. Set this option to load the script
+   * from another location. The file must be a copy of the module `balsa/worker`. Default: the
    * script in this package.
    */
   readonly worker?: URL;

@@ -82,10 +82,11 @@ export interface EtcdOptions {
    */
   readonly exactlyOnce?: boolean;
   /**
-   * Keeps the etcd keys that represent locks apart from the application's keys. This saves
-   * `store.count()`, `store.locks()` and range deletes from checking whether each key is a lock.
-   * All applications that share a lock must use the same setting. If false, lock keys are stored
-   * where `etcdctl lock` stores them. Default: false.
+   * Stores locks under their own key prefix in etcd, apart from the application's keys. Each lock
+   * is represented by etcd keys. Without this option, those keys are mixed with your data, where
+   * `etcdctl lock` also puts them. `store.count()`, `store.locks()` and range deletes must then
+   * check whether each key is a lock, which is slower. All applications that share a lock must use
+   * the same setting. Default: false.
    */
   readonly separateLocks?: boolean;
   /**

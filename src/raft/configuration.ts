@@ -40,7 +40,7 @@ export interface Configuration {
 export interface RaftMembership {
   /** The log index of the configuration's entry, or 0 for the cluster's initial configuration. */
   readonly index: number;
-  /** The voters and learners that are in effect from the log entry at `index` on. */
+  /** The cluster's voters and learners, as set by the log entry at `index`. */
   readonly configuration: Configuration;
 }
 

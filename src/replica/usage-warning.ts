@@ -14,8 +14,8 @@ export type Resource = 'bytes' | 'keys' | 'memory' | 'disk';
 export interface UsageWarning {
   readonly resource: Resource;
   /**
-   * The fraction of the nearly full resource, such as memory or disk, that is in use. When the
-   * fraction reaches 1, the store rejects new data.
+   * How full the resource named in `resource` is, as a fraction of its limit. At 1, the store
+   * rejects new data.
    */
   readonly usedRatio: number;
 }

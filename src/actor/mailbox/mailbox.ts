@@ -36,7 +36,7 @@ export interface Frame {
    * 239 are available to applications.
    */
   readonly kind: number;
-  /** The ring buffer in which this message arrived: `control` (high priority) or `bulk`. */
+  /** The priority with which this message was sent: `control` (high) or `bulk` (ordinary). */
   readonly lane: Lane;
   /** The id that matches a response to its request, or 0 for a one-way message. */
   readonly correlationId: number;
@@ -150,9 +150,11 @@ export class Mailbox {
   }
 
   /**
-   * Applies backpressure to the actor `source`, by leaving its ordinary (`bulk`) messages unread
-   * until `unhold` is called. Messages that the supervisor relays for fault injection are still
-   * delivered, because the relayed messages of all senders share one ring buffer.
+   * Stops reading ordinary (`bulk`) messages from the actor `source` until you call `unhold`. This
+   * applies backpressure to that actor.
+   *
+   * During fault injection, messages can travel through the supervisor instead of directly. Those
+   * messages are still delivered, because they share one buffer with those of other senders.
    */
   hold(source: ActorId): void {
     const link = this.#linkOf(source);

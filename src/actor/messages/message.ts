@@ -28,8 +28,9 @@ export interface Delivery {
   /** The address of the actor that sent the message, which you can use to send messages back. */
   readonly sender: ActorRef;
   /**
-   * Whether the message was sent with `ask`. If so, the handler's result or error is returned to
-   * the sender.
+   * Whether the sender is waiting for a response to this message. True for a request sent with
+   * `ask`: the handler's result or error is returned to the sender. False for a one-way message
+   * sent with `tell`.
    */
   readonly isAsked: boolean;
 }
@@ -61,9 +62,9 @@ export type MessageTo<H> = {
 }[keyof H & string];
 
 /**
- * The type of the response when you send the request `M` to an actor with `ask`. `H` is the actor's
- * object of message handlers. The response has the awaited return type of the handler that `M`'s
- * `kind` field names.
+ * The type of an actor's response to a request sent with `ask`. `H` is the actor's object of
+ * message handlers, and `M` is the request. The request's `kind` field selects a handler. The
+ * response has that handler's return type, with any promise unwrapped.
  */
 export type AnswerTo<H, M> = M extends { readonly kind: infer K extends keyof H }
   ? H[K] extends (...args: never[]) => infer R

@@ -28,7 +28,7 @@ export type RestartType = 'permanent' | 'transient' | 'temporary';
  * restart it.
  */
 export interface ChildSpec {
-  /** The child's name, unique within its supervisor. */
+  /** The actor's name, which must be unique among the actors of its supervisor. */
   readonly id: string;
   /**
    * The numeric id to give the actor, reserved with `Supervisor.allocateActor`. Reserving an id

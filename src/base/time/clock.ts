@@ -40,9 +40,9 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
 
   /**
-   * A variant of this clock that keeps counting while the process is suspended. Set this property
-   * only on a clock that stops counting during a suspension, such as by SIGSTOP or a debugger. The
-   * clock with which balsa measures timeouts stops in this way.
+   * A second clock that keeps counting while the process is suspended. A process can be suspended
+   * by SIGSTOP or a debugger, for example. Some clocks leave out that time, including the one with
+   * which balsa measures timeouts. Only such clocks should have this property.
    */
   readonly steady?: Clock;
 }
@@ -50,14 +50,15 @@ export interface Clock {
 /** The options of `Clock.setTimer()`, which schedules a callback like `setTimeout`. */
 export interface TimerOptions {
   /**
-   * Whether the timer keeps the process alive until it fires. If true, the timer's countdown also
-   * stops while the process is suspended, such as by SIGSTOP or a debugger. Default: true.
+   * Whether the timer keeps the process alive until it fires, like `ref()` on a Node.js timer. Such
+   * a timer also does not count time during which the process is suspended, for example by SIGSTOP
+   * or a debugger. Default: true.
    */
   readonly keepsAlive?: boolean;
   /**
-   * Marks the timer as a fallback poll, which matters only if a notification gets lost. The real
-   * clock ignores this option. In a simulation, balsa's virtual clock fires such timers less often.
-   * Default: false.
+   * Whether the timer only drives a periodic check that guards against a lost notification. In a
+   * simulation, balsa's virtual clock fires such timers less often. The real clock ignores this
+   * option. Default: false.
    */
   readonly isPoll?: boolean;
 }

@@ -64,20 +64,22 @@ export interface CallsResult {
   /** The outcome of the check: `linearizable`, `illegal` (not linearizable) or `unknown`. */
   readonly verdict: Verdict;
   /**
-   * The limit (time, memory or search steps) that made the check give up with the verdict
-   * `unknown`. The value is `undefined` if no limit was reached, even if the verdict is `unknown`
-   * because no call succeeded.
+   * The limit that made the linearizability check give up: time, memory or search steps. The value
+   * is `undefined` if no limit was reached. Reaching a limit gives the verdict `unknown`. A history
+   * without any successful call also gets that verdict, but reaches no limit.
    */
   readonly exhausted: Exhausted | undefined;
   /**
-   * The indexes of the calls, in a sequential order that explains their outputs. If the check found
-   * no complete order, this is the longest partial one.
+   * The order that the linearizability check found, as indexes into the calls that you passed.
+   * Running the calls one at a time in this order gives their recorded outputs. If the check could
+   * not order all calls, this is the longest valid sequence that it found.
    */
   readonly order: readonly number[];
   /**
-   * The indexes of the calls at which the linearizability check got stuck. None of them can come
-   * next after the calls in `order`, the longest valid sequence that was found. The call that
-   * returned earliest comes first. Empty if the calls are linearizable.
+   * The indexes of the calls that the linearizability check could not put in order. The check
+   * searches for a valid sequence of all calls, and `order` holds the longest one that it found.
+   * None of the calls listed here can extend that sequence. The call that returned earliest is
+   * listed first. Empty if the history is linearizable.
    */
   readonly stuck: readonly number[];
 }

@@ -9,8 +9,8 @@
 import type { Json } from './json.js';
 
 /**
- * The range of keys that a recorded store operation covers, for `checkHistory`. The range is given
- * by a prefix, bounds, or both. `{}` matches all keys.
+ * A range of keys, given by a prefix, bounds, or both. `{}` matches all keys. Use it to describe an
+ * operation such as a range read when you record operations for `checkHistory`.
  */
 export interface SeenRange {
   /** Limits the range to keys that start with this prefix. */
@@ -26,7 +26,7 @@ export interface SeenRange {
 }
 
 /**
- * A key-value entry that a client saw in a response, as recorded in a history event. Omit any
+ * A key-value entry that the store returned to a client, recorded for `checkHistory`. Omit any
  * field that the response did not include.
  */
 export interface SeenEntry {
@@ -51,8 +51,9 @@ export interface SeenEntry {
  */
 export type SeenStep =
   /**
-   * A step that checks the store revision at which `key` was last changed. The transaction fails
-   * unless that revision equals `revision`. A `revision` of 0 means that the key must not exist.
+   * A step that makes its transaction fail unless `key` is at the given `revision`. A
+   * key's revision is the value of the store-wide change counter when the key was last changed. 0
+   * means that the key must not exist.
    */
   | { readonly op: 'check'; readonly key: string; readonly revision: number }
   | { readonly op: 'get'; readonly key: string }
@@ -82,15 +83,17 @@ export function isRead({ op }: SeenStep): boolean {
 /** The fields of an event that apply only to certain operations. */
 export interface StoreFields {
   /**
-   * The store revision (store-wide change counter) that the operation read at or produced. The
-   * meaning depends on the event. When the operation starts (`invoke`), this is the revision to
-   * read at. When the operation completes, this is the store's revision afterwards. For a completed
-   * `watch`, this is the revision of the reported changes.
+   * A store revision, which is a value of the store-wide change counter. Each operation is recorded
+   * as two events, its start and its completion. In the start event (`invoke`), this is the
+   * revision that the client asked to read at. In the completion event, this is the store's
+   * revision after the operation. For a completed `watch`, this is the revision of the reported
+   * changes.
    */
   readonly revision?: number;
   /**
-   * The condition of a `set` or `delete`: the store revision of the key's last change. The write
-   * applies only if the key still has this revision. 0 means that the key must not exist.
+   * The revision that the key must have for this `set` or `delete` to take effect. A key's revision
+   * is the value of the store-wide change counter when the key was last changed. 0 means that the
+   * key must not exist.
    */
   readonly ifRevision?: number;
   /**
@@ -124,9 +127,9 @@ export interface StoreFields {
   /** The checks, reads and writes of a `transaction` operation, in order. */
   readonly steps?: readonly SeenStep[];
   /**
-   * Whether the transaction ran as a callback passed to `store.transaction()`. Otherwise it was a
-   * fixed list of steps. If true, all of the transaction's writes to one key count as a single
-   * change.
+   * Whether the recorded transaction ran as a callback passed to `store.transaction()`. In such a
+   * transaction, all writes to one key count as a single change. False means that the transaction
+   * was a fixed list of steps.
    */
   readonly isInteractive?: boolean;
   /** The results of a successful transaction, one per step. A step without a result has `null`. */
@@ -139,8 +142,8 @@ export interface StoreFields {
    */
   readonly entries?: readonly SeenEntry[];
   /**
-   * Whether this `get` was made with `store.peek()`, the synchronous variant of `store.get()`. Such
-   * a read takes the value from shared memory instead of sending a request to a node.
+   * Whether the recorded read used `store.peek()`, the synchronous form of `store.get()`. `peek()`
+   * takes the value from shared memory instead of sending a request to a node.
    */
   readonly peek?: boolean;
   /**
@@ -151,9 +154,9 @@ export interface StoreFields {
   /** The idempotency key of a write. At most one write with this key may take effect. */
   readonly onceKey?: string;
   /**
-   * A fingerprint of the write, which the client sent with its idempotency key (`onceKey`). Calls
-   * with the same idempotency key but different fingerprints count as different writes, not as
-   * retries.
+   * A string that identifies the content of a write that has an idempotency key (`onceKey`). The
+   * client sends the string along with the key. Calls with the same idempotency key but different
+   * fingerprints count as different writes, not as retries.
    */
   readonly onceFingerprint?: string;
   /**
@@ -172,9 +175,9 @@ export interface StoreFields {
    */
   readonly isForced?: boolean;
   /**
-   * Whether the client learned this operation's outcome only after the call had failed. After an
-   * error such as a timeout, a client does not know whether its request took effect. It can find
-   * out by calling `error.settle()`.
+   * Whether the client learned this operation's outcome by calling `error.settle()`. After an error
+   * such as a timeout, a client does not know whether its request took effect. The error's
+   * `settle()` method finds that out.
    */
   readonly isSettled?: boolean;
 }

@@ -22,11 +22,14 @@ export interface Band {
   /** The label of this period on the HTML timeline from `historyPage`, such as `n1 crashed`. */
   readonly name: string;
   /**
-   * When the period began, in nanoseconds. Use the same clock as for the operations that you passed
-   * to `checkHistory`.
+   * The start of a labelled period on the timeline from `historyPage`, in nanoseconds. Use the same
+   * clock as for the operations that you passed to `checkHistory`.
    */
   readonly at: Nanoseconds;
-  /** When the period ended, in nanoseconds. Omit it if the period lasts until the history ends. */
+  /**
+   * The end of a labelled period on the timeline from `historyPage`, in nanoseconds. Omit it to
+   * extend the period to the end of the timeline.
+   */
   readonly until?: Nanoseconds | undefined;
 }
 
@@ -48,7 +51,10 @@ export interface PageLeader {
   readonly until?: Nanoseconds | undefined;
 }
 
-/** A checked history for `historyPage` to draw, optionally with its faults and leaders. */
+/**
+ * One linearizability check result for `historyPage` to draw as an HTML timeline. It can include
+ * periods to mark on the timeline, such as faults and the terms of leaders.
+ */
 export interface PageHistory {
   /** The title of this history on the HTML page from `historyPage`, such as its file name. */
   readonly name: string;
