@@ -27,7 +27,7 @@ test('the failure board reports permanently failed nodes once no majority is pos
   const long = {
     nodeId: 'n2',
     code: 'RAFT_STORAGE_FAILED',
-    message: `two\nlines ${'é'.repeat(999)}`,
+    message: `two\nlines ${'é'.repeat(9_999)}`,
   };
   written.set(long);
 
@@ -35,7 +35,7 @@ test('the failure board reports permanently failed nodes once no majority is pos
   const [second, fourth] = read.lostMajority() ?? [];
   t.deepEqual(fourth, { nodeId: 'n4', code: 'RAFT_STORAGE_LOST', message: 'gone' });
   t.is(second?.code, long.code);
-  t.true((second?.message.length ?? 0) > 200);
+  t.true((second?.message.length ?? 0) > 2_000);
   t.true(long.message.startsWith(second?.message ?? '?'));
   written.set({ nodeId: 'n2', code: 'RAFT_STORAGE_LOST', message: 'short' });
   t.is(read.lostMajority()?.[0]?.message, 'short');

@@ -12,11 +12,12 @@ import { hasQuorum } from '../../raft/quorum.js';
 export interface NodeFailure {
   readonly nodeId: NodeId;
   readonly code: string;
-  /** Truncated to about 500 bytes. */
+  /** Truncated to about 4,000 bytes. */
   readonly message: string;
 }
 
-const rowBytes = 512;
+/** A storage error names its directory up to three times, and ends with the repair advice. */
+const rowBytes = 4_096;
 const textAt = 8;
 const wordsOfRow = rowBytes / 4;
 const triesMax = 8;
@@ -29,7 +30,7 @@ export function allocateFailures(slots: number): SharedArrayBuffer {
  * Records which nodes have failed and will not restart automatically, and why. The table is in
  * shared memory, so clients in all threads immediately see when a failure is set or cleared.
  *
- *     0            4        8           512
+ *     0            4        8           4096
  *     | generation | length | text …    |
  *
  * There is one row per _slot_, a node's position in the member table. The text is the error code, a

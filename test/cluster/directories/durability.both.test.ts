@@ -5,6 +5,7 @@ import type { Identity } from '../../../src/storage/descriptions.js';
 import { lockDirectory } from '../../../src/storage/directory/directory-lock.js';
 import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
+import { balsaHere } from '../../cli/in-process.js';
 import { damageLog, directoryOf } from '../../support/directory.js';
 import { soak, test } from '../../support/soak.js';
 
@@ -143,9 +144,26 @@ soak('a node whose log is damaged is down, and says which command mends it', asy
   t.is(await cluster.get('k'), 19);
   const { failure } = cluster.status().nodes[1] ?? {};
   t.is(failure?.code, 'RAFT_STORAGE_CORRUPT');
-  t.regex(failure?.message ?? '', /n2.*, offset \d+: /);
+  t.regex(failure?.message ?? '', /n2.* is corrupt at offset \d+: /);
   t.regex(failure?.message ?? '', hasCommand);
 });
+
+test.serial(
+  'another process gets the whole repair advice for a node with a long path',
+  async (t) => {
+    // This is about the length of the path of a Kubernetes volume on its host.
+    const dataDir = join(directoryOf(t), 'volume-'.repeat(18));
+    await (await createCluster({ dataDir, threads: 0 })).close();
+    rmSync(join(dataDir, 'n2'), { recursive: true });
+    await using cluster = await createCluster({ dataDir, threads: 0 });
+
+    const { stdout } = await balsaHere(['status', '--data-dir', dataDir, '--json']);
+
+    const { message } = cluster.status().nodes[1].failure;
+    t.regex(message, /n2 OTHER\.\.\." with the directories of all other nodes\.$/);
+    t.true(stdout.includes(JSON.stringify(message)), stdout);
+  },
+);
 
 for (const [what, replace] of [
   ['a file is in the place of its directory', (path: string) => writeFileSync(path, '')],
