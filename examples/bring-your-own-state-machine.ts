@@ -16,7 +16,7 @@ const query = (question: Question) => machine.query(question);
 
 const jobs = Array.from({ length: 60 }, (_, at) => `job ${at}`);
 await Promise.all(jobs.map((job) => submit({ kind: 'add', job })));
-console.log('waiting:', await query({ kind: 'waiting' }));
+console.log('Waiting jobs:', await query({ kind: 'waiting' }));
 
 // The leader dies while the jobs are taken. Whatever is sent again on the way is done once.
 const taking = jobs.map((_, at) => submit({ kind: 'take', worker: `w${at % 3}` }));

@@ -66,9 +66,9 @@ test.serial(
     const checked = await createCluster({ ...options, threads: 3, corruptionCheckMs: 86_400_000 });
     await until(() => checked.status().nodes.some(({ failure }) => failure));
     const { id } = checked.status().nodes.find(({ isDiverged }) => isDiverged);
-    t.regex(await status(), new RegExp(`runs, and is not healthy.*${id} has diverged`, 's'));
+    t.regex(await status(), new RegExp(`is running and unhealthy.*${id} has diverged`, 's'));
     await checked.close();
-    t.regex(await status(), new RegExp(`closed, and not healthy.*${id} has diverged`, 's'));
+    t.regex(await status(), new RegExp(`is closed and unhealthy.*${id} has diverged`, 's'));
     {
       await using later = await createCluster(options);
       t.like(
@@ -95,7 +95,10 @@ test.serial(
 
     t.deepEqual(events.map(({ nodeId }) => nodeId).sort(), cluster.nodes);
     t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
-    t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /no state has a majority/);
+    t.regex(
+      (await balsaHere(['status', '--data-dir', dataDir])).stdout,
+      /no majority agrees on one state/,
+    );
     await cluster.exportSnapshot(file);
     await using restored = await createCluster(optionsOf({ restoreFrom: file }));
     await restored.waitForConverged();

@@ -77,9 +77,9 @@ test.serial('console.log shows a cluster and a client in a few lines', async (t)
   cluster.isolate(leader);
   const lines = inspect(cluster).split('\n');
 
-  t.regex(healthy, /^Cluster orders: n[123] leads in term \d+\n/);
-  t.regex(healthy, new RegExp(`^  ${leader}: leader, has applied index \\d+$`, 'm'));
-  t.regex(client, /^Client: n[123] leads, 0 calls are pending$/);
+  t.regex(healthy, /^Cluster orders: leader n[123], term \d+\n/);
+  t.regex(healthy, new RegExp(`^  ${leader}: leader, applied index \\d+$`, 'm'));
+  t.regex(client, /^Client \(leader: n[123], pending calls: 0\)$/);
   t.is(lines.filter((line) => /^ {2}n[123]: down$/.test(line)).length, 2);
   t.is(lines.at(-1), '  faults: isolate');
   await cluster.close();

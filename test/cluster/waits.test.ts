@@ -29,7 +29,7 @@ test('waiting for nodes that never converge on one index times out', async (t) =
 
   await t.throwsAsync(waits.waitForConverged({ timeoutMs: 20 }), {
     code: 'RAFT_TIMEOUT',
-    message: 'gave up waiting for all nodes to converge after 20 ms',
+    message: 'Timed out after 20 ms waiting for all nodes to converge.',
   });
 
   t.true(inspections >= 2);

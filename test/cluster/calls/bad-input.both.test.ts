@@ -14,7 +14,7 @@ const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
 const nothing = undefined as never;
 
-const badOptions: readonly (readonly [string, ClusterOptions])[] = [
+const badOptions: readonly (readonly [option: string, options: ClusterOptions, says?: RegExp])[] = [
   ['size', { size: 0 }],
   ['size', { size: 10 }],
   ['size', { size: 2.5 }],
@@ -40,12 +40,16 @@ const badOptions: readonly (readonly [string, ClusterOptions])[] = [
   ['restart.intensity', { restart: { intensity: -1 } }],
   ['startTimeoutMs', { startTimeoutMs: 0 }],
   ['stateMachine', { stateMachine: './machine.js' as unknown as URL }],
-  ['recordTo', { recordTo: 'inputs', stateMachine: new URL('file:///machine.js') }],
+  [
+    'recordTo',
+    { recordTo: 'inputs', stateMachine: new URL('file:///machine.js') },
+    /cannot be combined with .*'stateMachine'/,
+  ],
   ['recordTo', { recordTo: '' }],
-  ['recordTo', { recordTo: 'inputs', dataDir: 'data' }],
-  ['sise', { sise: 3 } as ClusterOptions],
-  ['restart.intensty', { restart: { intensty: 3 } as object }],
-  ['electionTimeout.min', { electionTimeout: { min: 3 } as object }],
+  ['recordTo', { recordTo: 'inputs', dataDir: 'data' }, /cannot be combined with 'dataDir'/],
+  ['sise', { sise: 3 } as ClusterOptions, /Did you mean 'size'\?/],
+  ['restart.intensty', { restart: { intensty: 3 } as object }, /Did you mean 'intensity'\?/],
+  ['electionTimeout.min', { electionTimeout: { min: 3 } as object }, /Did you mean 'minMs'\?/],
   ['electionTimeout', { electionTimeout: 300 as unknown as object }],
   ['options', null as unknown as ClusterOptions],
   ['options', 3 as unknown as ClusterOptions],
@@ -70,7 +74,7 @@ test.serial('invalid disk faults are rejected with an error that names the optio
   }
 });
 
-for (const [option, options] of badOptions) {
+for (const [option, options, says = /; expected /] of badOptions) {
   test.serial(
     `createCluster(${JSON.stringify(options)}) rejects with an error that names the option`,
     async (t) => {
@@ -78,10 +82,32 @@ for (const [option, options] of badOptions) {
 
       t.is((error as RaftError).code, 'RAFT_INVALID_OPTION');
       t.is((error as RaftError).details.option, option);
-      t.regex(error?.message ?? '', /expected/);
+      t.regex(error?.message ?? '', says);
     },
   );
 }
+
+test.serial('a misspelt option of createCluster() gets a suggestion', async (t) => {
+  await t.throwsAsync(createCluster({ datadir: 'data' }), {
+    code: 'RAFT_INVALID_OPTION',
+    message: "Unknown option 'datadir'. Did you mean 'dataDir'?",
+  });
+});
+
+test.serial('a misspelt node selector gets a suggestion', async (t) => {
+  await using cluster = await createCluster({ ...quick, nodes: ['berlin', 'paris'], threads: 0 });
+  const code = 'RAFT_UNKNOWN_NODE';
+
+  for (const [given, meant] of [
+    ['laeder', 'leader'],
+    ['berln', 'berlin'],
+  ]) {
+    const message = `Unknown node '${given}'. Did you mean '${meant}'?`;
+    await t.throwsAsync(cluster.crash(given), { code, message });
+    await t.throwsAsync(cluster.removeNode(['paris', given]), { code, message });
+    t.throws(() => cluster.isolate(given), { code, message });
+  }
+});
 
 test.serial('every bad call is one clear rejection and leaves no trace', async (t) => {
   await using cluster = await createCluster({ ...quick, threads: 0, valueBytesMax: 1000 });

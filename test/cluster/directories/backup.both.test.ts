@@ -152,7 +152,7 @@ soak('a damaged, foreign or newer file does not bootstrap a cluster', async (t) 
   const missing = createCluster({ dataDir, restoreFrom: join(directory, 'missing') });
   await t.throwsAsync(missing, {
     code: 'RAFT_INVALID_OPTION',
-    message: /missing cannot be read: ENOENT/,
+    message: /Cannot read the backup .*missing: ENOENT/,
   });
 
   t.deepEqual(readdirSync(directory), ['backup']);
@@ -169,7 +169,10 @@ soak('nodes that have data are not given that of a backup', async (t) => {
 
   const refused = createCluster({ dataDir, restoreFrom });
 
-  await t.throwsAsync(refused, { code: 'RAFT_INVALID_OPTION', message: /n3 has data; expected/ });
+  await t.throwsAsync(refused, {
+    code: 'RAFT_INVALID_OPTION',
+    message: /n3, because it already contains data\. Use a new directory/,
+  });
   t.deepEqual(readdirSync(dataDir), ['n3'], 'no other directory was made');
   await using cluster = await createCluster({ nodes: ['n3'], dataDir });
   t.is(await cluster.get('k'), 'of the cluster');

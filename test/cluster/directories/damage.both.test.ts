@@ -50,7 +50,8 @@ async function openAnyway(history: History, story: string[]): Promise<Cluster | 
   if (/restore a backup/i.test(refusal.message)) return undefined;
   if (!refusal.message.includes('balsa member recover')) throw new Error('there is no advice');
   const { exitCode, stdout, stderr } = await recover(history);
-  const [, from, to] = /is in (\S+), where.* Move that folder to (\S+),/s.exec(stderr) ?? [];
+  const [, from, to] =
+    /is in (\S+), but .* in (\S+)\. Move the directory there/s.exec(stderr) ?? [];
   if (to !== undefined) {
     story.push(`recovered after a move: ${stderr}`);
     rmSync(to, { recursive: true, force: true });

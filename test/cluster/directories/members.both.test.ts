@@ -63,7 +63,10 @@ soak('with a path for each node, the first paths lead to the present nodes', asy
   const options = { nodes: ['a', 'b'], dataDir: { a: join(root, '1'), b: join(root, '2') } };
   await withCluster(options, async (cluster) => {
     await cluster.set('k', 1);
-    await t.throwsAsync(cluster.addNode('c'), { ...invalid, message: /dataDir is missing/ });
+    await t.throwsAsync(cluster.addNode('c'), {
+      ...invalid,
+      message: /new node needs a 'dataDir'/,
+    });
     await cluster.replaceNode('a', { name: 'c', dataDir: join(root, '3') });
     await cluster.removeNode('b');
   });
@@ -217,7 +220,7 @@ soak(
     await withCluster({ restoreFrom, dataDir, size: 1 }, (cluster) => cluster.replaceNode('n1'));
     t.is(await contentsOf({ dataDir }), 'n2: 1');
     const again = createCluster({ restoreFrom, dataDir, size: 1 });
-    await t.throwsAsync(again, { ...invalid, message: /has data/ });
+    await t.throwsAsync(again, { ...invalid, message: /Cannot restore .* already contains data/ });
   },
 );
 

@@ -75,7 +75,7 @@ test.serial('a lost node is a warning, and a lost majority makes no directories'
   rmSync(join(dataDir, 'n1'), { recursive: true });
   const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
   await (await createCluster({ dataDir })).close();
-  t.regex((await warning).message, /runs without n1: .* log rebuild/);
+  t.regex((await warning).message, /running without n1, which could not start: .* log rebuild/);
 
   for (const id of ['n1', 'n3']) rmSync(join(dataDir, id), { recursive: true });
 

@@ -153,7 +153,10 @@ test.serial(
     const watch = cluster.watch({}, { since: 20 });
     await Promise.all(Array.from({ length: 30 }, (_, at) => cluster.set(`${at}`, at)));
 
-    await t.throwsAsync(watch.next(), { code: 'RAFT_INVALID_OPTION', message: /at most 1,/ });
+    await t.throwsAsync(watch.next(), {
+      code: 'RAFT_INVALID_OPTION',
+      message: /latest revision is 1\./,
+    });
   },
 );
 

@@ -6,7 +6,7 @@ import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
 import { directoryOf } from '../../support/directory.js';
 import { soak, test } from '../../support/soak.js';
 
-const refusal = { code: 'RAFT_INVALID_OPTION', message: /have the codec 'json'/ };
+const refusal = { code: 'RAFT_INVALID_OPTION', message: /written with the codec 'json'/ };
 const late = { is: true };
 
 async function lateIn(options: ClusterOptions): Promise<unknown> {

@@ -56,7 +56,7 @@ test.serial(
 
     await t.throwsAsync(opening, {
       code: 'RAFT_INVALID_OPTION',
-      message: /Leave `size` and `nodes`/,
+      message: /Omit 'size' and 'nodes'/,
     });
     t.is(await contentsOf({ dataDir, threads: 0 }), 'n1 n2 n3, n1 is down: 1');
   },
@@ -150,9 +150,9 @@ soak(
 
     cpSync(copy, join(dataDir, 'n1'), { recursive: true });
 
-    t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /n1 is an old copy/);
+    t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /n1 is an outdated copy/);
     await withCluster({ dataDir }, async (cluster) => {
-      await t.throwsAsync(cluster.restart('n1'), { message: /n1 is an old copy/ });
+      await t.throwsAsync(cluster.restart('n1'), { message: /n1 is an outdated copy/ });
     });
     await balsaHere(['log', 'rebuild', ...['n1', 'n2', 'n3'].map((id) => join(dataDir, id))]);
     t.is(await contentsOf({ dataDir }), 'n1 n2 n3: new');

@@ -7,7 +7,7 @@ import { until } from '../../support/until.js';
 
 const patient = { timeoutMs: 60_000 };
 const invalid = { code: 'RAFT_INVALID_OPTION' };
-const cutOff = { message: /cut this client off/ };
+const cutOff = { message: /fault has disconnected this client/ };
 const effect = { kind: 'drop' } as const;
 const library = new URL('../../../src/index.js', import.meta.url).href;
 
@@ -33,7 +33,7 @@ test('an id opens a separate client, and is free again when that is closed', asy
 
   t.is(first.id, 'worker');
   t.not(cluster.client.id, 'worker');
-  const taken = { ...invalid, message: /'worker' belongs to an open client/ };
+  const taken = { ...invalid, message: /'worker' is already in use/ };
   await t.throwsAsync(connect(await cluster.port(), { id: 'worker' }), taken);
   cluster.isolate('worker');
   await first.close();
@@ -44,9 +44,14 @@ test('an id opens a separate client, and is free again when that is closed', asy
 test('a client id that is not a valid name, or refers to something else, is rejected', async (t) => {
   await using cluster = await createCluster({ threads: 0 });
   const port = await cluster.port();
-  const names = ['n1', 'leader', 'clients', 'c7', '', 'a\u001b[2J', 'x'.repeat(101), 7, null];
+  const reserved = ['n1', 'leader', 'clients', 'c7'];
+  const malformed = ['', 'a\u001b[2J', 'x'.repeat(101), 7, null];
 
-  for (const id of names) {
+  for (const id of reserved) {
+    const message = new RegExp(`^Cannot use '${id}' as a client id`);
+    await t.throwsAsync(connect(port, { id }), { ...invalid, message });
+  }
+  for (const id of malformed) {
     await t.throwsAsync(connect(port, { id } as never), { ...invalid, message: /\bid is / });
   }
 });
@@ -80,7 +85,7 @@ test('a fault rejects a client that is closed or belongs to another cluster', as
   t.throws(() => live.cluster.isolate(other.a), { ...invalid, message: /another cluster/ });
   await t.throwsAsync(live.cluster.endLeases(other.a), invalid);
   await t.throwsAsync(live.cluster.endLeases('n1'), { code: 'RAFT_UNKNOWN_NODE' });
-  t.throws(() => live.cluster.isolate('b'), { message: /there are: .*\ba\b/ });
+  t.throws(() => live.cluster.isolate('b'), { message: /Expected one of .*\ba\b/ });
   await live.a.close();
   await until(() => {
     try {

@@ -150,7 +150,7 @@ soak('threads share the budget, and one that dies gives its share back', async (
 
   t.true(isBudget(first) && second >= 1 && second <= 9, `${first} and ${second}`);
   t.like(refusal, refused);
-  t.regex((refusal as Error).message, /all clients of this process share/);
+  t.regex((refusal as Error).message, /all clients in this process share/);
 });
 
 soak('stores that join a shared one have the budget of their own process', async (t) => {

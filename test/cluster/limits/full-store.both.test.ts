@@ -109,7 +109,9 @@ test.serial('a store that is full of records of once says so, and can be emptied
   await cluster.delete({ prefix: '' });
 
   for (const call of [() => cluster.set('new', new Uint8Array(1_000)), () => write(count)]) {
-    const message = new RegExp(`records of once are ${count} of its ${count} keys.*onceRange`);
+    const message = new RegExp(
+      `Idempotency records .* account for ${count} of its ${count} keys.*onceRange`,
+    );
     const { details } = await t.throwsAsync(call, { ...full, message });
     t.is(details.resource, 'store');
   }

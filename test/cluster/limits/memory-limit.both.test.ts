@@ -183,7 +183,7 @@ soak('the limit of the store follows the number of nodes', async (t) => {
   await write(cluster, 'a', 5);
 
   process.memoryUsage.rss = () => 120 * mebi;
-  await t.throwsAsync(cluster.addNode(), { ...full, message: /new nodes need 48 MiB/ });
+  await t.throwsAsync(cluster.addNode(), { ...full, message: /Adding the nodes needs 48 MiB/ });
   t.is(cluster.nodes.length, 1);
   process.memoryUsage.rss = () => 100 * mebi;
   await cluster.addNode('n2');

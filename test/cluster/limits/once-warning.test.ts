@@ -77,7 +77,8 @@ test.serial('records warn at half of their space, with the advice of the error',
 
   assertWarnedAtHalf(t, warnings, count);
   t.regex(warnings[0], advice);
-  t.true(message.includes(warnings[0].slice(warnings[0].indexOf('Idempotency records need'))));
+  const [sizing] = /The space for idempotency records is .*/s.exec(warnings[0]);
+  t.true(message.includes(sizing));
   t.deepEqual(events, ['store-nearly-full bytes']);
 });
 

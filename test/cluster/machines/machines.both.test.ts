@@ -40,11 +40,14 @@ test.serial('an unknown state machine is rejected with an error that names it', 
     threads: 0,
   });
 
-  const missing = { code: 'RAFT_WRONG_MACHINE', message: /no state machine 'out'; machines: in$/ };
+  const missing = {
+    code: 'RAFT_WRONG_MACHINE',
+    message: /^Unknown state machine 'out'\. Expected one of in\.$/,
+  };
   t.throws(() => cluster.machine('out'), missing);
   await t.throwsAsync(cluster.submit(1), {
     code: 'RAFT_WRONG_MACHINE',
-    message: /no stateMachine/,
+    message: /without the 'stateMachine' option/,
   });
 });
 
@@ -109,6 +112,6 @@ soak('machines come back from snapshots, and others may be added', async (t) => 
 
   await t.throwsAsync(createCluster({ ...options, machines: { out: ledger } }), {
     code: 'RAFT_WRONG_MACHINE',
-    message: /is of a cluster with the state machine 'in'; this cluster has none/,
+    message: /with the state machine 'in', but in this cluster there is no such state machine/,
   });
 });

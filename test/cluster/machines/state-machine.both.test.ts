@@ -34,12 +34,12 @@ soak('the example takes each job once although the leader dies', async (t) => {
   const { stdout } = await run(process.execPath, [fileURLToPath(url)], { timeout: 40_000 });
 
   t.deepEqual(stdout.trimEnd().split('\n'), [
-    'waiting: 60',
-    'different jobs handed out: 60',
-    'one more: null',
-    'the machine remembers: 60',
-    'a bad command: RAFT_MACHINE_FAILED',
-    'all nodes have the same queue',
+    'Waiting jobs: 60',
+    'Distinct jobs handed out: 60',
+    'Taking a job from the empty queue returns: null',
+    'Jobs that the state machine records as taken: 60',
+    'An invalid command is rejected with: RAFT_MACHINE_FAILED',
+    'All nodes have the same queue.',
   ]);
 });
 
@@ -152,7 +152,7 @@ soak('a node that comes back to a module that was spoilt says so, and stays down
   writeFileSync(module, 'export const createStateMachine = 0;');
   const error = await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_MACHINE_FAILED' });
 
-  t.regex(error?.message ?? '', /exports no function createStateMachine/);
+  t.regex(error?.message ?? '', /must export a function createStateMachine/);
   const n2 = cluster.status().nodes.find(({ id }) => id === 'n2');
   t.like(n2, { state: 'down', failure: { code: 'RAFT_MACHINE_FAILED' } });
   t.is((await cluster.submit(0)).result, 2);
@@ -176,7 +176,7 @@ soak('a directory belongs to one machine, before there is a snapshot too', async
   }
 
   await t.throwsAsync(createCluster({ size: 1, dataDir }), {
-    message: /is of a cluster with a stateMachine with the name 'counter 1'; this cluster has none/,
+    message: /a 'stateMachine' whose name is 'counter 1', but in this cluster there is no such/,
   });
   t.is(await failure(createCluster({ size: 1, dataDir })), wrong);
   t.is(await failure(open("name: 'counter 2',")), wrong);
@@ -187,21 +187,25 @@ soak('a directory belongs to one machine, before there is a snapshot too', async
 });
 
 const badModules: readonly (readonly [string, URL, RegExp])[] = [
-  ['is not there', new URL('../fixtures/nothing.js', import.meta.url), /cannot be loaded.*nothing/],
-  ['does not parse', moduleOf('export function {'), /cannot be loaded/],
-  ['throws', moduleOf('throw new Error("not today")'), /cannot be loaded: not today/],
-  ['has no factory', moduleOf('export default 1'), /exports no function createStateMachine/],
+  [
+    'is not there',
+    new URL('../fixtures/nothing.js', import.meta.url),
+    /^Cannot load .*: .*nothing/,
+  ],
+  ['does not parse', moduleOf('export function {'), /^Cannot load the state machine module/],
+  ['throws', moduleOf('throw new Error("not today")'), /^Cannot load .*: not today/],
+  ['has no factory', moduleOf('export default 1'), /must export a function createStateMachine/],
   [
     'has a factory that throws',
     moduleOf('export function createStateMachine() { throw new Error("broken") }'),
-    /threw: broken/,
+    /threw an error: broken/,
   ],
   [
     'makes no machine',
     moduleOf('export const createStateMachine = () => ({ apply() {}, query() {}, restore() {} })'),
-    /has no method snapshot/,
+    /lacks the required method snapshot/,
   ],
-  ['makes one with a name that is none', counter("name: '',"), /is ''; expected a text/],
+  ['makes one with a name that is none', counter("name: '',"), /non-empty string, but it is ''/],
 ];
 
 for (const [what, stateMachine, message] of badModules) {
@@ -270,7 +274,10 @@ soak('a query result may be longer than a frame, but no longer than 16 MiB', asy
   await using cluster = await createCluster({ ...ledger, size: 1 });
 
   t.is(((await cluster.query(3 * 2 ** 20)) as Uint8Array).length, 3 * 2 ** 20);
-  await t.throwsAsync(cluster.query(2 ** 24), { code: 'RAFT_MACHINE_FAILED', message: /at most/ });
+  await t.throwsAsync(cluster.query(2 ** 24), {
+    code: 'RAFT_MACHINE_FAILED',
+    message: /the limit is 16777216\./,
+  });
 });
 
 soak('a node whose machine gives no snapshot stops and says why', async (t) => {
@@ -314,5 +321,5 @@ soak('a command that repeatedly kills every node fails with a clear error', asyn
   await Promise.race(givenUp);
   const next = await t.throwsAsync(cluster.submit('harmless', day), { code: 'RAFT_NO_QUORUM' });
   t.like(next, { details: { outcome: 'rejected' } });
-  t.regex(next?.message ?? '', /died too often and is not started again/);
+  t.regex(next?.message ?? '', /crashed more often .* will not be restarted/);
 });

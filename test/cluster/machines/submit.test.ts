@@ -86,12 +86,16 @@ test('a lost result uses its key up, and so does an error of apply @slow', async
   await t.throwsAsync(cluster.submit('no', asOldClient('old')));
 
   for (const options of [{ once: 'new' }, { once: 'old' }, asOldClient('new')]) {
-    const error = await t.throwsAsync(cluster.submit(0, options), { message: /threw: no$/ });
+    const error = await t.throwsAsync(cluster.submit(0, options), {
+      message: /threw an error: no$/,
+    });
     t.is(error.details.outcome, 'rejected');
   }
 
   for (const chars of [4_096, 0]) {
-    const error = await t.throwsAsync(cluster.submit(chars, { once: 'k' }), { message: /is lost/ });
+    const error = await t.throwsAsync(cluster.submit(chars, { once: 'k' }), {
+      message: /was applied, but its result is too large/,
+    });
     t.like(await error.settle(), { done: true });
   }
 
@@ -184,7 +188,7 @@ test("a full store's error blames its keys, not the records, which have separate
   const { message } = await t.throwsAsync(cluster.set('user/2', 'x'.repeat(1_000)));
 
   t.notRegex(message, /onceRange/);
-  t.regex(message, /About (99|100) % .* 'user\/'/);
+  t.regex(message, /About (99|100)% .* 'user\/'/);
 });
 
 test('onceBytes is part of storeBytes, even when there are command records @slow', async (t) => {

@@ -77,6 +77,16 @@ test.serial('a learner gets the log, has no vote, and votes after its promotion'
   t.is(await cluster.get('k'), 2);
 });
 
+test.serial('addNode() takes its options without a name', async (t) => {
+  await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
+
+  t.is(await cluster.addNode({ learner: true }), 'n2');
+  t.is(await cluster.addNode(undefined, { learner: true }), 'n3');
+  t.is(await cluster.addNode({}), 'n4');
+
+  t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n4'], learners: ['n2', 'n3'] });
+});
+
 soak('a new node gets its vote only when it has applied the log, too', async (t) => {
   await using cluster = await createCluster({ ...patient, size: 1 });
   const pairs = Array.from({ length: 1_000 }, (_, key) => [`k${key}`, key] as const);

@@ -77,7 +77,7 @@ test.serial('if every copy is damaged, a new node gets the state from memory @sl
   const { cluster, dataDir } = await filledCluster(t, 2);
   for (const id of ['n1', 'n2']) flipBit(dataDir, id);
 
-  await t.throwsAsync(cluster.replaceNode('n1'), { message: /add a node, and then remove all/ });
+  await t.throwsAsync(cluster.replaceNode('n1'), { message: /add a node and then remove all/ });
   await cluster.addNode();
   await cluster.removeNode(['n1', 'n2']);
 

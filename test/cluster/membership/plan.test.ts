@@ -19,14 +19,14 @@ function hostWith(states: Record<string, string>, cut: readonly string[] = []) {
 const running = { n2: 'running', n3: 'running' };
 
 for (const [why, host] of Object.entries({
-  'n6 is a voter without a node (remove or replace it)': hostWith(running),
+  'n6 is a voter whose data was not found (remove or replace it)': hostWith(running),
   'n6 is paused': hostWith({ ...running, n6: 'paused', learner: 'down' }),
-  'links are cut': hostWith({ ...running, n6: 'running', learner: 'down' }, ['n6']),
+  'the network is partitioned': hostWith({ ...running, n6: 'running', learner: 'down' }, ['n6']),
 })) {
   test(`a change without a majority is rejected because ${why}`, (t) => {
     t.throws(() => checkPlan({ ...emptyPlan, remove: ['n2'] }, host), {
       code: 'RAFT_NO_QUORUM',
-      message: `the voters n3, n6 would have no majority, because ${why}`,
+      message: `After this membership change, the voters n3, n6 could not form a majority, because ${why}.`,
     });
   });
 }

@@ -15,6 +15,7 @@ const mistakes: Record<string, readonly [code: string, call: Call]> = {
   'a long name': ['RAFT_INVALID_OPTION', (c) => c.addNode('x'.repeat(65))],
   'a name with a long encoding': ['RAFT_INVALID_OPTION', (c) => c.addNode('😀'.repeat(33))],
   'a control character': ['RAFT_INVALID_OPTION', (c) => c.addNode('a\u001b[2J')],
+  'an unknown option without a name': ['RAFT_INVALID_OPTION', (c) => c.addNode({ lerner: true })],
   'an unknown option': ['RAFT_INVALID_OPTION', (c) => c.addNode('a', { lerner: true })],
   'a directory in memory': ['RAFT_INVALID_OPTION', (c) => c.addNode('a', { dataDir: 'a' })],
   'a voter to promote': ['RAFT_INVALID_OPTION', (c) => c.promoteNode('n1')],
@@ -51,6 +52,19 @@ test.serial('each mistake is rejected with its code, and changes nothing', async
     t.deepEqual(await refusalOf(call(cluster)), [code, 'rejected'], what);
     t.deepEqual(shapeOf(cluster), before, what);
   }
+});
+
+test.serial('addNode() rejects options in both positions', async (t) => {
+  await using cluster = await createCluster(options);
+  const before = shapeOf(cluster);
+
+  const error = await t.throwsAsync(cluster.addNode({ learner: true }, { timeoutMs: 60_000 }), {
+    code: 'RAFT_INVALID_OPTION',
+    message: /two options objects.* addNode\(options\) or addNode\(name, options\)/,
+  });
+
+  t.like(error.details, { outcome: 'rejected', option: 'name' });
+  t.deepEqual(shapeOf(cluster), before);
 });
 
 test.serial(
@@ -100,11 +114,13 @@ test.serial('a cluster has at most 9 voters and 16 nodes @slow', async (t) => {
   await using cluster = await createCluster({ ...options, size: 9 });
   const names = Array.from({ length: 16 }, (_, at) => `${'語'.repeat(62)}${at}`);
 
-  await t.throwsAsync(cluster.addNode(), { message: /at most 9 voters/ });
+  await t.throwsAsync(cluster.addNode(), { message: /10 voters, but the limit is 9\./ });
   for (const id of cluster.nodes) await cluster.replaceNode(id, { name: names.pop() });
   while (cluster.nodes.length < 16) await cluster.addNode(names.pop(), { learner: true });
 
-  await t.throwsAsync(cluster.replaceNode('leader'), { message: /at most 16 nodes/ });
+  await t.throwsAsync(cluster.replaceNode('leader'), {
+    message: /17 nodes including learners, but the limit is 16\./,
+  });
   await cluster.removeNode('leader');
   await cluster.set('k', 1);
   t.is(await cluster.get('k'), 1);
