@@ -40,7 +40,7 @@ test.serial('an actor that crashes while nobody listens warns with its stack', a
 
   await fail(await supervisor.start({ id: 'a', worker, restart: 'temporary' }));
 
-  t.deepEqual(await messages(), ['the actor a has crashed: out of ink']);
+  t.deepEqual(await messages(), ['Actor a crashed: out of ink']);
   t.regex((await warnings())[0].detail, /^Error: out of ink\n +at .*obliging\.[jt]s:\d+/);
 });
 
@@ -53,7 +53,7 @@ test.serial('only a present listener for that actor prevents the warning @slow',
   await Promise.all([deathOf(supervisor, 'a'), fail(child, 'monitored')]);
   await fail(child, 'unheard');
 
-  t.deepEqual(await messages(), ['the actor a has crashed: unheard']);
+  t.deepEqual(await messages(), ['Actor a crashed: unheard']);
 });
 
 test.serial('no warning repeats an order, or an error that a caller gets @slow', async (t) => {
@@ -84,8 +84,8 @@ test.serial('restarts that fail warn once, and once more when they end @slow', a
   await until(() => starts > 1 && child.state === 'down');
 
   t.deepEqual(await messages(), [
-    'the actor a has crashed: refused to load',
-    'the actor a has died too often, and stays down: refused to load',
+    'Actor a crashed: refused to load',
+    'Actor a exceeded its restart limit and will stay down: refused to load',
   ]);
 });
 
@@ -101,9 +101,9 @@ test.serial('each actor warns once a minute, and counts the crashes between @slo
   await fail(a);
 
   t.deepEqual(await messages(), [
-    'the actor a has crashed: out of ink',
-    'the actor b has crashed: out of ink',
-    'the actor a has crashed (3 times since the last warning): out of ink',
+    'Actor a crashed: out of ink',
+    'Actor b crashed: out of ink',
+    'Actor a crashed (3 times since the last warning): out of ink',
   ]);
 });
 
@@ -113,10 +113,7 @@ test.serial('a different error of the same actor gets its own warning @slow', as
 
   for (const message of ['out of ink', 'paper jam', 'out of ink']) await fail(child, message);
 
-  t.deepEqual(await messages(), [
-    'the actor a has crashed: out of ink',
-    'the actor a has crashed: paper jam',
-  ]);
+  t.deepEqual(await messages(), ['Actor a crashed: out of ink', 'Actor a crashed: paper jam']);
 });
 
 test.serial('an actor whose errors all differ warns five times a minute', async (t) => {
@@ -131,8 +128,8 @@ test.serial('an actor whose errors all differ warns five times a minute', async 
   crash(100);
 
   t.deepEqual(await messages(), [
-    ...[0, 1, 2, 3, 4].map((id) => `the actor a has crashed: job ${id}`),
-    'the actor a has crashed (96 times since the last warning): job 100',
+    ...[0, 1, 2, 3, 4].map((id) => `Actor a crashed: job ${id}`),
+    'Actor a crashed (96 times since the last warning): job 100',
   ]);
 });
 
@@ -143,7 +140,9 @@ test.serial('a thrown undefined is a crash, not a normal end @slow', async (t) =
   supervisor.tell(child.ref, { kind: 'throw' });
   await until(() => child.state !== 'ready');
 
-  t.deepEqual(await messages(), ['the actor a has crashed: a handler threw undefined']);
+  t.deepEqual(await messages(), [
+    "Actor a crashed: One of the actor's handlers threw undefined instead of an Error.",
+  ]);
 });
 
 test.serial('the text of an error cannot act on the terminal @slow', async (t) => {

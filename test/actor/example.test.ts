@@ -16,14 +16,14 @@ for (const [from, args] of [
     const { stdout } = await run(process.execPath, args, { timeout: 20_000 });
 
     t.deepEqual(stdout.trimEnd().split('\n'), [
-      'counter is ready, incarnation 1',
-      '7 words so far',
-      'counter is down: crashed',
-      'the question ended: RAFT_NODE_DOWN',
-      'the monitor saw incarnation 1 go',
-      'counter is ready, incarnation 2',
-      '7 words still, says incarnation 2',
-      'counter is down: normal',
+      'counter is ready (incarnation 1).',
+      'The actor has counted 7 words so far.',
+      'counter is down (reason: crashed).',
+      'The pending request failed with RAFT_NODE_DOWN.',
+      'The monitor was notified that incarnation 1 died.',
+      'counter is ready (incarnation 2).',
+      'After the restart, incarnation 2 still counts 7 words.',
+      'counter is down (reason: normal).',
     ]);
   });
 }

@@ -24,26 +24,26 @@ const log = { snapshotIndex: 0, snapshotTerm: 0, entries };
 
 for (const [what, change, message] of [
   ['no voter', { configuration: { voters: [] } }, /at least one node/],
-  ['a node named twice', { configuration: { voters: ['n1', 'n1'] } }, /names a node twice/],
+  ['a node named twice', { configuration: { voters: ['n1', 'n1'] } }, /duplicate node id: n1, n1/],
   ['an id that is no string', { configuration: { voters: [7 as unknown as string] } }, /node ids/],
   [
     'a voter that is a learner',
     { configuration: { voters: ['n1'], learners: ['n1'] } },
-    /n1 cannot be voter and learner/,
+    /n1 cannot be both a voter and a learner/,
   ],
-  ['no id', { id: '' }, /id must be the name/],
-  ['no draw', { drawElectionTicks: 5 as never }, /drawElectionTicks must be a function/],
+  ['no id', { id: '' }, /'id' must be a non-empty string/],
+  ['no draw', { drawElectionTicks: 5 as never }, /'drawElectionTicks' must be a function/],
   ['no heartbeat', { heartbeatTicks: 0 }, /heartbeatTicks must be an integer of at least 1/],
   ['a heartbeat as long as an election', { heartbeatTicks: 10 }, /electionTicksMin .* at least 11/],
   [
     'an election range upside down',
     { electionTicksMax: 9 },
-    /electionTicksMax .* at least 10, not 9/,
+    /electionTicksMax .* at least 10, but is 9/,
   ],
   ['half a tick', { electionTicksMin: 10.5 }, /electionTicksMin/],
   ['a drift longer than an election', { leaseDriftTicks: 11 }, /leaseDriftTicks .* from 0 to 10/],
   ['no window', { inflightEntriesMax: 0 }, /inflightEntriesMax/],
-  ['no window of bytes', { inflightBytesMax: Number.NaN }, /inflightBytesMax .* not NaN/],
+  ['no window of bytes', { inflightBytesMax: Number.NaN }, /inflightBytesMax .* but is NaN/],
   ['no append bytes', { appendBytesMax: -1 }, /appendBytesMax/],
   ['no uncommitted bytes', { uncommittedBytesMax: 0 }, /uncommittedBytesMax/],
   ['no reads', { readsMax: Number.POSITIVE_INFINITY }, /readsMax/],
@@ -53,7 +53,7 @@ for (const [what, change, message] of [
   [
     'a hole in the log',
     { hardState, log: { ...log, entries: [entryAt(1, 1), entryAt(3, 1)] } },
-    /index of a log entry .* from 2 to 2, not 3/,
+    /index of the next log entry .* from 2 to 2, but is 3/,
   ],
   [
     'terms that go back',
@@ -63,14 +63,14 @@ for (const [what, change, message] of [
   [
     'a gap after the snapshot',
     { hardState, log: { snapshotIndex: 3, snapshotTerm: 1, entries: [entryAt(5, 1)] } },
-    /from 1 to 4, not 5/,
+    /from 1 to 4, but is 5/,
   ],
   [
     'a log that ends before its snapshot',
     { hardState, log: { snapshotIndex: 3, snapshotTerm: 1, entries } },
-    /end at 2, before snapshotIndex 3/,
+    /ends at index 2, but must reach 'log.snapshotIndex' \(3\)/,
   ],
-  ['applied beyond the log', { hardState, log, applied: 3 }, /applied .* from 0 to 2, not 3/],
+  ['applied beyond the log', { hardState, log, applied: 3 }, /applied .* from 0 to 2, but is 3/],
 ] as const) {
   test(`refused: ${what}`, (t) => {
     const error = t.throws(() => new Raft({ ...valid, ...(change as Partial<RaftOptions>) }));

@@ -126,7 +126,10 @@ test('a log that is marked as that of another node is not opened: its votes are 
   const open = (): unknown =>
     openFileStorage({ directory, directoryId: directoryIdOf('abc', 'n2'), entryBytesMax: 256 });
 
-  t.throws(open, { code: 'RAFT_STORAGE_CORRUPT', message: /belongs to another directory/ });
+  t.throws(open, {
+    code: 'RAFT_STORAGE_CORRUPT',
+    message: /belongs to a different node or cluster/,
+  });
 });
 
 test('rebuild overwrites neither one of the others nor the directory of another node', async (t) => {

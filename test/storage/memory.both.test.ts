@@ -134,7 +134,7 @@ test('buffers that were not written by a storage are rejected', (t) => {
       cells.set([firstIndex, lastIndex, 0, snapshotIndex], at);
     }
     const title = `${firstIndex} to ${lastIndex}, ${snapshotIndex}`;
-    const message = /cannot be$/;
+    const message = /^The log's bounds are corrupt/;
     t.throws(() => openMemoryStorage(damaged), { ...corrupt, message }, title);
   }
 });

@@ -217,7 +217,7 @@ test.serial(
     const options = { dataDir, nodes: ['a', 'A', 'b'], threads: 0 };
     pretend(t, { ignoresCase: true });
 
-    const message = /gives a and A the same directory/;
+    const message = /^a and A would share the directory/;
     await t.throwsAsync(createCluster(options), { code: 'RAFT_INVALID_OPTION', message });
     t.deepEqual(fs.readdirSync(dataDir), []);
 

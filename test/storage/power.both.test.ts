@@ -258,7 +258,10 @@ test('a damaged snapshot is replaced by the one before it and the log behind', (
   const error = t.throws(() => openFileStorage({ ...roomy, fileSystem: disk }), {
     code: 'RAFT_STORAGE_CORRUPT',
   });
-  t.regex(error?.message ?? '', /snapshot, offset \d+: this piece of the snapshot is damaged/);
+  t.regex(
+    error?.message ?? '',
+    /snapshot is corrupt at offset \d+: this part of the snapshot is damaged/,
+  );
 });
 
 test('power loss around a vote keeps the old or new term and vote, and any acknowledged one (pitfalls 1, 2)', (t) => {

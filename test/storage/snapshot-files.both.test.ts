@@ -48,7 +48,7 @@ function beginning(disk: SimulatedDisk): string {
     return `${storage.log.snapshotIndex} with ${loadSnapshot(storage)?.bytes[0]}`;
   } catch (error) {
     const { code, message } = error as Error & { code: string };
-    return `${code} ${/\/(\d+)-\d+\.snapshot, offset \d+/.exec(message)?.[1]}`;
+    return `${code} ${/\/(\d+)-\d+\.snapshot is corrupt at offset \d+/.exec(message)?.[1]}`;
   }
 }
 
@@ -69,7 +69,7 @@ test('a snapshot that is truncated at any byte is ignored in favour of the previ
     const cut = disk.clone();
     cut.truncate(newest, size);
     t.is(beginning(cut), '20 with 20', `${size} bytes`);
-    t.regex(verified(cut), /0030-0+1\.snapshot, offset \d+/);
+    t.regex(verified(cut), /0030-0+1\.snapshot is corrupt at offset \d+/);
     cut.truncate(older, size);
     t.regex(beginning(cut), /^RAFT_STORAGE_CORRUPT 0+30$/, `${size} bytes`);
   }
@@ -134,7 +134,10 @@ test('the snapshot of another directory is not believed, and is named', (t) => {
   target.sync();
 
   t.is(beginning(disk), '20 with 20');
-  t.regex(verified(disk), /0030-0+1\.snapshot, offset 0: this snapshot belongs to another direct/);
+  t.regex(
+    verified(disk),
+    /0030-0+1\.snapshot is corrupt at offset 0: the snapshot belongs to a different node/,
+  );
 });
 
 for (const end of ['closed', 'killed'] as const) {

@@ -151,7 +151,7 @@ test('a snapshot from before any change leaves a node the members of its options
 
 for (const [what, log, message] of [
   ['a membership behind its snapshot', { membership: { ...first, index: 3 } }, /membership.index/],
-  ['a membership without members', { membership: { index: 1 } }, /must have a configuration/],
+  ['a membership without members', { membership: { index: 1 } }, /must have a 'configuration'/],
   [
     'an entry that demotes a stranger',
     {
@@ -165,7 +165,7 @@ for (const [what, log, message] of [
         },
       ],
     },
-    /n2 is demoted/,
+    /n2 is listed in 'demoted'/,
   ],
 ] as const) {
   test(`a node does not start from ${what}`, (t) => {

@@ -85,7 +85,7 @@ test("the example's log rejects corruption that a crash cannot explain", (t) => 
 
   for (const damaged of [whole.replace('"index":1', '"index":7'), whole.slice(0, 30), '']) {
     writeFileSync(path, damaged);
-    t.throws(() => new LogFile(path), { message: /^line [12] .* is damaged/ });
+    t.throws(() => new LogFile(path), { message: /^Line [12] .* is corrupt/ });
     t.is(readFileSync(path, 'utf8'), damaged);
   }
 });

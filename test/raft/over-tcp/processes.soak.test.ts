@@ -83,7 +83,7 @@ test.serial('Raft over TCP stays linearizable while its processes are killed', a
     const before = printed.length;
     await lagging.start();
     await read(keys.at(-1), lagging);
-    await until(() => printed.slice(before).join().includes(`${lagging.id} has installed`));
+    await until(() => printed.slice(before).join().includes(`${lagging.id} installed a snapshot`));
 
     // A leader wakes up to calls, and does not know that it has been replaced.
     const deposed = await write(`paused-${round}`);

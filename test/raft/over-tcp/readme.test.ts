@@ -19,7 +19,7 @@ testWithShell('the requests in the README of the TCP example print what it shows
   const output = new EventEmitter();
   let leaderId: string;
   const nodes = await threeNodes(directoryOf(t), (line) => {
-    if (!line.includes('leads term')) return;
+    if (!line.includes('is the leader of term')) return;
     [leaderId] = line.split(' ');
     output.emit('elected');
   });

@@ -164,14 +164,18 @@ test('other frames, and types that nodes do not know, are none', (t) => {
 
 const refused: readonly (readonly [type: string, fields: MessageRecord['fields'], says: string])[] =
   [
-    ['requestVote', {}, 'term is missing; expected an integer'],
-    ['requestVote', { term: 'four' }, 'term is "four"; expected an integer'],
-    ['requestVote', { term: -1 }, 'term is -1; expected an integer'],
-    ['requestVote', { term: 1.5 }, 'term is 1.5; expected an integer'],
+    ['requestVote', {}, 'term is missing; expected a non-negative integer'],
+    ['requestVote', { term: 'four' }, 'term is "four"; expected a non-negative integer'],
+    ['requestVote', { term: -1 }, 'term is -1; expected a non-negative integer'],
+    ['requestVote', { term: 1.5 }, 'term is 1.5; expected a non-negative integer'],
     ['preVoteResponse', { term: 1, voteGranted: 1 }, 'voteGranted is 1; expected true or false'],
     ['appendEntries', { ...append, entries: 3 }, 'entries is 3; expected a list'],
     ['appendEntries', { ...append, entries: [3] }, 'an entry is 3; expected an object'],
-    ['appendEntries', { ...append, entries: [{}] }, 'term is missing; expected an integer'],
+    [
+      'appendEntries',
+      { ...append, entries: [{}] },
+      'term is missing; expected a non-negative integer',
+    ],
     ['redirectSet', { key: 5 }, 'key is 5; expected a string'],
     ['redirectSet', { commands: [{ op: 'x', key: 'A' }] }, 'op is "x"; expected \'set\' or'],
   ];

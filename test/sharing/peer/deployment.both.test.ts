@@ -95,7 +95,7 @@ soak(
     await (await open()).close();
     const watch = start(['watch', '--limit', '1', '--data-dir', dataDir]);
     t.teardown(() => watch.process.kill('SIGKILL'));
-    await lineWith(watch, 'watching', 'stderr');
+    await lineWith(watch, 'Watching', 'stderr');
     watch.process.kill('SIGSTOP');
 
     const store = await open();

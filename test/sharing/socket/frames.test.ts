@@ -130,7 +130,10 @@ test('a notice must be an object with a kind, and another version or cluster is 
   const host = { protocol: 1, clusterId: 'a', settings: { nodes: ['n1', 'n2'] } };
   const meet = (guest) => () => checkAgreement(host, { ...host, ...guest });
   t.notThrows(meet({ clusterId: undefined, settings: { nodes: ['n2', 'n1'] } }));
-  t.throws(meet({ protocol: 2 }), { code: 'RAFT_WRONG_SERVER', message: /version 1 .* version 2/ });
+  t.throws(meet({ protocol: 2 }), {
+    code: 'RAFT_WRONG_SERVER',
+    message: /version 1, .* version 2/,
+  });
   t.notThrows(meet({ newestProtocol: 2 }));
   const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }, { newestProtocol: 5 }];
   t.deepEqual(

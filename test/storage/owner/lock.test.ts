@@ -125,7 +125,7 @@ test.serial(
     // A process of another machine may live; one that this machine has no more does not.
     const elsewhere = name.replace(/~[^~]+~[^~]+$/, '~0badcafe~elsewhere');
     writeFileSync(join(directory, elsewhere), '');
-    await t.throwsAsync(lockDirectory(directory), { ...locked, message: / on elsewhere;/ });
+    await t.throwsAsync(lockDirectory(directory), { ...locked, message: / on elsewhere\. / });
     // The same host name proves no restart: WSL has that of its Windows.
     const namesake = name.replace(/~[^~]+(~[^~]+)$/, '~0badcafe$1');
     fs.renameSync(join(directory, elsewhere), join(directory, namesake));

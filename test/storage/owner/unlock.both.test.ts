@@ -56,7 +56,10 @@ for (const shared of [false, true]) {
       const ended = await balsaHere(/run: balsa (unlock .*)$/.exec(message)[1].split(' '));
 
       t.like(ended, { exitCode: 0, stderr: '' });
-      t.is(ended.stdout.match(/^freed .* of process 7 on elsewhere$/gm).length, folders.length);
+      t.is(
+        ended.stdout.match(/^Unlocked .* held by process 7 on elsewhere\.$/gm).length,
+        folders.length,
+      );
       // That process may have been frozen just before a write.
       open.write(Buffer.alloc(4_096, 0xff), 0);
       t.not(fs.readFileSync(open.path)[0], 0xff);
@@ -78,8 +81,8 @@ test.serial(
     t.regex(refused.stderr, /is in use by process/);
     await cluster.set('k', 1);
     await cluster.close();
-    t.like(await balsaHere(['unlock', dataDir]), { exitCode: 0, stdout: 'nothing is locked\n' });
-    t.regex((await balsaHere(['unlock', join(dataDir, 'none')])).stderr, /expected a directory/);
+    t.like(await balsaHere(['unlock', dataDir]), { exitCode: 0, stdout: 'Nothing is locked.\n' });
+    t.regex((await balsaHere(['unlock', join(dataDir, 'none')])).stderr, /is not a directory/);
   },
 );
 
