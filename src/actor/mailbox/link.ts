@@ -276,9 +276,11 @@ export class LinkMemory implements FrameMemory {
  * by messages). The writer puts binary messages, called frames, directly into shared memory.
  *
  * @example
- * if (!link.begin('bulk', kind, bodyBytesMax)) return link.refusal;
- * link.bytes.set(body, link.offset);
- * link.end(body.length);
+ * function sendBytes(link: LinkWriter, kind: number, body: Uint8Array) {
+ *   if (!link.begin('bulk', kind, body.length)) throw new Error(`Not sent: ${link.refusal}`);
+ *   link.bytes.set(body, link.offset);
+ *   link.end(body.length);
+ * }
  */
 export class LinkWriter {
   /** The id of the actor that sends over this link. */
