@@ -130,6 +130,6 @@ test('a directory in the output of a framework is warned of, and no other one', 
     process.emitWarning = emitWarning;
   }
 
-  const outputs = warnings.map((text) => /is inside (.*), which/.exec(text)?.[1]);
+  const outputs = warnings.map((text) => /is inside the build output (.*), which/.exec(text)?.[1]);
   t.deepEqual(outputs, [join(root, '.next'), join(root, 'out')]);
 });

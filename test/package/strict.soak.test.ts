@@ -118,7 +118,14 @@ test('the examples in TypeScript, typed values and a store of 0.2.0 compile unde
 const given = `
   declare const store: import('balsa').BalsaStore, cluster: import('balsa').Cluster;
   declare const tx: import('balsa').BalsaTransaction;
-  declare const app: import('express').Express, secret: string;
+  declare const client: import('balsa').Client, isClustered: boolean;
+  type Fastify = { register(plugin: object, options: { secret: string; store: object }): Promise<void> };
+  declare const app: import('express').Express & Fastify, fastifySession: object, secret: string;
+  declare const createReadStream: typeof import('node:fs').createReadStream;
+  declare const writeFile: typeof import('node:fs/promises').writeFile;
+  declare const randomInt: typeof import('node:crypto').randomInt;
+  declare const workerData: typeof import('node:worker_threads').workerData;
+  declare const operations: readonly import('balsa/chaos').Operation[];
   declare const session: typeof import('express-session');
   declare const rateLimit: typeof import('express-rate-limit').rateLimit;
   declare const Keyv: typeof import('keyv').Keyv;
@@ -126,6 +133,8 @@ const given = `
   declare const t: import('node:test').TestContext;
   declare const worker: URL, report: string;
   type BalsaAtomic = import('balsa').BalsaAtomic;
+  type Machine = import('balsa').Machine;
+  type LinkWriter = import('balsa/actor').LinkWriter;
   type Mail = { to: string };
   declare const mails: import('balsa/queue').BalsaQueue<Mail>, order: { email: string };
   declare const reports: import('balsa/queue').BalsaQueue<{ user: string }, string>;
@@ -138,10 +147,22 @@ const given = `
   declare function save(report: string, options: { fence: number }): Promise<void>;
   declare function encode(rows: readonly string[]): Uint8Array;
   declare function myWorker(store: import('balsa').Client): Promise<void>;
+  declare function persistSendAndApply(ready: import('balsa/raft').Ready): void;
+`;
+
+/** The module of a state machine that an example imports. */
+const ledger = `
+  type Transfer = { from: string; to: string; cents: number };
+  export const createStateMachine = () => ({
+    apply: ({ cents }: Transfer) => cents,
+    query: () => 0,
+    snapshot: () => new Uint8Array(),
+    restore() {},
+  });
 `;
 
 test('every example of the reference compiles under strict, as it is printed', async (t) => {
-  const files: Record<string, string> = { 'given.d.ts': given };
+  const files: Record<string, string> = { 'given.d.ts': given, 'ledger.ts': ledger };
   for (const { file, entry } of outline) {
     const page = pages.find(({ path }) => path === `docs/reference/${file}`) as Page;
     const names = Object.keys(await import(entry)).filter((name) => name !== 'default');
@@ -154,7 +175,7 @@ test('every example of the reference compiles under strict, as it is printed', a
   await t.notThrowsAsync(compile(t, files));
   const all = pages.filter(({ path }) => path.startsWith('docs/reference/')).flatMap(examplesOf);
   t.true(all.length >= 20);
-  t.is(Object.keys(files).length, all.length + 1);
+  t.is(Object.keys(files).length, all.length + 2);
 });
 
 test('a machine gives its types to its client, and untyped programs and mocks compile', async (t) => {
