@@ -19,7 +19,7 @@ import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:f
 import { join } from 'node:path';
 import { type ErrorCode, isRaftError, tryOrUndefined } from '../base/errors.js';
 import { isAddress } from '../base/options/address.js';
-import { optionError } from '../base/options/options.js';
+import { optionError, withoutPasswords } from '../base/options/options.js';
 import { sleep, systemClock } from '../base/time/clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import { homeOf } from '../cluster/directories/layout.js';
@@ -146,9 +146,10 @@ export function openRaw(options: ClusterOptions): Promise<Cluster> {
  */
 export function rejectAddress(dataDir: string): void {
   if (!isAddress(dataDir) || existsSync(dataDir)) return;
+  const shown = withoutPasswords(dataDir);
   const message =
-    `--data-dir must be a directory, but ${dataDir} looks like a network address. To use a ` +
-    `directory with that name, write ./${dataDir} instead.`;
+    `--data-dir must be a directory, but ${shown} looks like a network address. To use a ` +
+    `directory with that name, write ./${shown} instead.`;
   throw optionError('--data-dir', message);
 }
 

@@ -154,7 +154,7 @@ export const clusterSize: Option<number> = integer({ min: 1, max: votersMax, def
 export const clusterSeed: Option<number> = integer({ min: 0, max: 2 ** 32 - 1 });
 
 export const clusterOptions: OptionTable<CheckedOptions> = {
-  name: optional(text('a name')),
+  name: optional(text('a non-empty string')),
   nodes: optional(nodeNames()),
   size: ({ nodes }) => (nodes === undefined ? clusterSize : sizeOf(nodes)),
   autostart: flag(true),

@@ -68,7 +68,7 @@ export interface PartitionOptions {
 export const partitionOptions: OptionTable<Required<PartitionOptions>> = {
   mode: { ...oneOf<PartitionMode>(['drop', 'hold']), default: 'drop' },
   name: {
-    ...text('a name'),
+    ...text('a non-empty string'),
     default: 'partition',
     // `Cluster` passes a more specific name.
     defaultInWords: "`isolate`, or `partition` and the shape's kind, such as `partition halves`",

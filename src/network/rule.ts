@@ -178,7 +178,7 @@ export function ruleOptions(participants: Participants): OptionTable<CheckedRule
     skip: integer({ min: 0, default: 0 }),
     limit: limitOption,
     seed: optional(seedOption),
-    name: ({ effect }) => ({ ...text('a name'), default: effect.kind }),
+    name: ({ effect }) => ({ ...text('a non-empty string'), default: effect.kind }),
   };
 }
 

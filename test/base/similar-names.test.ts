@@ -1,11 +1,18 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { checkOptions, flag, group, unknownNode } from '../../src/base/options/options.js';
+import {
+  checkOptions,
+  flag,
+  group,
+  invalidValue,
+  unknownNode,
+} from '../../src/base/options/options.js';
 import { similarNames } from '../../src/base/options/similar-names.js';
 
 const options = [
   ...['id', 'tx', 'ttlMs', 'attemptsMax', 'dataDir', 'nodes', 'requestTimeoutMs', 'delayMs'],
   ...['storeBytesMax', 'valueBytesMax', 'keysMax', 'electionTimeout', 'consistency', 'size'],
+  ...['leader', 'majority with the leader', 'get', '--write', '--no-baseline', 'seeds', 'stepsMax'],
 ];
 
 const cases = {
@@ -27,6 +34,14 @@ const cases = {
   node: ['nodes'],
   ndoes: ['nodes'],
   consistensi: ['consistency'],
+  gte: ['get'],
+  'the leader': ['leader'],
+  maxSeeds: ['seeds'],
+  jobId: ['id'],
+  dataDirectory: ['dataDir'],
+  '--no-basline': ['--no-baseline'],
+  // These are spelt like a valid name, but mean something else.
+  ...{ learner: [], '--no-write': [], '--baseline': [], minAttempts: [] },
   // Nothing is close to these.
   ...{ '': [], ms: [], to: [], ids2: [], colour: [], noSuchOption: [], '--': [], 名前: [] },
 };
@@ -38,16 +53,18 @@ for (const [given, expected] of Object.entries(cases)) {
 }
 
 test('a name is found in any case and word order, with any separator and unit', (t) => {
-  const misspelt = fc.constantFrom(...options).chain((name) => {
-    const words = name.split(/(?=[A-Z])/).filter((word) => word !== 'Ms');
-    return fc.record({
-      name: fc.constant(name),
-      words: fc.shuffledSubarray(words, { minLength: words.length }),
-      unit: fc.constantFrom([], ['ms'], ['seconds']),
-      separator: fc.constantFrom('-', '_', ' '),
-      change: fc.constantFrom('toLowerCase', 'toUpperCase'),
+  const misspelt = fc
+    .constantFrom(...options.filter((name) => /^\w+$/.test(name)))
+    .chain((name) => {
+      const words = name.split(/(?=[A-Z])/).filter((word) => word !== 'Ms');
+      return fc.record({
+        name: fc.constant(name),
+        words: fc.shuffledSubarray(words, { minLength: words.length }),
+        unit: fc.constantFrom([], ['ms'], ['seconds']),
+        separator: fc.constantFrom('-', '_', ' '),
+        change: fc.constantFrom('toLowerCase', 'toUpperCase'),
+      });
     });
-  });
 
   fc.assert(
     fc.property(misspelt, ({ name, words, unit, separator, change }) => {
@@ -82,4 +99,19 @@ test('a node with another number is not taken for a typo', (t) => {
   t.is(messageOf('N1'), "Unknown node 'N1'. Did you mean 'n1'?");
   t.is(messageOf('laeder'), "Unknown node 'laeder'. Did you mean 'leader'?");
   t.is(messageOf('node3'), "Unknown node 'node3'. Expected one of n1, node2, leader.");
+});
+
+test('an error does not repeat a password that is part of an invalid value', (t) => {
+  for (const value of [
+    'etcd://ann:S3cret@host',
+    'etcd://host?password=S3cret&user=ann',
+    '{"password": "S3cret"}',
+    { password: 'S3cret' },
+  ]) {
+    const { message } = invalidValue('target', value, 'a directory');
+
+    t.regex(message, /\*\*\*/);
+    t.notRegex(message, /S3cret/);
+  }
+  t.regex(invalidValue('key', 'password:7', 'bytes').message, /'password:7'/);
 });

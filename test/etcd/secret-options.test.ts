@@ -80,7 +80,8 @@ test('a URL with credentials is rejected without being shown or dialled', async 
   const host = await listen(t, server);
   const message =
     'An etcd URL cannot contain credentials. ' +
-    "Pass them as the 'username' and 'password' options instead.";
+    "Pass them as the 'username' and 'password' options instead. " +
+    'If you meant a directory, start its path with "./".';
 
   for (const url of [
     `etcd://ann:${secret}@${host}`,

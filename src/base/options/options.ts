@@ -302,9 +302,17 @@ export function unknownNode(id: string, known: Iterable<string>): RaftError {
 
 const textLengthMax = 100;
 
+/** Matches the password in a URL or its query, in JSON text, or in a printed object. */
+const passwords = /(?<=\/\/[^\s/:]*:)[^\s/]+(?=@)|(?<=password(?:=|": ?"|: '))[^'"&]+/gi;
+
+/** Masks the passwords in text that an error message repeats. */
+export function withoutPasswords(text: string): string {
+  return text.replace(passwords, '***');
+}
+
 /**
- * Returns a short, one-line description of any value for an error message. Never throws, even if
- * reading the value does.
+ * Returns a short, one-line description of any value for an error message, with passwords masked.
+ * Never throws, even if reading the value does.
  */
 export function describe(value: unknown): string {
   let found: string;
@@ -321,7 +329,7 @@ export function describe(value: unknown): string {
   } catch {
     return `an unreadable ${typeof value}`;
   }
-  const [line = ''] = found.split('\n', 1);
+  const [line = ''] = withoutPasswords(found).split('\n', 1);
   return line.length > 2 * textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;
 }
 

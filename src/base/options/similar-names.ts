@@ -2,16 +2,14 @@
  * Finds the valid names that a mistaken one was probably meant to be, for "Did you mean …?".
  *
  * The comparison ignores case, separators, word order and unit suffixes, so `max_attempts` finds
- * `attemptsMax` and `ttl` finds `ttlMs`. It also tolerates typos and missing words.
+ * `attemptsMax` and `ttl` finds `ttlMs`. It also tolerates typos, abbreviations, and missing or
+ * extra words.
  */
 
-/** Words that only state a unit, or that users write for one. */
-const units = new Set(
-  'ms millis milliseconds s sec secs seconds minutes ticks bytes kb mb kib mib in'.split(' '),
+/** Units and other words that do not tell one name from another. */
+const fillers = new Set(
+  'ms millis milliseconds s sec secs seconds minutes ticks bytes kb mb kib mib in the'.split(' '),
 );
-
-/** The most names that one message suggests. */
-const suggestionCount = 4;
 
 /** No valid name is longer. The limit keeps the search fast for any input. */
 const longestName = 64;
@@ -22,20 +20,23 @@ type Words = readonly string[];
 /** The ways in which a given name can resemble a valid one, from the closest to the loosest. */
 const resemblances: readonly ((given: Words, valid: Words) => boolean)[] = [
   (given, valid) => isAnagramOfWords(given.join(''), valid),
-  (given, valid) => isAnagramOfWords(withoutUnits(given).join(''), withoutUnits(valid)),
+  (given, valid) => isAnagramOfWords(withoutFillers(given).join(''), withoutFillers(valid)),
   (given, valid) => isTypoOf(given, valid, 1),
   (given, valid) => isPartOf(given, valid),
+  (given, valid) => isPartOf(withoutFillers(valid), given),
   (given, valid) => isTypoOf(given, valid, 2),
-  (given, valid) => isPartOf(withoutUnits(given), valid),
+  (given, valid) => isPartOf(withoutFillers(given), valid),
+  (given, valid) => isAbbreviated(withoutFillers(given), withoutFillers(valid)),
 ];
 
 /** Returns the valid names that are closest to `given`, or none if nothing is close. */
 export function similarNames(given: string, names: readonly string[]): string[] {
   const words = given.length > longestName ? [] : wordsOf(given);
   if (words.length === 0) return [];
+  const candidates = names.filter((name) => name !== given && !isOpposite(words, wordsOf(name)));
   for (const resembles of resemblances) {
-    const found = names.filter((name) => name !== given && resembles(words, wordsOf(name)));
-    if (found.length > 0) return found.slice(0, suggestionCount);
+    const found = candidates.filter((name) => resembles(words, wordsOf(name)));
+    if (found.length > 0) return found;
   }
   return [];
 }
@@ -71,8 +72,8 @@ function wordsOf(name: string): Words {
 }
 
 /** `bytesMax` keeps its unit, because `max` alone names nothing. */
-function withoutUnits(words: Words): Words {
-  const rest = words.filter((word) => !units.has(word));
+function withoutFillers(words: Words): Words {
+  const rest = words.filter((word) => !fillers.has(word));
   return rest.every((word) => word === 'max' || word === 'min') ? words : rest;
 }
 
@@ -86,9 +87,27 @@ function isAnagramOfWords(letters: string, words: Words): boolean {
   );
 }
 
-/** Whether `valid` contains all the given words, as `storeBytesMax` contains `maxBytes`. */
-function isPartOf(given: Words, valid: Words): boolean {
-  return given.join('').length > 2 && given.every((word) => valid.includes(word));
+/** Whether `whole` contains all the words of `part`, as `storeBytesMax` contains `maxBytes`. */
+function isPartOf(part: Words, whole: Words): boolean {
+  return (
+    part.some((word) => word.length > 1 && !fillers.has(word)) &&
+    part.every((word) => whole.includes(word))
+  );
+}
+
+/** Whether one name shortens words of the other, as `dataDir` does with `dataDirectory`. */
+function isAbbreviated(a: Words, b: Words): boolean {
+  const shortens = (short = '', long = ''): boolean => short.length > 2 && long.startsWith(short);
+  return (
+    a.length === b.length && a.every((word, at) => shortens(word, b[at]) || shortens(b[at], word))
+  );
+}
+
+/** `--write` is spelt much like `--no-write`, and `minMs` like `maxMs`, but neither is meant. */
+function isOpposite(a: Words, b: Words): boolean {
+  const limitOf = (words: Words) => words.find((word) => word === 'min' || word === 'max');
+  const [one, other] = [limitOf(a), limitOf(b)];
+  return (a[0] === 'no') !== (b[0] === 'no') || (one !== other && !!one && !!other);
 }
 
 function isTypoOf(given: Words, valid: Words, edits: number): boolean {
@@ -96,9 +115,11 @@ function isTypoOf(given: Words, valid: Words, edits: number): boolean {
   const digitsOf = (words: Words): string => words.join('').replace(/\D/g, '');
   if (digitsOf(given) !== digitsOf(valid)) return false;
   const spellings = (words: Words): string[] =>
-    [words, withoutUnits(words)].flatMap((form) => [form.join(''), [...form].sort().join('')]);
-  // In a short name, a few edits lead to an unrelated word.
-  return spellings(given).some(
-    (a) => a.length > 3 * edits && spellings(valid).some((b) => isWithinEdits(a, b, edits)),
+    [words, withoutFillers(words)].flatMap((form) => [form.join(''), [...form].sort().join('')]);
+  // In a short name, a few edits lead to an unrelated word: `learner` is not a typo of `leader`.
+  const isLongEnough = (a: string, b: string): boolean =>
+    Math.max(a.length, b.length) >= (edits === 1 ? 3 : 8);
+  return spellings(given).some((a) =>
+    spellings(valid).some((b) => isLongEnough(a, b) && isWithinEdits(a, b, edits)),
   );
 }

@@ -151,7 +151,7 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
     skewClock: (name, byMs) => faults.skewClock(threadOf(name), checkOption(skew, 'byMs', byMs)),
     sometimes: (name, condition) => {
       bed.assertRunning();
-      checkOption(text('a name'), 'name', name);
+      checkOption(text('a non-empty string'), 'name', name);
       // A function or a promise is always truthy, so passing one is a mistake.
       if (typeof condition === 'function' || isThenable(condition)) {
         const message =

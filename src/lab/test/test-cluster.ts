@@ -78,7 +78,7 @@ const teardownOption: Option<Teardown> = {
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { teardown, name = 'test', ...others } = copyClusterOptions(options, 'teardown');
   const register = checkOption(teardownOption, 'teardown', teardown);
-  checkOption(text('a name'), 'name', name);
+  checkOption(text('a non-empty string'), 'name', name);
   rejectSharedOption(others);
   let opening: Promise<Cluster> | undefined;
   // Register the cleanup first, because the test may end while the cluster is still starting.
