@@ -3,7 +3,7 @@
  * mean …?" as an unknown option of the API, and each error points to the help of its own command.
  */
 import type { Command } from 'commander';
-import { nameAdvice } from '../base/options/options.js';
+import { describe, nameAdvice } from '../base/options/options.js';
 import { printableLines } from '../base/runtime/printable.js';
 import type { Output } from './terminal/terminal.js';
 
@@ -27,16 +27,28 @@ function sentencesOf(command: Command, message: string): string {
   const text = message.replace(/^error: |\n\(Did you mean .*\?\)\n$/g, '').trim();
   const [, flag] = /^option '(.*) <.*>' argument missing$/.exec(text) ?? [];
   if (flag !== undefined) return `Option '${flag}' requires a value.`;
-  const [, kind, given] = /^unknown (option|command) '(.*)'$/s.exec(text) ?? [];
-  if (given === undefined)
-    return text.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.');
   const help = command.createHelp();
-  const names =
-    kind === 'option'
-      ? help.visibleOptions(command).flatMap(({ long }) => long ?? [])
-      : help.visibleCommands(command).map((one) => one.name());
-  // The value after `=` may be a password.
-  const [name = ''] = kind === 'option' ? given.split('=', 1) : [given];
-  if (names.includes(name)) return `Option '${name}' does not take a value.`;
-  return `Unknown ${kind} '${name}'. ${nameAdvice(name, names)}`;
+  const [operand = ''] = command.args;
+  // `balsa --json status` runs the default command, `start`, with `status` as an argument.
+  const misplaced = command.parent?.commands.find((one) => command.args.includes(one.name()));
+  if (command.name() === 'start' && misplaced) {
+    return `The command must come first. Put the options after '${misplaced.name()}'.`;
+  }
+  // A value after `=` is left out, because it may be a password.
+  const [, option] = /^unknown option '([^=]*).*'$/s.exec(text) ?? [];
+  if (option !== undefined) {
+    const names = help.visibleOptions(command).flatMap(({ long }) => long ?? []);
+    if (names.includes(option)) return `Option '${option}' does not take a value.`;
+    return `Unknown option ${describe(option)}. ${nameAdvice(option, names)}`;
+  }
+  // A command that also runs without a subcommand takes a misspelt one for an argument.
+  if (/^(?:unknown command|too many arguments)/.test(text) && takesOnlyCommands(command)) {
+    const names = help.visibleCommands(command).map((one) => one.name());
+    return `Unknown command ${describe(operand)}. ${nameAdvice(operand, names)}`;
+  }
+  return text.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.');
+}
+
+function takesOnlyCommands({ commands, registeredArguments }: Command): boolean {
+  return commands.length > 0 && registeredArguments.length === 0;
 }

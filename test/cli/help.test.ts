@@ -43,6 +43,10 @@ const mistakes = {
   'explain --messages=yes': `Option '--messages' does not take a value. See "balsa explain --help".`,
   stauts: `Unknown command 'stauts'. Did you mean 'status'? See "balsa --help".`,
   'member lsit': `Unknown command 'lsit'. Did you mean 'list'? See "balsa member --help".`,
+  'gte k': `Unknown command 'gte'. Did you mean 'get'? See "balsa --help".`,
+  'queue lst': `Unknown command 'lst'. Did you mean 'list'? See "balsa queue --help".`,
+  'bench failovr': `Unknown command 'failovr'. Did you mean 'failover'? See "balsa bench --help".`,
+  '--json status': `The command must come first. Put the options after 'status'. See "balsa start --help".`,
   run: `Missing required argument 'file'. See "balsa run --help".`,
 };
 
