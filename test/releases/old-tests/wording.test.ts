@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import { ignoreWording } from './fixtures/ignore-wording.js';
 
-const today = 'RAFT_TIMEOUT: The write timed out.';
+const today = 'RAFT_TIMEOUT: The write timed out on n2 after 1,000 ms.';
 
 /** Assertions that throw instead of failing this test. */
 const old = {
@@ -15,7 +15,8 @@ ignoreWording(old, ['write timed']);
 
 test('an old test accepts a reworded message', (t) => {
   t.notThrows(() => {
-    old.is(today, 'no answer');
+    old.is(today, 'no answer of n2 within 1000 ms');
+    old.regex(today, /no answer of n[123] within \d{4} ms/);
     old.regex(today, /RAFT_TIMEOUT: no answer/);
     old.deepEqual([{ exitCode: 1, stderr: today }], [{ exitCode: 1, stderr: 'no answer' }]);
     old.throws({ code: 'A', message: today }, { code: 'A', message: /no answer/ });
@@ -25,6 +26,10 @@ test('an old test accepts a reworded message', (t) => {
 test('an old test still compares everything else', (t) => {
   t.throws(() => old.is('a stored value', 'another stored value'));
   t.throws(() => old.is(today, ''));
+  t.throws(() => old.is(today, 'no answer within 100 ms'));
+  t.throws(() => old.regex(today, /no answer of n3/));
+  t.throws(() => old.is('balsa: Cannot read properties of undefined', 'balsa: no such key'));
+  t.throws(() => old.is(JSON.stringify({ done: true, why: today }, null, 2), '{"done":false}'));
   t.throws(() => old.is(`{"done":true,"why":"${today}"}`, '{"done":false}'));
   t.throws(() => old.regex(today, /RAFT_NO_QUORUM: no answer/));
   t.throws(() => old.deepEqual({ exitCode: 2, stderr: today }, { exitCode: 1, stderr: 'x' }));

@@ -1,7 +1,7 @@
 /**
  * Stops the tests of an old release from comparing message text, which is not part of the API.
  *
- * A string counts as a message if it is an error line of the CLI, or contains a phrase that today's
+ * A string counts as a message if it is a coded error of the CLI, or contains a phrase that today's
  * package has and the release's package did not. Any other string, such as a value or an
  * application's own error, is still compared exactly.
  * `fixtures/ignore-wording.ts` applies this rule to ava's assertions.
