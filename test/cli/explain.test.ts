@@ -40,7 +40,8 @@ test('an unknown name is rejected with the list of valid names', async (t) => {
   const { stdout, stderr, exitCode } = await balsaHere(['explain', '../transcripts/figure-8']);
 
   t.deepEqual([stdout, exitCode], ['', 2]);
-  t.regex(stderr, /RAFT_INVALID_OPTION.*split-vote/);
+  t.regex(stderr, /RAFT_INVALID_OPTION: Unknown transcript/);
+  t.regex((await balsaHere(['explain', 'paxos'])).stderr, /Expected one of .*split-vote/);
 });
 
 test('a misspelt name gets a suggestion', async (t) => {

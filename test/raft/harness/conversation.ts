@@ -85,7 +85,8 @@ export class Conversation {
   /** Asks a node for a change of members. A refusal is written down. */
   change(id: NodeId, ...changes: MemberChange[]): void {
     const result = this.net.at(id, (node) => node.change(changes));
-    if (!result.accepted) this.#line(`${id} rejected the change: ${result.reason}`);
+    if (!result.accepted)
+      this.#line(`${id} rejected the change: ${result.reason.replaceAll('-', ' ')}`);
   }
 
   /** Each node saves a snapshot of all that it has committed, and discards that part of its log. */

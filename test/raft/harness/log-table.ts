@@ -16,14 +16,15 @@ export interface Row {
 }
 
 export function rowOf({ id, raft, disk, log, isRunning }: TestNode): Row {
-  const { commitIndex, currentTerm, role } = raft.status();
+  const { commitIndex, currentTerm, role, membership } = raft.status();
+  const isLearner = membership.configuration.learners.includes(id);
   const terms = log.map(({ term, configuration }) => `${term}${configuration ? 'c' : ''}`);
   return {
     id,
     entries: [...Array(disk.base.index).fill('s'), ...terms],
     commit: commitIndex,
     term: currentTerm,
-    role: isRunning ? role : 'down',
+    role: !isRunning ? 'down' : isLearner ? 'learner' : role,
   };
 }
 
