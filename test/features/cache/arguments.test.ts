@@ -39,7 +39,7 @@ test.serial('a wrong argument is named, and changes nothing', async (t) => {
   t.true(await cache.set('k', 1, { tags: [...keysOf('t', 128), 't0'] }));
 });
 
-test.serial('an option under a similar name gets a suggestion', async (t) => {
+test.serial('a cache option under a similar name gets a suggestion', async (t) => {
   const store = await storeOf(t);
   const code = 'RAFT_INVALID_OPTION';
 
