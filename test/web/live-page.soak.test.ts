@@ -6,6 +6,7 @@ import { dashboard } from '../../src/lab/live/index.js';
 import { lineWith, start } from '../cli/balsa.js';
 import { steadyCluster } from '../lab/live/steady-cluster.js';
 import { directoryOf } from '../support/directory.js';
+import { until } from '../support/until.js';
 import { pageOfFile, withBrowser } from './browser.js';
 
 const open = pageOfFile();
@@ -315,6 +316,11 @@ withBrowser('one click shows an election in slow motion, and one click ends it',
     await page.locator('#events').textContent(),
     /is down.*started an election.*became leader/,
   );
+
+  // A second election needs the first leader, so the button restarts it.
+  await button.click();
+  await page.locator('#events').getByText('is no longer down').waitFor();
+  await page.locator('#events li', { hasText: 'became leader' }).nth(1).waitFor();
   await press(page, 'Back to normal speed');
   await page.locator('#toolbar:not(.slow)').waitFor();
   t.is(cluster.hopMs, 0);
@@ -330,6 +336,10 @@ withBrowser('the speed control runs from slow on the left to normal on the right
   await slider.press('End');
   await page.locator('#toolbar:not(.slow)').waitFor();
   t.is(cluster.hopMs, 0);
+
+  for (let count = 0; count < 4; count += 1) await slider.press('ArrowLeft');
+  await until(() => cluster.hopMs === 500);
+  t.is(await slider.inputValue(), '2');
 });
 
 withBrowser('the event log has the space of the empty console, and shows its end', async (t) => {

@@ -106,7 +106,7 @@ export class LoadCharts {
       scales: { x: { time: false }, y: { range: (_chart, _least, most) => [0, most * 1.1 || 1] } },
       axes: [
         { ...axis, size: 18, gap: 3, values: (_chart, splits) => splits.map(axisText) },
-        { ...axis, size: 40, space: 20 },
+        { ...axis, size: 48, space: 20 },
       ],
       series: [{}, ...series],
       hooks: { draw: [(chart) => this.#drawMoment(chart, colour('ink'))] },

@@ -213,15 +213,20 @@ async function sendInOrder(orders: readonly Order[]): Promise<void> {
   }
 }
 
-/** Returns to the present, slows down the cluster unless it is slow already, and crashes its leader. */
+/**
+ * Returns to the present, slows down the cluster unless it is slow already, and crashes its leader.
+ * Nodes that are down are restarted first if the others could not hold an election without them.
+ */
 function watchElection(): void {
-  const { nodes, hopMs } = projector.sceneAt(projector.endsAt);
+  const { nodes, members, hopMs } = projector.sceneAt(projector.endsAt);
   const [leader] = leadersOf(nodes);
   playhead.isFollowing = true;
   if (leader === undefined) return;
-  const crash: Order = { order: 'crash', node: leader.id };
-  if (hopMs >= electionHopMs) order(crash);
-  else order({ order: 'pace', hopMs: electionHopMs }, crash);
+  const down = members.voters.filter((id) => nodes.get(id)?.state === 'down');
+  const isQuorumAtRisk = 2 * (down.length + 1) >= members.voters.length;
+  const orders: Order[] = isQuorumAtRisk ? down.map((node) => ({ order: 'restart', node })) : [];
+  if (hopMs < electionHopMs) orders.push({ order: 'pace', hopMs: electionHopMs });
+  order(...orders, { order: 'crash', node: leader.id });
 }
 
 function choose(choice: Choice): void {

@@ -5,7 +5,7 @@
  * strip, the event list and the load charts are drawn from it.
  */
 
-import { electionText, verdictText } from '../../src/lab/recording/headline.js';
+import { electionText, faultEndText, verdictText } from '../../src/lab/recording/headline.js';
 import { type LeaderTerm, LeaderTerms } from '../../src/lab/recording/leader-terms.js';
 import { MemberNarrator } from '../../src/lab/recording/members.js';
 import type {
@@ -79,7 +79,7 @@ export class RecordingSummary {
         this.notableEvents.push({ at, text: event.text, kind: 'election' });
         break;
       case 'fault': {
-        const text = event.isOver ? `Ended: ${event.text}` : event.text;
+        const text = event.isOver ? faultEndText(event.text) : event.text;
         const before = this.#faultOf.get(event.fault);
         // An active fault is reported again when its links change because a node joined or left.
         if (before !== undefined && !event.isOver) break;

@@ -11,6 +11,9 @@ const hops = [2_000, 1_000, 500, 250, 100, 50, 0];
 /** The steps for playback: how many times slower than real time the recording is played. */
 const slownesses = [1_000, 100, 10, 5, 2, 1, 0.1];
 
+/** How long the slider waits for the cluster to confirm a new speed. */
+const confirmationMs = 3_000;
+
 export interface SpeedSliderListeners {
   readonly pace: (hopMs: number) => void;
   readonly slow: (times: number) => void;
@@ -26,12 +29,17 @@ interface Speed {
 
 export class SpeedSlider {
   #isLive = false;
+  /** The speed that the user chose last, and until when to wait for the cluster to report it. */
+  #requested = { value: 0, untilMs: 0 };
   readonly #input = element<HTMLInputElement>('dial');
 
   constructor({ pace, slow }: SpeedSliderListeners) {
     this.#input.max = String(hops.length - 1);
     this.#input.addEventListener('input', () => this.#showLabel(this.#selected));
-    this.#input.addEventListener('change', () => (this.#isLive ? pace : slow)(this.#selected));
+    this.#input.addEventListener('change', () => {
+      this.#requested = { value: this.#selected, untilMs: performance.now() + confirmationMs };
+      (this.#isLive ? pace : slow)(this.#selected);
+    });
     element('normal-speed').addEventListener('click', () => {
       if (this.#isLive) pace(0);
       else slow(1);
@@ -46,6 +54,9 @@ export class SpeedSlider {
     // Don't move the slider while the user is dragging it.
     if (this.#input.matches(':active')) return;
     const [steps, value, normal] = isLive ? [hops, hopMs, 0] : [slownesses, slowness, 1];
+    // Moving the slider back before the cluster has caught up would undo quick key presses.
+    if (value === this.#requested.value) this.#requested.untilMs = 0;
+    if (isLive && performance.now() < this.#requested.untilMs) return;
     this.#input.value = String(steps.findIndex((step) => step <= value));
     this.#showLabel(value);
     setText(element('dial-name'), isLive ? 'Speed' : 'Playback speed');

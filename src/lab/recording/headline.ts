@@ -91,3 +91,9 @@ export function verdictText({ verdict, operations, reason }: VerdictEvent): stri
   if (verdict === 'unknown') return `Check inconclusive: ${reason}`;
   return `Linearizable: ${operations.toLocaleString('en')} call${operations === 1 ? '' : 's'} checked`;
 }
+
+/** Describes the end of a fault, given the fault's own description, such as "n1 is down". */
+export function faultEndText(text: string): string {
+  const [, subject, state] = /^([\w-]+) is (down|paused)$/.exec(text) ?? [];
+  return state === undefined ? `Fault ended: ${text}` : `${subject} is no longer ${state}`;
+}

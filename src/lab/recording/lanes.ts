@@ -6,6 +6,7 @@
  * Each event is first split into start and end marks, which are sorted and then merged again where
  * nothing happened in between. The file also holds the dashboard's time formatting.
  */
+import { faultEndText } from './headline.js';
 import type { CallEvent, FaultEvent, RecordedEvent } from './recording.js';
 
 export interface LaneRow {
@@ -112,7 +113,7 @@ function rowContentOf(
     const isInstant = before?.event.kind === 'fault' && before.event.fault === event.fault;
     return isInstant && before.at === at
       ? undefined
-      : { kind: 'healed', text: `Ended: ${event.text}` };
+      : { kind: 'healed', text: faultEndText(event.text) };
   }
   const { text, asked = text, line, outcome, begunAt, isRepeat } = event;
   if (event.isEvent) return { kind: 'event', text, outcome };

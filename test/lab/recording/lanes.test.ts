@@ -31,7 +31,7 @@ test('a call has a second row if something happens before its response', (t) => 
       [0, 'call', 'get x', undefined, []],
       [0, 'fault', 'a is paused', undefined, [0]],
       [1, 'call', 'get y', '1', [0]],
-      [0, 'healed', 'Ended: a is paused', undefined, []],
+      [0, 'healed', 'a is no longer paused', undefined, []],
       [0, 'answer', 'get x', '1', []],
     ],
   );

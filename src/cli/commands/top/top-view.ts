@@ -10,6 +10,7 @@ import { ms } from '../../../base/format/figures.js';
 import { printable } from '../../../base/runtime/printable.js';
 import {
   electionText,
+  faultEndText,
   headline,
   rolesExplained,
   subline,
@@ -242,7 +243,7 @@ function eventText(event: RecordedEvent): string | undefined {
     case 'election':
       return electionText(event);
     case 'fault':
-      return event.isOver ? `Ended: ${event.text}` : event.text;
+      return event.isOver ? faultEndText(event.text) : event.text;
     case 'verdict':
       return verdictText(event);
     default:
