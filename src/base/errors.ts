@@ -277,10 +277,13 @@ export function unpackError(record: ErrorRecord): Error {
  * switch handles it.
  */
 export function assertNever(value: never): never {
-  throw new RaftError(
-    'RAFT_BROKEN_INVARIANT',
-    `Internal error: no code handles the case ${JSON.stringify(value)}.`,
-  );
+  throw bugError(`Internal error: no code handles the case ${JSON.stringify(value)}.`);
+}
+
+/** Creates the `RAFT_BROKEN_INVARIANT` error for a state that only a bug in balsa can cause. */
+export function bugError(message: string): RaftError {
+  const advice = 'This is a bug in balsa. Please report it.';
+  return new RaftError('RAFT_BROKEN_INVARIANT', `${message} ${advice}`);
 }
 
 // The next two functions are outside the class because bundlers rename a class that refers to
@@ -289,8 +292,8 @@ export function assertNever(value: never): never {
 function unsettled(error: RaftError): RaftError {
   const isRequest = error.details.outcome !== undefined;
   const why = isRequest
-    ? 'this error has no way to look up the request'
-    : 'this error did not come from a request';
+    ? 'this error has no way to look up the request. Read the data to see whether it changed'
+    : 'this error did not come from a request. Call it only on the error of a failed write';
   return new RaftError(error.code, `settle() cannot determine the outcome, because ${why}.`, {
     cause: error,
     details: { outcome: 'unknown' },
@@ -302,7 +305,8 @@ function raftErrorOf(record: ErrorRecord): RaftError {
   if (error instanceof RaftError) return error;
   throw new RaftError(
     'RAFT_BROKEN_INVARIANT',
-    `Cannot restore a RaftError: '${record.code}' is not a balsa error code.`,
+    `Cannot restore a RaftError: '${record.code}' is not a balsa error code. Pass ` +
+      'RaftError.fromJSON() only the result of toJSON() on a RaftError.',
     {
       cause: error,
     },

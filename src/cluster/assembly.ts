@@ -406,7 +406,7 @@ export class Assembly implements AsyncDisposable {
     const which = slot === '' ? "The 'stateMachine'" : `The state machine '${slot}'`;
     const message =
       `${which} is replaying commands that were logged before it had a 'version'. Make sure ` +
-      'that the current code applies them in the same way.';
+      'that the current code applies them in the same way as the code that logged them.';
     process.emitWarning(message, { code: 'RAFT_WRONG_MACHINE' });
   }
 

@@ -162,7 +162,7 @@ export function assertMemoryForNodes(
     'RAFT_OVERLOADED',
     `Adding the nodes needs ${Math.ceil(byteLength / mebi)} MiB of memory, but only ` +
       `${Math.floor(memoryLeft() / mebi)} MiB is left under the process's memory limit. Raise ` +
-      "that limit, or set 'storeBytesMax' to size the cluster yourself.",
+      "that limit, or create the cluster with an explicit 'storeBytesMax', which skips this check.",
     { details: { outcome: 'rejected', resource: 'memory', byteLength } },
   );
 }

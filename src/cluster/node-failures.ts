@@ -154,7 +154,7 @@ export class NodeFailures {
   handleGivenUp(nodeId: NodeId): void {
     const message =
       `${nodeId} crashed more often than the 'restart' option allows, and will not be ` +
-      'restarted automatically.';
+      'restarted automatically. Fix the cause of the crashes, and then call restart().';
     this.#board.set({ nodeId, code: 'RAFT_NODE_DOWN', message });
   }
 

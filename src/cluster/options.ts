@@ -19,7 +19,6 @@ import {
   flag,
   group,
   integer,
-  invalidValue,
   type Option,
   type OptionTable,
   oneOf,
@@ -284,7 +283,10 @@ function machineUrls(): Option<Readonly<Record<string, string>>> {
     accept: (machines, name) => {
       if (!isRecord(machines)) return;
       const entries = Object.entries(machines).map(([at, value]) => {
-        if (at === '') throw invalidValue(`${name} name`, at, 'a non-empty string');
+        if (at === '') {
+          const message = `A state machine in '${name}' has an empty name. Use a non-empty key.`;
+          throw optionError(`${name} name`, message);
+        }
         return [at, checkOption(url, `${name}.${at}`, value)] as const;
       });
       return Object.fromEntries(entries);

@@ -118,7 +118,8 @@ export class Waits {
       throw new RaftError(
         'RAFT_BROKEN_INVARIANT',
         `The nodes have different states after applying log index ${first.lastApplied}. Their ` +
-          `state hashes differ: ${found}.`,
+          `state hashes differ: ${found}. If you use a custom state machine, check that it is ` +
+          "deterministic. Otherwise, either a node's data is damaged or this is a bug in balsa.",
       );
     }
   }

@@ -177,6 +177,6 @@ function batchOf(changes: readonly Change[]): Buffer {
 }
 
 function unreadable({ index }: Entry): RaftError {
-  const message = `Cannot upgrade the log: entry ${index} does not contain valid commands in data format 1.`;
+  const message = `Cannot upgrade the log from the old data format 1: entry ${index} is damaged.`;
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { index } });
 }

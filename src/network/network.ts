@@ -322,7 +322,8 @@ export class Network<T> extends Installer {
   }
 
   #advance(nowMs: number): void {
-    if (!Number.isFinite(nowMs)) throw invalidValue('nowMs', nowMs, 'ms');
+    if (!Number.isFinite(nowMs))
+      throw invalidValue('nowMs', nowMs, 'a finite number of milliseconds');
     if (nowMs > this.#nowMs) this.#nowMs = nowMs;
   }
 

@@ -113,7 +113,10 @@ function linksOf(shape: PartitionShape, context: SelectorContext): Link[] {
     case 'bridge': {
       const [first, ...more] = resolve(shape.bridge ?? 'random', context);
       if (more.length > 0)
-        throw optionError('partition.bridge', "'partition.bridge' must select exactly one node.");
+        throw optionError(
+          'partition.bridge',
+          `'partition.bridge' must select exactly one node, but it selects ${more.length + 1}.`,
+        );
       return bridge(prng.shuffle(nodes), first);
     }
     case 'majorities-ring':

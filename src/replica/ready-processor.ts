@@ -114,7 +114,10 @@ export class ReadyProcessor {
     // (dissertation §10.2.1).
     this.#sender.send(messages, entries);
     if (entries.length > 0 && this.#storage.append(entries) === 'full') {
-      throw new Error('The log rejected an append as full, although it had reported free space.');
+      throw new Error(
+        'The log rejected an append as full, although it had reported free space. This is a ' +
+          'bug in balsa. Please report it.',
+      );
     }
   }
 

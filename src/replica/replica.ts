@@ -375,7 +375,8 @@ export class Replica {
     this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
     this.#forwards.failUnlessSentTo(undefined);
     this.#reads.close();
-    const message = `${this.#options.self.id} stopped while it was exporting a snapshot.`;
+    const { id } = this.#options.self;
+    const message = `${id} stopped while it was exporting a snapshot. Try the export again.`;
     this.#checkpoint.cancelExports(new RaftError('RAFT_NODE_DOWN', message));
     this.#replies.flush();
     try {

@@ -352,7 +352,10 @@ class FileStorage implements Storage {
   }
 
   abandon(): void {
-    this.#failure ??= new RaftError('RAFT_STOPPED', 'The node that used this storage was killed.');
+    this.#failure ??= new RaftError(
+      'RAFT_STOPPED',
+      'The storage is closed, because the node that used it was killed. Restart the node.',
+    );
     this.close();
   }
 

@@ -20,11 +20,12 @@ export function logLostError(directory: string): RaftError {
 }
 
 /** The error for a file that was removed or replaced while its node was running. */
-export function fileRemovedError(file: string): RaftError {
+export function fileRemovedError(file: string, kind: 'data' | 'lock' = 'data'): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOST',
-    `${file} was removed, moved or replaced while its node was running. The node has ` +
-      'stopped, because anything it wrote would be missing after a restart.',
+    `The ${kind} file ${file} was removed, moved or replaced while its node was running. The ` +
+      'node has stopped, because anything it wrote could be missing after a restart. Find out ' +
+      'what changed the directory, then restart the node, or replace it if its data is gone.',
     { details: { directory: dirname(file), file } },
   );
 }

@@ -134,7 +134,7 @@ test('buffers that were not written by a storage are rejected', (t) => {
       cells.set([firstIndex, lastIndex, 0, snapshotIndex], at);
     }
     const title = `${firstIndex} to ${lastIndex}, ${snapshotIndex}`;
-    const message = /^The log's bounds are corrupt/;
+    const message = /^The node's log is corrupt: it claims to hold/;
     t.throws(() => openMemoryStorage(damaged), { ...corrupt, message }, title);
   }
 });

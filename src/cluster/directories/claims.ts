@@ -56,14 +56,15 @@ export class DirectoryClaims {
   /** Throws if the claim files of all these nodes are gone. Nodes without a claim are ignored. */
   assertAnyRemains(nodeIds: readonly NodeId[]): void {
     const files = nodeIds.flatMap((id) => this.fileOf(id) ?? []);
-    if (files[0] && !files.some(readOnlyFileSystem.exists)) throw fileRemovedError(files[0]);
+    if (files[0] && !files.some(readOnlyFileSystem.exists))
+      throw fileRemovedError(files[0], 'lock');
   }
 
   /** Locks a node's directory, creating it if necessary. Rejects if that fails. */
   async lock(nodeId: NodeId, directory: string): Promise<void> {
     const lock = await createAndLockDirectory(directory);
     this.#locks.set(nodeId, lock);
-    lock.onLost(() => this.#onLost(nodeId, fileRemovedError(lock.file)));
+    lock.onLost(() => this.#onLost(nodeId, fileRemovedError(lock.file, 'lock')));
   }
 
   /**

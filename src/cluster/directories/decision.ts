@@ -329,10 +329,10 @@ function recordMismatchError(
 ): RaftError {
   const logged = formatNodeList(votersOf(log?.configuration ?? membershipRecord.configuration));
   const message =
-    `The newest log, in ${directory}, lists the voters ${logged}, but members.json lists the ` +
-    `nodes ${formatNodeList(membershipRecord.nodes)}, so one of the two is an outdated copy. ` +
-    'Put the up-to-date directories back. If they are permanently lost, run "balsa member ' +
-    'recover".';
+    `The newest log, in ${directory}, lists the voters ${logged}, but the saved member list ` +
+    `(members.json) has ${formatNodeList(membershipRecord.nodes)}, so one of the two is an ` +
+    'outdated copy. Put the up-to-date directories back. If they are permanently lost, run ' +
+    '"balsa member recover".';
   return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { directory } });
 }
 

@@ -200,7 +200,10 @@ export class MembershipRecorder {
 
   *#writeTo(fs: FileSystem, node: Place, record: StoredMembership): Generator<void> {
     if (this.#identityAt(fs, node) === undefined) {
-      throw new Error(`identity.json is missing or does not belong to ${node.nodeId}.`);
+      throw new Error(
+        `The directory's identity.json is missing or does not belong to ${node.nodeId}. Check ` +
+          "that the node's disk is mounted and that its directory was not moved.",
+      );
     }
     yield* update(fs, membersFilePath(node.directory), record);
   }

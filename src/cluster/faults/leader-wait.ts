@@ -38,7 +38,10 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
     });
   } catch (error) {
     if (!isRaftError(error, 'RAFT_TIMEOUT')) throw error;
-    throw noLeader(`none was elected within ${timeoutMs} ms ('requestTimeoutMs').`);
+    throw noLeader(
+      `none was elected within ${timeoutMs} ms ('requestTimeoutMs'). Call waitForLeader() ` +
+        'first, or select the nodes by name.',
+    );
   }
 }
 
@@ -59,5 +62,5 @@ export function connectivityOf(
 }
 
 function noLeader(why: string): RaftError {
-  return new RaftError('RAFT_NO_LEADER', `The fault's selector needs a leader, but ${why}`);
+  return new RaftError('RAFT_NO_LEADER', `Selecting nodes by role needs a leader, but ${why}`);
 }

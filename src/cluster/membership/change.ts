@@ -14,7 +14,7 @@
  * completes, new nodes are called "tentative".
  */
 
-import { RaftError } from '../../base/errors.js';
+import { bugError } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
 import { untilAborted } from '../../base/time/call-deadline.js';
 import { isMember } from '../../raft/configuration.js';
@@ -189,7 +189,7 @@ export class RunningChange {
       const message =
         `The leader ${view.leaderId} unexpectedly rejected the membership change ` +
         `(${response.reason}).`;
-      throw new RaftError('RAFT_BROKEN_INVARIANT', message);
+      throw bugError(message);
     }
     await this.#connection.pause(retryMs, signal);
   }

@@ -159,7 +159,7 @@ export class Coordinator {
     const unsettledError = (): RaftError =>
       inProgress(
         'The previous membership change has not finished. It needs a majority of its voters to ' +
-          'be running and connected.',
+          'be running and connected. Bring those nodes back, and try again.',
       );
     if (!this.#canElect()) throw unsettledError();
     const timeoutMs = this.#host.options.requestTimeoutMs;

@@ -109,7 +109,7 @@ export class MemberChanges {
     await this.coordinator.run(limit, async (signal) => {
       const remove = await this.#select(who, signal);
       if (remove.length !== 1) {
-        const found = `${describe(who)} selects ${remove.length}`;
+        const found = `${describe(who)} selects ${remove.length} nodes`;
         throw optionError('who', `replaceNode() replaces exactly one node, but ${found}.`);
       }
       id = name ?? this.#nextName(dataDir);

@@ -100,7 +100,10 @@ export function checkPlan(plan: Plan, host: ChangeHost): void {
         `majority, because ${why}.`
       : 'A membership change needs a majority of the voters ' +
         `${configuration.voters.join(', ')}, but ${why}.`;
-  throw new RaftError('RAFT_NO_QUORUM', message, { details: { outcome: 'rejected' } });
+  const advice = 'Make enough of these nodes available, and try again.';
+  throw new RaftError('RAFT_NO_QUORUM', `${message} ${advice}`, {
+    details: { outcome: 'rejected' },
+  });
 }
 
 function tooMany(count: number, most: number, what: string): RaftError {

@@ -42,7 +42,10 @@ export async function checkHostEligibility(
   }
   try {
     assertSyncAllowed(home);
-    if (!directory.mayHold(clusterId)) throw new Error("It cannot see any node's data directory.");
+    if (!directory.mayHold(clusterId))
+      throw new Error(
+        "This process cannot see any node's data directory. Give it access to all of them.",
+      );
   } catch (error) {
     const message =
       `This process can use the shared store in ${home}, but cannot take over if the process ` +

@@ -115,7 +115,8 @@ async function stageAll(
 function importTimedOut(timeoutMs: number): RaftError {
   return new RaftError(
     'RAFT_TIMEOUT',
-    `The import timed out after ${timeoutMs} ms and was not applied.`,
+    `The import timed out after ${timeoutMs} ms and was not applied. Try again with a larger ` +
+      "'timeoutMs'.",
     {
       details: { outcome: 'rejected', timeoutMs },
     },

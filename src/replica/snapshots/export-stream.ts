@@ -75,7 +75,10 @@ export class ExportStream {
 
   abandon(): void {
     this.fail(
-      new RaftError('RAFT_NODE_DOWN', 'The node abandoned the snapshot export. Try again.'),
+      new RaftError(
+        'RAFT_NODE_DOWN',
+        'The node abandoned the snapshot export before it was complete. Start the export again.',
+      ),
     );
   }
 

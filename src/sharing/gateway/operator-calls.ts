@@ -16,11 +16,12 @@ import { MemberTable, startsOf } from '../../base/memory/member-table.js';
 import {
   checkOption,
   checkOptions,
+  describe,
   integer,
-  invalidValue,
   type Option,
   type OptionTable,
   oneOf,
+  optionError,
   unknownNode,
 } from '../../base/options/options.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
@@ -136,7 +137,11 @@ export class OperatorCalls {
    */
   async call(method: string, args: unknown[], signals: CallSignals): Promise<unknown> {
     if (!Object.hasOwn(this.#methods, method)) {
-      throw invalidValue('method', method, Object.keys(this.#methods).join(', '));
+      throw optionError(
+        'method',
+        `The process that hosts the store does not support the call ${describe(method)}. Run ` +
+          'the same balsa release in all processes.',
+      );
     }
     return await this.#methods[method as keyof Methods](args, signals);
   }

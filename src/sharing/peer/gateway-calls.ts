@@ -62,7 +62,9 @@ export class GatewayCalls {
     signal?.throwIfAborted();
     if (this.#isClosed) throw stopped('rejected');
     if (Buffer.byteLength(JSON.stringify([method, args])) > noticeBytesMax - 64) {
-      const message = `The request to the process that hosts the store exceeds the size limit of ${noticeBytesMax} bytes.`;
+      const message =
+        'The request to the process that hosts the store exceeds the size limit of ' +
+        `${noticeBytesMax} bytes and was not sent. Use shorter arguments.`;
       throw new RaftError('RAFT_VALUE_TOO_LARGE', message, { details: { outcome: 'rejected' } });
     }
     let id = 0;
@@ -73,7 +75,9 @@ export class GatewayCalls {
       this.#take(id)?.reject(reason);
       this.#connection?.sendNotice({ kind: 'cancel', id });
     };
-    const message = `The process that hosts the store did not respond within ${timeoutMs} ms.`;
+    const message =
+      `The process that hosts the store did not respond within ${timeoutMs} ms. The request ` +
+      'may or may not have been carried out. Check whether that process is frozen or overloaded.';
     using _deadline = new CallDeadline({
       clock: this.#clock,
       signals: [signal],
@@ -125,6 +129,7 @@ export class GatewayCalls {
 
 function hostEnded(): RaftError {
   const message =
-    'The process that hosted the store exited or closed the store before it responded.';
+    'The process that hosted the store exited or closed the store before it responded. The ' +
+    'request may or may not have been carried out, so check its effect before you repeat it.';
   return new RaftError('RAFT_NODE_DOWN', message, { details: { outcome: 'unknown' } });
 }

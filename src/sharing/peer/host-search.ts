@@ -291,7 +291,7 @@ function withoutGateway(folder: SocketFolder): RaftError {
   const directory = dirname(folder.path);
   const message =
     `${directory} is in use by a process that does not accept connections. That process is either ` +
-    'still opening the store or running an older balsa release.';
+    'still opening the store or running an older balsa release. Try again later, or stop it.';
   return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }
 
@@ -306,15 +306,16 @@ function denied(folder: SocketFolder, cause: unknown): RaftError {
 
 function noHost(folder: SocketFolder): RaftError {
   const directory = dirname(folder.path);
-  return new RaftError('RAFT_NODE_DOWN', `No running cluster was found in ${directory}.`, {
-    details: { directory },
-  });
+  const message =
+    `No running cluster was found in ${directory}. Check the path, or start the application ` +
+    'that uses it.';
+  return new RaftError('RAFT_NODE_DOWN', message, { details: { directory } });
 }
 
 function hostTimedOut(folder: SocketFolder, timeoutMs: number): RaftError {
   const directory = dirname(folder.path);
   const message =
     `The process that hosts the store in ${directory} did not respond within ${timeoutMs} ms. ` +
-    'It is either frozen or still opening the store.';
+    'It is either frozen or still opening the store. Try again later, or restart that process.';
   return new RaftError('RAFT_TIMEOUT', message, { details: { directory, timeoutMs } });
 }

@@ -174,7 +174,8 @@ export function protocolError(found: string): RaftError {
   return new RaftError(
     'RAFT_WRONG_SERVER',
     `Received ${found} on the store's socket. The process at the other end does not follow ` +
-      "balsa's protocol.",
+      "balsa's protocol. Check that only balsa uses the socket, with the same release in all " +
+      'processes.',
   );
 }
 

@@ -125,10 +125,10 @@ export function checkMachines(written: MachineNames = {}, own: MachineNames, whe
     const which = slot === '' ? "a 'stateMachine'" : `the state machine '${slot}'`;
     const expected = name === '' ? which : `${which} whose name is '${name}'`;
     const actual =
-      found === undefined ? 'there is no such state machine' : `its name is '${found}'`;
+      found === undefined ? 'has no such state machine' : `uses one whose name is '${found}'`;
     throw new RaftError(
       'RAFT_WRONG_MACHINE',
-      `${where} was written by a cluster with ${expected}, but in this cluster ${actual}. ` +
+      `${where} was written by a cluster with ${expected}, but this cluster ${actual}. ` +
         'Use the same state machines that wrote the data.',
       { details: { outcome: 'rejected' } },
     );

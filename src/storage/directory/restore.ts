@@ -13,7 +13,7 @@
  * `cluster/directories/in-steps.ts` runs them without blocking the thread.
  */
 import { join } from 'node:path';
-import { RaftError } from '../../base/errors.js';
+import { bugError, RaftError } from '../../base/errors.js';
 import type { Entry } from '../../raft/index.js';
 import type { Identity } from '../descriptions.js';
 import { openFileStorage } from '../file-storage.js';
@@ -133,10 +133,7 @@ export function* fillStorages(
     // Adopt the snapshot's term, so that the next election is in a later term than any entry.
     storage.saveHardState({ currentTerm: name.term });
     if (sinks[at]?.finish() !== 'ok' || storage.append([next]) !== 'ok') {
-      throw new RaftError(
-        'RAFT_BROKEN_INVARIANT',
-        `A node's storage has no space for the backup (${byteLength} bytes).`,
-      );
+      throw bugError(`A node's storage has no space for the backup (${byteLength} bytes).`);
     }
     storage.sync(() => {});
   }

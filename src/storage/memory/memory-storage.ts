@@ -16,7 +16,7 @@
  * Opening reads the bounds and the rows within them, and ignores everything else in the memory.
  */
 
-import { RaftError } from '../../base/errors.js';
+import { bugError, RaftError } from '../../base/errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
 import type {
   SnapshotBytes,
@@ -163,7 +163,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   payload(index: number): StoredPayload {
     const { firstIndex, lastIndex } = this.#bounds.current;
     if (!(index >= firstIndex && index <= lastIndex)) {
-      throw broken(
+      throw bugError(
         `Entry ${index} is not in the log, which holds entries ${firstIndex} to ${lastIndex}.`,
       );
     }
@@ -206,11 +206,10 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
       index === this.snapshotIndex && isPartial !== this.#bounds.current.isPartial;
     if (index <= this.snapshotIndex && !isOtherKind) return;
     if (!Number.isSafeInteger(index) || !(term >= this.snapshotTerm)) {
-      throw broken(
-        `Cannot store a snapshot at index ${index}, term ${term}: the index must be an ` +
-          `integer, and the term at least ${this.snapshotTerm}, the term of the previous ` +
-          'snapshot.',
-      );
+      const why = Number.isSafeInteger(index)
+        ? `the term must be at least ${this.snapshotTerm}, the term of the previous snapshot`
+        : 'the index is not an integer';
+      throw bugError(`Cannot store a snapshot at index ${index}, term ${term}: ${why}.`);
     }
     const continues = this.termAt(index) === term;
     this.#change({
@@ -316,7 +315,8 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
         const found = `entry ${row.index}, term ${row.term}, bytes ${row.start} to ${end}`;
         throw new RaftError(
           'RAFT_STORAGE_CORRUPT',
-          `The in-memory log is corrupt: the position of entry ${index} holds ${found}.`,
+          `The in-memory log is corrupt: the record for entry ${index} is invalid (${found}). ` +
+            'Replace the node with replaceNode().',
         );
       }
       this.#segments.restore(index, row.start, row.byteLength);
@@ -352,7 +352,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
       // A higher index would leave a gap. A lower one would remove committed entries that a
       // snapshot covers.
       const expected = `${this.snapshotIndex + 1} to ${this.lastIndex + 1}`;
-      throw broken(
+      throw bugError(
         `Cannot append to the log at index ${keptIndex + 1}: the index must be from ` +
           `${expected}.`,
       );
@@ -377,14 +377,11 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
 /** Throws `RAFT_BROKEN_INVARIANT` if a payload differs from its declared length or is too large. */
 export function assertPayload({ index, byteLength, payload }: Entry, entryBytesMax: number): void {
   if (payload.length === byteLength && byteLength <= entryBytesMax) return;
-  throw broken(
-    `Log entry ${index} declares ${byteLength} bytes and its payload has ` +
-      `${payload.byteLength}. The two sizes must be equal and at most ${entryBytesMax}.`,
+  throw bugError(
+    payload.length === byteLength
+      ? `Log entry ${index} has ${byteLength} bytes, but the limit is ${entryBytesMax}.`
+      : `Log entry ${index} declares ${byteLength} bytes, but its payload has ${payload.length}.`,
   );
-}
-
-function broken(message: string): RaftError {
-  return new RaftError('RAFT_BROKEN_INVARIANT', message);
 }
 
 /**
@@ -392,7 +389,7 @@ function broken(message: string): RaftError {
  * does not throw.
  */
 function outOfOrder(entry: Entry, before: Pick<Entry, 'index' | 'term'>): RaftError {
-  return broken(
+  return bugError(
     `Log entry ${entry.index} (term ${entry.term}) cannot follow entry ${before.index} (term ` +
       `${before.term}): indexes must be consecutive and terms must not decrease.`,
   );

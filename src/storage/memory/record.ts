@@ -12,7 +12,7 @@
  * thread dies in between, the old record remains intact.
  */
 
-import { RaftError } from '../../base/errors.js';
+import { bugError, RaftError } from '../../base/errors.js';
 import { asInteger } from '../../base/memory/integer.js';
 import type { HardState } from '../../raft/index.js';
 import {
@@ -99,12 +99,12 @@ export function assertFollows(current: HardState, next: HardState): void {
   const [before, after] = [current, next].map(({ currentTerm, votedFor = 'none' }) => {
     return `(${currentTerm}, ${votedFor})`;
   });
-  throw new RaftError(
-    'RAFT_BROKEN_INVARIANT',
-    `Cannot change the stored term and vote from ${before} to ${after}. The term must not ` +
-      'decrease, a vote must not change within a term, and a node id must have 1 to ' +
-      `${nodeIdLengthMax} characters.`,
-  );
+  const rule = isSameTerm ? 'a vote must not change within a term' : 'the term must not decrease';
+  const form = Number.isSafeInteger(next.currentTerm)
+    ? `a node id must have 1 to ${nodeIdLengthMax} characters`
+    : 'the term must be an integer';
+  const why = isStorable ? rule : form;
+  throw bugError(`Cannot change the stored term and vote from ${before} to ${after}: ${why}.`);
 }
 
 /**
@@ -158,7 +158,7 @@ export function assertSane(bounds: Bounds, entriesMax: number): void {
   if (isOrdered && lastIndex - firstIndex + 1 <= entriesMax) return;
   throw new RaftError(
     'RAFT_STORAGE_CORRUPT',
-    `The log's bounds are corrupt: it claims to hold entries ${firstIndex} to ${lastIndex} ` +
-      `with a snapshot at index ${snapshotIndex}.`,
+    `The node's log is corrupt: it claims to hold entries ${firstIndex} to ${lastIndex} ` +
+      `with a snapshot at index ${snapshotIndex}, which is impossible.`,
   );
 }

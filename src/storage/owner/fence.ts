@@ -44,7 +44,9 @@ export class Fence {
    * exists, the new owner will see the write.
    */
   get loss(): Error | undefined {
-    return this.#inner.exists(this.#claimFile) ? undefined : fileRemovedError(this.#claimFile);
+    return this.#inner.exists(this.#claimFile)
+      ? undefined
+      : fileRemovedError(this.#claimFile, 'lock');
   }
 
   #assertOwned(): void {

@@ -211,11 +211,12 @@ export function lockedError(
     ? ' balsa cannot tell whether that process is still running. If it has exited, run: ' +
       `balsa unlock ${quoted(directory)}`
     : '';
+  const reopened = isOwn && !isUnproven ? ' This process already has it open. Close it first.' : '';
   const file = join(directory, claim.name);
   return new RaftError(
     'RAFT_STORAGE_LOCKED',
     `${directory} is in use by process ${pid}${where}. Only one process can open it at a ` +
-      `time.${advice}`,
+      `time.${reopened}${advice}`,
     { details: { directory, pid, host, file, ...(isUnproven && { isUnproven }) } },
   );
 }

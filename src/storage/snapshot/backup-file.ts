@@ -76,7 +76,8 @@ function requireBackup(head: FoundHead | undefined, path: string): FoundHead {
   if (head === undefined) {
     throw new RaftError(
       'RAFT_SNAPSHOT_FOREIGN',
-      `${path} is not a backup file exported by balsa.`,
+      `${path} is not a backup file exported by balsa. Use a file that was written by ` +
+        'exportSnapshot() or "balsa snapshot export".',
       {
         details: { file: path },
       },

@@ -10,7 +10,7 @@
  * The term, the vote and the log's index range are kept in an embedded in-memory storage, because
  * it already enforces their invariants. Its entries and snapshots have empty payloads.
  */
-import { RaftError } from '../../base/errors.js';
+import { bugError } from '../../base/errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
 import { type StorageLimits, storageLimits } from '../bounds.js';
 import type { FileSystem } from '../file-system/file-system.js';
@@ -137,7 +137,7 @@ export class DiskLog implements StoredLog {
     const row = index - firstIndex;
     if (!(row >= 0 && row < this.#rows.length)) {
       const text = `Entry ${index} is not in the log, which holds entries ${firstIndex} to ${lastIndex}.`;
-      throw new RaftError('RAFT_BROKEN_INVARIANT', text);
+      throw bugError(text);
     }
     const { attempt = runDirectly } = this.#options;
     const place = this.#rows.cachedOf(row);

@@ -112,6 +112,6 @@ soak('machines come back from snapshots, and others may be added', async (t) => 
 
   await t.throwsAsync(createCluster({ ...options, machines: { out: ledger } }), {
     code: 'RAFT_WRONG_MACHINE',
-    message: /with the state machine 'in', but in this cluster there is no such state machine/,
+    message: /with the state machine 'in', but this cluster has no such state machine/,
   });
 });

@@ -176,7 +176,7 @@ soak('a directory belongs to one machine, before there is a snapshot too', async
   }
 
   await t.throwsAsync(createCluster({ size: 1, dataDir }), {
-    message: /a 'stateMachine' whose name is 'counter 1', but in this cluster there is no such/,
+    message: /a 'stateMachine' whose name is 'counter 1', but this cluster has no such/,
   });
   t.is(await failure(createCluster({ size: 1, dataDir })), wrong);
   t.is(await failure(open("name: 'counter 2',")), wrong);
