@@ -179,8 +179,9 @@ function waitForResponse(control: MessagePort, port: GuestPort): ActorRecord | E
   return packError(
     rejected(
       'RAFT_TIMEOUT',
-      `The supervisor did not respond within ${blockMsMax} ms while this thread was blocked ` +
-        'waiting to connect. Await the connection before using it.',
+      `Cannot connect through this port: the thread that created it did not respond ` +
+        `within ${blockMsMax} ms. Using a connection before it is open blocks this thread, ` +
+        'so await the connection first.',
     ),
   );
 }

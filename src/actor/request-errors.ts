@@ -12,7 +12,10 @@ export function rejected(code: ErrorCode, message: string, details: ErrorDetails
 
 /** Creates the error for a request to an actor that is dead. The request may have been executed. */
 export function nodeDown(name: string, cause?: unknown): RaftError {
-  return new RaftError('RAFT_NODE_DOWN', `The request failed because ${name} is down.`, {
+  const message =
+    `The request failed because ${name} is down. ` +
+    'The request may or may not have been executed.';
+  return new RaftError('RAFT_NODE_DOWN', message, {
     ...(cause === undefined ? {} : { cause }),
     details: { outcome: 'unknown', nodeId: name },
   });

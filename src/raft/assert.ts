@@ -15,7 +15,27 @@ export class InvariantError extends Error {
   override readonly name: string = 'InvariantError';
 }
 
-/** Throws an `InvariantError` unless `condition` holds. `invariant` is a full sentence. */
-export function assert(condition: boolean, invariant: string): asserts condition {
-  if (!condition) throw new InvariantError(`Invariant violated: ${invariant}`);
+type Suspect = 'balsa' | 'caller' | 'peer';
+
+/** The end of an `InvariantError`'s message, by who can break the invariant. */
+const advice: Record<Suspect, string> = {
+  balsa: 'This is a bug in balsa. Please report it.',
+  caller:
+    'If your code calls the Raft class directly, fix that call. ' +
+    'Otherwise this is a bug in balsa: please report it.',
+  peer:
+    'Unless a node lost data that it had persisted, or a Raft message was altered or injected, ' +
+    'this is a bug in balsa: please report it.',
+};
+
+/**
+ * Throws an `InvariantError` unless `condition` holds. `invariant` is a full sentence, and
+ * `suspect` says who is most likely to have broken it.
+ */
+export function assert(
+  condition: boolean,
+  invariant: string,
+  suspect: Suspect = 'balsa',
+): asserts condition {
+  if (!condition) throw new InvariantError(`Invariant violated: ${invariant} ${advice[suspect]}`);
 }

@@ -224,7 +224,11 @@ export function lastPossibleMatch(log: Log, { index, term }: Position): Position
 export function compactThrough(log: Log, index: number): void {
   const header = headerAt(log, index);
   if (header === undefined) return;
-  assert(index <= log.stableIndex, 'Log entries must be durable before they are compacted.');
+  assert(
+    index <= log.stableIndex,
+    'Log entries must be durable before they are compacted.',
+    'caller',
+  );
   log.baseBytes = bytesUpTo(log, index);
   log.dropped += index - log.baseIndex;
   log.baseIndex = index;
@@ -248,10 +252,12 @@ export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMemb
   assert(
     index > log.baseIndex,
     'An installed snapshot must be newer than the compacted part of the log.',
+    'caller',
   );
   assert(
     log.untaken.length === 0,
     'A snapshot must not be installed until ready() has returned all new log entries.',
+    'caller',
   );
   if (termAt(log, index) === term) {
     log.stableIndex = Math.max(log.stableIndex, index);

@@ -208,7 +208,13 @@ function baseMembership({ configuration }: RaftOptions, log: RecoveredLog): Raft
       : { index: 0, configuration: createConfiguration(configuration) };
   if (log.membership === undefined) return given;
   const { index, configuration: saved } = log.membership;
-  checkInteger('log.membership.index', index, 0, log.snapshotIndex);
+  checkInteger(
+    'log.membership.index',
+    index,
+    0,
+    log.snapshotIndex,
+    "It cannot exceed 'log.snapshotIndex'.",
+  );
   if (saved === undefined) throw new TypeError("'log.membership' must have a 'configuration'.");
   if (index === 0 && saved.voters?.length === 0) return given;
   return membershipOfSnapshot({ index, configuration: createConfiguration(saved) }, given);
@@ -217,10 +223,28 @@ function baseMembership({ configuration }: RaftOptions, log: RecoveredLog): Raft
 function checkTimes(options: ResolvedRaftOptions): void {
   const { heartbeatTicks, electionTicksMin, electionTicksMax, leaseDriftTicks } = options;
   checkInteger('heartbeatTicks', heartbeatTicks, 1);
-  checkInteger('electionTicksMin', electionTicksMin, heartbeatTicks + 1);
-  checkInteger('electionTicksMax', electionTicksMax, electionTicksMin);
+  checkInteger(
+    'electionTicksMin',
+    electionTicksMin,
+    heartbeatTicks + 1,
+    undefined,
+    "It must be greater than 'heartbeatTicks'.",
+  );
+  checkInteger(
+    'electionTicksMax',
+    electionTicksMax,
+    electionTicksMin,
+    undefined,
+    "It cannot be less than 'electionTicksMin'.",
+  );
   checkInteger('startTicks', options.startTicks, 0);
-  checkInteger('leaseDriftTicks', leaseDriftTicks, 0, electionTicksMin);
+  checkInteger(
+    'leaseDriftTicks',
+    leaseDriftTicks,
+    0,
+    electionTicksMin,
+    "It cannot exceed 'electionTicksMin'.",
+  );
 }
 
 function checkLimits(options: ResolvedRaftOptions): void {
@@ -236,16 +260,39 @@ function checkRecovered(options: ResolvedRaftOptions): void {
   const { hardState, log, applied } = options;
   checkInteger('hardState.currentTerm', hardState.currentTerm, 0);
   checkInteger('log.snapshotIndex', log.snapshotIndex, 0);
-  checkInteger('log.snapshotTerm', log.snapshotTerm, 0, hardState.currentTerm);
+  checkInteger(
+    'log.snapshotTerm',
+    log.snapshotTerm,
+    0,
+    hardState.currentTerm,
+    "It cannot exceed 'hardState.currentTerm'.",
+  );
   const first = log.entries[0]?.index ?? log.snapshotIndex + 1;
-  checkInteger('log.entries[0].index', first, 1, log.snapshotIndex + 1);
+  checkInteger(
+    'log.entries[0].index',
+    first,
+    1,
+    log.snapshotIndex + 1,
+    "There must be no gap between 'log.snapshotIndex' and the first entry.",
+  );
   let index = first;
   let term = 0;
   for (const entry of log.entries) {
     // A log can be very long, so test inline first and build the error labels only for a bad entry.
-    if (entry.index !== index || entry.term < term || entry.term > hardState.currentTerm) {
-      checkInteger('The index of the next log entry', entry.index, index, index);
-      checkInteger(`The term of log entry ${index}`, entry.term, term, hardState.currentTerm);
+    if (entry.index !== index) {
+      throw new RangeError(
+        "The indexes in 'log.entries' must be consecutive, " +
+          `but found index ${String(entry.index)} where ${index} was expected.`,
+      );
+    }
+    if (entry.term < term || entry.term > hardState.currentTerm) {
+      checkInteger(
+        `The term of log entry ${index}`,
+        entry.term,
+        term,
+        hardState.currentTerm,
+        "Terms in 'log.entries' cannot decrease or exceed 'hardState.currentTerm'.",
+      );
     }
     if (entry.kind === 'configuration' && entry.configuration !== undefined) {
       createConfiguration(entry.configuration);
@@ -260,16 +307,25 @@ function checkRecovered(options: ResolvedRaftOptions): void {
         `'log.snapshotIndex' (${log.snapshotIndex}) or be empty.`,
     );
   }
-  checkInteger('applied', applied, log.snapshotIndex, last);
+  checkInteger(
+    'applied',
+    applied,
+    log.snapshotIndex,
+    last,
+    "It must lie between 'log.snapshotIndex' and the index of the last log entry.",
+  );
 }
 
+/** `why` is a sentence that explains a range that depends on other options. */
 function checkInteger(
   name: string,
   value: number,
   min: number,
   max: number = Number.MAX_SAFE_INTEGER,
+  why?: string,
 ): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return;
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
-  throw new RangeError(`${name} must be an integer ${range}, but is ${String(value)}.`);
+  const problem = `${name} must be an integer ${range}, but is ${String(value)}.`;
+  throw new RangeError(why === undefined ? problem : `${problem} ${why}`);
 }

@@ -285,8 +285,13 @@ export class Raft {
     assert(
       index <= state.commitIndex,
       'The index passed to applied() must not exceed the commit index.',
+      'caller',
     );
-    assert(index >= state.lastApplied, 'The index passed to applied() must not decrease.');
+    assert(
+      index >= state.lastApplied,
+      'The index passed to applied() must not decrease.',
+      'caller',
+    );
     state.lastApplied = index;
   }
 
@@ -301,11 +306,13 @@ export class Raft {
   compact(index: number): void {
     assert(
       index <= this.#state.lastApplied,
-      'Log entries must be applied before they are compacted.',
+      'Log entries must be applied before compact() discards them.',
+      'caller',
     );
     assert(
       index <= this.#state.snapshot.index,
-      'Log entries must be covered by a snapshot before they are compacted.',
+      'Log entries must be covered by a snapshot before compact() discards them.',
+      'caller',
     );
     compactThrough(this.#state.log, index);
   }
@@ -318,7 +325,8 @@ export class Raft {
     const state = this.#state;
     assert(
       index <= state.lastApplied,
-      'A snapshot must cover only entries that have been applied.',
+      'The snapshot passed to snapshotTaken() must cover only entries that have been applied.',
+      'caller',
     );
     if (index > state.snapshot.index) state.snapshot = savedSnapshot(state.log, { index, term });
   }

@@ -175,6 +175,7 @@ function handleAppendSuccess(
   assert(
     matchIndex <= lastIndex(state.log),
     "A follower must not acknowledge an index beyond the end of the leader's log.",
+    'peer',
   );
   const hasAdvanced = matchIndex > peer.matchIndex;
   recordAcknowledgement(peer, message);

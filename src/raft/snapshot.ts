@@ -198,6 +198,7 @@ export function completeInstall(
   assert(
     index > state.commitIndex,
     "An installed snapshot must be ahead of the node's commit index.",
+    'caller',
   );
   const received = incoming?.index === index ? incoming.membership : undefined;
   restoreLog(state.log, { index, term }, membership ?? received);

@@ -281,7 +281,11 @@ export function createState(options: ResolvedRaftOptions): RaftState {
 /** Adds the membership to a snapshot position, which must be within the log or at its base. */
 export function savedSnapshot(log: Log, { index, term }: SnapshotPosition): SavedSnapshot {
   const membership = membershipAt(log, index);
-  assert(membership !== undefined, "The cluster membership at a snapshot's index must be known.");
+  assert(
+    membership !== undefined,
+    "The cluster membership at a snapshot's index must be known.",
+    'caller',
+  );
   return { index, term, membership };
 }
 

@@ -91,7 +91,10 @@ test.serial('a crash during the start rejects it', async (t) => {
   await using supervisor = supervise();
 
   const starting = supervisor.start(spec('a'));
-  const rejected = t.throwsAsync(starting, { code: 'RAFT_WORKER_FAILED' });
+  const rejected = t.throwsAsync(starting, {
+    code: 'RAFT_WORKER_FAILED',
+    message: 'a failed to start: Its worker thread stopped before it was ready.',
+  });
   await supervisor.crash('a');
 
   await rejected;

@@ -53,7 +53,7 @@ for (const [what, change, message] of [
   [
     'a hole in the log',
     { hardState, log: { ...log, entries: [entryAt(1, 1), entryAt(3, 1)] } },
-    /index of the next log entry .* from 2 to 2, but is 3/,
+    /must be consecutive, but found index 3 where 2 was expected/,
   ],
   [
     'terms that go back',

@@ -88,9 +88,11 @@ export function encode(message: unknown): Buffer {
   try {
     return serialize(message);
   } catch (cause) {
+    const why = `${cause}`.replace(/^Error: |\.$/g, '');
     throw new RaftError(
       'RAFT_VALUE_NOT_CLONEABLE',
-      `Cannot send the message to the actor, because it cannot be cloned: ${cause}`,
+      `Cannot send the message to the actor, because it cannot be cloned (${why}). ` +
+        'Send only plain data, without functions or symbols.',
       {
         cause,
         details: { outcome: 'rejected' },

@@ -350,12 +350,14 @@ function rejectionError({ refusal, destination }: LinkWriter): RaftError {
   if (refusal === 'full') {
     return rejected(
       'RAFT_OVERLOADED',
-      `The message buffer for ${name} is full. Try again once the actor has caught up.`,
+      `The message was not sent because the message buffer for ${name} is full. ` +
+        'Try again once the actor has caught up.',
     );
   }
   return rejected(
     'RAFT_VALUE_TOO_LARGE',
     `The message is too large for the buffer of the link to ${name}. ` +
-      "Send a smaller message, or raise the link's 'bulkBytes'.",
+      "Send a smaller message, or raise 'bulkBytes' in the supervisor's 'linkOptions' " +
+      'or in connect().',
   );
 }

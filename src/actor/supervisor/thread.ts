@@ -217,12 +217,24 @@ export class Thread implements Refable {
       const notice = await this.ended;
       if (this.#reason === 'normal') throw stopped(id);
       const cause = notice.error ? unpackError(notice.error) : (error as Error);
-      const why = messageWithFlag(this.#error ?? cause);
+      const why = this.#whyNotReady(this.#error ?? cause);
       throw new RaftError('RAFT_WORKER_FAILED', `${id} failed to start: ${why}`, {
         cause,
         details: { nodeId: id },
       });
     }
+  }
+
+  /** Explains a failed start without mentioning the internal `ready` request. */
+  #whyNotReady(error: unknown): string {
+    const { id, startTimeoutMs } = this.#spec;
+    if (isRaftError(error) && error.details.nodeId === id) {
+      if (error.code === 'RAFT_NODE_DOWN') return 'Its worker thread stopped before it was ready.';
+      if (error.code === 'RAFT_TIMEOUT') {
+        return `Its worker thread was not ready within ${startTimeoutMs} ms.`;
+      }
+    }
+    return messageWithFlag(error);
   }
 
   async #awaitExit(): Promise<DownNotice> {

@@ -358,7 +358,8 @@ function optionsIn(options: unknown): PlacementOptions {
   const advice =
     suggestion(unknown, ['timeoutMs', 'bytesMax']) ??
     "Expected an object with 'timeoutMs' or 'bytesMax'. Pass 'namespace' and 'ttl' to Keyv itself.";
-  const problem = unknown === '' ? 'Invalid options' : `Unknown option ${describe(unknown)}`;
+  const problem =
+    unknown === '' ? 'Invalid options for KeyvStore' : `Unknown option ${describe(unknown)}`;
   rejectExtraOptions(hasOwn ? others : options, `${problem}. ${advice}`);
   return checkOptions(placementOptions, { timeoutMs, bytesMax });
 }

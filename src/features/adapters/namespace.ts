@@ -19,6 +19,7 @@ import { isRaftError } from '../../base/errors.js';
 import { invalidValue, type Option } from '../../base/options/options.js';
 import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
 import { valueTooLarge } from '../../protocol/encoding/value-errors.js';
+import { shortText } from '../shared/arguments.js';
 
 /** An open store, with its codec and size limits. */
 export interface OpenedStore extends SizeLimits {
@@ -60,13 +61,8 @@ const jsonBytesPerByteMax = 6;
 const loneSurrogate = /\p{Surrogate}/u;
 
 export const namespaceOption: Option<string> = {
-  expected: `a well-formed Unicode string of 1 to ${namespaceBytesMax} bytes`,
+  ...shortText(namespaceBytesMax, 'a namespace'),
   default: 'default',
-  accept: (name) => {
-    return typeof name === 'string' && name !== '' && fits(name, namespaceBytesMax)
-      ? name
-      : undefined;
-  },
 };
 
 export function prefixOf(adapter: string, namespace: string): string {

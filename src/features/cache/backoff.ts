@@ -16,7 +16,7 @@ export function checkConflicts({ limits }: CacheSpace, conflicts: number): void 
   if (conflicts > limits.conflictsMax) {
     throw overloadedError(
       'The cache could not reserve space for this write because of repeated ' +
-        'conflicts with other writers. Try again.',
+        'conflicts with other writers, so the write was not applied. Try again.',
     );
   }
 }

@@ -281,7 +281,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     warned.add(className);
     const problem =
       className === 'Buffer'
-        ? 'returns a Buffer inside a value as a Uint8Array, which has a different JSON form. Cache the bytes as a Uint8Array or as a Base64 string'
+        ? 'was given a value that contains a Buffer. The Buffer will be read back as a Uint8Array, which JSON.stringify() formats differently. Cache the bytes as a Uint8Array or as a Base64 string'
         : `cannot fully store an instance of the class ${JSON.stringify(className)}. Methods, private fields and the properties added to an error are lost. Cache plain data, or give the class a toJSON() method that returns plain data`;
     process.emitWarning(`The cache ${JSON.stringify(this.name)} ${problem}.`, {
       code: 'BALSA_CACHE_CLASS_LOST',

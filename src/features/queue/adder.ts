@@ -377,8 +377,8 @@ export function newerFeatureOf({ body }: Pick<NewJob, 'body'>): string | undefin
 
 function overloaded(waitingBytesMax: number): RaftError {
   const message =
-    `More than ${waitingBytesMax} bytes of jobs are waiting to be added to the queue. ` +
-    'Await earlier add() or addMany() calls before adding more.';
+    `Cannot add more jobs: over ${waitingBytesMax} bytes of jobs are waiting to be added ` +
+    'to the queue. Await earlier add() or addMany() calls before adding more.';
   return new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
 }
 

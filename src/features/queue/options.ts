@@ -70,7 +70,7 @@ export interface CheckedWork {
 const dayMs = 86_400_000;
 const centuryMs = 36_500 * dayMs;
 
-export const idOption: Option<string> = shortText(256);
+export const idOption: Option<string> = shortText(256, 'a job id');
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
 const delayOption: Option<number> = integer({ min: 0, max: centuryMs });
@@ -125,7 +125,7 @@ export const jobOptions: OptionTable<CheckedJob> = {
   // A Node.js timer can last at most 24.8 days.
   timeoutMs: optional(integer({ min: 1, max: 24 * dayMs })),
   keepMs: optional(delayOption),
-  group: optional(idOption),
+  group: optional(shortText(256, 'the name of a job group')),
 };
 
 export const addManyOptions: OptionTable<CheckedAddMany> = {

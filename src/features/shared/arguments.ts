@@ -9,6 +9,7 @@ import { reportedInfoOf } from '../../api/write-limits.js';
 import {
   abortSignal,
   checkOption,
+  describe,
   group,
   invalidValue,
   type Option,
@@ -22,18 +23,40 @@ export interface CheckedChange extends Required<CallLimitOptions> {
   readonly tx: BalsaTransaction | undefined;
 }
 
-/** An option that accepts a non-empty, well-formed string of at most `bytesMax` UTF-8 bytes. */
-export function shortText(bytesMax: number): Option<string> {
-  const fits = (value: string): boolean =>
-    value !== '' && Buffer.byteLength(value) <= bytesMax && !/\p{Surrogate}/u.test(value);
+/**
+ * An option that accepts a non-empty, well-formed string of at most `bytesMax` UTF-8 bytes. `what`
+ * names the string's purpose in error messages, such as 'a namespace'.
+ */
+export function shortText(bytesMax: number, what: string): Option<string> {
+  const problemOf = (value: string): string | undefined => {
+    if (value === '') return `An empty string cannot be used as ${what}.`;
+    const bytes = Buffer.byteLength(value);
+    if (bytes > bytesMax) {
+      const start = describe(`${value.slice(0, 20)}…`);
+      return (
+        `${start} is too long for ${what}: ` +
+        `it has ${bytes} bytes, and the limit is ${bytesMax}.`
+      );
+    }
+    if (!/\p{Surrogate}/u.test(value)) return undefined;
+    return (
+      `${describe(value)} cannot be used as ${what}, because it contains a lone surrogate. ` +
+      'Use well-formed Unicode.'
+    );
+  };
   return {
     expected: `a well-formed Unicode string of 1 to ${bytesMax} bytes`,
-    accept: (value) => (typeof value === 'string' && fits(value) ? value : undefined),
+    accept: (value, name) => {
+      if (typeof value !== 'string') return undefined;
+      const problem = problemOf(value);
+      if (problem !== undefined) throw optionError(name, problem);
+      return value;
+    },
   };
 }
 
 /** The name of a queue, a schedule or a cache. */
-export const nameOption: Option<string> = shortText(128);
+export const nameOption: Option<string> = shortText(128, 'the name of a queue, schedule or cache');
 
 /**
  * Escapes a name for use as one segment of a key. Slashes are escaped, so that one name's key

@@ -76,6 +76,7 @@ function appendMissing(
       claimed === index && term <= state.currentTerm,
       'The entries of an AppendEntries request must follow prevLogIndex ' +
         "consecutively, with terms no later than the request's.",
+      'peer',
     );
     const ownTerm = termAt(log, index);
     if (index < log.baseIndex || ownTerm === term) continue;
@@ -83,6 +84,7 @@ function appendMissing(
       assert(
         index > state.commitIndex,
         'A committed entry must never be overwritten (State Machine Safety).',
+        'peer',
       );
       truncateFrom(log, index);
     }

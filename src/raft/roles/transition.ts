@@ -46,6 +46,7 @@ export function followLeader(state: RaftState, leaderId: NodeId): void {
   assert(
     state.role !== 'leader' && (state.leaderId ?? leaderId) === leaderId,
     'At most one leader can be elected in a given term (Election Safety, Raft paper Figure 3).',
+    'peer',
   );
   if (state.role !== 'follower' || state.leaderId !== leaderId) {
     becomeFollower(state, state.currentTerm, leaderId);

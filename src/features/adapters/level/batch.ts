@@ -45,10 +45,9 @@ export async function writeAtomically(store: Store, writes: readonly LevelWrite[
 }
 
 function batchTooLargeError(keys: number, cause: RaftError): RaftError {
-  const advice = "Write smaller batches, or set the 'splitBatches' option.";
-  const message =
-    `A batch of ${keys} keys is too large for one atomic write. ${advice} Cause: ` +
-    `${cause.message}`;
+  const advice = "To split large batches automatically, set the 'splitBatches' option.";
+  const problem = `A batch of ${keys} keys is too large for one atomic write.`;
+  const message = `${problem} ${cause.message} ${advice}`;
   return new RaftError(cause.code, message, { cause, details: cause.details });
 }
 

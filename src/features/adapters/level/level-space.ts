@@ -81,7 +81,8 @@ export class LevelSpace {
     throw optionError(
       'value',
       `Cannot read the stored value ${describe(value)}: ` +
-        'it was not written by balsa/level, which stores only strings and bytes.',
+        'it was not written by balsa/level, which stores only strings and bytes. ' +
+        "Use a 'namespace' that no other code writes to.",
     );
   }
 

@@ -152,7 +152,7 @@ export class Member {
     if (!signal.aborted && this.#writer.add(message)) return undefined;
     const limit =
       'The messages waiting to be written to the store would exceed ' +
-      `'waitingBytesMax' (${options.waitingBytesMax} bytes).`;
+      `'waitingBytesMax' (${options.waitingBytesMax} bytes). Send less, or raise that limit.`;
     const error = signal.aborted
       ? signal.reason
       : new RaftError('RAFT_OVERLOADED', limit, { details: { outcome: 'rejected' } });

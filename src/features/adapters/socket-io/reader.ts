@@ -163,7 +163,10 @@ export class Reader {
       }
       const { read, sent } = valueToJson(change.value, codec) as ServerRecord;
       if (!Number.isInteger(read) || !Number.isInteger(sent))
-        throw new Error('The value is not a valid server registration.');
+        throw new Error(
+          'The value is not a valid server registration. ' +
+            "Check that no other code writes to the adapter's keys.",
+        );
       const { createRevision: joinedAt, revision } = change;
       // A scan also returns unchanged keys, which must not count as activity of their server.
       const isKnown = this.servers.get(id)?.revision === revision;

@@ -212,7 +212,8 @@ export class Loader {
     if (lock === 'none' && running) await this.#storeWaits.until(running);
     assert(
       this.#attempts.delete(key),
-      'A pending cache load must still be registered when it starts.',
+      'A pending cache load must still be registered when it starts. ' +
+        'This is a bug in balsa. Please report it.',
     );
     if (lock === 'taken') return undefined;
     if (typeof lock === 'object') return await this.#run(request, lock);
@@ -312,7 +313,8 @@ function canWaitFor(run: Run, { state, serial }: Waiter): boolean {
 function advance(waiter: Waiter, state: Waiter['state']): void {
   assert(
     states.indexOf(state) > states.indexOf(waiter.state),
-    'A getOrLoad() call must not return to an earlier stage of waiting.',
+    'A getOrLoad() call must not return to an earlier stage of waiting. ' +
+      'This is a bug in balsa. Please report it.',
   );
   waiter.state = state;
 }

@@ -121,7 +121,8 @@ export class Batch<T extends Task> {
     }
     assert(
       this.spentBytes <= this.neededBytes,
-      'A batch of cache writes must not use more space than it reserved.',
+      'A batch of cache writes must not use more space than it reserved. ' +
+        'This is a bug in balsa. Please report it.',
     );
     let write: Atomic | undefined;
     for (const [key, { record, revision = 0, write: how, isChecked }] of this.#slots) {

@@ -85,8 +85,10 @@ export class Writer {
       // Removals have a higher limit, so a burst of writes cannot block an invalidation.
       const bytesMax = (bytes > 0 ? 1 : 2) * this.#space.limits.waitingBytesMax;
       if (this.#waiting.bytes + callOverheadBytes + bytes > bytesMax) {
-        const advice = 'Await some of them before starting more.';
-        throw overloadedError(`Too many writes to this cache are pending. ${advice}`);
+        throw overloadedError(
+          `Too many writes to this cache are pending (the limit is ${bytesMax} bytes), ` +
+            'so this write was not applied. Await some of them before starting more.',
+        );
       }
       this.#waiting.bytes += callOverheadBytes + bytes;
       const results = {
@@ -112,7 +114,8 @@ export class Writer {
   #enter(state: keyof typeof transitions): void {
     assert(
       transitions[this.#state].includes(state),
-      `The cache writer must not change state from '${this.#state}' to '${state}'.`,
+      `The cache writer must not change state from '${this.#state}' to '${state}'. ` +
+        'This is a bug in balsa. Please report it.',
     );
     this.#state = state;
   }
@@ -154,7 +157,10 @@ export class Writer {
   async #commit(batch: Batch<Call>): Promise<'done' | 'conflict' | 'no room'> {
     const [allocator, { neededBytes, tasks }] = [this.#allocator, batch];
     const [first] = tasks.keys();
-    assert(first, 'A batch of cache writes must not be empty.');
+    assert(
+      first,
+      'A batch of cache writes must not be empty. This is a bug in balsa. Please report it.',
+    );
     const [entryBytes, hasCapacity] = [
       first.isTooLarge ? 0 : first.bytes,
       allocator.hasReserved(neededBytes),
@@ -276,7 +282,10 @@ export class Writer {
   }
 
   #dequeue(call: Call): Call {
-    assert(this.#calls.delete(call), 'A cache write must not finish twice.');
+    assert(
+      this.#calls.delete(call),
+      'A cache write must not finish twice. This is a bug in balsa. Please report it.',
+    );
     this.#removals.delete(call);
     this.#waiting.bytes -= callOverheadBytes + call.bytes;
     return call;

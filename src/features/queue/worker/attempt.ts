@@ -316,7 +316,9 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   }
 
   #timeOut(timeoutMs: number): void {
-    const message = `Job ${this.stored.id} did not finish within ${timeoutMs} ms ('timeoutMs').`;
+    const message =
+      `Job ${this.stored.id} did not finish within ${timeoutMs} ms, so this attempt failed. ` +
+      "If the job needs more time, add it with a larger 'timeoutMs'.";
     const reason = new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
     this.#fail(reason, { hasGrace: true });
     this.#abort(reason);

@@ -103,7 +103,8 @@ export class Presence implements TaskScope {
     this.end(
       jobLostError(
         `A worker of queue ${queue} lost its lease, so it no longer ` +
-          'owns the jobs that it was running.',
+          'owns the jobs that it was running. They are retried if they have attempts left. ' +
+          "If the lease expired during a pause or an outage, raise the worker's 'leaseTtlMs'.",
       ),
     );
   }
