@@ -10,7 +10,6 @@ import {
   checkOption,
   describe,
   integer,
-  invalidValue,
   type Option,
   optionError,
   rejectExtraOptions,
@@ -78,7 +77,8 @@ export class AtomicWrite implements BalsaAtomic {
     return this.#collect(() => {
       rejectExtraOptions(extra, 'check() takes only one argument. Call it once for each key.');
       if (typeof condition !== 'object' || condition === null) {
-        throw invalidValue('check', condition, 'an object of the form { key, revision }');
+        const message = `check() expects an object of the form { key, revision }, but received ${describe(condition)}.`;
+        throw optionError('check', message);
       }
       const key = keyBytes(condition.key, this.#engine);
       if (!('revision' in condition)) rejectUnknownFields(condition);

@@ -182,10 +182,14 @@ const leaseId: Option<LeaseId | undefined> = {
 function nameOf(what: string, bytesMax: number): Option<string> {
   return {
     expected: `${what} (a well-formed Unicode string of 1 to ${bytesMax} bytes)`,
-    accept: (name) => {
-      if (typeof name !== 'string' || name === '' || name.length > bytesMax) return undefined;
-      const fits = 3 * name.length <= bytesMax || Buffer.byteLength(name) <= bytesMax;
-      return fits && isWellFormed(name) ? name : undefined;
+    accept: (name, option) => {
+      if (typeof name !== 'string' || name === '') return undefined;
+      const fits =
+        3 * name.length <= bytesMax ||
+        (name.length <= bytesMax && Buffer.byteLength(name) <= bytesMax);
+      if (fits) return isWellFormed(name) ? name : undefined;
+      const message = `The option '${option}' is too long: ${what} can have at most ${bytesMax} bytes in UTF-8.`;
+      throw optionError(option, message);
     },
   };
 }

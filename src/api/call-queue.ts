@@ -265,6 +265,6 @@ function overlaps({ range }: Turn, { keys, range: other }: Pick<Turn, 'keys' | '
 function late({ timeoutMs }: CheckedCall): RaftError {
   const message =
     `The call timed out after ${timeoutMs} ms and was never sent, because it was waiting for ` +
-    'earlier calls from this client to finish.';
+    "earlier calls from this client to finish. Make fewer concurrent calls, or raise 'timeoutMs'.";
   return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
 }

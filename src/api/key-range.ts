@@ -136,6 +136,10 @@ function spanOfFields(
   for (const [name, key] of Object.entries(fields)) {
     if (!isEnd(name)) throw unknownField(name, otherFields);
     // This rejects `undefined`, which would widen the range if it was passed by mistake.
+    if (key === undefined) {
+      const message = `The field '${name}' of a key range cannot be undefined. Set it to a key, or omit it.`;
+      throw optionError(name, message);
+    }
     given[name] = bytesOf(key, { name, keyBytesMax });
   }
   for (const [one, other] of exclusive) {
@@ -148,10 +152,10 @@ function spanOfFields(
   const { prefix, gt, gte, lt, lte } = given;
   const [from, to] = [gt ?? gte, lt ?? lte];
   if (from && to && Buffer.compare(from, to) > 0) {
-    throw invalidValue(
+    throw optionError(
       'range',
-      fields,
-      'a range whose lower bound does not exceed its upper bound',
+      `The key range ${describe(fields)} has a lower bound that exceeds its upper bound. Swap the ` +
+        'bounds.',
     );
   }
   const lowest = options.hasEmptyKey ? nothing : new Uint8Array(1);

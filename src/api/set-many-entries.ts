@@ -5,7 +5,7 @@
  */
 import { isMap } from 'node:util/types';
 import { isRaftError } from '../base/errors.js';
-import { checkOption, invalidValue, isList } from '../base/options/options.js';
+import { checkOption, describe, isList, optionError } from '../base/options/options.js';
 import { type KeyOptions, keyBytes, keyText } from './key-range.js';
 import type { Value } from './store.js';
 import { tooLarge, type WriteLimits } from './write-limits.js';
@@ -31,7 +31,10 @@ function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value>
   let keysBytes = 0;
   let valuesBytes = 0;
   for (const entry of entries) {
-    if (!Array.isArray(entry) || entry.length > 2) throw invalidValue('entries', entry, pairs);
+    if (!Array.isArray(entry) || entry.length > 2) {
+      const message = `setMany() expects ${pairs}, but one of the entries is ${describe(entry)}.`;
+      throw optionError('entries', message);
+    }
     const name = nameOf(entry[0], limits);
     const { size } = values;
     if (values.set(name, entry[1]).size > size) keysBytes += entryBytesMin + name.length;

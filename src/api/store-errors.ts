@@ -75,7 +75,7 @@ export function lockLost(name: string): RaftError {
 export function presumedDead(): RaftError {
   const message =
     'The shared store concluded that this process had died, so it revoked the leases and released ' +
-    'the locks that this process held.';
+    'the locks that this process held. Stop the work that they protected, and acquire them again.';
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 

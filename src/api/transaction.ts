@@ -14,7 +14,7 @@
  * (`contention.ts`).
  */
 
-import { isRaftError, RaftError } from '../base/errors.js';
+import { bugError, isRaftError, type RaftError } from '../base/errors.js';
 import { callback, checkOption, optionError } from '../base/options/options.js';
 import { isThenable } from '../base/runtime/promises.js';
 import type { Clock } from '../base/time/clock.js';
@@ -464,7 +464,7 @@ class TransactionLoop<T> implements RunOwner {
 
 function brokenCommit(found: string): RaftError {
   const message = `The transaction cannot be retried, because its previous commit ${found}.`;
-  return new RaftError('RAFT_BROKEN_INVARIANT', message);
+  return bugError(message);
 }
 
 /**

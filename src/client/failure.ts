@@ -22,40 +22,61 @@ type NoSpace = 'disk-full' | 'memory-full';
  */
 const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [ErrorCode, string]>> =
   {
-    'not-leader': ['RAFT_NOT_LEADER', 'is not the leader.'],
+    'not-leader': [
+      'RAFT_NOT_LEADER',
+      'is not the leader, so it rejected the request. The leader may have just changed.',
+    ],
     'no-leader': [
       'RAFT_NO_LEADER',
       'reports no leader: either there is no quorum or an election is in progress.',
     ],
-    overloaded: ['RAFT_OVERLOADED', 'is overloaded.'],
-    'log-full': ['RAFT_LOG_FULL', 'has no space left in its log.'],
+    overloaded: [
+      'RAFT_OVERLOADED',
+      'is overloaded: it has too many pending requests, and rejects new ones until those finish. ' +
+        'Make fewer concurrent calls.',
+    ],
+    'log-full': [
+      'RAFT_LOG_FULL',
+      'has no space left in its log, and rejects writes until a snapshot frees some. Write more ' +
+        "slowly, or raise 'logBytesMax'.",
+    ],
     'disk-full': [
       'RAFT_OVERLOADED',
-      'is out of disk space. Free some space on the disk, delete a range of keys, or delete the ' +
-        'idempotency records with store.delete(onceRange).',
+      'is out of disk space. Free some space on the disk, or delete a range of keys. If you use ' +
+        "the 'once' option, you can also delete its idempotency records with store.delete(onceRange).",
     ],
     'memory-full': [
       'RAFT_OVERLOADED',
-      'is out of memory. Delete some keys, or delete the idempotency records with store.delete(onceRange).',
+      "is out of memory. Delete some keys. If you use the 'once' option, you can also delete its " +
+        'idempotency records with store.delete(onceRange).',
     ],
-    'out-of-order': ['RAFT_NO_QUORUM', 'is still waiting for an earlier write from this client.'],
+    'out-of-order': [
+      'RAFT_NO_QUORUM',
+      'is still waiting for an earlier write from this client, and accepts its writes only in order.',
+    ],
     'in-doubt': [
       'RAFT_NO_QUORUM',
-      'accepted the write but could not confirm that a quorum stored it.',
+      'accepted the write but could not confirm that a quorum stored it. Check that a majority of ' +
+        'the nodes is running and connected.',
     ],
     'read-aborted': [
       'RAFT_NO_LEADER',
-      'lost contact with the leader, or stopped being the leader, during the read.',
+      'lost contact with the leader, or stopped being the leader, during the read. Retry the read.',
     ],
     malformed: [
       'RAFT_BROKEN_INVARIANT',
-      'and this client exchanged a message that could not be decoded.',
+      'and this client exchanged a message that could not be decoded. This is a bug in balsa. ' +
+        'Please report it.',
     ],
-    transferring: ['RAFT_NOT_LEADER', 'is transferring leadership to another node.'],
-    stopping: ['RAFT_NODE_DOWN', 'is shutting down.'],
+    transferring: [
+      'RAFT_NOT_LEADER',
+      'is transferring leadership to another node, and rejects writes until that has finished.',
+    ],
+    stopping: ['RAFT_NODE_DOWN', 'is shutting down and no longer accepts requests.'],
     'wrong-machine': [
       'RAFT_WRONG_MACHINE',
-      'does not support this command, or has no custom state machine with the requested name.',
+      'does not support this command, or has no custom state machine with the requested name. ' +
+        'Use the same balsa release and the same state machines in all processes.',
     ],
     'answer-too-large': [
       'RAFT_VALUE_TOO_LARGE',
@@ -67,7 +88,11 @@ const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [Err
       'is holding too many large responses that clients have not read yet. Make fewer concurrent calls.',
     ],
     died: ['RAFT_NODE_DOWN', 'went down before it responded.'],
-    full: ['RAFT_OVERLOADED', 'is not reading incoming requests, and its request queue is full.'],
+    full: [
+      'RAFT_OVERLOADED',
+      'is not reading incoming requests, and its request queue is full. Check whether the node is ' +
+        'paused or blocked, or make fewer concurrent calls.',
+    ],
   };
 
 /**
@@ -174,7 +199,8 @@ export function sessionExpired(batch: Batch): RaftError {
   return new RaftError(
     'RAFT_SESSION_EXPIRED',
     'The cluster no longer remembers the result of this write, because its record in the ' +
-      `client's session has expired. ${describeAttempts(batch)}`,
+      `client's session has expired. ${describeAttempts(batch)} Read the affected data before ` +
+      'you repeat the write.',
     { details: { outcome: batch.failedOutcome } },
   );
 }
@@ -215,12 +241,12 @@ export function noSpace(
 export function storeFull(usage: Buffer, note = ''): RaftError {
   const advice =
     usage.length < 32
-      ? "Delete some keys or raise 'storeBytesMax'. In a container, its default depends on the memory limit."
+      ? "Delete some keys or raise 'storeBytesMax', whose default in a container depends on the memory limit."
       : adviceOnRecords(usage);
   return new RaftError(
     'RAFT_OVERLOADED',
     "The store is full: it has reached 'storeBytesMax', the maximum number of keys, or the " +
-      `capacity of its disk. ${advice}${note && ` ${note}`}`,
+      `capacity of its disk. ${note && `${note} `}${advice}`,
     { details: { outcome: 'rejected', resource: 'store' } },
   );
 }
@@ -269,7 +295,10 @@ function describeLostResult(stored: string): string {
   if (stored === storedPromiseResult) return mustBeSynchronous('apply');
   const [, size, limit] = /^it has (.+) encoded bytes; at most (\d+) are sent/.exec(stored) ?? [];
   if (size === undefined) {
-    return `The command was applied, but its result cannot be returned: ${stored}`;
+    return (
+      `The command was applied, but its result cannot be returned (${stored}). Make the state ` +
+      "machine's apply() return plain data."
+    );
   }
   return (
     `The command was applied, but its result is too large to return: it has ${size} bytes when ` +
@@ -284,8 +313,9 @@ function describeLostResult(stored: string): string {
 export function namesFull(): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
-    'The store has reached its limit on named sessions (once: { session, serial }). Use one ' +
-      "session for many writes, or set a shorter 'sessionTtlMs'.",
+    'The write was rejected, because the store has reached its limit on named sessions. Each ' +
+      'distinct name in the option once: { session, serial } opens one. Use one session for many ' +
+      "writes, or set a shorter 'sessionTtlMs'.",
     { details: { outcome: 'rejected' } },
   );
 }

@@ -8,7 +8,7 @@
  */
 
 import { type GuestPort, openGuest } from '../actor/guest.js';
-import { isRaftError, RaftError } from '../base/errors.js';
+import { bugError, isRaftError } from '../base/errors.js';
 import { MemberTable } from '../base/memory/member-table.js';
 import { SizeBoard } from '../base/memory/size-board.js';
 import { flag, type Option, type OptionTable } from '../base/options/options.js';
@@ -153,10 +153,7 @@ async function openOnce(
     };
   });
   if (client === undefined)
-    throw new RaftError(
-      'RAFT_BROKEN_INVARIANT',
-      'The connection to the cluster was opened, but no client was created for it.',
-    );
+    throw bugError('The connection to the cluster was opened, but no client was created for it.');
   return client;
 }
 

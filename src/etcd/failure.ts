@@ -61,6 +61,7 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     text: /^(?:invalid auth token|revision of auth store is old|revision in header is old)$/,
     code: 'RAFT_ACCESS_DENIED',
     isTransient: true,
+    advice: "This client's login has expired. It logs in again automatically, so retry the call.",
   },
   noUser: {
     text: /^user name is empty$/,
@@ -87,17 +88,39 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     text: /^(?:duplicate key given in txn request|too large lease TTL)$/,
     code: 'RAFT_INVALID_OPTION',
   },
-  compacted: { text: /^mvcc: required revision has been compacted$/, code: 'RAFT_COMPACTED' },
-  future: { text: /^mvcc: required revision is a future revision$/, code: 'RAFT_INVALID_OPTION' },
-  leaseNotFound: { text: /^requested lease not found$/, code: 'RAFT_LEASE_ENDED' },
-  busy: { text: /^too many requests$/, code: 'RAFT_OVERLOADED', isTransient: true },
+  compacted: {
+    text: /^mvcc: required revision has been compacted$/,
+    code: 'RAFT_COMPACTED',
+    advice: 'Use a more recent revision.',
+  },
+  future: {
+    text: /^mvcc: required revision is a future revision$/,
+    code: 'RAFT_INVALID_OPTION',
+    advice: 'Use a revision that already exists.',
+  },
+  leaseNotFound: {
+    text: /^requested lease not found$/,
+    code: 'RAFT_LEASE_ENDED',
+    advice: 'The lease has expired or was revoked. Create a new one.',
+  },
+  busy: {
+    text: /^too many requests$/,
+    code: 'RAFT_OVERLOADED',
+    isTransient: true,
+    advice: 'Make fewer concurrent calls.',
+  },
   noLeader: {
     text: /^no leader$/,
     code: 'RAFT_NO_LEADER',
     isTransient: true,
     advice: needsMajority,
   },
-  learner: { text: /^rpc not supported for learner$/i, code: 'RAFT_NOT_LEADER', isTransient: true },
+  learner: {
+    text: /^rpc not supported for learner$/i,
+    code: 'RAFT_NOT_LEADER',
+    isTransient: true,
+    advice: 'Put a voting member in the URL.',
+  },
   // etcd also returns this error after it has applied the write that exceeds its quota.
   full: {
     text: /^mvcc: database space exceeded$/,
@@ -149,6 +172,7 @@ const hints: readonly ErrorPattern[] = [
     text: /No connection established|Name resolution failed|Connection dropped|ECONNRESET/,
     code: 'RAFT_NODE_DOWN',
     isTransient: true,
+    advice: 'Check that etcd is running and reachable at that address.',
   },
   { text: /deadline exceeded/i, code: 'RAFT_TIMEOUT', isTransient: true },
 ];
@@ -241,5 +265,6 @@ function simplifyDetails(details: string): string {
     .replace(/\w+:error:\w+:SSL routines:\w*:([^:]+):.*$/s, 'TLS: $1')
     .replace(/ \(\d{4}-[^)]*\)/, '')
     .replace(/\.? Resolution note: .*$/, '')
-    .replace(/^Deadline exceeded after .*/, 'no response');
+    .replace(/^Deadline exceeded after .*/, 'no response')
+    .replace(/^Cancelled on client$/, 'this client cancelled it before etcd responded');
 }

@@ -9,7 +9,7 @@
  *       while (reader.nextCommand()) console.log(reader.op, reader.key());
  *     }
  */
-import { RaftError } from '../base/errors.js';
+import { bugError, type RaftError } from '../base/errors.js';
 import { asInteger } from '../base/memory/integer.js';
 import { type ByteRange, viewOf } from './bytes.js';
 import {
@@ -312,8 +312,5 @@ function isNonNegativeInteger(value: number): boolean {
 }
 
 function malformed(found: string): RaftError {
-  return new RaftError(
-    'RAFT_BROKEN_INVARIANT',
-    `A batch of client commands is malformed: ${found}.`,
-  );
+  return bugError(`A batch of client commands is malformed: ${found}.`);
 }

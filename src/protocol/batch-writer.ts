@@ -7,7 +7,7 @@
  * invalid. In both cases the batch is unchanged.
  */
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../base/errors.js';
+import { bugError, RaftError } from '../base/errors.js';
 import { checkOption, integer, invalidValue, optionError } from '../base/options/options.js';
 import { viewOf } from './bytes.js';
 import {
@@ -110,8 +110,7 @@ export class BatchWriter {
    */
   reset(bytes: Buffer, start = 0, end: number = bytes.length): void {
     if (start < 0 || end > bytes.length || end - start < batchHeaderBytes) {
-      throw new RaftError(
-        'RAFT_BROKEN_INVARIANT',
+      throw bugError(
         `The byte range ${start} to ${end} of the buffer cannot hold a batch of commands.`,
       );
     }
@@ -292,7 +291,7 @@ export class BatchWriter {
     if (!isWellFormed(key)) {
       throw optionError(
         'key',
-        `The key ${JSON.stringify(key)} is not well-formed Unicode: it contains a lone surrogate.`,
+        `The key ${JSON.stringify(key)} is not well-formed Unicode: it contains a lone surrogate. Remove that character, or pass the key as a Uint8Array.`,
       );
     }
     if (keyEnd - at > this.keyBytesMax) throw this.#keyTooLong(keyEnd - at);

@@ -56,7 +56,7 @@ function decodeBalsa(bytes: Uint8Array): Value {
     return decodeValue(bufferOf(bytes), 0, bytes.length);
   } catch (cause) {
     if (isValueTag(bytes[0])) throw cause;
-    const message = `The 'codec' option is 'balsa', but the stored value has another format. ${codecAdvice}`;
+    const message = `The 'codec' option is 'balsa', but the stored value was not written with that codec. ${codecAdvice}`;
     throw optionError('codec', message, cause);
   }
 }
@@ -66,7 +66,7 @@ function encodeBytes(value: Value, valueBytesMax = Infinity): Uint8Array {
     // Report only the type, because printing the value might require reading all of it.
     throw optionError(
       'value',
-      `The 'bytes' codec stores only Uint8Array values, but this value has the type ${typeof value}.`,
+      `The 'bytes' codec stores only Uint8Array values, but this value has the type ${typeof value}. Convert it to bytes, or use another codec.`,
     );
   }
   checkValueSize({ byteLength: value.length, valueBytesMax });
@@ -85,6 +85,6 @@ function decodeJson(bytes: Uint8Array): Value {
   }
   // Reject invalid UTF-8 from other programs, instead of silently replacing characters with U+FFFD.
   const isUtf8 = !text.includes('\ufffd') || Buffer.from(text).equals(bytes);
-  if (!isUtf8) throw unreadable(new Error('The JSON text is not valid UTF-8.'));
+  if (!isUtf8) throw unreadable(new Error('its JSON text is not valid UTF-8'));
   return value;
 }

@@ -23,7 +23,7 @@ export function decodeConfiguration(payload: ByteRange): Configuration {
   if (isConfiguration(payload)) return JSON.parse(bytes.toString('utf8', start, end));
   throw new RaftError(
     'RAFT_STORAGE_CORRUPT',
-    'A configuration entry in the Raft log is corrupt: it lists no voters.',
+    'A configuration entry in the Raft log is corrupt: it lists no voters. Replace the node, or restore a backup.',
   );
 }
 

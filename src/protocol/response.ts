@@ -25,7 +25,7 @@
  * (`causes.ts`). `bytes` does not include them, so clients of earlier releases skip them, and they
  * are not stored with the responses that sessions cache for retries.
  */
-import { RaftError } from '../base/errors.js';
+import { bugError, RaftError } from '../base/errors.js';
 import { type ByteRange, copyBytes, viewOf } from './bytes.js';
 import { causeIn, causeMark, encodeCause } from './causes.js';
 import { roundUp } from './command.js';
@@ -208,7 +208,7 @@ export class ResponseWriter {
 
   #grow(end: number): void {
     if (end - responseStart > this.#bytesMax) {
-      const message = `The response exceeds the size limit of ${this.#bytesMax} bytes.`;
+      const message = `The response exceeds the size limit of ${this.#bytesMax} bytes. Read fewer keys at a time.`;
       throw new RaftError('RAFT_VALUE_TOO_LARGE', message);
     }
     const bytes = Buffer.alloc(2 ** Math.ceil(Math.log2(end)));
@@ -327,5 +327,5 @@ export class ResponseReader {
 }
 
 function malformed(found: string): RaftError {
-  return new RaftError('RAFT_BROKEN_INVARIANT', `A response from a node is malformed: ${found}.`);
+  return bugError(`A response from a node is malformed: ${found}.`);
 }

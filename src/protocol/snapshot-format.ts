@@ -233,6 +233,10 @@ export class PieceCursor {
   }
 }
 
-export function corruptSnapshot(found: string): RaftError {
-  return new RaftError('RAFT_STORAGE_CORRUPT', `The snapshot cannot be read: ${found}.`);
+const damagedAdvice =
+  'If it is a backup, use another copy. If it belongs to a node, replace that node.';
+
+/** Creates the error for an unusable snapshot. The default advice assumes that it is damaged. */
+export function corruptSnapshot(found: string, advice: string = damagedAdvice): RaftError {
+  return new RaftError('RAFT_STORAGE_CORRUPT', `The snapshot cannot be read: ${found}. ${advice}`);
 }

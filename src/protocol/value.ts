@@ -226,7 +226,10 @@ function writeCount(count: number, target: Buffer, at: number): number {
 
 /** Creates the error for stored bytes that cannot be decoded. */
 export function unreadable(cause: Error): RaftError {
-  const message = `A stored value cannot be decoded: ${cause.message}`;
+  const message =
+    `A stored value cannot be decoded (${cause.message}). It is damaged, or was written by a ` +
+    'newer version of Node.js or balsa. Read it with the versions that wrote it, or restore it ' +
+    'from a backup.';
   return new RaftError('RAFT_VALUE_UNREADABLE', message, { cause });
 }
 
@@ -287,9 +290,7 @@ function decodeParts(tag: number | undefined, source: ByteReader): Value {
     else if (tag === tagStructured) value = readStructured(source);
     else if (tag === tagV8) value = readV8Value(source);
     else
-      throw new Error(
-        `The value starts with the unknown type tag ${tag}. It may have been written with another codec.`,
-      );
+      throw new Error(`it starts with the unknown type tag ${tag}, which suggests another codec`);
     source.finish();
     return value;
   } catch (cause) {

@@ -14,7 +14,7 @@
  * If a session caches too many response bytes, all or part of its next batch is _deferred_: it is
  * not applied, and the client sends it again later (`sessions/response-limits.ts`).
  */
-import { RaftError } from '../base/errors.js';
+import { bugError } from '../base/errors.js';
 import { BatchReader } from '../protocol/batch-reader.js';
 import { type ByteRange, copyOf } from '../protocol/bytes.js';
 import { op } from '../protocol/command.js';
@@ -119,7 +119,7 @@ export class EntryApplier {
       const message =
         `Cannot apply log entry ${index}: its index must be an integer ` +
         `greater than the last applied index, ${this.#lastApplied}.`;
-      throw new RaftError('RAFT_BROKEN_INVARIANT', message);
+      throw bugError(message);
     }
     this.#reader.reset(payload);
     // Prefetching parses every command, so a malformed payload throws before it has any effect.

@@ -326,7 +326,8 @@ function commandAt(reader: BatchReader, index: number): Value {
   try {
     return valueAt(reader);
   } catch (cause) {
-    throw machineFailed(`The state machine command in log entry ${index} cannot be decoded`, cause);
+    const message = `The state machine command in log entry ${index} cannot be applied. ${messageOf(cause)}`;
+    throw new RaftError('RAFT_MACHINE_FAILED', message, { cause });
   }
 }
 

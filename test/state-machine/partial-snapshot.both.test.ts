@@ -145,7 +145,7 @@ test('memory that has lost a key gives no snapshot', (t) => {
 
   records.memory.words[2 * records.next(records.all)] = 0;
 
-  t.throws(whole, { code: 'RAFT_STORAGE_CORRUPT', message: /contains 1 keys instead of 2/ });
+  t.throws(whole, { code: 'RAFT_STORAGE_CORRUPT', message: /key count is 2, but .* has 1\./ });
 });
 
 test('many keys are sorted as the store orders them, and each comes once @slow', (t) => {

@@ -10,7 +10,7 @@
  *   `plan-execution.ts`).
  * - If such a write includes a move, `move-plan.ts` executes it.
  */
-import { anyList, checkOption, invalidValue, optionError } from '../../base/options/options.js';
+import { anyList, checkOption, describe, optionError } from '../../base/options/options.js';
 import { incrementAmount } from '../atomic.js';
 import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';
@@ -99,7 +99,10 @@ export class KeyWrites {
     const engine = this.#engine;
     const call = checkOption(engine.options.write, '', options);
     const own = Array.from(new Set(checkOption(listOfKeys, 'keys', keys)), (key) => {
-      if (typeof key !== 'string') throw invalidValue('a key of deleteMany', key, 'a string');
+      if (typeof key !== 'string') {
+        const message = `deleteMany() accepts only string keys, but one of the keys is ${describe(key)}.`;
+        throw optionError('a key of deleteMany', message);
+      }
       return keyBytes(key, engine);
     });
     checkCount('keys', own.length, engine.keysMax ?? own.length);

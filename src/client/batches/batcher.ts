@@ -283,8 +283,8 @@ export class Batcher {
     if (this.#isEncoding) {
       throw optionError(
         'value',
-        'The store was called while it was encoding a value, for example from a getter of that ' +
-          'value. Values must not call the store when they are read.',
+        'A store method was called while the store was encoding a value for another write, ' +
+          'probably from a getter of that value. Move the call out of the getter.',
       );
     }
     if (this.freeCalls <= 0) throw this.#overloaded();

@@ -261,7 +261,7 @@ function errorOf(batch: Batch, response: DecodedResponse): RaftError | undefined
       // This client does not know the outcome code.
       return new RaftError(
         'RAFT_BROKEN_INVARIANT',
-        `A node responded with an unexpected result code: ${outcomeName(code)}.`,
+        `A node responded with an unexpected result code: ${outcomeName(code)}. This is a bug in balsa. Please report it.`,
         {
           details: { outcome: batch.failedOutcome },
         },

@@ -335,8 +335,10 @@ export class Connection {
   ): RaftError {
     const { problem, areAllUnusable } = this.#members;
     if (areAllUnusable && problem) return problem;
-    const known = [last, problem].flatMap((error) => error?.message ?? []);
-    const why = [...new Set(known)].join(' ') || 'No etcd member responded.';
+    // `problem` lists every member's failure, so it may already include the last one.
+    const isRepeated = last && problem?.message.includes(last.message);
+    const known = [isRepeated ? undefined : last, problem].flatMap((error) => error?.message ?? []);
+    const why = known.join(' ') || 'No etcd member responded.';
     const cause = last ?? problem;
     return new RaftError('RAFT_TIMEOUT', `The call timed out after ${timeoutMs} ms. ${why}`, {
       ...(cause && { cause }),

@@ -119,7 +119,7 @@ export class IdempotencyKeyUse {
 function keysExpiredError(cause?: unknown): RaftError {
   const message =
     "It is no longer possible to determine whether the write was applied, because this client's " +
-    'idempotency keys in etcd have expired.';
+    'idempotency keys in etcd have expired. Read the affected data before you repeat the write.';
   const details = { outcome: 'unknown' } as const;
   return new RaftError('RAFT_SESSION_EXPIRED', message, { cause, details });
 }

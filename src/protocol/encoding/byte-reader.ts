@@ -48,14 +48,12 @@ export class ByteReader {
   /** Throws unless all bytes were read. */
   finish(): void {
     if (this.at < this.end)
-      throw new Error(
-        `The encoded value is followed by extra data of length ${this.end - this.at}.`,
-      );
+      throw new Error(`it is followed by extra data of length ${this.end - this.at}`);
   }
 
   /** Advances by `count` bytes, and returns the offset at which they begin. */
   skip(count: number): number {
-    if (count > this.end - this.at) throw new Error('The encoded value is truncated.');
+    if (count > this.end - this.at) throw new Error('it is truncated');
     this.at += count;
     return this.at - count;
   }
@@ -88,7 +86,7 @@ export class ByteReader {
       value += (byte & 0x7f) * weight;
       if (byte < 0x80) return value;
     }
-    throw new Error('A length or number in the encoded value has too many bytes.');
+    throw new Error('a length or number in it has too many bytes');
   }
 
   /** Reads a zigzag-encoded varint, in which 0, 1, 2, 3, 4 represent 0, -1, 1, -2, 2 and so on. */
@@ -153,10 +151,9 @@ export class ByteReader {
 
 /** Throws if an object is nested too deeply. The outermost object is at level 1. */
 export function checkLevel(level: number): void {
-  if (level > levelsMax)
-    throw new Error(`The encoded value is nested more than ${levelsMax} levels deep.`);
+  if (level > levelsMax) throw new Error(`it is nested more than ${levelsMax} levels deep`);
 }
 
 export function unknownMark(mark: number): Error {
-  return new Error(`The encoded value contains the unknown type tag ${mark}.`);
+  return new Error(`it contains the unknown type tag ${mark}`);
 }

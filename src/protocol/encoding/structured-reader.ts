@@ -38,8 +38,7 @@ class StructuredReader {
     if (found < mark.reference) return readPrimitive(source, found);
     if (found === mark.reference) {
       const object = this.#objects[source.varint()];
-      if (object === undefined)
-        throw new Error('The encoded value refers to an object that it does not contain.');
+      if (object === undefined) throw new Error('it refers to an object that it does not contain');
       return object;
     }
     checkLevel(level);

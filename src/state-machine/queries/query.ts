@@ -6,7 +6,7 @@
  * Most linearizable `get` calls do not come here, because the client reads the leader's memory
  * directly (`../reader.ts`).
  */
-import { RaftError } from '../../base/errors.js';
+import { bugError } from '../../base/errors.js';
 import { isOneBatch } from '../../protocol/batch-check.js';
 import { BatchReader } from '../../protocol/batch-reader.js';
 import { type ByteRange, viewOf } from '../../protocol/bytes.js';
@@ -65,8 +65,7 @@ export class Queries {
   ): ByteRange {
     const reader = this.#queries;
     reader.reset(request);
-    if (!reader.nextBatch())
-      throw new RaftError('RAFT_BROKEN_INVARIANT', 'A node received an empty read request.');
+    if (!reader.nextBatch()) throw bugError('A node received an empty read request.');
     this.#serve.begin();
     let isAtomic = false;
     while ((isAtomic || this.#serve.byteLength < bytesWanted) && reader.nextCommand()) {

@@ -310,9 +310,11 @@ function checkCount(found: number, { view, valueStart }: EntryReader): void {
 function machineNamed(name: string, machines: Machines): MachineHost {
   const machine = machines.get(name);
   if (machine !== undefined) return machine;
-  const configured = [...machines.keys()].map((one) => `'${one}'`).join(', ') || 'none';
+  const label = (one: string): string => (one === '' ? 'the unnamed one' : `'${one}'`);
+  const configured = [...machines.keys()].map(label).join(', ') || 'none';
+  const which = name === '' ? 'a custom state machine' : `the state machine '${name}'`;
   throw corruptSnapshot(
-    `it contains the state machine '${name}', which this ` +
-      `cluster does not have (configured: ${configured})`,
+    `it contains ${which}, which this cluster does not have (configured: ${configured})`,
+    `Pass that state machine in the '${name === '' ? 'stateMachine' : 'machines'}' option.`,
   );
 }

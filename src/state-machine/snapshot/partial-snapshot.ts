@@ -131,7 +131,10 @@ export function* wholeSnapshotOf(
     if (piece.at >= pieceBytes) yield piece.take();
   }
   if (found !== size)
-    throw corruptSnapshot(`the memory that it refers to contains ${found} keys instead of ${size}`);
+    throw corruptSnapshot(
+      `its key count is ${size}, but the shared memory that holds its keys has ${found}`,
+      'This is a bug in balsa. Please report it.',
+    );
   for (let at = start; at < end; at += changeBytes) {
     addEntry(piece, view, partial.readUInt32LE(at), partial.readUInt32LE(at + 4));
     if (piece.at >= pieceBytes) yield piece.take();

@@ -122,7 +122,11 @@ export function snapshotReaderOf(
     write: (bytes) => cursor.feed(bytes, read),
     finish: () => {
       if (header === undefined || sessionsLeft + shardsLeft > 0 || cursor.left > 0) {
-        throw corruptSnapshot(`it is truncated (it ends ${cursor.left} bytes into a section)`);
+        throw corruptSnapshot(
+          cursor.left === 0
+            ? 'it is truncated'
+            : `it is truncated (it ends ${cursor.left} bytes into a section)`,
+        );
       }
       contents.finish();
       const { term, membership } = header;
@@ -141,8 +145,11 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   if (value === undefined) return undefined;
   const header = Object(value) as Header;
   if (header.version >= versionMin && header.version <= version) return header;
+  if (typeof header.version !== 'number')
+    throw corruptSnapshot('it does not start with a valid header');
   throw corruptSnapshot(
     `it has format version ${header.version}, but this release ` +
       `of balsa supports only versions ${versionMin} to ${version}`,
+    'Use the release that wrote it.',
   );
 }
