@@ -44,6 +44,19 @@ export const searchedTexts: Record<string, Record<string, string>> = {
     'all are there': 'all present',
   },
   'cluster/faults/named-clients.both': { 'cut this client off': 'disconnected this client' },
+  'lab/check/history-page': {
+    'there is no place for it; in the order that the dots show':
+      'cannot be linearized: after the operations marked with dots,',
+    'during crash': 'active faults: crash',
+    'The cluster: ': 'Cluster events: ',
+    'takes effect as number 2 of 2': 'position 2 of 2 in the linearization',
+    'takes effect as number 3 of 3': 'position 3 of 3 in the linearization',
+    "'the value is 2'": "'value: 2'",
+    "'the value 1 ": "'value: 1 ",
+    'What was not placed': 'Go to where the check stopped',
+    "'not placed'": "'undecided'",
+    'An empty history': 'Empty history',
+  },
   'lab/test/failures.both': {
     "set 'key', { text: '</script>' }": "set('key', { text: '</script>' })",
     "increment 'n': ": "increment('n'): ",
