@@ -59,9 +59,9 @@ export interface GuestPort {
 }
 
 /**
- * A connection from a thread of your own to the actors (message-driven workers) that a `Supervisor`
- * runs. Create one with `openGuest`, and send messages through its `context`. To the actors, the
- * guest is just another actor.
+ * Lets your own thread exchange messages with a `Supervisor`'s actors, as if it were one of them.
+ * Actors are workers that communicate by messages. Create a guest with `openGuest`, and send
+ * messages through its `context`.
  */
 export interface Guest extends AsyncDisposable {
   /** The object through which this actor sends messages (`tell`) and requests (`ask`). */

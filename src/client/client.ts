@@ -85,17 +85,19 @@ export interface MachineClient {
   /**
    * Sends a command to the state machine, and resolves to its result and log index.
    *
-   * The call is linearizable, and the command is applied exactly once. Like any write, it can
-   * reject with `RAFT_TIMEOUT`, `RAFT_OVERLOADED` or `RAFT_VALUE_TOO_LARGE`. It also rejects with
-   * `RAFT_MACHINE_FAILED` in two cases. If the state machine threw, the command was not applied:
-   * the error's `details.outcome` is `rejected`, and its `cause` is what was thrown, with its
-   * stack. If the result is too large or cannot be encoded, the command was applied, and
-   * `details.outcome` is `unknown`.
+   * The call is linearizable. If it resolves, it applied the command exactly once. Like any write,
+   * it can reject with `RAFT_TIMEOUT`, `RAFT_OVERLOADED` or `RAFT_VALUE_TOO_LARGE`. It also rejects
+   * with `RAFT_MACHINE_FAILED` in two cases. If the state machine threw, the command was not
+   * applied: the error's `details.outcome` is `rejected`, and its `cause` is what was thrown, with
+   * its stack. If the result is too large or cannot be encoded, the command was applied but its
+   * result is lost. `details.outcome` is then `unknown`, so that you do not retry the command
+   * blindly.
    *
-   * To make retries safe, pass an idempotency key as `options.once`. Each state machine has its own
-   * namespace of these keys. A later call with the same key gets the first call's result or error,
-   * even if its command differs. To catch that mistake, set `once.fingerprint` to a value that
-   * identifies the command. A call with the same key but another fingerprint is then rejected.
+   * To make your own retries safe, pass an idempotency key as `options.once`. Each state machine
+   * has its own namespace of these keys. A later call with the same key gets the first call's
+   * result or error, even if its command differs. To catch that mistake, set `once.fingerprint` to
+   * a value that identifies the command. A call with the same key but another fingerprint is then
+   * rejected.
    *
    * Unlike writes to the key-value store, commands do not accept the `lock` option.
    */

@@ -81,14 +81,15 @@ export interface Machine {
    * should give equal bytes, because balsa compares the nodes' snapshots to detect corruption.
    * `cluster.waitForConverged()` compares them too.
    *
-   * The node copies the bytes immediately, so they may be a view of the live state.
+   * For a small state, return one `Uint8Array`. It may be a view of the live state, because the
+   * node copies it immediately. The node can do nothing else until you return.
    *
-   * The node is blocked during the call, so return a large state as an iterable of pieces that take
-   * a few milliseconds each to produce. The node reads the first piece immediately and applies
-   * commands between the later ones, but all pieces must show the state at the time of the first.
-   * Take them from immutable data, or copy what `apply` or `restore` is about to change. You can
-   * reuse one buffer for all pieces. If the node abandons the snapshot, it calls the iterator's
-   * `return` method, which runs the `finally` blocks of a generator.
+   * For a large state, return pieces that take a few milliseconds each to produce. The node reads
+   * the first piece immediately, and keeps applying commands between the later ones. All pieces
+   * must still show the state at the time of the first, so take them from immutable data, or copy
+   * what `apply` or `restore` is about to change. You can reuse one buffer for all pieces. If the
+   * node abandons the snapshot, it calls the iterator's `return` method, which runs the `finally`
+   * blocks of a generator.
    *
    * @example
    * class Table {

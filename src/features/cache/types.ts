@@ -20,9 +20,9 @@ export interface CacheOptions {
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long `cache.getOrLoad` waits for the underlying store to respond, in milliseconds. After
-   * that, it bypasses the cache and gets the value from your `load` function. Default: 1,000, or
-   * `timeoutMs` if that is given.
+   * How long `cache.getOrLoad` waits for the cache to respond, in milliseconds. After that, it
+   * bypasses the cache and gets the value from your `load` function. Default: 1,000, or `timeoutMs`
+   * if that is given.
    */
   readonly storeWaitMs?: number | undefined;
   /**
