@@ -129,6 +129,7 @@ export const importTable: ImportTable = {
     'api/write-limits',
     'api/write-outcome',
     'features/cache',
+    'features/shared/arguments',
     'features/shared/usage',
     'protocol/encoding/json-writer',
     'protocol/encoding/value-errors',
