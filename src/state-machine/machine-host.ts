@@ -335,7 +335,7 @@ function commandAt(reader: BatchReader, index: number): Value {
  * Returns the message of any thrown value. This must never throw, because that would stop every
  * node at the same log entry, on every restart.
  */
-function messageOf(error: unknown): string {
+export function messageOf(error: unknown): string {
   const text = tryOrUndefined(() => {
     if (!(error instanceof Error)) return stringText(error, 10_000);
     return typeof error.message === 'string' ? error.message : stringText(error.message, 10_000);

@@ -20,7 +20,7 @@ export function* piecesOf(
     requireSynchronous('snapshot', piece);
     if (!(piece instanceof Uint8Array)) {
       throw new TypeError(
-        `snapshot() must return a Uint8Array or an iterable of them, but it produced ${typeText(piece)}.`,
+        `snapshot() must return a Uint8Array or an iterable of them, but it produced ${typeText(piece)}`,
       );
     }
     yield piece;

@@ -24,7 +24,7 @@ import { type Outcome, outcome } from '../../protocol/outcome.js';
 import type { ResponseWriter } from '../../protocol/response.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf } from '../keys/version.js';
-import { type MachineHost, messageToBytes } from '../machine-host.js';
+import { type MachineHost, messageOf, messageToBytes } from '../machine-host.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey } from './key-commands.js';
@@ -167,7 +167,11 @@ function replaceMachines(
       machine.restore(state.bytes, state.version);
     } catch (error) {
       for (const [changed, old] of before) changed.restore(old, changed.version);
-      response.push(outcome.failed, messageToBytes(error));
+      // Sessions store this text, so every release must use the same words.
+      const method = before.has(machine) ? 'restore' : 'snapshot';
+      const why = messageOf((error as Error).cause);
+      const text = `the ${method} of the state machine failed: ${why}`;
+      response.push(outcome.failed, messageToBytes(new Error(text)));
       return false;
     }
   }

@@ -135,7 +135,10 @@ soak('custom machines are replaced together with the keys, or not at all', async
   await failing.set('k', 1);
 
   await source.importSnapshot(file);
-  const error = await t.throwsAsync(failing.importSnapshot(file), { message: /not six/ });
+  const error = await t.throwsAsync(failing.importSnapshot(file), {
+    // Sessions store this text, so it must not change between releases.
+    message: /the restore of the state machine failed: not six/,
+  });
 
   t.is(await source.machine('a').query(0), 5);
   t.like(error, { code: 'RAFT_MACHINE_FAILED', ...rejected });
