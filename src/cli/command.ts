@@ -118,5 +118,9 @@ export function failureOf(error: unknown): Failure {
   }
   // Any other error is a bug, so print its stack trace.
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return { exitCode: exitCode.failed, text: `balsa: Unexpected error: ${printableLines(text)}` };
+  const advice = 'This is probably a bug in balsa. Please report it.';
+  return {
+    exitCode: exitCode.failed,
+    text: `balsa: Unexpected error: ${printableLines(text)}\n${advice}`,
+  };
 }

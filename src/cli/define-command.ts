@@ -144,7 +144,7 @@ export function parseArgument<T>({ accept, expected }: Option<T>, name: string, 
     if (isIntegerOnly) {
       const message =
         `The value ${describe(word)} for ${name} is ambiguous, because the dot could be a ` +
-        `thousands separator. Pass ${expected}, written without a dot.`;
+        `thousands separator. Write ${word.replace('.', '')} or ${Number(word)}, without a dot.`;
       throw optionError(name, message);
     }
   }

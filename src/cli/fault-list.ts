@@ -69,23 +69,28 @@ export async function readFaultsAndLeaders(
 
 function itemOf(text: string, line: number): Band | PageLeader {
   const { name, leader, term, at, until, ...others } = Object(parseLine(text, line));
-  const invalidLine = (problem: string): Error =>
-    invalidHistory(line, `${problem}: ${formatValue(text)}`);
+  const invalidLine = (problem: string): Error => invalidHistory(line, problem);
   if (!isInteger(at) || !isInteger(until ?? at) || (until ?? at) < at) {
     throw invalidLine(
-      'needs an "at" time in integer nanoseconds, ' +
-        'and any "until" must be an integer that is not earlier',
+      "has a missing or invalid time. 'at' must be an integer number of nanoseconds, and the " +
+        "optional 'until' must be an integer that is not less than 'at'.",
     );
   }
   // Reject unknown keys when `until` is absent: with a misspelt `until`, the interval would appear
   // to last until the end of the history.
   const [unknownKey] = until === undefined ? Object.keys(others) : [];
   if (unknownKey !== undefined)
-    throw invalidLine(`has the unknown field ${formatValue(unknownKey)} and no "until" field`);
+    throw invalidLine(
+      `has the unknown field ${formatValue(unknownKey)}. ` +
+        "Expected only 'at', 'until', 'name', 'leader' and 'term'.",
+    );
   const time = { at, until: until ?? undefined };
   if (typeof name === 'string') return { name, ...time };
   if (typeof leader === 'string' && Number.isInteger(term)) return { leader, term, ...time };
-  throw invalidLine('needs either a "name" (for a fault) or a "leader" and a "term"');
+  throw invalidLine(
+    "describes neither a fault nor a leader. A fault needs a 'name', and a leader needs " +
+      "both 'leader' and 'term'.",
+  );
 }
 
 function isInteger(time: unknown): boolean {

@@ -96,7 +96,7 @@ export async function attach(
   if (!fitsSeed) {
     const message =
       '--seed cannot be used, because another process is already running the cluster in ' +
-      `${dataDir}.`;
+      `${dataDir}. Omit --seed.`;
     throw optionError('--seed', message);
   }
   const message =

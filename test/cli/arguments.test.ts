@@ -75,7 +75,7 @@ const refused: readonly Refusal[] = [
   },
   {
     args: 'bench --data-dir /nowhere/at/all',
-    says: /^RAFT_INVALID_OPTION: Cannot create a temporary directory in --data-dir: ENOENT: /,
+    says: /^RAFT_INVALID_OPTION: Cannot create a temporary directory in .* \(from --data-dir\): ENOENT: /,
   },
   { args: 'bench --peers zookeeper', says: /--peers is 'zookeeper'; expected one of etcd$/ },
   { args: 'bench --peers etcd --rate 5', says: /^Unknown option '--rate'/ },
@@ -106,7 +106,7 @@ const refused: readonly Refusal[] = [
   { args: 'bench recovery --recoveries 0', says: /^RAFT_INVALID_OPTION: --recoveries is '0'; / },
   {
     args: 'bench recovery --data-dir /nowhere/at/all',
-    says: /^RAFT_INVALID_OPTION: Cannot create a temporary directory in --data-dir: ENOENT: /,
+    says: /^RAFT_INVALID_OPTION: Cannot create a temporary directory in .* \(from --data-dir\): ENOENT: /,
   },
   {
     args: 'bench catch-up --nodes 2',
@@ -133,7 +133,10 @@ const refused: readonly Refusal[] = [
   { args: 'set “my key”', says: /<key> argument '“my' .* Use straight quotes/ },
   { args: 'delete --prefix ‘a/’', says: /'‘a\/’' for --prefix .* Use straight quotes/ },
   { args: 'log verify ', says: /<directory> argument must not be empty/ },
-  { args: 'set k v --ttl-ms 600.000', says: /'600.000' for --ttl-ms .* without a dot\.$/ },
+  {
+    args: 'set k v --ttl-ms 600.000',
+    says: /'600.000' for --ttl-ms .* Write 600000 or 600, without a dot\.$/,
+  },
   { args: 'sim replay 1.000', says: /'1.000' for seed .* without a dot\.$/ },
   { args: 'bench sizes --sizes 1,003', says: /--sizes is '1,003'/ },
   { args: 'bench sizes --sizes 1.000,3', says: /--sizes is '1.000,3'/ },

@@ -46,6 +46,6 @@ soak('balsa compile says why it has saved nothing, and that balsa works without 
   rmSync(join(cwd, 'lib/workers/replica-bundle.js'));
 
   await t.throwsAsync(run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile'), {
-    message: /RAFT_STORAGE_FAILED: Cannot save the bytecode.*works without it.*ENOENT/,
+    message: /RAFT_STORAGE_FAILED: Cannot save the bytecode.*ENOENT.*works without it/,
   });
 });

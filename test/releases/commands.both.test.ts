@@ -81,7 +81,7 @@ test.serial('bench restart accepts 448 MiB of values, and no more', async (t) =>
 
   t.regex(
     most.stderr,
-    /Cannot create a temporary directory in --data-dir/,
+    /Cannot create a temporary directory in .* \(from --data-dir\)/,
     'the size was accepted',
   );
   t.regex(more.stderr, /data limit of 448 MiB\. Reduce --keys/);

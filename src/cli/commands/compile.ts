@@ -24,9 +24,9 @@ Examples:
       stdout.write(`Saved the bytecode to ${writeBytecode()}\n`);
     } catch (cause) {
       const message =
-        "Cannot save the bytecode. Run this command where balsa's package directory is " +
-        'writable, or skip it, since balsa also works without it. Cause: ' +
-        `${(cause as Error).message}`;
+        `Cannot save the bytecode that speeds up balsa's startup (${(cause as Error).message}). ` +
+        "Make balsa's package directory writable, or skip this command, since balsa also " +
+        'works without it.';
       throw new RaftError('RAFT_STORAGE_FAILED', message, { cause });
     }
   },

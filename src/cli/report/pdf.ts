@@ -52,7 +52,7 @@ export async function writePdf(
   }
   await writeFor('--pdf', async () => {
     // Work on the same file system as the PDF, so that the result can be renamed into place.
-    using directory = new ScratchDirectory(dirname(pdf));
+    using directory = new ScratchDirectory(dirname(pdf), '--pdf');
     const [source, printed] = ['report.html', 'report.pdf'].map((file) =>
       resolve(directory.path, file),
     ) as [string, string];
@@ -107,7 +107,10 @@ async function print(
     const child = execFile(browser, words, { timeout: limitMs }, (error, _stdout, stderr) => {
       signal.removeEventListener('abort', end);
       if (error === null) done();
-      else fail(new Error(stderr.trim().split('\n').at(-1) || error.message));
+      else {
+        const why = stderr.trim().split('\n').at(-1) || error.message;
+        fail(new Error(`The browser ${browser} failed to print the page: ${why}`));
+      }
     });
     // Kill the browser ourselves: with its `signal` option, `execFile` would not wait for the exit.
     signal.addEventListener('abort', end);

@@ -155,7 +155,8 @@ function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
   );
   if (lost === undefined) return;
   throw invalidInputLog(
-    `The recording is incomplete: ${lost.id} sent messages, but its input log is missing.`,
+    `The recording is incomplete: ${lost.id} sent messages, but its input log is missing. ` +
+      'Restore that file, or record the run again.',
   );
 }
 

@@ -27,7 +27,7 @@ const freshSeeds = 300;
 
 /** Parses a range `A..B`, or a single seed. */
 const seedRange: Option<SeedRange> = {
-  expected: `a seed or a range such as 1..1000, from 0 to ${seedMax}`,
+  expected: `a seed (an integer from 0 to ${seedMax}) or a range such as 1..1000`,
   accept: (word) => {
     const parts = /^(\d{1,13})(?:\.\.(\d{1,13}))?$/.exec(String(word)) ?? [];
     const [, first, last = first] = parts;

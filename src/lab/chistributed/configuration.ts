@@ -30,8 +30,8 @@ export interface ConfigurationSource {
  * may also be a list. `node-executable` is accepted but ignored, because balsa runs the nodes
  * itself.
  *
- * Rejects with `RAFT_INVALID_OPTION`. The message is the text that the original prints after
- * `ERROR: `.
+ * Rejects with `RAFT_INVALID_OPTION`. With `isStrict`, the message is the text that the original
+ * prints after `ERROR: `.
  */
 export async function readNodes(
   source: ConfigurationSource,
@@ -40,18 +40,24 @@ export async function readNodes(
   const overrides = (source.overrides ?? []).map(readOverride);
   const fromFile = source.file === undefined ? [] : await readEntries(source.file, { isStrict });
   const entries = new Map<string, unknown>([...fromFile, ...overrides]);
+  // Strict mode prints the original's messages exactly.
+  const option = isStrict ? 'nodes' : "'nodes'";
+  const hint = isStrict ? '' : '. List the nodes as "nodes: a b c", or pass -c nodes="a b c".';
+  const noValue = `Option ${option} must have a value${hint}`;
   if (!entries.has('nodes')) {
     const where = source.file ?? '(none given)';
-    throw invalid(`Configuration file ${where} does not include required option nodes`);
+    throw invalid(`Configuration file ${where} does not include required option ${option}${hint}`);
   }
   const nodes = entries.get('nodes');
-  if (nodes === null || nodes === undefined) throw invalid('Option nodes must have a value');
+  if (nodes === null || nodes === undefined) throw invalid(noValue);
   const isList = !isStrict && Array.isArray(nodes) && nodes.every((id) => typeof id === 'string');
   if (typeof nodes !== 'string' && !isList) {
-    throw invalid('Option nodes must be a single string of node names separated by spaces');
+    throw invalid(
+      `Option ${option} must be a single string of node names separated by spaces${hint}`,
+    );
   }
   const names = new Set(namesIn([nodes].flat().join(' ')));
-  if (names.size === 0) throw invalid('Option nodes must have a value');
+  if (names.size === 0) throw invalid(noValue);
   return [...names];
 }
 

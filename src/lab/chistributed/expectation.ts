@@ -156,7 +156,9 @@ class ExpectationParser {
       const directive = directiveOf(line);
       if (directive === 'end') return (next) => ({ lines, next });
       if (directive !== undefined)
-        throw this.#invalid("An '%% any order' block cannot contain other directives.");
+        throw this.#invalid(
+          "A '%% any order' block cannot contain other directives. Close it with '%% end' first.",
+        );
       lines.push(textOf(line));
     }
     throw this.#invalid("'%% any order' has no matching '%% end'.", opened);

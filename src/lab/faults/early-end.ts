@@ -39,7 +39,7 @@ export function errorFor(reason: Reason): Error {
   if (reason === 'plain') return new Interrupted('The test workload interrupted this call.');
   return new RaftError(
     'RAFT_TIMEOUT',
-    'The test workload simulated a timeout of another request.',
+    "balsa's fault test interrupted this call on purpose with a fake timeout error.",
     {
       details: { outcome: reason === 'done' ? 'unknown' : 'rejected' },
       settle: async () => ({ done: true, revision: 1 }),

@@ -201,7 +201,9 @@ export class Nemesis {
       return needsSimulator(fault) && target.simulate === undefined;
     });
     if (unsupported !== undefined) {
-      const text = `The fault '${unsupported.fault.kind}' works only in a simulated cluster.`;
+      const text =
+        `The fault '${unsupported.fault.kind}' works only in a simulated cluster. ` +
+        'Remove it from the fault plan.';
       throw new RaftError('RAFT_INVALID_OPTION', text);
     }
     return plan.flatMap((planned) => [

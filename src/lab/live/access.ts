@@ -52,11 +52,14 @@ export function checkAccess(
   if (isRead || access === 'control' || (access === 'write' && isDataOrder)) return;
   if (access === 'read' && granted !== 'read') {
     const message =
-      'The dashboard is showing a read-only copy of the data directory. To make changes, start the application that uses it.';
+      'The dashboard is showing a read-only copy of the data directory. ' +
+      'To make changes, start the application that uses it.';
     throw new RaftError('RAFT_ACCESS_DENIED', message);
   }
   const now =
-    access === 'read' ? 'The dashboard is read-only.' : 'The dashboard can only change data.';
+    access === 'read'
+      ? 'The dashboard is read-only.'
+      : 'The dashboard was started with permission to change data only.';
   const advice = isDataOrder
     ? 'Restart it with --write to change data, or with --control to also inject faults.'
     : 'Restart it with --control to inject faults or change the cluster.';

@@ -61,7 +61,8 @@ const latencyEveryMs = 250;
 const latencyMsMax = 500;
 
 const oldHostMessage =
-  'The host process runs balsa 0.3.0 or earlier, which does not provide this information. Upgrade balsa in that application.';
+  'The dashboard cannot show this information, because the process that hosts the store runs ' +
+  'balsa 0.3.0 or earlier. Upgrade balsa in that application.';
 const unresponsiveMessage = 'The process that runs this cluster is not responding';
 /** The fault state of a healthy cluster. */
 const healthy: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };

@@ -275,7 +275,8 @@ export class Controls implements AsyncDisposable {
     if (checkResult === undefined) {
       throw new RaftError(
         'RAFT_INVALID_OPTION',
-        'There are no recent calls to check. Start the clients first.',
+        'Cannot check linearizability, because there are no recent calls to check. ' +
+          'Start the clients first.',
       );
     }
     const { sinceMs, ...verdict } = checkResult;

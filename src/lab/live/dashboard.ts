@@ -105,7 +105,8 @@ export async function dashboard(
   if (hasClients && access !== 'control') {
     throw optionError(
       'hasClients',
-      `'hasClients' requires 'access' to be 'control', but it is '${access}'.`,
+      `The option 'hasClients' cannot be used while 'access' is '${access}'. ` +
+        "Set 'access' to 'control', or omit 'hasClients'.",
     );
   }
   // This call serves only to reject if the cluster is closed.

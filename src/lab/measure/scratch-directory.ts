@@ -27,16 +27,17 @@ export class ScratchDirectory implements Disposable {
   readonly #remove = (): void => rmSync(this.path, removal);
 
   /**
-   * Creates an empty directory inside `parent` (the value of `--data-dir`), or else inside the
-   * system's temporary directory. Throws `RAFT_INVALID_OPTION` if that fails.
+   * Creates an empty directory inside `parent`, or else inside the system's temporary directory.
+   * Throws `RAFT_INVALID_OPTION` if that fails, naming `flag` as the source of `parent`.
    */
-  constructor(parent?: string) {
+  constructor(parent?: string, flag: string = '--data-dir') {
     try {
       this.path = mkdtempSync(join(parent ?? tmpdir(), 'balsa-'));
     } catch (error) {
-      const option = parent === undefined ? 'TMPDIR' : '--data-dir';
+      const option = parent === undefined ? 'TMPDIR' : flag;
       const why = error instanceof Error ? error.message : String(error);
-      const message = `Cannot create a temporary directory in ${option}: ${why}`;
+      const place = parent ?? tmpdir();
+      const message = `Cannot create a temporary directory in ${place} (from ${option}): ${why}`;
       throw new RaftError('RAFT_INVALID_OPTION', message, {
         cause: error,
         details: { option },

@@ -109,7 +109,9 @@ class Playback {
     }
     const player = this.#players.get(inputLog);
     if (player === undefined)
-      throw new RangeError("The input log does not start with a 'begin' record.");
+      throw new RangeError(
+        "The input log does not start with a 'begin' record, so it is incomplete or damaged.",
+      );
     if (record.kind === 'end') {
       this.#probe?.end(player.id);
       return;

@@ -234,7 +234,9 @@ class SeedRun {
     if (violation !== undefined) {
       const text =
         'The simulated cluster violated the invariant ' +
-        `'${violation.invariant}': ${violation.text}`;
+        `'${violation.invariant}': ${violation.text}\n  Unless the test uses a custom ` +
+        'state machine that is not deterministic, this is a bug in balsa. ' +
+        'Please report it with the seed.';
       return new RaftError('RAFT_BROKEN_INVARIANT', text, { cause: violation.error });
     }
     const isEndless = this.#ownSteps > bed.setup.stepsMax;

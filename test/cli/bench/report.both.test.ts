@@ -59,7 +59,10 @@ test('a browser that fails is quoted, and leaves no half PDF', async (t) => {
   const { error, files } = await printWith(t, `${printing}\necho no display >&2; exit 3`);
 
   t.is(error?.code, 'RAFT_INVALID_OPTION');
-  t.is(error?.message, 'Cannot write the --pdf output: no display');
+  t.regex(
+    error?.message ?? '',
+    /^Cannot write the --pdf output: The browser .* failed to print the page: no display$/,
+  );
   t.deepEqual(files, []);
 });
 

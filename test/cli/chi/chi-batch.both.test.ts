@@ -95,7 +95,7 @@ soak(
     );
     t.regex(
       failures[0].failure,
-      /^The script exited with code 255: ERROR: Option nodes must be a single string/,
+      /^The script exited with code 255: ERROR: Option 'nodes' must be a single string/,
     );
   },
 );

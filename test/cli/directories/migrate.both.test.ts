@@ -83,7 +83,7 @@ test.serial('a source or an option that cannot be used is named', async (t) => {
     ['missing .--from. does not exist', '--from', join(directory, 'missing')],
     ['does not contain a cluster', '--from', directory],
     ['RAFT_SNAPSHOT_FOREIGN', '--from', text],
-    ['target is .etcd://.*expected a URL such as etcd://HOST:PORT', '--from', 'etcd://'],
+    ['.etcd://. for --from is not a valid etcd URL', '--from', 'etcd://'],
     [
       'Cannot read the JSON file .* for --from-options: .*JSON',
       '--from',

@@ -68,6 +68,12 @@ for (const [content, text] of refused) {
   });
 }
 
+test('outside strict mode, a missing list of nodes is explained', async (t) => {
+  await t.throwsAsync(nodesOf('other: 1'), {
+    message: /does not include required option 'nodes'\. List the nodes as "nodes: a b c"/,
+  });
+});
+
 test('an override has exactly one = and two sides (§1)', async (t) => {
   for (const override of ['nodes', 'nodes=', '=a', 'nodes=a=b', '=', '']) {
     await t.throwsAsync(readNodes({ overrides: [override] }), {

@@ -108,7 +108,7 @@ for (const [lines, says] of [
   [['a', '%% either', 'b', '%% or'], "x.expected:2: '%% either' has no matching '%% end'."],
   [
     ['%% any order', '%% either', '%% end', '%% end'],
-    "x.expected:2: An '%% any order' block cannot contain other directives.",
+    "x.expected:2: A '%% any order' block cannot contain other directives. Close it with '%% end' first.",
   ],
 ] as const) {
   test(`an expectation is rejected: ${says}`, (t) => {

@@ -169,7 +169,7 @@ soak('an order that cannot be carried out says why', async (t) => {
   t.regex(noOrder.text, /^order is 'shout'; expected one of pause, /);
   t.deepEqual(nothing, {
     isDone: false,
-    text: 'There are no recent calls to check. Start the clients first.',
+    text: 'Cannot check linearizability, because there are no recent calls to check. Start the clients first.',
   });
 });
 

@@ -195,7 +195,10 @@ test.serial('a queue shows its workers, limits, progress and results, and obeys'
   t.is(await order('retry-failed'), 'Retried 2 jobs.');
   t.is(await order('retry-failed'), 'There are no failed jobs to retry.');
   t.is(await order('cancel-job', { id: 'runs' }), 'The job was cancelled.');
-  t.is(await order('cancel-job', { id: 'done' }), 'This job has already finished or been removed.');
+  t.is(
+    await order('cancel-job', { id: 'done' }),
+    "Cannot cancel job 'done', because it has already finished or been removed.",
+  );
   t.like((await page.ask('queues', {})).rows, [
     {
       waiting: 2,

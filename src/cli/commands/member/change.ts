@@ -49,7 +49,7 @@ export const addCommand: CommandMaker = define({
   examples: `
 Examples:
   balsa member add --data-dir data
-  balsa member add n4 --learner --data-dir data`,
+  balsa member add reader --learner --data-dir data`,
   options: {
     ...changeFlags,
     learner: setting(

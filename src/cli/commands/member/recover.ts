@@ -74,8 +74,8 @@ function directoriesOf(words: readonly string[], dataDir: string | undefined): D
     const [, name, path] = /^([^=]+)=(.+)$/s.exec(word) ?? [];
     if (name === undefined || path === undefined || paths.has(name)) {
       const message =
-        `Invalid argument ${describe(word)}. Pass NAME=PATH exactly once for each node, ` +
-        'or use --data-dir.';
+        `Invalid argument ${describe(word)}. Pass each node's name and directory as NAME=PATH, ` +
+        'exactly once for each node, or use --data-dir.';
       throw optionError('paths', message);
     }
     paths.set(name, path);

@@ -21,6 +21,7 @@ import { openEtcdStore } from '../../../etcd/store.js';
 import { dataFormat } from '../../../storage/format.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
+import { checkEtcdUrl } from '../../etcd-url.js';
 import { openDirectory, openExclusively, openRaw, snapshotBytesMax } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
 import { createProgress } from '../../terminal/progress.js';
@@ -178,7 +179,7 @@ async function openSource(
   signal: AbortSignal,
 ): Promise<OpenedSource> {
   if (isEtcd(from)) {
-    const store = await openEtcdStore(from, { ...given, ...rawBytes });
+    const store = await openEtcdStore(checkEtcdUrl('--from', from), { ...given, ...rawBytes });
     return { ...closing(store), timeLeftOf: (leaseId) => store.timeLeftOf(leaseId) };
   }
   const found = statSync(from, { throwIfNoEntry: false });
@@ -234,6 +235,7 @@ function closing(store: Store, owner: AsyncDisposable = store): OpenedStore {
 async function openTarget(flags: Flags, given: object): Promise<OpenedStore | undefined> {
   const { to, dryRun, replace } = flags;
   if (isAddress(to)) {
+    checkEtcdUrl('--to', to);
     // Enable `exactlyOnce`, so that the loss of an etcd member does not abort a long copy.
     return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...rawBytes }));
   }

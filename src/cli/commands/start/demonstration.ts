@@ -318,7 +318,8 @@ class Story {
     if (error === undefined) {
       throw new RaftError(
         'RAFT_BROKEN_INVARIANT',
-        `${nodeId} acknowledged a write while it was isolated and had no quorum.`,
+        `${nodeId} acknowledged a write while it was isolated and had no quorum. ` +
+          'This is a bug in balsa. Please report it.',
       );
     }
     if (!isRaftError(error)) throw error;

@@ -166,7 +166,8 @@ async function codecOf(
       const found = codecOfBytes(sample.value);
       if (found === 'balsa') return found;
       const message =
-        `This store does not record its codec, and the value of ${formatKey(sample.key)} appears ` +
+        `Cannot tell how to encode the value: this store does not record its codec, and the ` +
+        `existing value of ${formatKey(sample.key)} appears ` +
         `to use the '${found}' codec. Set --codec to the codec that your applications use.`;
       throw optionError('--codec', message);
     }

@@ -68,9 +68,9 @@ export function parseTagged(json: unknown, level = 0): unknown {
   if (made && isPrintedAs(made[0], kind, value)) return made[0];
   const message =
     `The value contains an object tagged "${tagProperty}": ${jsonOfValue(kind, 40).slice(0, 40)} ` +
-    'that cannot be stored. A tagged object must be written exactly as "balsa get" prints it, ' +
-    'and its type must be undefined, BigInt, Number, Date, RegExp, Map, Set, Object, Boxed or ' +
-    'a binary type such as Uint8Array.';
+    'that cannot be stored. That property marks a type that JSON lacks: undefined, BigInt, ' +
+    'Number, Date, RegExp, Map, Set, Object, Boxed or a binary type such as Uint8Array. ' +
+    'Write such an object exactly as "balsa get" prints it.';
   throw optionError('the value', message);
 }
 

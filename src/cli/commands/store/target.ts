@@ -24,6 +24,7 @@ import { type Setting, setting, type ValuesOf } from '../../../base/options/sett
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
+import { checkEtcdUrl } from '../../etcd-url.js';
 import { type OpenedDirectory, openDirectory } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
 import { codecOfBytes } from './value-json.js';
@@ -121,7 +122,7 @@ export async function openDecoded(
  * exactly one is given.
  */
 export function placeOf({ dataDir, store: url, storeOptions }: TargetFlags): string {
-  if (url !== undefined && dataDir === undefined) return url;
+  if (url !== undefined && dataDir === undefined) return checkEtcdUrl('--store', url);
   if (dataDir === undefined || url !== undefined) {
     const message =
       url === undefined

@@ -8,6 +8,7 @@
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { assertNever, isRaftError, RaftError } from '../../../base/errors.js';
+import { describe } from '../../../base/options/options.js';
 import { clearCache } from '../../../features/cache/overview.js';
 import { changeFailedJobs } from '../../../features/queue/bulk.js';
 import { openQueue } from '../../../features/queue/index.js';
@@ -23,12 +24,17 @@ export async function changeStore(
   switch (order.order) {
     case 'retry-job':
       if (await openQueue(store, order.queue).retry(order.id)) return 'The job was queued to run.';
-      throw rejection('This job is no longer failed or delayed.');
+      throw rejection(
+        `Cannot retry job ${describe(order.id)}, because its state has changed since it was ` +
+          'listed. Only failed or delayed jobs can be retried.',
+      );
     case 'retry-failed':
       return await retryFailed(store, order.queue, signal);
     case 'cancel-job':
       if (await openQueue(store, order.queue).cancel(order.id)) return 'The job was cancelled.';
-      throw rejection('This job has already finished or been removed.');
+      throw rejection(
+        `Cannot cancel job ${describe(order.id)}, because it has already finished or been removed.`,
+      );
     case 'pause-queue':
       await openQueue(store, order.queue).pause();
       return 'The queue was paused. Active jobs keep running.';
@@ -37,38 +43,49 @@ export async function changeStore(
       return 'The queue was resumed.';
     case 'clear-cache':
       if (await clearCache(store, order.name)) return 'The cache was cleared.';
-      throw rejection('This cache is already empty.');
+      throw rejection(
+        `The cache ${describe(order.name)} is already empty, so there is nothing to clear.`,
+      );
     case 'remove-job': {
       const { queue, id, state } = order;
       if (await openQueue(store, queue).remove(id, { state })) return 'The job was removed.';
       throw rejection(
         state === 'active'
-          ? 'An active job cannot be removed. Cancel it instead.'
-          : `This job is no longer ${state}.`,
+          ? `Cannot remove job ${describe(id)}, because it is active. Cancel it instead.`
+          : `Cannot remove job ${describe(id)}, because it has left the '${state}' state ` +
+              'since it was listed. Check its current state and try again.',
       );
     }
     case 'delete-key': {
+      const keyRejection = (why: string): RaftError =>
+        rejection(`Cannot delete the key ${describe(order.key)}, because ${why}`);
       // Deleting an internal key directly would corrupt the counters of its queue or cache.
       if (kindOf(order.key) === 'queue')
-        throw rejection('This key belongs to a queue. Remove the job instead.');
+        throw keyRejection('it is part of a job queue. Remove the job instead.');
       if (kindOf(order.key) === 'cache')
-        throw rejection('This key belongs to a cache. Clear the cache instead.');
+        throw keyRejection('it is part of a cache. Clear the cache instead.');
       if (kindOf(order.key) === 'once')
-        throw rejection('This key is an idempotency record, and cannot be deleted.');
+        throw keyRejection(
+          'it is an idempotency record, which keeps a retried write from being applied twice.',
+        );
       const { key, revision: ifRevision } = order;
       const { succeeded, existed, entry } = await store.delete(
         key,
         ifRevision ? { ifRevision } : {},
       );
       if (succeeded && existed) return 'The key was deleted.';
-      if (entry === undefined) throw rejection('This key no longer exists.');
-      throw rejection(
-        'This key has changed since it was listed. Try again, or delete it from the console in the Cluster view.',
+      if (entry === undefined) throw keyRejection('it no longer exists.');
+      throw keyRejection(
+        'it has changed since it was listed. Try again, or ' +
+          'delete it from the console in the Cluster view.',
       );
     }
     case 'break-lock':
       if (await store.breakLock(order.name, { token: order.token })) return 'The lock was broken.';
-      throw rejection('The listed holder has already released the lock.');
+      throw rejection(
+        `The lock ${describe(order.name)} was not broken, because the holder shown on the page ` +
+          'has already released it.',
+      );
     default:
       return assertNever(order);
   }
@@ -81,10 +98,10 @@ async function retryFailed(store: BalsaStore, name: string, signal: AbortSignal)
     const more = failure.isUnknown ? ' (possibly more)' : '';
     const { error } = failure;
     const why = isRaftError(error, 'RAFT_STOPPED')
-      ? 'The host process exited.'
+      ? 'The process that hosts the store exited.'
       : Object(error).message;
     throw new Error(
-      `${done}${more} before an error occurred. Click "Retry all" again to retry the rest. ${why}`,
+      `${done}${more} before an error occurred: ${why} Click "Retry all" again to retry the rest.`,
     );
   }
   if (changed > 0) return `${done}.`;

@@ -224,7 +224,12 @@ export class OrderRunner {
     world.countCoverage(`fault at a step: ${fault.kind}`);
     if (fault.kind === 'abort') {
       world.requestFlush();
-      this.#abort.abort(new RaftError('RAFT_TIMEOUT', 'the caller has no more time'));
+      this.#abort.abort(
+        new RaftError(
+          'RAFT_TIMEOUT',
+          'The simulator aborted the membership change on purpose, to imitate a timeout.',
+        ),
+      );
     } else if (fault.kind === 'lose') {
       for (const id of this.#nodesOf(fault.nodes)) this.#process.lose(id);
     } else if (fault.kind === 'roster-errors') {

@@ -267,7 +267,11 @@ export class FileDisk implements Disk {
         'what is durable is found again',
         `${nodeId} did not recover what it had made durable. After restarting, it has ${first}.`,
       );
-    throw new RaftError('RAFT_STORAGE_CORRUPT', `${nodeId} has ${first}`);
+    throw new RaftError(
+      'RAFT_STORAGE_CORRUPT',
+      `After a simulated restart, the data on ${nodeId}'s disk differs from what the node had ` +
+        `stored: it has ${first}.`,
+    );
   }
 
   /** Picks a random file that contains data, and returns its path and the length of that data. */

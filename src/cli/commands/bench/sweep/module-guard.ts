@@ -24,8 +24,8 @@ export async function guardModules(
   const onRejection = (cause: unknown): void => {
     if (moduleFailure.signal.aborted) return;
     const message =
-      'The --workload module must await each of its calls. It left this promise rejection ' +
-      `unhandled: ${thrownText(cause)}`;
+      `The --workload module left a promise rejection unhandled (${thrownText(cause)}). ` +
+      'The module must await each of its calls.';
     moduleFailure.abort(optionError('--workload', message, cause));
   };
   const onIdle = (): void => {
