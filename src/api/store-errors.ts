@@ -12,7 +12,9 @@ import type { LeaseId } from './store.js';
 
 /** The error for a revision that has been compacted. `oldest` is the oldest one still available. */
 export function compacted(revision: number, oldest: number): RaftError {
-  const message = `Revision ${revision} has been compacted. The oldest available revision is ${oldest}.`;
+  const advice =
+    oldest > revision ? `The oldest available revision is ${oldest}.` : 'Use a later revision.';
+  const message = `Revision ${revision} has been compacted. ${advice}`;
   return new RaftError('RAFT_COMPACTED', message, {
     details: { outcome: 'rejected', revision: oldest },
   });

@@ -106,7 +106,8 @@ export function timedOut(batch: Batch, known: AttemptFailure | undefined): RaftE
   const cause = last && causeOf(last);
   const code = last?.reason === 'log-full' ? 'RAFT_LOG_FULL' : 'RAFT_TIMEOUT';
   const why = cause ? cause.message : describeNoResponse(batch);
-  const message = `${describeTimeout(batch)} ${why}`;
+  const isOfOtherBatch = last !== undefined && lastFailureOf(batch) === undefined;
+  const message = `${describeTimeout(batch)} ${isOfOtherBatch ? 'An earlier request failed: ' : ''}${why}`;
   return new RaftError(code, message, {
     ...(cause ? { cause } : {}),
     details: { outcome: batch.failedOutcome, timeoutMs, attempts: batch.delivery.attempts },
@@ -241,14 +242,12 @@ export function noSpace(
 export function storeFull(usage: Buffer, note = ''): RaftError {
   const advice =
     usage.length < 32
-      ? "Delete some keys or raise 'storeBytesMax', whose default in a container depends on the memory limit."
+      ? "Delete some keys. Raising 'storeBytesMax' also helps, unless the disk is full or the store " +
+        "has the maximum number of keys. A container's memory limit lowers that option's default."
       : adviceOnRecords(usage);
-  return new RaftError(
-    'RAFT_OVERLOADED',
-    "The store is full: it has reached 'storeBytesMax', the maximum number of keys, or the " +
-      `capacity of its disk. ${note && `${note} `}${advice}`,
-    { details: { outcome: 'rejected', resource: 'store' } },
-  );
+  return new RaftError('RAFT_OVERLOADED', `The store is full. ${note && `${note} `}${advice}`, {
+    details: { outcome: 'rejected', resource: 'store' },
+  });
 }
 
 /**

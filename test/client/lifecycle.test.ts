@@ -263,7 +263,7 @@ test('a ring buffer that stays full causes an error that says so', async (t) => 
   t.is(call.summary, 'RAFT_TIMEOUT rejected');
   t.regex(
     messageOf(call),
-    /never sent\. n1 is not reading incoming requests, and its request queue is full/,
+    /never sent\. An earlier request failed: n1 is not reading incoming requests, and its request queue is full/,
   );
   t.true(filling.every(({ summary }) => summary === 'pending'));
 });

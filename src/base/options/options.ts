@@ -287,8 +287,9 @@ export function optionError(name: string, message: string, cause?: unknown): Raf
  * names, and lists them all only if none is close.
  */
 export function nameAdvice(given: string, names: readonly string[]): string {
-  if (names.length === 0) return 'There are none.';
-  return suggestion(given, names) ?? `Expected one of ${names.join(', ')}.`;
+  if (names.length === 0) return 'None are defined.';
+  const all = names.length === 1 ? `'${names[0]}'` : `one of ${names.join(', ')}`;
+  return suggestion(given, names) ?? `Expected ${all}.`;
 }
 
 /** Creates the error for a node id that does not exist. */

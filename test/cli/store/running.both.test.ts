@@ -44,7 +44,7 @@ test.serial(
         /--once-records cannot be combined with a key/,
       ],
       [['get', 'a\ufffd', '--data-dir', 'a'], /is not valid UTF-8/],
-      [['get', '-\u001b[2J'], /Unknown option '-\\u001b\[2J'/],
+      [['get', '-\u001b[2J'], /Unknown option '-\\x1B\[2J'/],
     ] as const;
 
     for (const [words, message] of cases) {

@@ -103,7 +103,10 @@ test('a write that waits for its registration says why it was never sent', async
   await cluster.advance(310);
 
   t.is(call.summary, 'RAFT_TIMEOUT rejected');
-  t.regex(messageOf(call), /was never sent\. n\d reports no leader: either there is no quorum/);
+  t.regex(
+    messageOf(call),
+    /was never sent\. An earlier request failed: n\d reports no leader: either there is no quorum/,
+  );
 });
 
 test('a request that a node could not parse fails immediately', async (t) => {

@@ -42,7 +42,7 @@ test.serial('an unknown state machine is rejected with an error that names it', 
 
   const missing = {
     code: 'RAFT_WRONG_MACHINE',
-    message: /^Unknown state machine 'out'\. Expected one of in\.$/,
+    message: /^Unknown state machine 'out'\. Expected 'in'\.$/,
   };
   t.throws(() => cluster.machine('out'), missing);
   await t.throwsAsync(cluster.submit(1), {
