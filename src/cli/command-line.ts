@@ -113,8 +113,8 @@ const groups: Readonly<Record<string, readonly CommandMaker[]>> = {
     snapshotCommand,
     migrateCommand,
     unlockCommand,
-    compileCommand,
   ],
+  'Other:': [compileCommand],
 };
 
 /**
@@ -135,15 +135,26 @@ export function createProgram(terminal: Terminal, end: (exitCode: number) => voi
       writeErr: (text) => terminal.stderr.write(text),
     })
     // Without the arguments of each command, its summary fits on one line.
-    .configureHelp({ subcommandTerm: (command) => command.name() })
+    .configureHelp({ subcommandTerm: (command) => command.name(), formatItemList })
     .addHelpText('after', examples);
   for (const [heading, makers] of Object.entries(groups)) {
     program.commandsGroup(heading);
     for (const add of makers) add(program, terminal, end);
   }
-  program.commandsGroup('Help:').helpCommand('help [command]', 'print the help of a command');
+  program.helpCommand('help [command]', 'print the help of a command');
   reportUsageErrors(program, terminal.stderr);
   return program;
+}
+
+/**
+ * Formats one list of the help. The groups form a single `Commands:` section, because tools that
+ * parse the help look for that heading. They stop at an empty line, so the separators hold a space.
+ */
+function formatItemList(heading: string, items: string[]): string[] {
+  const headings = Object.keys(groups);
+  if (!headings.includes(heading)) return items.length === 0 ? [] : [heading, ...items, ''];
+  const before = heading === headings[0] ? ['Commands:'] : [];
+  return [...before, ` ${heading}`, ...items, heading === headings.at(-1) ? '' : ' '];
 }
 
 const examples = `

@@ -27,6 +27,8 @@ function sentencesOf(command: Command, message: string): string {
   const text = message.replace(/^error: |\n\(Did you mean .*\?\)\n$/g, '').trim();
   const [, flag] = /^option '(.*) <.*>' argument missing$/.exec(text) ?? [];
   if (flag !== undefined) return `Option '${flag}' requires a value.`;
+  const [, required] = /^required option '(\S+) .*' not specified$/.exec(text) ?? [];
+  if (required !== undefined) return `Missing required option '${required}'.`;
   const help = command.createHelp();
   const [operand = ''] = command.args;
   // `balsa --json status` runs the default command, `start`, with `status` as an argument.

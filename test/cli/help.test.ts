@@ -18,7 +18,7 @@ const paths = pathsBelow(createProgram(terminal, () => undefined));
 test('the help lists every command under a heading, on one line each', async (t) => {
   const { stdout } = await balsaHere(['--help']);
 
-  const groups = stdout.split('\n\n').filter((part) => /^(?!Options|Ex[ai]).*:\n/.test(part));
+  const groups = /\nCommands:\n(.*?)\n\n/s.exec(stdout)[1].split('\n \n');
   const listed = groups.flatMap((group) => group.split('\n').slice(1));
   t.true(groups.length >= 5);
   t.deepEqual(
@@ -47,6 +47,7 @@ const mistakes = {
   'queue lst': `Unknown command 'lst'. Did you mean 'list'? See "balsa queue --help".`,
   'bench failovr': `Unknown command 'failovr'. Did you mean 'failover'? See "balsa bench --help".`,
   '--json status': `The command must come first. Put the options after 'status'. See "balsa start --help".`,
+  'migrate --from a': `Missing required option '--to'. See "balsa migrate --help".`,
   run: `Missing required argument 'file'. See "balsa run --help".`,
 };
 

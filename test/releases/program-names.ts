@@ -36,18 +36,11 @@ async function commandNames(words: readonly string[]): Promise<string[]> {
   const { stdout: help } = await balsaHere([...words, '--help']);
   const command = ['balsa', ...words].join(' ');
   const names = [`command ${command}`, ...flagsIn(help, command)];
-  const titles = words.length === 0 ? commandGroupsIn(help) : ['Commands'];
-  for (const { term } of titles.flatMap((title) => rowsOf(help, title))) {
+  for (const { term } of rowsOf(help, 'Commands')) {
     const [name = ''] = term.split(' ');
     if (name !== 'help') names.push(...(await commandNames([...words, name])));
   }
   return names;
-}
-
-/** The help of `balsa` itself lists its commands in groups, between its options and examples. */
-function commandGroupsIn(help: string): string[] {
-  const titles: string[] = help.match(/^\S.*(?=:$)/gm) ?? [];
-  return titles.slice(titles.indexOf('Options') + 1, titles.indexOf('Examples'));
 }
 
 /** Each flag, and each word that it accepts as its value. */
@@ -63,7 +56,9 @@ function flagsIn(help: string, command: string): string[] {
 /** The two columns of a section of a help. */
 function rowsOf(help: string, title: string): { term: string; text: string }[] {
   const section = help.split(`\n${title}:\n`)[1]?.split('\n\n')[0];
-  return (section?.split(/\n(?= {2}\S)/) ?? []).map((row) => {
+  // The headings of the command groups are indented less than the rows.
+  const rows = section?.split(/\n(?= {1,2}\S)/).filter((row) => row.startsWith('  ')) ?? [];
+  return rows.map((row) => {
     const [term = '', ...rest] = row.trim().split(/\s{2,}/);
     return { term, text: rest.join(' ') };
   });

@@ -37,7 +37,6 @@ export const exceptions: Record<string, string[]> = {
  * old test searches for them itself. The keys are test files. Empty this after each release, too.
  */
 export const searchedTexts: Record<string, Record<string, string>> = {
-  'cli/balsa.both': { "'Commands:'": "'Explore Raft:'" },
   'cli/start.both': {
     "told('writes')": "told('resumed')",
     "'back', 'cut off', 'healed', 'agreed'": "'restarted', 'isolated', 'healed', 'converged'",
