@@ -13,7 +13,9 @@ import type { LeaseId } from './store.js';
 /** The error for a revision that has been compacted. `oldest` is the oldest one still available. */
 export function compacted(revision: number, oldest: number): RaftError {
   const advice =
-    oldest > revision ? `The oldest available revision is ${oldest}.` : 'Use a later revision.';
+    oldest > revision
+      ? `The oldest available revision is ${oldest}. Use that or a later one.`
+      : 'Use a later revision.';
   const message = `Revision ${revision} has been compacted. ${advice}`;
   return new RaftError('RAFT_COMPACTED', message, {
     details: { outcome: 'rejected', revision: oldest },
@@ -39,12 +41,14 @@ export function revisionRolledBack(revision: number): RaftError {
 }
 
 export function leaseEnded(leaseId: LeaseId): RaftError {
-  const message = `Lease ${leaseId} has expired, was revoked, or never existed.`;
+  const message = `Lease ${leaseId} has expired, was revoked, or never existed. Create a new lease.`;
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected', leaseId } });
 }
 
 export function notANumber(key: string): RaftError {
-  const message = `Cannot increment the key '${key}': its value is not a number, or the sum would be infinite.`;
+  const message =
+    `Cannot increment the key '${key}': its value is not a number, or the sum would be infinite. ` +
+    'The value is unchanged. Check it with get().';
   return new RaftError('RAFT_NOT_A_NUMBER', message, { details: { outcome: 'rejected', key } });
 }
 

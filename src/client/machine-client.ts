@@ -118,7 +118,7 @@ function describeNoDefault(names: readonly string[]): string {
   const advice =
     names.length === 0
       ? 'Set that option to use submit() and query().'
-      : `Use machine(name) to select one of its named state machines: ${names.join(', ')}.`;
+      : `Use machine(name) to select one of its named state machines: ${names.map((name) => describe(name)).join(', ')}.`;
   return `This cluster was created without the 'stateMachine' option. ${advice}`;
 }
 

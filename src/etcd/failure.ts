@@ -174,7 +174,12 @@ const hints: readonly ErrorPattern[] = [
     isTransient: true,
     advice: 'Check that etcd is running and reachable at that address.',
   },
-  { text: /deadline exceeded/i, code: 'RAFT_TIMEOUT', isTransient: true },
+  {
+    text: /deadline exceeded/i,
+    code: 'RAFT_TIMEOUT',
+    isTransient: true,
+    advice: 'Check that etcd is reachable and not overloaded.',
+  },
 ];
 
 /** The gRPC status codes for which a retry is pointless. Used only if no row matches the text. */

@@ -169,7 +169,7 @@ function majorityMinority(nodes: readonly string[], minority: readonly string[])
     const allowed =
       sizeMax === 0
         ? 'A cluster this small has no minority.'
-        : `A minority has at least 1 node and at most ${sizeMax}.`;
+        : `To form a minority, select ${sizeMax === 1 ? 'exactly 1 node' : `1 to ${sizeMax} nodes`}.`;
     const message = `'partition.minority' selects ${size} of ${nodes.length} nodes. ${allowed}`;
     throw optionError('partition.minority', message);
   }

@@ -90,7 +90,7 @@ soak('a server that says nothing does not delay the error', async (t) => {
 
   t.regex(
     await refusal(t, `etcd://127.0.0.1:${port}`, soon),
-    /^RAFT_TIMEOUT .* failed: no response\.$/,
+    /^RAFT_TIMEOUT .* failed: no response\. Check that etcd is reachable and not overloaded\.$/,
   );
 });
 

@@ -189,9 +189,10 @@ function missingNode(
   }
   throw optionError(
     'others',
-    `To rebuild ${directory}, pass the directory of every other node of the same cluster: ` +
-      `${nodes.length - 1} of the nodes ${nodes.join(', ')}. The given directories belong to ` +
-      `${found.join(', ')}${isOneCluster ? '' : ' of different clusters'}.`,
+    `Cannot rebuild ${directory}. The given directories belong to ` +
+      `${found.join(', ')}${isOneCluster ? '' : ' of different clusters'}. ` +
+      'Leave out the node to rebuild, and pass the directory of every other node of the same ' +
+      `cluster: ${nodes.length - 1} of the nodes ${nodes.join(', ')}.`,
   );
 }
 

@@ -212,11 +212,12 @@ export function lockedError(
       `balsa unlock ${quoted(directory)}`
     : '';
   const reopened = isOwn && !isUnproven ? ' This process already has it open. Close it first.' : '';
+  const stop = isOwn || isUnproven ? '' : ' Stop that process, or wait until it has finished.';
   const file = join(directory, claim.name);
   return new RaftError(
     'RAFT_STORAGE_LOCKED',
     `${directory} is in use by process ${pid}${where}. Only one process can open it at a ` +
-      `time.${reopened}${advice}`,
+      `time.${reopened}${stop}${advice}`,
     { details: { directory, pid, host, file, ...(isUnproven && { isUnproven }) } },
   );
 }

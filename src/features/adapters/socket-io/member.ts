@@ -287,7 +287,8 @@ export class Member {
       if (isWorking && writer.written < writer.added) await this.#flush();
     }
     const details = { outcome: 'unknown' } as const;
-    scope.stop(new RaftError('RAFT_STOPPED', 'The socket.io server was closed.', { details }));
+    const message = 'The socket.io server was closed, so its adapter cannot complete this call.';
+    scope.stop(new RaftError('RAFT_STOPPED', message, { details }));
     await sleep(systemClock, cleanUpMs, { until: this.#running });
   }
 
