@@ -72,7 +72,11 @@ export function exposeControl(port: MessagePort, methods: ControlMethods): void 
 export function callMethod(methods: ControlMethods, name: string, args: unknown[]): unknown {
   const method = Object.hasOwn(methods, name) ? methods[name] : undefined;
   if (method) return method(...args);
-  const advice = nameAdvice(String(name), Object.keys(methods));
+  const names = Object.keys(methods);
+  const advice =
+    names.length > 0
+      ? nameAdvice(String(name), names)
+      : 'The actor that received the call does not define any control methods.';
   throw rejected('RAFT_CONTROL_FAILED', `Unknown control method ${describe(name)}. ${advice}`);
 }
 

@@ -33,7 +33,7 @@ export interface AtomicEngine extends WriteLimits {
 
 /** Validates the `by` argument of `increment`. */
 export const incrementAmount: Option<number> = {
-  expected: 'a finite number',
+  expected: 'a finite number for increment() to add',
   default: 1,
   accept: (by) => (Number.isFinite(by) ? (by as number) : undefined),
 };

@@ -90,7 +90,9 @@ export function presumedDead(): RaftError {
  * `lockLost`, the caller did acquire the lock.
  */
 export function lockNotHeld(name: string): RaftError {
-  const message = `The write was not applied, because the lock '${name}' that guards it was lost or released.`;
+  const message =
+    `The write was not applied, because the lock '${name}' that guards it was lost or released. ` +
+    'Acquire the lock again, and read the data again before you retry.';
   return new RaftError('RAFT_LEASE_ENDED', message, {
     details: { outcome: 'rejected', lock: name },
   });

@@ -242,8 +242,9 @@ export function noSpace(
 export function storeFull(usage: Buffer, note = ''): RaftError {
   const advice =
     usage.length < 32
-      ? "Delete some keys. Raising 'storeBytesMax' also helps, unless the disk is full or the store " +
-        "has the maximum number of keys. A container's memory limit lowers that option's default."
+      ? "Delete some keys, or raise 'storeBytesMax' (its default is lower in a container with a " +
+        'memory limit). Raising it does not help if the disk is full or the store has the ' +
+        'maximum number of keys.'
       : adviceOnRecords(usage);
   return new RaftError('RAFT_OVERLOADED', `The store is full. ${note && `${note} `}${advice}`, {
     details: { outcome: 'rejected', resource: 'store' },
@@ -272,7 +273,8 @@ function adviceOnRecords(usage: Buffer): string {
  * changed; see `state-machine/machine-host.ts`.
  */
 export function machineThrew(message: string, cause?: Error): RaftError {
-  return new RaftError('RAFT_MACHINE_FAILED', `The state machine threw an error: ${message}`, {
+  const text = `The command or query failed, because your state machine threw an error: ${message}`;
+  return new RaftError('RAFT_MACHINE_FAILED', text, {
     ...(cause && { cause }),
     details: { outcome: 'rejected' },
   });

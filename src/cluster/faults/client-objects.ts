@@ -69,7 +69,7 @@ export function withIds(given: unknown, ownerOf: OwnerOf, depth = 0): unknown {
     if (ownerOf(id) === owner) return id;
     throw optionError(
       'client',
-      `The client ${id} is closed or belongs to another cluster. Pass an open client of this ` +
+      `The client '${id}' is closed or belongs to another cluster. Pass an open client of this ` +
         'cluster.',
     );
   }

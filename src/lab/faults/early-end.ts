@@ -39,7 +39,8 @@ export function errorFor(reason: Reason): Error {
   if (reason === 'plain') return new Interrupted('The test workload interrupted this call.');
   return new RaftError(
     'RAFT_TIMEOUT',
-    "balsa's fault test interrupted this call on purpose with a fake timeout error.",
+    "balsa's fault test interrupted this call on purpose with a fake timeout error. No action " +
+      'is needed.',
     {
       details: { outcome: reason === 'done' ? 'unknown' : 'rejected' },
       settle: async () => ({ done: true, revision: 1 }),

@@ -218,9 +218,9 @@ function assertNotAnotherNode(
     return;
   throw optionError(
     'directory',
-    `Cannot rebuild the missing node ${nodeId} of cluster ${clusterId} in ${directory}, which ` +
-      `belongs to ${identity.nodeId} of cluster ${identity.clusterId}. Use an empty directory or ` +
-      "the missing node's own.",
+    `Cannot rebuild the missing node ${nodeId} of cluster ${clusterId} in ${directory}, because ` +
+      `that directory belongs to ${identity.nodeId} of cluster ${identity.clusterId}. Pass an ` +
+      `empty directory, or the one that ${nodeId} used before.`,
   );
 }
 

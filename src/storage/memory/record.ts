@@ -159,6 +159,7 @@ export function assertSane(bounds: Bounds, entriesMax: number): void {
   throw new RaftError(
     'RAFT_STORAGE_CORRUPT',
     `The node's log is corrupt: it claims to hold entries ${firstIndex} to ${lastIndex} ` +
-      `with a snapshot at index ${snapshotIndex}, which is impossible.`,
+      `with a snapshot at index ${snapshotIndex}, which is impossible. Replace the node with ` +
+      'replaceNode().',
   );
 }

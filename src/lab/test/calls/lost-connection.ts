@@ -50,8 +50,9 @@ export function connectionError(
     settles += 1;
     if (settles === settlesMax) {
       const text =
-        `${clientSubject(thread.id)} keeps calling settle(), but on etcd it can never determine ` +
-        `the outcome of a write that lost its connection. ${advice}`;
+        `${clientSubject(thread.id)} keeps calling settle() on the error of a write that lost ` +
+        'its connection. On etcd, settle() can never determine whether that write was applied. ' +
+        advice;
       thread.fail(new RaftError('RAFT_SIMULATION_STUCK', text));
     }
     thread.stir();
