@@ -65,7 +65,8 @@ export function failureOf(
   if (!isRaftError(reason)) {
     if (claimed === undefined) return reason;
     const options = { cause: reason, details: { outcome }, settle };
-    return new RaftError('RAFT_STOPPED', `${subject} was aborted and ${known}.`, options);
+    const message = `${subject} was aborted and ${known}. The reason is in this error's 'cause'.`;
+    return new RaftError('RAFT_STOPPED', message, options);
   }
   const details = { ...reason.details, outcome };
   if (claimed === outcome) {

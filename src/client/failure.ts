@@ -82,7 +82,11 @@ const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [Err
       'RAFT_VALUE_TOO_LARGE',
       'cannot fit the values of all the requested keys into one response. Request fewer keys at a time.',
     ],
-    silent: ['RAFT_NO_QUORUM', 'did not respond: either it has no quorum or it is unreachable.'],
+    silent: [
+      'RAFT_NO_QUORUM',
+      'did not respond: either it has no quorum or it is unreachable. Check that a majority of ' +
+        'the nodes is running and connected.',
+    ],
     deferred: [
       'RAFT_OVERLOADED',
       'is holding too many large responses that clients have not read yet. Make fewer concurrent calls.',

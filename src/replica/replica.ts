@@ -376,7 +376,7 @@ export class Replica {
     this.#forwards.failUnlessSentTo(undefined);
     this.#reads.close();
     const { id } = this.#options.self;
-    const message = `${id} stopped while it was exporting a snapshot. Try the export again.`;
+    const message = `Node '${id}' stopped while it was exporting a snapshot. Try the export again.`;
     this.#checkpoint.cancelExports(new RaftError('RAFT_NODE_DOWN', message));
     this.#replies.flush();
     try {

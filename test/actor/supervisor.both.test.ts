@@ -93,7 +93,7 @@ test.serial('a crash during the start rejects it', async (t) => {
   const starting = supervisor.start(spec('a'));
   const rejected = t.throwsAsync(starting, {
     code: 'RAFT_WORKER_FAILED',
-    message: 'a failed to start: Its worker thread stopped before it was ready.',
+    message: "The actor 'a' failed to start: Its worker thread stopped before it was ready.",
   });
   await supervisor.crash('a');
 

@@ -343,9 +343,10 @@ export class Messenger {
 function rejectionError({ refusal, destination }: LinkWriter): RaftError {
   const name = `actor ${destination}`;
   if (refusal === 'dead') {
-    return rejected('RAFT_NODE_DOWN', `The message was not sent because ${name} is down.`, {
-      nodeId: name,
-    });
+    const message =
+      `The message was not sent because ${name} is down. ` +
+      'If the actor is restarted, send the message again.';
+    return rejected('RAFT_NODE_DOWN', message, { nodeId: name });
   }
   if (refusal === 'full') {
     return rejected(

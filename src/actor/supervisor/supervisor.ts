@@ -588,9 +588,10 @@ export class Supervisor implements AsyncDisposable {
   #resolveEndpoint(name: ActorName): ActorId {
     const actor = this.#actorOf(name);
     if (actor === supervisorId || this.#isAllocated(actor)) return actor;
-    throw rejected('RAFT_UNKNOWN_NODE', `The supervisor has no actor with id ${actor}.`, {
-      nodeId: `actor ${actor}`,
-    });
+    const message =
+      `The supervisor has no actor with id ${actor}. Pass the name or id of one of its actors, ` +
+      'or reserve an id with supervisor.allocateActor() first.';
+    throw rejected('RAFT_UNKNOWN_NODE', message, { nodeId: `actor ${actor}` });
   }
 
   #isAllocated(actor: ActorId): boolean {

@@ -218,7 +218,7 @@ export class Thread implements Refable {
       if (this.#reason === 'normal') throw stopped(id);
       const cause = notice.error ? unpackError(notice.error) : (error as Error);
       const why = this.#whyNotReady(this.#error ?? cause);
-      throw new RaftError('RAFT_WORKER_FAILED', `${id} failed to start: ${why}`, {
+      throw new RaftError('RAFT_WORKER_FAILED', `The actor '${id}' failed to start: ${why}`, {
         cause,
         details: { nodeId: id },
       });

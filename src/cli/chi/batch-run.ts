@@ -76,7 +76,8 @@ const graceMs = 60_000;
 export async function findScripts(folder: string): Promise<BatchScript[]> {
   const files = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
     const why = cause.code === 'ENOENT' ? 'does not exist' : `cannot be read (${cause.code})`;
-    throw new RaftError('RAFT_INVALID_SCRIPT', `The directory ${folder} ${why}.`, { cause });
+    const message = `The directory ${folder} ${why}. Pass a directory that contains *.chi scripts.`;
+    throw new RaftError('RAFT_INVALID_SCRIPT', message, { cause });
   });
   const names = files.filter((file) => file.endsWith('.chi')).map((file) => file.slice(0, -4));
   if (names.length === 0) {

@@ -155,7 +155,8 @@ export class RunningChange {
       return !view.caughtUp.includes(id) || (promote.includes(id) && !this.#hasApplied(id, view));
     });
     const lateLearners = late.filter((id) => promote.includes(id));
-    this.awaited = `${(lateLearners.length > 0 ? lateLearners : late).join(', ')} to catch up`;
+    const names = (lateLearners.length > 0 ? lateLearners : late).map((id) => `'${id}'`);
+    this.awaited = `${names.length === 1 ? 'node' : 'nodes'} ${names.join(', ')} to catch up`;
     return lateLearners.length === 0 && voters.length - late.length >= majorityOf(voters.length);
   }
 

@@ -96,8 +96,8 @@ export function checkPlan(plan: Plan, host: ChangeHost): void {
   const why = obstaclesOf(status, joint, coming);
   const message =
     electable(status, configuration).length > 0
-      ? `After this membership change, the voters ${voters.join(', ')} could not form a ` +
-        `majority, because ${why}.`
+      ? 'The membership change was not applied. The resulting voters ' +
+        `(${voters.join(', ')}) would be unable to form a majority, because ${why}.`
       : 'A membership change needs a majority of the voters ' +
         `${configuration.voters.join(', ')}, but ${why}.`;
   const advice = 'Make enough of these nodes available, and try again.';

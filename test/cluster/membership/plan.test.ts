@@ -26,7 +26,7 @@ for (const [why, host] of Object.entries({
   test(`a change without a majority is rejected because ${why}`, (t) => {
     t.throws(() => checkPlan({ ...emptyPlan, remove: ['n2'] }, host), {
       code: 'RAFT_NO_QUORUM',
-      message: `After this membership change, the voters n3, n6 could not form a majority, because ${why}. Make enough of these nodes available, and try again.`,
+      message: `The membership change was not applied. The resulting voters (n3, n6) would be unable to form a majority, because ${why}. Make enough of these nodes available, and try again.`,
     });
   });
 }

@@ -94,7 +94,8 @@ export class Presence implements TaskScope {
       .commit()
       .catch(() => {});
     const details = { outcome: 'rejected' } as const;
-    return new RaftError('RAFT_JOB_CANCELLED', `Job ${job.id} was cancelled.`, { details });
+    const message = `Job '${job.id}' was cancelled while it was running. Its handler should stop.`;
+    return new RaftError('RAFT_JOB_CANCELLED', message, { details });
   }
 
   /** Ends the registration because the lease expired or the key was deleted. */

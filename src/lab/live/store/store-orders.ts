@@ -66,7 +66,8 @@ export async function changeStore(
         throw keyRejection('it is part of a cache. Clear the cache instead.');
       if (kindOf(order.key) === 'once')
         throw keyRejection(
-          'it is an idempotency record, which keeps a retried write from being applied twice.',
+          'it is an idempotency record, which keeps a retried write from being applied twice. ' +
+            'To delete all such records, run "balsa delete --once-records".',
         );
       const { key, revision: ifRevision } = order;
       const { succeeded, existed, entry } = await store.delete(
