@@ -59,7 +59,9 @@ export function tryGet(why: string): RaftError {
 }
 
 export function lockTimedOut(name: string, timeoutMs: number): RaftError {
-  const message = `Timed out after ${timeoutMs} ms while waiting to acquire the lock '${name}'.`;
+  const message =
+    `Timed out after ${timeoutMs} ms while waiting to acquire the lock '${name}'. ` +
+    "Another caller may be holding it. Try again, or raise 'timeoutMs'.";
   return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
 }
 

@@ -96,9 +96,10 @@ export class Waits {
     const limit = checkOptions(waitOptions, options);
     const { clock } = this.#assembly;
     const deadlineMs = clock.nowMs() + limit.timeoutMs;
+    const convergence = 'all nodes to converge, that is, to apply the same log entries';
     for (;;) {
       const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
-      await this.until('all nodes to converge', { ...limit, timeoutMs }, () => {
+      await this.until(convergence, { ...limit, timeoutMs }, () => {
         const { nodes } = this.#observer.status();
         // Wait for starting nodes too. One of them may have the longest log, and may be running by
         // the time the caller checks.
@@ -111,7 +112,7 @@ export class Waits {
       if (first === undefined || seen.some((one) => one?.lastApplied !== first.lastApplied)) {
         // Under constant writes, the nodes may never be at the same index when they are inspected.
         if (clock.nowMs() < deadlineMs) continue;
-        throw timedOut('all nodes to converge', limit.timeoutMs);
+        throw timedOut(convergence, limit.timeoutMs);
       }
       if (seen.every((one) => one?.digest === first.digest)) return first;
       const found = ids.map((id, at) => `${id} has ${seen[at]?.digest}`).join(', ');

@@ -29,7 +29,8 @@ test('waiting for nodes that never converge on one index times out', async (t) =
 
   await t.throwsAsync(waits.waitForConverged({ timeoutMs: 20 }), {
     code: 'RAFT_TIMEOUT',
-    message: 'Timed out after 20 ms waiting for all nodes to converge.',
+    message:
+      'Timed out after 20 ms waiting for all nodes to converge, that is, to apply the same log entries.',
   });
 
   t.true(inspections >= 2);

@@ -295,7 +295,11 @@ export function nameAdvice(given: string, names: readonly string[]): string {
 /** Creates the error for a node id that does not exist. */
 export function unknownNode(id: string, known: Iterable<string>): RaftError {
   // `id` comes from the caller, who may pass anything.
-  const advice = nameAdvice(typeof id === 'string' ? id : '', [...known]);
+  const names = [...known];
+  const advice =
+    names.length === 0
+      ? 'There are no nodes or clients that this call could refer to. Start one first.'
+      : nameAdvice(typeof id === 'string' ? id : '', names);
   return new RaftError('RAFT_UNKNOWN_NODE', `Unknown node ${describe(id)}. ${advice}`, {
     details: { outcome: 'rejected', nodeId: id },
   });

@@ -372,7 +372,7 @@ function checkWrite(write: KeyvWrite): KeyvWrite {
       throw invalidValue(name, ms, 'a number of milliseconds');
     }
   }
-  if (value === undefined) throw invalidValue('value', value, 'a serialized value');
+  if (value === undefined) throw invalidValue('value', value, 'the value to store in Keyv');
   return { key, value, ttl, expires };
 }
 

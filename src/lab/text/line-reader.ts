@@ -99,7 +99,10 @@ export class LineReader {
       if (at > 0) this.#emitLine();
       this.#rest += part;
       if (this.#rest.length <= lineLengthMax) continue;
-      throw this.#error(`is longer than the limit of ${lineLengthMax} characters.`);
+      throw this.#error(
+        `is longer than the limit of ${lineLengthMax} characters. ` +
+          'Check that the input is a text file with line breaks.',
+      );
     }
   }
 

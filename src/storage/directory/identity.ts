@@ -123,7 +123,8 @@ export function checkMachines(written: MachineNames = {}, own: MachineNames, whe
     const found = own[slot];
     if (found === name || (name === '' && found !== undefined)) continue;
     const which = slot === '' ? "a 'stateMachine'" : `the state machine '${slot}'`;
-    const expected = name === '' ? which : `${which} whose name is '${name}'`;
+    const named = slot === '' ? `whose name is '${name}'` : `(defined with name: '${name}')`;
+    const expected = name === '' ? which : `${which} ${named}`;
     const actual =
       found === undefined ? 'has no such state machine' : `uses one whose name is '${found}'`;
     throw new RaftError(

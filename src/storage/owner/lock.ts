@@ -211,13 +211,15 @@ export function lockedError(
     ? ' balsa cannot tell whether that process is still running. If it has exited, run: ' +
       `balsa unlock ${quoted(directory)}`
     : '';
-  const reopened = isOwn && !isUnproven ? ' This process already has it open. Close it first.' : '';
+  const rule =
+    isOwn && !isUnproven
+      ? 'Close the store or cluster that has it open before you open it again.'
+      : 'Only one process can open it at a time.';
   const stop = isOwn || isUnproven ? '' : ' Stop that process, or wait until it has finished.';
   const file = join(directory, claim.name);
   return new RaftError(
     'RAFT_STORAGE_LOCKED',
-    `${directory} is in use by process ${pid}${where}. Only one process can open it at a ` +
-      `time.${reopened}${stop}${advice}`,
+    `${directory} is in use by process ${pid}${where}. ${rule}${stop}${advice}`,
     { details: { directory, pid, host, file, ...(isUnproven && { isUnproven }) } },
   );
 }

@@ -72,7 +72,11 @@ test('a free lock whose write is too slow is rejected, and does not stay', async
   await cluster.pass(2_000);
 
   t.like(error, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected', timeoutMs: 15 } });
-  t.is(error?.message, "Timed out after 15 ms while waiting to acquire the lock 'l'.");
+  t.is(
+    error?.message,
+    "Timed out after 15 ms while waiting to acquire the lock 'l'. " +
+      "Another caller may be holding it. Try again, or raise 'timeoutMs'.",
+  );
   t.deepEqual(await cluster.run(cluster.writer.locks()), []);
 });
 

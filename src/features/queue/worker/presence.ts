@@ -128,6 +128,7 @@ export class Presence implements TaskScope {
 /** Creates the error for a job that this worker no longer owns. */
 export function takenOverError({ id }: StoredJob): RaftError {
   return jobLostError(
-    `This worker no longer owns job ${id}. The job was removed, or another worker took it over.`,
+    `This worker no longer owns job ${id}. The job was removed, or another worker took it over. ` +
+      'Stop working on it.',
   );
 }

@@ -270,7 +270,8 @@ export class FileDisk implements Disk {
     throw new RaftError(
       'RAFT_STORAGE_CORRUPT',
       `After a simulated restart, the data on ${nodeId}'s disk differs from what the node had ` +
-        `stored: it has ${first}.`,
+        `stored: it has ${first}. Unless the simulation corrupted that disk, this is a bug in ` +
+        'balsa. Please report it.',
     );
   }
 
