@@ -111,7 +111,7 @@ for (const start of ['running', 'closed']) {
       const page = await pageOf(t, [dataDir, '--write']);
 
       for (const order of faults)
-        t.regex((await page.order(order)).text, /only change data.*--control/);
+        t.regex((await page.order(order)).text, /change data only.*--control/);
       for (const order of changes) t.notRegex((await page.order(order)).text, /--control/);
 
       t.like(await page.order({ order: 'call', line: 'get n' }), { text: '1' });
