@@ -153,7 +153,7 @@ test.serial('a workload reaches one machine with and without its name @slow', as
   t.deepEqual(JSON.parse((await run('counter')).stdout).errors, {});
   t.regex(
     (await run('wrong')).stderr,
-    /Use store\.machine\('counter'\).*'wrong'\. Expected one of counter/,
+    /Use store\.machine\('counter'\).*'wrong'\. Expected 'counter'/,
   );
 });
 

@@ -42,6 +42,7 @@ export const searchedTexts: Record<string, Record<string, string>> = {
     "'back', 'cut off', 'healed', 'agreed'": "'restarted', 'isolated', 'healed', 'converged'",
     'all are there': 'all present',
   },
+  'cli/store/queue.both': { '1 to 256 bytes': 'limit is 256', '1 to 128 bytes': 'limit is 128' },
   'cluster/faults/named-clients.both': { 'cut this client off': 'disconnected this client' },
   'lab/check/history-page': {
     'there is no place for it; in the order that the dots show':
