@@ -127,7 +127,7 @@ function pageOpening(): string {
     '- Each result is the median of the runs. Parentheses show the minimum and maximum.',
     '- Each ratio is computed within a single run, so it may differ from the quotient of two medians.',
     '  The machine is noisy, so compare results only within a table.',
-    '- `balsa bench` reads its writes back and fails if any was lost. So do its subcommands',
+    '- `balsa bench` reads its writes back and fails if any was lost, as do its subcommands',
     `  ${names.join(', ')}.`,
     '',
     'Running all nodes in one process allows [two optimizations](lab/faults.md#two-short-cuts) that are',

@@ -39,7 +39,7 @@ export interface ActorContext<Data = unknown> {
   readonly data: Data;
   /**
    * The object that implements this actor's `tell` (send) and `ask` (request) methods. Responses
-   * arrive in the actor's `mailbox`. So if you use these methods and read the mailbox yourself,
+   * arrive in the actor's `mailbox`. If you use these methods and read the mailbox yourself,
    * pass each message that you read to `messenger.accept`.
    */
   readonly messenger: Messenger;

@@ -55,8 +55,8 @@ export type Key = string | Uint8Array;
  * `{ prefix: '' }` selects all keys.
  *
  * A bound that is explicitly `undefined` is normally rejected with `RAFT_INVALID_OPTION`. However,
- * `entries`, `keys` and `count` ignore such a bound if the range has a prefix. So when you
- * paginate, `{ prefix, gt: cursor }` also works for the first page, before you have a cursor.
+ * `entries`, `keys` and `count` ignore such a bound if the range has a prefix, so
+ * `{ prefix, gt: cursor }` also works for the first page, before you have a cursor.
  */
 export type KeyRange =
   | {

@@ -63,8 +63,8 @@ export const sweepSettings: { readonly [Name in keyof SweepFlags]: Setting<Sweep
 export const sweepHelp: Readonly<Record<'description' | 'examples', string>> = {
   description:
     'Every numeric flag except --runs and --seed accepts a comma-separated list, such as ' +
-    '--nodes 3,5,7. So do --leader, --pre-vote, --check-quorum, --read-mode and ' +
-    '--sync-policy. Lists define a parameter sweep, which measures every combination of ' +
+    '--nodes 3,5,7. The flags --leader, --pre-vote, --check-quorum, --read-mode and ' +
+    '--sync-policy also accept lists. Lists define a parameter sweep, which measures every combination of ' +
     `their values, up to ${pointsMax} configurations. See docs/guide/benchmark.md for ` +
     'emulated networks, faults and custom workloads.',
   examples: `
