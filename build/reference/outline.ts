@@ -41,8 +41,8 @@ const store: PageOutline = {
     'The methods of the key-value store. `BalsaStore` has all of them: it is what `openStore` ' +
     'resolves to, and a `Cluster` and a `Client` are one. `Store` is the part that an adapter ' +
     'needs. These types, `SharedStore` and `LockedStore` have each method, unless it says "Not in". ' +
-    'The [guide](../guide/README.md) shows them at work, and ' +
-    '[Outcomes](../guide/outcomes.md) says what a write that failed may have done.',
+    'The [guide](../README.md) shows them at work, and ' +
+    '[Outcomes](../guide/retries.md) says what a write that failed may have done.',
   entry: 'balsa',
   sections: [
     section(
@@ -364,7 +364,7 @@ export const commandsOutline: PageHead = {
     'The package has three programs: [`balsa`](#balsa), ' +
     '[`balsa-chistributed`](#balsa-chistributed) and [`balsa-node`](#balsa-node). Each prints ' +
     'its help with `--help`. An option takes a value if it says what it accepts. How a benchmark measures is in its help and in [docs/benchmarks.md](../benchmarks.md). The commands within a script are in ' +
-    '[docs/chistributed/README.md](../chistributed/README.md).',
+    '[docs/chistributed.md](../chistributed.md).',
 };
 
 export const indexOutline: Omit<PageHead, 'summary'> & { readonly conventions: string } = {

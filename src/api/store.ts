@@ -249,7 +249,7 @@ export interface RevisionChanges<T = Value> {
 /**
  * A replicated key-value store. Open one with `openStore`.
  *
- * Keys can be up to 1,024 bytes long. docs/guide/values.md lists the supported values. A value can
+ * Keys can be up to 1,024 bytes long. docs/guide/keys.md lists the supported values. A value can
  * have at most 1,000 levels of nesting and `valueBytesMax` encoded bytes. Values are encoded before
  * the call returns, so modifying them afterwards has no effect on the store. A `Buffer` is read
  * back as a `Uint8Array`.
@@ -277,7 +277,7 @@ export interface RevisionChanges<T = Value> {
  *
  * Calls made in the same event loop tick are sent as a batch, so many concurrent calls cost little
  * more than one. A client's writes to the same key are applied in call order
- * (docs/guide/outcomes.md). Other concurrent calls may take effect in either order.
+ * (docs/guide/retries.md). Other concurrent calls may take effect in either order.
  */
 export interface Store<V = Value> extends AsyncDisposable {
   /**
@@ -359,7 +359,7 @@ export interface Store<V = Value> extends AsyncDisposable {
    * Compare-and-swap: sets a key only if it has the `expected` value. Pass `undefined` as
    * `expected` to require that the key does not exist, or as `value` to delete the key.
    *
-   * Values are compared in encoded form; docs/guide/values.md explains which values are equal. To
+   * Values are compared in encoded form; docs/guide/keys.md explains which values are equal. To
    * compare revisions instead of values, use `set` with `ifRevision`. Like `set`, `cas` removes the
    * key's TTL unless you pass `ttlMs` or `keepTtl`.
    */

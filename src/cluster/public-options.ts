@@ -252,7 +252,7 @@ export interface ClusterOptions {
    * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes, the
    * nodes share threads. With `1`, a call has lower latency than with several threads. With `0`,
    * latency is lowest, but the nodes run on the caller's thread and are blocked while it is busy.
-   * See docs/guide/cluster.md for how to choose. Default: one thread for each node.
+   * See docs/operations/deployment.md for how to choose. Default: one thread for each node.
    */
   readonly threads?: number;
   /**

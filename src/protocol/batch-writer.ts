@@ -55,7 +55,7 @@ export interface KeySpan {
 
 /** The operands of a compare-and-swap. `undefined` represents a missing key. */
 export interface CasOptions {
-  /** The value that the key must have. See docs/guide/values.md for the equality rules. */
+  /** The value that the key must have. See docs/guide/keys.md for the equality rules. */
   readonly expected: Value;
   /** The new value; `undefined` deletes the key. */
   readonly value: Value;

@@ -2,7 +2,7 @@
  * The codecs with which a store converts values to and from bytes. All applications that use a
  * store must use the same codec.
  *
- *     balsa   any value that `structuredClone` supports (docs/guide/values.md); only balsa reads it
+ *     balsa   any value that `structuredClone` supports (docs/guide/keys.md); only balsa reads it
  *     json    what JSON can represent; a Date becomes a string, and a Map an empty object
  *     bytes   a Uint8Array, stored unchanged
  */

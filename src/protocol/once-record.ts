@@ -2,7 +2,7 @@
  * Encodes and decodes idempotency records. A write with the `once` option stores a record under its
  * idempotency key, so that a retry can return the original result instead of being applied again.
  * With the embedded cluster the state machine writes the record, and with etcd the client does.
- * Clients of earlier releases also read this format (docs/formats.md).
+ * Clients of earlier releases also read this format (docs/internals/formats.md).
  *
  * The `op.once` command has the record's key as its key, and the pre-encoded record for a
  * successful write as its value. If the record needs a result that is known only when the write is

@@ -1,6 +1,6 @@
 /**
  * The `balsa` codec, which serializes JavaScript values for storage and is the entry point to
- * `encoding/`. docs/guide/values.md describes which values are supported and when two are equal.
+ * `encoding/`. docs/guide/keys.md describes which values are supported and when two are equal.
  *
  * The first byte is a tag that selects the encoding:
  *

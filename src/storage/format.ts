@@ -1,6 +1,6 @@
 /**
  * The version numbers of balsa's on-disk data format, and checks that keep this release from
- * opening files written by a newer one. `docs/formats.md` describes each version.
+ * opening files written by a newer one. `docs/internals/formats.md` describes each version.
  */
 
 import { RaftError } from '../base/errors.js';

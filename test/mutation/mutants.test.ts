@@ -38,7 +38,7 @@ test('every bug can be brought back: its places are in the sources, once', async
   );
 });
 
-test('docs/mutation-tests.md says what docs/mutation-tests.json records', (t) => {
+test('docs/internals/mutation-tests.md says what docs/internals/mutation-tests.json records', (t) => {
   // A formatter may align the tables.
   const unaligned = (page: string): string => page.replaceAll(/([ -])\1+/g, '$1');
 

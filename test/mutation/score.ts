@@ -3,7 +3,7 @@
  *
  *     npm run mutation -- [--seeds 60] [--threads 2] [--only ID,…]
  *
- * Writes docs/mutation-tests.json and docs/mutation-tests.md, unless `--only` asks for some mutants. Exits with 1
+ * Writes docs/internals/mutation-tests.json and docs/internals/mutation-tests.md, unless `--only` asks for some mutants. Exits with 1
  * if a bug was found by neither the swarm nor a pinned scenario, and has no safeguard that would
  * explain it.
  *
@@ -13,13 +13,13 @@
  *
  *     npm run mutation -- --check [--seeds 300] [--threads 2] [--only ID,…] [--shard 1/4]
  *
- * Runs the seed and the scenario that docs/mutation-tests.json records for each bug, and searches on if
+ * Runs the seed and the scenario that docs/internals/mutation-tests.json records for each bug, and searches on if
  * they miss it. Writes nothing. Exits with 1 if no seed finds a bug. `--shard 1/4` takes the first
  * of four equal shares of the bugs.
  *
  *     npm run mutation -- --page
  *
- * Writes docs/mutation-tests.md from docs/mutation-tests.json, and runs nothing.
+ * Writes docs/internals/mutation-tests.md from docs/internals/mutation-tests.json, and runs nothing.
  */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
@@ -111,7 +111,7 @@ async function write(score: MutationScore): Promise<void> {
 /** As `biome check` wants it. */
 async function writePage(score: MutationScore): Promise<void> {
   const biome = createRequire(import.meta.url).resolve('@biomejs/biome/bin/biome');
-  const command = [biome, 'format', '--stdin-file-path=docs/mutation-tests.md'];
+  const command = [biome, 'format', '--stdin-file-path=docs/internals/mutation-tests.md'];
   await writeFile(pageFile, execFileSync(process.execPath, command, { input: pageOf(score) }));
 }
 

@@ -21,7 +21,7 @@ test('no page, help or message installs balsa from npm, or runs npx where it is 
     ({ path, text }) => !path.startsWith('test/') && isMisleading(path, text),
   );
 
-  t.true(files.some(({ path }) => path === 'docs/guide/README.md'));
+  t.true(files.some(({ path }) => path === 'docs/README.md'));
   t.deepEqual(
     misleading.map(({ path }) => path),
     [],

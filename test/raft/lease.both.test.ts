@@ -1,4 +1,4 @@
-/** Leases: pitfall 31 of docs/mutation-tests.md. */
+/** Leases: pitfall 31 of docs/internals/mutation-tests.md. */
 import { seedsOf, trials } from '../support/seeds.js';
 import { sized, test } from '../support/soak.js';
 import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.js';

@@ -1,4 +1,4 @@
-/** Quorum arithmetic against the naive way to count: pitfall 16 of docs/mutation-tests.md. */
+/** Quorum arithmetic against the naive way to count: pitfall 16 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import fc from 'fast-check';
 import { createConfiguration } from '../../src/raft/configuration.js';

@@ -1,4 +1,4 @@
-/** ReadIndex: pitfalls 29 and 30 of docs/mutation-tests.md. */
+/** ReadIndex: pitfalls 29 and 30 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import {
   append,

@@ -63,7 +63,7 @@ export const testedBy = [
   ],
   ['examples/raft-over-tcp/', ['raft/over-tcp/']],
   ['web/', ['web/', 'lab/live/']],
-  ['docs/mutation-tests.json', ['mutation/']],
+  ['docs/internals/mutation-tests.json', ['mutation/']],
   ['docs/', ['docs/docs.', 'docs/recipes.', 'lab/test/', 'storage/owner/']],
   ['README.md', ['docs/docs.', 'package']],
   ['test/generated/', modelTests],

@@ -83,7 +83,7 @@ test('a change of a file that has a mutant touches the mutants and the generated
 test('every row of the table counts, also after another one that fits', (t) => {
   const all = new Map(testPaths().map((path) => [path, '']));
 
-  const found = touchedTests(['docs/mutation-tests.json'], all);
+  const found = touchedTests(['docs/internals/mutation-tests.json'], all);
 
   t.true(found.includes('mutation/mutants.test.ts') && found.includes('docs/docs.both.test.ts'));
 });

@@ -14,8 +14,8 @@ import { database, fixed, promised } from './bounds.js';
 import { readSources } from './source.js';
 
 const root = new URL('../../../', import.meta.url);
-const lines = ['limits.md', 'limits-in-detail.md'].flatMap((name) =>
-  readFileSync(new URL(`docs/operations/${name}`, root), 'utf8').split('\n'),
+const lines = ['operations/memory.md', 'edge-cases/memory.md'].flatMap((name) =>
+  readFileSync(new URL(`docs/${name}`, root), 'utf8').split('\n'),
 );
 
 /** The expression of each constant, by `PATH NAME`. */

@@ -18,7 +18,7 @@ export interface NodeArguments {
 export const nodeHelp = `Usage: balsa-node [options]
 
 Runs one Raft node as a separate process under the chistributed simulator, whose broker starts
-it with the options below. Other arguments are ignored. See docs/chistributed/balsa-node.md.
+it with the options below. Other arguments are ignored. See docs/chistributed.md.
 
 Options:
   --node-name NAME       the name of this node

@@ -26,7 +26,7 @@ export const runCommand: CommandMaker = define({
     'Runs one .chi script on an in-memory cluster, and exits. Scripts are written in the ' +
     'language of chistributed, a simulator from a distributed systems course. The main commands ' +
     'are start, set, get, wait, fail_node, recover_node, create_partition, remove_partition, ' +
-    'show_partitions, load and quit (see docs/chistributed/README.md for the others). A node ' +
+    'show_partitions, load and quit (see docs/chistributed.md for the others). A node ' +
     'runs only after the script starts it.\n\n' +
     'Use "balsa chi" instead for an interactive shell or for chistributed\'s own flags and exit ' +
     'codes, and "balsa chi batch" to compare the output with a NAME.expected file.',

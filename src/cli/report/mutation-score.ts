@@ -1,6 +1,6 @@
 /**
- * The format of `docs/mutation-tests.json`, in which `npm run mutation` records the results of
- * balsa's mutation tests. Both `docs/mutation-tests.md` and a chapter of `balsa report` are
+ * The format of `docs/internals/mutation-tests.json`, in which `npm run mutation` records the results of
+ * balsa's mutation tests. Both `docs/internals/mutation-tests.md` and a chapter of `balsa report` are
  * generated from that file.
  *
  * A mutation test injects a known bug into a copy of balsa (a mutant) and checks that the simulator
@@ -72,7 +72,7 @@ export interface ScoredBug {
   readonly renewedAt?: string;
 }
 
-export const scoreFile: URL = builtFile('../docs/mutation-tests.json');
+export const scoreFile: URL = builtFile('../docs/internals/mutation-tests.json');
 
 export function readScore(): MutationScore {
   return JSON.parse(readFileSync(scoreFile, 'utf8')) as MutationScore;
@@ -88,5 +88,5 @@ export function isCaught({ swarm, pinned }: ScoredBug): boolean {
  * the JSON file for commits, because each bug may have been measured at a different one.
  */
 export function methodOf({ machine }: MutationScore): string {
-  return `\`npm run mutation\` on ${machine}; docs/mutation-tests.json has the commits`;
+  return `\`npm run mutation\` on ${machine}; docs/internals/mutation-tests.json has the commits`;
 }

@@ -1,6 +1,6 @@
 /**
  * The key layout of a job queue, with functions that build and parse its keys. These keys are a
- * stored format (docs/formats.md), and are all under `balsa-queue/v1/NAME/`.
+ * stored format (docs/internals/formats.md), and are all under `balsa-queue/v1/NAME/`.
  *
  * A job is one key, which moves to another prefix whenever the job changes state:
  *

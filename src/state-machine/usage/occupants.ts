@@ -13,7 +13,7 @@ import type { Records } from '../keys/records.js';
 import type { Address } from '../memory/memory.js';
 import { type KeyCount, sampleKeys } from './key-sample.js';
 
-/** A queue's keys continue with `NAME/STATE/` after this prefix (docs/formats.md). */
+/** A queue's keys continue with `NAME/STATE/` after this prefix (docs/internals/formats.md). */
 const queuesPrefix = 'balsa-queue/v1/';
 const jobStates = ['failed', 'completed', 'waiting', 'blocked', 'delayed', 'active'] as const;
 export type StoredJobState = (typeof jobStates)[number];

@@ -133,7 +133,7 @@ for (const codec of stored.codecs) {
     );
   }
 
-  // If this fails after a release, keep the fixture, and follow docs/formats.md.
+  // If this fails after a release, keep the fixture, and follow docs/internals/formats.md.
   register(`the queue writes the keys and records of version 3 (${codec})`, async (t) => {
     const { store } = await withJobs(t, { codec });
     const worker = await stored.writeExports(store);

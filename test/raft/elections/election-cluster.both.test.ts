@@ -1,4 +1,4 @@
-/** Elections among several nodes: pitfalls 7 to 9 and 32 of docs/mutation-tests.md. */
+/** Elections among several nodes: pitfalls 7 to 9 and 32 of docs/internals/mutation-tests.md. */
 import type { Message } from '../../../src/raft/index.js';
 import { soak, test } from '../../support/soak.js';
 import { only, preVote, preVoteAnswer, vote } from '../harness/messages.js';

@@ -1,4 +1,4 @@
-/** Elections on single cores: pitfalls 1 to 6 of docs/mutation-tests.md. */
+/** Elections on single cores: pitfalls 1 to 6 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import { Prng } from '../../../src/base/prng.js';
 import { append, appended, heartbeat, only, requestVote, vote } from '../harness/messages.js';

@@ -1,4 +1,4 @@
-/** Leadership transfer: pitfall 10 of docs/mutation-tests.md. */
+/** Leadership transfer: pitfall 10 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import {
   append,

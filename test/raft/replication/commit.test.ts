@@ -1,4 +1,4 @@
-/** Commits: pitfalls 11, 14, 15, 16, 18 of docs/mutation-tests.md. */
+/** Commits: pitfalls 11, 14, 15, 16, 18 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import { append, appended, heartbeat, only, readIndexAnswer } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';

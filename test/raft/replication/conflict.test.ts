@@ -1,4 +1,4 @@
-/** Log conflicts: pitfalls 12, 13, 24 of docs/mutation-tests.md. */
+/** Log conflicts: pitfalls 12, 13, 24 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import type { MessageOf } from '../../../src/raft/index.js';
 import { append, appended, heartbeat, heartbeatAnswer, only } from '../harness/messages.js';

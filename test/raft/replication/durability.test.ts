@@ -1,4 +1,4 @@
-/** What counts only once the disk has it: pitfalls 17 and 19 of docs/mutation-tests.md. */
+/** What counts only once the disk has it: pitfalls 17 and 19 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import { append, appended, only, requestVote, vote } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';

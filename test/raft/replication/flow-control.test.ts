@@ -1,4 +1,4 @@
-/** Flow control: pitfalls 20 and 21 of docs/mutation-tests.md. */
+/** Flow control: pitfalls 20 and 21 of docs/internals/mutation-tests.md. */
 import test from 'ava';
 import { appended, heartbeatAnswer, only } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';

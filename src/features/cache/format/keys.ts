@@ -1,6 +1,6 @@
 /**
  * Builds the store keys of a cache, which all lie below `balsa-cache/v1/NAME/`. The layout is a
- * stored format (docs/formats.md).
+ * stored format (docs/internals/formats.md).
  *
  *     a/TOKEN           an access report: hashes of recently read keys, which guide eviction
  *     c/TOKEN-          a pin, which protects a large value's chunks while they are written
