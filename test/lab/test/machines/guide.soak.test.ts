@@ -55,13 +55,15 @@ test.serial('the benchmark of the ledger example runs', (t) => {
   t.regex(stdout, /all nodes have the same state/);
 });
 
-test.serial('the test of the README passes, and fails as it says without `once`', (t) => {
+test.serial('the test in the README passes, and needs both `retry` and `once`', (t) => {
   const right = exampleFiles['pay.test.mjs'];
+  const versions = [right, right.replace(', retry: true', ''), right.replace(/, \{ once.*?\}/, '')];
 
-  const [passed, failed] = [right, right.replace(/, \{ once.*?\}/, '')].map((file) =>
+  const [passed, withoutRetry, withoutOnce] = versions.map((file) =>
     runIn(t, ava, { 'pay.test.mjs': file }),
   );
 
   t.is(passed.status, 0, passed.stdout + passed.stderr);
-  t.regex(failed.stdout, /the response to a write by client 'shop' is lost/);
+  t.regex(withoutRetry.stdout, /client 'east' is cut off from the nodes/);
+  t.regex(withoutOnce.stdout, /20 !== 10/);
 });
