@@ -85,10 +85,14 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
   /**
    * Iterates over the entries of a range within the transaction, in key order. The transaction is
    * retried if another write adds, changes or deletes a key in the part of the range that was read.
+   * If you pass `limit` or leave the loop early, that part ends at the last key that you received.
    *
    * The result includes writes that the transaction made before the iteration started. Those
-   * entries have `revision` 0. If the store is backed by etcd, a read-write transaction can read
-   * only about 125 keys through ranges. Beyond that, it rejects with `RAFT_INVALID_OPTION`.
+   * entries have `revision` 0, and a key that the transaction created also has `createRevision` 0.
+   * Writes made during the iteration are visible only to later reads.
+   *
+   * If the store is backed by etcd, a read-write transaction can read only about 125 keys through
+   * ranges. Beyond that, it rejects with `RAFT_INVALID_OPTION`.
    *
    * @example
    * for await (const { key } of tx.entries({ prefix: 'job/', limit: 1 })) tx.delete(key);
@@ -100,13 +104,15 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
 
   /**
    * Iterates over the keys in a range within the transaction, without their values. The transaction
-   * is retried if another write changes the part of the range that was read.
+   * is retried if another write changes the part of the range that was read, even if it only
+   * changes the value of an existing key.
    */
   keys(range?: TransactionRange, options?: TransactionRangeOptions): AsyncIterableIterator<string>;
 
   /**
    * Counts the keys in a range within the transaction, up to `limit` if one is given. The
-   * transaction is retried if another write changes the part of the range that was counted.
+   * transaction is retried if another write changes the part of the range that was counted, even if
+   * it only changes the value of an existing key.
    */
   count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number>;
 
@@ -114,6 +120,9 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
    * Adds `by` (default 1) to the number at a key when the transaction commits. The key is not read,
    * so the increment causes no conflict. `ttlMs` applies only if the key is created. If the key
    * holds anything other than a number, the transaction rejects with `RAFT_NOT_A_NUMBER`.
+   *
+   * The method does not return the new number. A later read of the key in the same transaction sees
+   * the sum, but that read can conflict with other writes like any other.
    */
   increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void;
 
@@ -166,7 +175,7 @@ export interface BalsaAtomic<V = Value> extends Atomic<V> {
    *
    * The batch is the first `range.limit` keys that start with `range.prefix`. The keys keep their
    * values and their TTLs or leases, and overwrite any existing keys. An empty range is not an
-   * error.
+   * error. A watch sees each rename as a `set` and a `delete` in the same revision.
    *
    * To stay below about 256 KiB, or within etcd's operation limit, the write may move fewer than
    * `limit` keys, but always at least one. `commit` rejects with `RAFT_KEY_TOO_LONG` if a new key
@@ -207,7 +216,8 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /**
    * Deletes several keys atomically, in one revision. The keys must be strings: anything else is
-   * rejected, and never treated as a range. On etcd the limit is 128 keys.
+   * rejected, and never treated as a range. All keys must fit into one Raft log entry
+   * (`entryBytesMax`, 1 MiB by default). On etcd the limit is 128 keys.
    */
   deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<DeleteResult>;
 
@@ -219,14 +229,16 @@ export interface BalsaStore<V = Value> extends Store<V> {
   ttl(key: Key, options?: Omit<ReadOptions, 'revision'>): Promise<number | undefined>;
 
   /**
-   * Makes a key expire `ttlMs` milliseconds from now, replacing its TTL or lease. Resolves to false
-   * if the key does not exist. The key keeps its value and gets a new revision.
+   * Makes a key expire `ttlMs` milliseconds from now, replacing its TTL or lease. The key keeps its
+   * value and gets a new revision, so watches see a `set`. If the key does not exist, the call
+   * resolves to false and does not create it.
    */
   expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean>;
 
   /**
-   * Removes a key's TTL or detaches it from its lease, so that the key no longer expires. Resolves
-   * to false if the key had no TTL and no lease.
+   * Removes a key's TTL or detaches it from its lease, so that the key no longer expires. The key
+   * keeps its value and gets a new revision, so watches see a `set`. Resolves to false, and changes
+   * nothing, if the key does not exist or has no TTL and no lease.
    */
   persist(key: Key, options?: WriteOptions): Promise<boolean>;
 
@@ -284,6 +296,12 @@ export interface BalsaStore<V = Value> extends Store<V> {
    * `code` receives a store, `locked`, whose writes succeed only while the lock is held. If the
    * holder loses the lock, for example because it was paused, those writes reject with
    * `RAFT_LEASE_ENDED`, even if the holder has not noticed the loss yet.
+   *
+   * `timeoutMs` does not limit how long `code` runs. Writes that `code` has started through
+   * `locked` finish before the lock is released.
+   *
+   * To hold a second lock, call `locked.withLock`. Writes in the inner callback then require both
+   * locks. Locks are not reentrant, so the inner call must name a different lock.
    *
    * @example
    * await store.withLock('report', async (locked, signal) => {

@@ -140,7 +140,9 @@ export interface ReadOptions extends CallOptions {
   readonly consistency?: Consistency;
   /**
    * Reads the data as it was at this store revision. The call rejects with `RAFT_COMPACTED` if that
-   * revision has been compacted. Default: the latest revision.
+   * revision has been compacted. It rejects with `RAFT_INVALID_OPTION` if the store has not reached
+   * that revision, or, for a `stale` read, if the queried node has not applied it yet. `peek` and
+   * `ttl` do not accept this option. Default: the latest revision.
    */
   readonly revision?: number;
 }
@@ -219,7 +221,8 @@ export interface WatchOptions {
   readonly since?: number;
   /**
    * The id of the node that the watch gets its changes from. No other node is used. No changes
-   * arrive while that node is partitioned. Default: the leader.
+   * arrive while that node is partitioned, and the watch fails with `RAFT_NODE_DOWN` if the node
+   * dies or is removed. Default: the leader.
    */
   readonly node?: NodeId;
   /** Aborts the watch, which then fails with the signal's reason. */

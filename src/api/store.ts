@@ -47,6 +47,10 @@ export type { Consistency, Settled, Value };
 /**
  * A key in the store: a string, which is encoded as UTF-8, or raw bytes. Keys are sorted by their
  * bytes.
+ *
+ * A key can be 1 to 1,024 bytes long, and a string key must be well-formed Unicode. The store
+ * always returns keys as strings. Bytes that are not valid UTF-8 appear in such a string as lone
+ * surrogates, and you can pass the returned string back to address the same key.
  */
 export type Key = string | Uint8Array;
 
@@ -57,6 +61,10 @@ export type Key = string | Uint8Array;
  * A bound that is explicitly `undefined` is normally rejected with `RAFT_INVALID_OPTION`. However,
  * `entries`, `keys` and `count` ignore such a bound if the range has a prefix, so
  * `{ prefix, gt: cursor }` also works for the first page, before you have a cursor.
+ *
+ * An object without range fields, such as a MongoDB `ObjectId`, a `Date` or an array, is rejected
+ * with `RAFT_INVALID_OPTION`, so that `delete(id)` cannot delete every key by accident. Use
+ * `String(id)` as the key instead. Only a plain `{}` is accepted as the range of all keys.
  */
 export type KeyRange =
   | {
@@ -196,6 +204,8 @@ export interface Atomic<V = Value> {
 /**
  * The `tx` argument of a `store.transaction()` callback, which reads and writes within the
  * transaction. Each attempt of the transaction gets a new one.
+ *
+ * The methods can be destructured: `store.transaction(async ({ get, set }) => …)`.
  */
 export interface Transaction<V = Value> {
   /**
@@ -209,7 +219,10 @@ export interface Transaction<V = Value> {
    * with `undefined` for each key that does not exist.
    */
   getMany<T = V>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
-  /** Sets a key when the transaction commits. */
+  /**
+   * Sets a key when the transaction commits. If the transaction has already written the key,
+   * `keepTtl` keeps the TTL or lease of that earlier write.
+   */
   set(key: Key, value: V, options?: ExpiryOptions): void;
   /** Deletes a key when the transaction commits. */
   delete(key: Key): void;
@@ -255,9 +268,10 @@ export interface RevisionChanges<T = Value> {
  * back as a `Uint8Array`.
  *
  * The store has a revision number: a single counter for all keys, as in etcd. Each write increments
- * it once, however many keys it changes. Reads do not increment it, and neither do writes that set
- * or delete no key. `lock` also increments it, and uses the new revision as the lock's fencing
- * token.
+ * it once, however many keys it changes. Setting a key to its current value counts as a change.
+ * Reads do not increment the revision, and neither do writes that set or delete no key, unless they
+ * store the record of an idempotency key (`once`). `lock` also increments it, and uses the new
+ * revision as the lock's fencing token.
  *
  * Any call can reject with the following codes. A call with an invalid argument changes nothing.
  *
@@ -294,8 +308,8 @@ export interface Store<V = Value> extends AsyncDisposable {
    *
    * `peek` never blocks and never returns a stale value. It reads the leader's shared memory. If
    * that is not possible, for example during an election, it throws `RAFT_TRY_GET`, and you should
-   * call `get` instead. On etcd it always throws. An expired key may still be returned until it is
-   * deleted, for at most half a second.
+   * call `get` instead. On etcd, and in a client process of a shared store, it always throws. An
+   * expired key may still be returned until it is deleted, for at most half a second.
    */
   peek<T = V>(key: Key): T | undefined;
 
@@ -345,7 +359,8 @@ export interface Store<V = Value> extends AsyncDisposable {
 
   /**
    * Deletes a key, or all keys in a range. It is not an error if there is nothing to delete.
-   * Passing `{}` to delete everything is deprecated: use `{ prefix: '' }`.
+   * Passing `{}` to delete everything is deprecated, and emits the warning `BALSA_DELETE_ALL`: use
+   * `{ prefix: '' }`.
    */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 
@@ -372,7 +387,8 @@ export interface Store<V = Value> extends AsyncDisposable {
 
   /**
    * Sets several keys atomically, in one revision. If a key is listed twice, its last value wins.
-   * Rejects with `RAFT_VALUE_TOO_LARGE` unless all entries fit into one log entry.
+   * Rejects with `RAFT_VALUE_TOO_LARGE` unless all entries fit into one Raft log entry
+   * (`entryBytesMax`, 1 MiB by default).
    */
   setMany(
     entries: Iterable<readonly [key: Key, value: V]>,
@@ -415,8 +431,8 @@ export interface Store<V = Value> extends AsyncDisposable {
    * order, and all changes of one store revision arrive in the same item. The watch continues
    * across leader changes and restarts.
    *
-   * Unread changes are kept in the store's history, which is limited in size. A watch that falls
-   * too far behind fails with `RAFT_COMPACTED`; `details.revision` is the oldest revision to resume
+   * Unread changes are buffered in the calling thread, up to a size limit. A watch that falls too
+   * far behind fails with `RAFT_COMPACTED`; `details.revision` is the oldest revision to resume
    * from.
    *
    * @example
@@ -445,8 +461,14 @@ export interface Store<V = Value> extends AsyncDisposable {
   /**
    * Acquires an exclusive lock. Waiting callers get the lock in FIFO order. The lock is held until
    * you release it or the thread that acquired it exits. The call waits indefinitely unless you
-   * pass `timeoutMs`, after which it rejects with `RAFT_TIMEOUT`. A lock does not affect a key of
-   * the same name.
+   * pass `timeoutMs`, after which it rejects with `RAFT_TIMEOUT`.
+   *
+   * Locks are separate from keys: a lock does not affect a key of the same name, and ranges,
+   * watches and `delete` never see locks. A name can be up to 1,022 bytes long. Names have no
+   * hierarchy, so the locks `a` and `a/b` are independent.
+   *
+   * Acquiring a lock costs one write, and releasing it costs another. The cost of waiting does not
+   * depend on the number of other waiters.
    *
    * @example
    * await using lock = await store.lock('report');
