@@ -1,5 +1,5 @@
 /*
- * A model for Spin of "The way of a get" in ARCHITECTURE.md. It checks that argument, not the code:
+ * A model for Spin of the proof in docs/internals/read-path.md. It checks that proof, not the code:
  * whoever changes src/state-machine/reader.ts, or what a node publishes, has to change the model, too.
  *
  * The reader loads one shared word in each step, in the order of `begin` and `copy`. Between any
