@@ -47,7 +47,7 @@ const replicaLoop = [
   'src/replica/ready-processor.ts',
 ];
 
-/** No message may interleave here (ARCHITECTURE.md). */
+/** No message may interleave here (docs/internals/invariants.md). */
 const isSynchronous = (path: string): boolean =>
   path.startsWith('src/raft/') || replicaLoop.includes(path);
 
