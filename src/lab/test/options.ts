@@ -106,8 +106,9 @@ export interface SimulateOptions {
   readonly checkRepeat?: boolean;
   /**
    * The maximum number of simulation steps per seed, which stops tests that never finish. A step is
-   * a timer, a message or one loop iteration of a node, and a store call takes about ten. A seed
-   * that exceeds the limit fails. An integer > 0. Default: 1,000,000.
+   * a timer, a message or one loop iteration of a node, and a store call takes about ten. Each
+   * virtual second with an unanswered call or a crashed node takes about 200. Steps during a random
+   * fault are not counted. A seed that exceeds the limit fails. An integer > 0. Default: 1,000,000.
    */
   readonly stepsMax?: number;
   /**
@@ -117,7 +118,8 @@ export interface SimulateOptions {
   readonly page?: string;
   /**
    * Aborts the simulation, even in the middle of a seed. `simulate` then rejects with the signal's
-   * reason. Default: none.
+   * reason. If a seed had already failed, the process warning `BALSA_SEED_FAILED` names that seed.
+   * Default: none.
    */
   readonly signal?: AbortSignal | undefined;
 }

@@ -23,7 +23,8 @@ import type { TestBed } from './test-bed.js';
 
 /**
  * The simulated cluster in a `simulate` test (`sim.cluster`). Like a real `Cluster`, it has methods
- * to read and write keys, inject faults and change the membership.
+ * to read and write keys, inject faults and change the membership. Membership changes have no
+ * timeout in a simulation, and `resize` is not available.
  */
 export interface SimCluster extends Client {
   /** The names of the nodes that are currently in the simulated cluster, such as `n1`. */

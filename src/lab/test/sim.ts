@@ -42,8 +42,11 @@ export interface Sim {
    * Runs `work` as the simulated client `name`, which represents one process of your application.
    *
    * `work` receives the client's store, and `run` resolves to what `work` returns. Faults affect
-   * that store and the timers that `work` sets. Runs with the same name share one client. Rejects
-   * with the error that `work` throws, or with `RAFT_STOPPED` if the client crashes.
+   * that store and the timers that `work` sets, even after `work` has returned. Rejects with the
+   * error that `work` throws, or with `RAFT_STOPPED` if the client crashes.
+   *
+   * Runs with the same name share one client, including its leases and its faults. A lock that
+   * `work` does not release stays held after `work` returns.
    */
   run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
   /**
@@ -93,7 +96,8 @@ export interface Sim {
    *
    * `simulate` runs the test once per random seed, and rejects after the last run if the condition
    * was never true. Use this method to ensure that a test cannot pass without exercising the case
-   * it was written for.
+   * it was written for. Conditions are not checked when you run a single seed with the `seed`
+   * option or `BALSA_SEED`.
    */
   sometimes(this: void, name: string, condition: unknown): void;
 }
