@@ -44,19 +44,26 @@ interface JobExtras {
   readonly group: string | undefined;
 
   /**
-   * Reports the job's progress, which `queue.job(id)` then returns as `progress`. The value can be
-   * up to 16 KiB. You don't need to await the call.
+   * Reports the job's progress, which `queue.job(id)` and `queue.jobs(state)` then return as
+   * `progress`. The value can be up to 16 KiB. You don't need to await the call. Each attempt
+   * starts without progress, and the job keeps the last value when the attempt finishes.
    *
-   * Resolves when the value is stored. After 10 calls in quick succession, further calls are
-   * throttled: they resolve immediately, and the latest value is stored about ten times per second.
-   * Rejects with the reason of `job.signal` if this worker no longer owns the job.
+   * Resolves when the value is stored. Because each stored value costs a commit, calls are
+   * throttled after 10 in quick succession: they resolve immediately, and the latest value is
+   * stored about ten times per second. Each 100 ms pause between calls lets one more call wait for
+   * its commit.
+   *
+   * Rejects with the reason of `job.signal` if this worker no longer owns the job, so an old
+   * attempt cannot overwrite the progress of a newer one.
    */
   progress(value: Value): Promise<void>;
 
   /**
-   * Delays the job by `ms` milliseconds once the handler returns, and then runs it again. Snoozing
-   * does not use up an attempt, and the job keeps its priority. Jobs that were added with the same
-   * `group` option run one at a time, in order. A snoozed job keeps its place in its group.
+   * Delays the job by `ms` milliseconds once the handler returns, and then runs it again. A
+   * fraction of a millisecond is rounded up.
+   *
+   * Snoozing does not use up an attempt. The job keeps its id, its priority and its place in the
+   * queue's order. If the job has a `group`, the later jobs of that group wait for it.
    *
    * @example
    * mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
@@ -152,6 +159,10 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
    * also adds the jobs of the queue's cron schedules when they are due. Throws
    * `RAFT_INVALID_OPTION` if an argument is invalid.
    *
+   * The worker claims only as many jobs as it can start immediately, which leaves the rest to other
+   * workers. While it is idle, it watches the store instead of polling. It keeps its thread alive
+   * until it is closed.
+   *
    * @example
    * const worker = mails.work((job) => send(job.data), { concurrency: 8 });
    */
@@ -190,12 +201,21 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   result(id: never, options?: PassedOn): Promise<R>;
   /**
    * Waits for a job to complete, and resolves to its handler's return value. The job must have been
-   * added with the `keepMs` option, which retains its result after it completes.
+   * added with the `keepMs` option, which retains its result after it completes. The call watches
+   * the job instead of polling.
    *
-   * Rejects with the job's error if the job fails permanently, and with `RAFT_NO_JOB` if the job
-   * does not exist. Pass `timeoutMs` to limit the wait, because the queue's `callTimeoutMs` does
-   * not apply. A `RAFT_TIMEOUT` error has `details.jobId` if the job itself timed out, but not if
-   * the wait did.
+   * If the job fails permanently, the call rejects with an `Error` that has the stored `name`,
+   * `message`, `code` and `stack`. It rejects with `RAFT_NO_JOB` if the job does not exist, for
+   * example because it was cancelled or removed, its `keepMs` has expired, or it completed without
+   * `keepMs`. If the job completed but its result could not be stored, the call rejects with the
+   * reason, such as `RAFT_VALUE_TOO_LARGE`.
+   *
+   * The call waits indefinitely unless you pass `timeoutMs` or `signal`. The queue's
+   * `callTimeoutMs` does not apply.
+   *
+   * `RAFT_TIMEOUT` can mean that either the job or the wait timed out. Only the job's error has
+   * `details.jobId`, and only the wait's error has `details.outcome`. Call `result` again only if
+   * the error has no `jobId`.
    *
    * @example
    * const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
@@ -217,8 +237,9 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   cancel(id: string): Promise<boolean>;
 
   /**
-   * Pauses the queue, so that no worker starts a job until `resume` is called. Running jobs
-   * continue, and jobs can still be added.
+   * Pauses the queue in all processes. Once the call has resolved, no worker claims a job until
+   * `resume` is called, even after a restart. Jobs that were already claimed run to the end. During
+   * the pause, jobs can still be added, delayed jobs become due, and schedules add their jobs.
    */
   pause(options?: QueueCallOptions): Promise<void>;
 
@@ -231,6 +252,10 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /**
    * Sets the queue's concurrency and rate limits, which apply to all its workers combined. The call
    * replaces all previous limits, so pass `{}` to remove them. Running jobs continue.
+   *
+   * The limits are stored, and every process can safely repeat the same call. A job that a limit
+   * holds back stays `waiting`: it does not count against any worker's `concurrency`, and its
+   * `timeoutMs` has not started.
    */
   setLimits(limits: WorkLimits, options?: QueueCallOptions): Promise<void>;
 

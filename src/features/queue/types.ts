@@ -28,11 +28,19 @@ export interface QueueOptions {
    * that times out rejects with `RAFT_TIMEOUT`. Without this option, only the store's request
    * timeout applies. A store opened with `retry: true` has no default timeout, so a call can then
    * wait indefinitely.
+   *
+   * The timeout covers the whole call, however many store requests it makes. It does not apply to
+   * `queue.result()`, or to the requests that a worker makes in the background: a worker simply
+   * continues when the store responds again.
    */
   readonly callTimeoutMs?: number | undefined;
 }
 
-/** The timeout and abort signal of a queue call. */
+/**
+ * The timeout and abort signal of a queue call. Both cover the whole call, however many store
+ * requests it makes. An aborted call rejects with the signal's reason, which carries no write
+ * outcome.
+ */
 export interface QueueCallOptions {
   /**
    * The timeout for the whole call, in milliseconds. When it expires, the call rejects with
@@ -55,8 +63,9 @@ export interface AddCallOptions {
    */
   readonly callTimeoutMs?: number | undefined;
   /**
-   * Aborts the call, which then rejects with the signal's reason. A job that has already been added
-   * is not affected.
+   * Aborts the call, which then rejects with the signal's reason. That reason carries no write
+   * outcome to tell you whether the job was added. A job that has already been added is not
+   * affected.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -72,7 +81,9 @@ export interface JobOptions {
   readonly attemptsMax?: number;
   /**
    * The delay before a failed job's first retry, in milliseconds. The delay doubles with each
-   * further retry, up to one day, and up to 50% of jitter is added. Default: 1,000.
+   * further retry, up to one day. Up to 50% of random jitter is added, so that jobs that failed
+   * together are not all retried together. The worker runs other jobs during the delay.
+   * Default: 1,000.
    */
   readonly backoffMs?: number;
   /**
@@ -81,8 +92,9 @@ export interface JobOptions {
    */
   readonly timeoutMs?: number;
   /**
-   * How long to keep the job and its result after it completes, in milliseconds. Without this
-   * option, a job is removed as soon as it completes.
+   * How long to keep the job and its result after it completes, in milliseconds. The completed job
+   * is stored with a TTL, so it expires on time even if no worker is running. Without this option,
+   * a job is removed as soon as it completes.
    */
   readonly keepMs?: number | undefined;
   /**
@@ -99,7 +111,10 @@ export interface AddManyOptions extends JobOptions, AddCallOptions {
    * Pass the `tx` from `store.transaction()`, on the store that holds the queue.
    */
   readonly tx?: BalsaTransaction<never>;
-  /** How long to wait before the job can start, in milliseconds. Default: 0. */
+  /**
+   * How long to wait before the job can start, as an integer number of milliseconds. To run a job
+   * at a given date, pass `Math.max(0, date - Date.now())`. Default: 0.
+   */
   readonly delayMs?: number;
 }
 
@@ -111,8 +126,9 @@ export interface AddOptions extends AddManyOptions {
    */
   readonly id?: string;
   /**
-   * Whether to replace an existing job with the same `id`, which is useful for debouncing. If that
-   * job is running, the new job runs after it. Requires `id`. Default: false.
+   * Whether to replace an existing job with the same `id`, in any state, which is useful for
+   * debouncing. If that job is running, the new job runs after it. With this option, `added` in the
+   * result is always true. Requires `id`. Default: false.
    */
   readonly replace?: boolean;
 }
@@ -138,8 +154,12 @@ export interface WorkOptions {
   /**
    * How long a dead or disconnected worker keeps its running jobs, in milliseconds. This is the TTL
    * of the lease that the worker holds in the store. When it expires, other workers take over the
-   * jobs. The default is longer if the store is backed by an etcd server. Default: 1,000, or 10,000
-   * on etcd.
+   * jobs. Default: 1,000, or 10,000 on etcd.
+   *
+   * An embedded or shared store knows whether the worker's thread is alive, so the lease needs no
+   * renewal and a short TTL is safe. On etcd, the worker has to renew the lease, which it cannot do
+   * while its event loop is blocked. On etcd, choose a TTL above the longest time for which a
+   * handler blocks the event loop.
    */
   readonly leaseTtlMs?: number;
 }
@@ -229,8 +249,20 @@ export interface Job<T = Value> {
    * Completes the job atomically with your own writes to the store.
    *
    * Runs `code` in a transaction that also marks the job as completed, and resolves to the result
-   * of `code`. The transaction commits at most once across all attempts at the job. Rejects with
-   * the reason of `job.signal` if this worker no longer owns the job.
+   * of `code`. The transaction commits at most once across all attempts at the job. It has the same
+   * timeout as any other transaction, unless you pass `timeoutMs` or the queue has a
+   * `callTimeoutMs`, so do slow work before calling `finish`.
+   *
+   * If this worker no longer owns the job, `finish` rejects with the reason of `job.signal`:
+   * `RAFT_LEASE_ENDED` if the worker lost its lease, `RAFT_JOB_CANCELLED` if the job was cancelled,
+   * or `RAFT_TIMEOUT` if the attempt exceeded the job's `timeoutMs`. Don't swallow errors from
+   * `finish`: a handler that catches one and returns completes the job without your writes.
+   *
+   * Use `tx.increment` to update counters in `code`, because it causes no conflicts between jobs
+   * that finish at the same time.
+   *
+   * To chain jobs, add the next one in `code` with `await queue.add(next, { tx })`. The next job
+   * can even reuse `id: job.id`, because that id is already free within the transaction.
    */
   finish<R, V = Value>(
     code: (tx: BalsaTransaction<V>) => Promise<R> | R,
@@ -247,9 +279,14 @@ export type JobHandler<T = Value> = (job: Job<T>) => unknown;
 /** The events of a worker, with the arguments that their listeners receive. */
 export interface WorkerEvents<T = Value> {
   /**
-   * Emitted when one of the worker's store requests fails, or when the worker has to give up its
-   * running jobs, for example because it was cut off from the store for too long. Without a
-   * listener, the error becomes a process warning.
+   * Emitted when one of the worker's store requests fails, when a handler throws after
+   * `job.finish()` has committed, or when the worker loses its lease and has to give up its running
+   * jobs. The worker keeps running and retries automatically. Only a closed store stops it, with
+   * the error `RAFT_STOPPED`.
+   *
+   * Without a listener, the error becomes a process warning with the code `BALSA_WORKER_ERROR`. A
+   * worker emits at most 10 warnings per minute, plus 10 about a full store. Within that minute, it
+   * omits a warning that differs from an earlier one only in numbers or generated ids.
    */
   error: [error: Error & { readonly code?: string }];
   /**
@@ -282,6 +319,9 @@ export interface Worker<T = Value> extends AsyncDisposable {
    * Closes the worker: stops starting new jobs, and waits for the running ones to finish. The
    * promise also resolves if `signal` or `timeoutMs` cuts that wait short. It is safe to call
    * `close` more than once.
+   *
+   * Jobs that the worker has claimed but not started are returned to the queue. Never await `close`
+   * inside a handler, because the handler would be waiting for itself.
    */
   close(options?: CloseOptions): Promise<void>;
 }
@@ -303,6 +343,10 @@ export interface QueueMetrics extends JobCounts {
   /**
    * How long the oldest due job has been waiting for a worker, in milliseconds. 0 if no job is
    * waiting.
+   *
+   * To stay cheap, the search reads only the first jobs of each priority and each group, and stops
+   * after 200 requests or 32 MiB. It covers at least 200 priorities and groups, or 48,000 small
+   * jobs. In a queue with more than that, it can miss an older job.
    */
   readonly oldestDueMs: number;
 }
@@ -438,11 +482,14 @@ export interface Queue<T = Value, R = unknown> {
   add(data: T, options?: AddOptions): Promise<AddResult>;
 
   /**
-   * Adds one job for each element of `list`, in order, and resolves to their ids.
+   * Adds one job for each element of `list`, in order, and resolves to their ids. The options apply
+   * to every job, so `id` and `replace` are not allowed. If the data of any job is invalid, no job
+   * is added.
    *
-   * If the data of any job is invalid, no job is added. A long list is written in several commits.
-   * If one of them fails, the error's `details.addedCount` is the number of jobs that were added
-   * before it.
+   * A long list is not added atomically. To keep commits short, it is written in several commits of
+   * about 500 small jobs each, or 120 on etcd. If a commit fails, the error's `details.addedCount`
+   * is the number of jobs that were added before it. To add all jobs or none, pass a transaction as
+   * `tx`.
    */
   addMany(list: Iterable<T>, options?: AddManyOptions): Promise<string[]>;
 
@@ -456,8 +503,14 @@ export interface Queue<T = Value, R = unknown> {
    * Creates a cron schedule that adds jobs, or replaces the schedule with this name. One job is
    * added each time the pattern matches, as long as the queue has a worker.
    *
-   * The pattern has five fields, or six with seconds first. Rejects with `RAFT_INVALID_OPTION` if
-   * the pattern or an option is invalid.
+   * The pattern has five fields, or six with seconds first. It is parsed by Croner, which also
+   * supports `L`, `#` and names such as `@daily`. Rejects with `RAFT_INVALID_OPTION` if the pattern
+   * or an option is invalid.
+   *
+   * Declaring a schedule again with the same pattern and time zone updates its data and options. It
+   * keeps its next due time, even one that has passed, so a restart skips no job. With a different
+   * pattern or time zone, the schedule starts over from the current time and drops any missed
+   * times.
    *
    * @example
    * await reports.schedule('nightly', '0 3 * * *', { timeZone: 'Europe/Berlin' });
@@ -476,7 +529,10 @@ export interface Queue<T = Value, R = unknown> {
   /** Lists the queue's cron schedules, sorted by name. */
   schedules(options?: QueueCallOptions): Promise<ScheduleInfo[]>;
 
-  /** Counts the jobs in each state. The cost does not grow with the number of waiting jobs. */
+  /**
+   * Counts the jobs in each state. The call reads counters instead of the waiting jobs, so it is as
+   * cheap for a million jobs as for ten.
+   */
   counts(options?: QueueCallOptions): Promise<JobCounts>;
 
   /** Reads the number of jobs in each state, and how long the oldest due job has been waiting. */
@@ -512,7 +568,7 @@ export interface Queue<T = Value, R = unknown> {
   /**
    * Deletes all jobs and schedules of the queue. Running jobs are deleted too, and their
    * `job.signal` aborts, but the workers stay open. The queue keeps its concurrency and rate
-   * limits, and a paused queue stays paused.
+   * limits, and earlier job starts still count against the rate limit. A paused queue stays paused.
    */
   clear(options?: QueueCallOptions): Promise<void>;
 }

@@ -81,7 +81,7 @@ export const cancelCommand: CommandMaker = define({
   ),
   examples: `
 Examples:
-  balsa queue cancel mails welcome-7 --data-dir data`,
+  balsa queue cancel mails welcome-7 welcome-8 --data-dir data`,
   words: { ...queueWord, '<ids...>': idsHelp },
   options: namingFlags,
   run: (flags, terminal, word: string, idWords: string[]) =>
@@ -91,7 +91,9 @@ Examples:
 function descriptionOf(verb: Verb, beginning: string): string {
   return (
     `${beginning} Prints the number of jobs ${participles[verb]}. If a job given by id cannot be ` +
-    `${participles[verb]}, the others are still processed and the exit code is 4.`
+    `${participles[verb]}, the others are still processed and the exit code is 4. With --json, ` +
+    `the output has the number as "${participles[verb]}", and the ids of the jobs that could not ` +
+    `be ${participles[verb]} as "skipped".`
   );
 }
 

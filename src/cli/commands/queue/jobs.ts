@@ -25,14 +25,18 @@ export const jobsCommand: CommandMaker = define({
   name: 'jobs',
   summary: 'list the jobs in a given state',
   description:
-    'Lists one page of jobs. Waiting jobs are listed in the order in which they will start, and ' +
-    'delayed, failed and completed jobs by time. Completed jobs appear only if they have the ' +
+    'Lists one page of jobs, including their progress and results if they have any. Waiting jobs ' +
+    'are listed in the order in which they will start, and delayed, failed and completed jobs by ' +
+    'time. Completed jobs appear only if they have the ' +
     "'keepMs' option. The attempts column counts failed attempts. The table truncates long " +
-    'errors and values, so use --json to see them in full.',
+    'errors and values, so use --json to see them in full. The JSON output has a "jobs" array ' +
+    'and a "next" cursor for --after, which is null on the last page.',
   examples: `
 Examples:
   balsa queue jobs mails --data-dir data
-  balsa queue jobs mails --state failed --reverse --data-dir data`,
+  balsa queue jobs mails --state failed --reverse --data-dir data
+  balsa queue jobs mails --state active --data-dir data
+  balsa queue jobs mails --state completed --data-dir data`,
   words: queueWord,
   options: {
     ...namingFlags,
@@ -86,7 +90,9 @@ export const jobCommand: CommandMaker = define({
   name: 'job',
   summary: 'show the details of one job',
   description:
-    'Prints a job with its full data, progress and result, and the stack trace if it failed.',
+    'Prints a job with its full data, progress and result, and the stack trace if it failed. ' +
+    'With --json, the output has the fields that queue.job() returns. Absent fields are null, ' +
+    'and values that JSON cannot represent are tagged as in "balsa get".',
   words: { ...queueWord, '<id>': 'the job id; put -- before an id that starts with a dash' },
   examples: `
 Examples:

@@ -46,7 +46,12 @@ export const listCommand: CommandMaker = define({
   description:
     'Lists the queues by name. For each queue, it shows the number of jobs in each state, how ' +
     'long the oldest due job has been waiting, how many completed jobs are kept, the total ' +
-    'number completed, the number of live workers, any limits, and whether it is paused.',
+    'number completed, the number of live workers, any limits, and whether it is paused. The ' +
+    '"kept" column appears only if a queue has kept jobs. The store records only the total ' +
+    'number of completed jobs, so --measure-ms reads it twice and waits in between. With ' +
+    '--json, the output has a "queues" array. Each entry has the fields of queue.metrics(), ' +
+    'plus "name", "kept", "workers", "isPaused" and "limits", and with --measure-ms also ' +
+    '"completedPerMinute".',
   examples: `
 Examples:
   balsa queue list --data-dir data
@@ -129,7 +134,8 @@ export const workersCommand: CommandMaker = define({
   summary: 'list the workers of a queue',
   description:
     "Lists a queue's live workers, oldest first, " +
-    'with their process ids and numbers of active jobs.',
+    'with their process ids and numbers of active jobs. With --json, the output has a "workers" ' +
+    'array whose entries have the fields "pid", "startedAt" and "active".',
   examples: `
 Examples:
   balsa queue workers mails --data-dir data`,
@@ -172,7 +178,9 @@ export const schedulesCommand: CommandMaker = define({
   description:
     "Lists a queue's schedules by name, with the last time that each added a job and the next " +
     'time that it will. A next time in the past means that no worker has run since then, or ' +
-    'that the store is full.',
+    'that the store is full. With --json, the output has a "schedules" array. Each entry has ' +
+    'the fields that queue.schedules() returns, plus "lastAt", which is null until the schedule ' +
+    'has added its first job.',
   examples: `
 Examples:
   balsa queue schedules mails --data-dir data`,

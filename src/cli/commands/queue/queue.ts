@@ -26,7 +26,8 @@ export const queueCommand: CommandMaker = define({
   summary: 'inspect and manage job queues',
   description:
     'Inspects and manages the job queues created by balsa/queue, whether or not the application ' +
-    'is running. The default subcommand is "list".',
+    "is running. The commands need none of your application's code, and detect the store's " +
+    'codec automatically. Times are shown in UTC. The default subcommand is "list".',
   options: listFlags,
   run: runList,
   commands: [
