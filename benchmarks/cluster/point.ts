@@ -91,7 +91,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       optional(integer({ min: 20, max: electionTimeoutMsMax })),
     ),
     heartbeatMs: setting(
-      'heartbeat interval; by default 50, or a third of the election timeout (at least 10) if that timeout is below 100',
+      'heartbeat interval, at most half of the election timeout; by default 50, or a third of the election timeout (at least 10) if that timeout is below 100',
       optional(integer({ min: 10, max: electionTimeoutMsMax / 2 })),
     ),
     preVote: setting(
@@ -99,7 +99,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       onOrOff,
     ),
     checkQuorum: setting(
-      'CheckQuorum, with which a leader steps down when it cannot reach a majority; by default on',
+      'CheckQuorum, with which a leader steps down when it cannot reach a majority (required for lease reads); by default on',
       onOrOff,
     ),
     entryBytesMax: setting(
@@ -107,7 +107,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       optional(integer({ min: 4_096, max: 2 ** 24 })),
     ),
     inflightEntriesMax: setting(
-      'maximum unacknowledged entries per follower; by default 1,024, and at most --entry-bytes-max / 32',
+      'maximum unacknowledged entries per follower (1 disables pipelining); by default 1,024, and at most --entry-bytes-max / 32',
       optional(integer({ min: 1, max: 2 ** 19 })),
     ),
     inflightBytesMax: setting(
@@ -116,19 +116,25 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     ),
     delayMs: setting('one-way delay between the nodes', delay),
     pairDelayMs: setting(
-      'override the one-way delay for all links of a node, or for one pair of nodes',
+      'override the one-way delay for all links of a node, or for one pair of nodes; the delay of a pair takes priority',
       optional(text('delays such as n3=40,n1-n2=0.25')),
     ),
-    jitterMs: setting('maximum random delay added to each message', delay),
+    jitterMs: setting(
+      'maximum random delay added to each message, drawn uniformly (messages on a link stay in order)',
+      delay,
+    ),
     lossRate: setting(
       'fraction of messages between nodes that are lost',
       optional(decimal({ min: 0, max: 0.9 })),
     ),
     bytesPerSecond: setting(
-      'bandwidth of each link, in each direction',
+      'bandwidth of each link, in each direction; heartbeats do not queue behind data',
       optional(integer({ min: 10_000, max: 1e12 })),
     ),
-    clientDelayMs: setting('one-way delay between the clients and the nodes', delay),
+    clientDelayMs: setting(
+      'one-way delay between the clients and the nodes; these links never lose messages',
+      delay,
+    ),
     syncMs: setting(
       'emulated latency of each log sync (with --data-dir, added to that of the real disk)',
       delay,
@@ -144,10 +150,13 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     valueBytes: settings.valueBytes,
     keys: settings.keys,
     zipf: setting(
-      'exponent of a Zipf distribution for choosing keys; by default a uniform distribution',
+      'exponent of a Zipf distribution for choosing keys: the key of rank k is drawn in proportion to 1 / k^exponent; by default a uniform distribution',
       optional(decimal({ min: 0, max: 5 })),
     ),
-    readRatio: { ...settings.readRatio, help: 'fraction of calls that are gets' },
+    readRatio: {
+      ...settings.readRatio,
+      help: 'fraction of calls that are gets; the rest are sets',
+    },
     readMode: setting(
       'how gets are served; by default memory (shared memory), or read-index with an emulated network or faults',
       optional(oneOf<ReadMode>(['memory', 'read-index', 'lease', 'stale'])),
@@ -172,7 +181,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       optional(text('a file')),
     ),
     fault: setting(
-      'faults to inject during the measurement',
+      'comma-separated faults to inject during the measurement, as listed below',
       optional(text('steps such as isolate-leader@3s,heal@6s')),
     ),
     announceCrashes: setting('notify the other nodes of a crash immediately', flag(false)),

@@ -30,7 +30,24 @@ export const statusCommand: CommandMaker = define({
   examples: `
 Examples:
   balsa status --data-dir data
-  balsa status --store etcd://10.0.0.1:2379,10.0.0.2:2379 --json`,
+  balsa status --store etcd://10.0.0.1:2379,10.0.0.2:2379 --json
+
+Exit codes:
+  0  the cluster is healthy
+  1  there is a problem
+  2  the directory contains no cluster, or the arguments are invalid
+
+Fields of --json, which are null if their value is unknown:
+  top level      state, isHealthy, leaderId, problems, nodes, and takeovers if
+                 there has been a host failover
+  each node      id, state, role, term, lastLogIndex, commitIndex, lastApplied,
+                 storeBytes, onceRecords, onceBytes, usedRatio, problem
+  each problem   code, message
+  each takeover  at, cause, downtimeMs, pid, pidBefore
+
+With --store, an etcd member is healthy if it serves a linearizable read and has
+no alarm. An etcd learner only has to respond. If the addresses that the members
+advertise are not reachable from this machine, list all members in the URL.`,
   run: async (flags, { stdout, signal }) => {
     const limit = { timeoutMs: flags.timeoutMs, signal };
     const place = placeOf(flags);

@@ -59,7 +59,24 @@ Examples:
   balsa top                  start a demo cluster
   balsa top --nodes 5        use five nodes
   balsa top --data-dir data  watch your application's cluster
-  balsa top > snapshot.txt   print the status once`,
+  balsa top > snapshot.txt   print the status once
+
+Keys:
+  k        crash the leader
+  p        isolate the leader
+  s        pause the leader
+  1 to 9   crash the node in that row, or restart it if it is down
+  +, e     add a voter (+) or a learner (e)
+  -, r, v  ask for a node's name, and remove (-), replace (r) or promote (v) it
+  h        heal all faults and start all nodes
+  c        check that the clients' last minute of calls is linearizable
+  l        start or stop the clients
+  y        confirm a fault after reading how it will affect your application
+  q        quit
+
+Columns such as "to n2" show the messages per second from each node to n2. "cut"
+means that no messages get through, and "~" marks a slow or unreliable link.
+These columns are hidden if the terminal is too narrow.`,
   run: async (flags, terminal) => {
     const isOwn = flags.dataDir === undefined;
     const isReadOnly = !isOwn && !flags.control;

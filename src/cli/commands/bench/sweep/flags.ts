@@ -66,14 +66,32 @@ export const sweepHelp: Readonly<Record<'description' | 'examples', string>> = {
     '--nodes 3,5,7. The flags --leader, --pre-vote, --check-quorum, --read-mode and ' +
     '--sync-policy also accept lists. Lists define a parameter sweep, which measures every combination of ' +
     `their values, up to ${pointsMax} configurations. See docs/guide/benchmark.md for ` +
-    'emulated networks, faults and custom workloads.',
+    'emulated networks, faults and custom workloads. To plot latency against throughput, pass ' +
+    'a list to --rate.',
   examples: `
   balsa bench --nodes 5 --delay-ms 5 --jitter-ms 1 --loss-rate 0.01
   balsa bench --nodes 3,5,7 --delay-ms 0,0.25,5,40 --html sweep.html --csv sweep.csv
   balsa bench --rate 20000 --fault isolate-leader@3s,heal@6s --html timeline.html
   balsa bench --virtual-time --nodes 3,5,7 --delay-ms 1,5,40 --sync-ms 0,2 --outstanding 1
   balsa bench --virtual-time --delay-ms 5 --pre-vote on,off --fault crash-leader@1s
-  balsa bench --machine ./order-book.ts --workload ./orders.ts`,
+  balsa bench --machine ./order-book.ts --workload ./orders.ts
+
+Steps for --fault, each followed by a time after the warm-up, such as @3s or @500ms:
+  isolate-WHO      disconnect each of these nodes from all other nodes
+  partition-WHO    disconnect these nodes, as a group, from the other nodes
+  partition-SHAPE  split the network: halves, majority-minority, bridge, majorities-ring
+  one-way-WHO      drop all messages that these nodes send to the other nodes
+  loss-0.2         lose this fraction of the messages on all links
+  delay-20ms       add this delay to all links
+  crash-WHO        kill these nodes
+  pause-WHO        freeze these nodes
+  transfer-WHO     transfer the leadership to this node
+  restart          restart the crashed nodes; restart-n2 undoes only crash-n2
+  resume           resume the paused nodes; resume-n2 undoes only pause-n2
+  heal             undo all earlier faults, but keep the network set by other flags
+
+WHO is a node (n2), several nodes (n2+n3), "follower" for a random follower, or a
+role written with hyphens, such as leader or minority-with-the-leader.`,
 };
 
 /** Extends a flag so that it also accepts a comma-separated list of distinct values. */
