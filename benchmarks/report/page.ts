@@ -130,7 +130,7 @@ function pageOpening(): string {
     '- `balsa bench` reads its writes back and fails if any was lost, as do its subcommands',
     `  ${names.join(', ')}.`,
     '',
-    'Running all nodes in one process allows [two optimizations](lab/faults.md#two-short-cuts) that are',
+    'Running all nodes in one process allows [two optimizations](lab/faults.md#in-process-optimizations) that are',
     'not possible on a network. The results use both unless stated otherwise:',
     '',
     '- The other nodes are notified of a crash immediately, so they skip the election timeout. To',

@@ -33,8 +33,11 @@ export interface Rule {
    */
   readonly between?: Between;
   /**
-   * The kinds of network message that the rule matches. Examples are Raft's `append-entries`, and
-   * `write-reply`, which is a node's response to a client's write. Default: all.
+   * The kinds of network message that the rule matches. Nodes send each other `append-entries`,
+   * `heartbeat`, `request-vote`, `pre-vote`, `read-index` and `install-snapshot`, a response to
+   * each of these (such as `heartbeat-response`), and `timeout-now`. Clients send `write` and
+   * `read`, and a node responds to a write with `write-reply`. If you pass an unknown kind, the
+   * error lists all kinds. Default: all.
    */
   readonly kinds?: readonly string[];
   /** A filter on the fields of Raft messages, such as `{ term: 2 }`. Default: all messages. */
