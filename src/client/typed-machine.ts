@@ -19,8 +19,11 @@ export type MachineSource = Machine | MachineFactory | { createStateMachine: Mac
  * result types of that machine. `client.machine<Source>(name)` returns one.
  *
  * If the state machine's `apply` or `query` method is overloaded, each command or query gets the
- * result type of its overload. These types are not checked at run time. If a method of the state
- * machine returns a promise, calls to `submit` and `query` do not compile.
+ * result type of its overload. Up to five of the overloads may be generic, and each type parameter
+ * is treated as its constraint. These types are not checked at run time.
+ *
+ * If a method of the state machine returns a promise, calls to `submit` and `query` do not compile.
+ * For an overloaded method, this check looks only at the last signature.
  */
 export interface TypedMachineClient<Source extends MachineSource> {
   /**

@@ -122,6 +122,9 @@ export interface MachineContext {
    * The timestamp that the leader gave this command, in milliseconds since the Unix epoch. It is
    * the same on every node, so use it instead of `Date.now()`. Timestamps never decrease, even if
    * the system clock is set back.
+   *
+   * If the system clock is set back by up to a minute, timestamps advance at half speed until the
+   * clock has caught up. After a larger step back, they stay ahead of the system clock.
    */
   readonly nowMs: number;
   /**
