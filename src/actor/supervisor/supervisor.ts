@@ -64,7 +64,13 @@ export type ActorName = string | ActorId;
  * starts are called its children.
  *
  * If a child dies of an error and no `subscribe` or `monitor` listener is notified, the process
- * emits the warning `BALSA_ACTOR_CRASHED`.
+ * emits the warning `BALSA_ACTOR_CRASHED`. A monitor inside another actor does not prevent the
+ * warning. A second warning with the same code is emitted if the supervisor gives up restarting the
+ * child. Calling `crash` or `stop` causes no warning, and neither does an error with which `ask`,
+ * `start` or `restart` rejects.
+ *
+ * Crash warnings are rate-limited for each child. The same error is reported at most once per
+ * minute, and at most five different errors are reported per minute.
  *
  * @example
  * await using supervisor = new Supervisor();
