@@ -8,26 +8,31 @@ import type { Transaction, Value } from '../../api/store.js';
 /** The options of `openCache`. */
 export interface CacheOptions {
   /**
-   * The cache's size limit: the maximum number of bytes that it may use in the store. At least
-   * 1,024.
+   * The cache's size limit: the maximum number of bytes that it may use in the store. The bytes are
+   * counted as for the store's `storeBytes`, including keys and bookkeeping. At least 1,024.
    */
   readonly bytesMax: number;
   /** The default time to live of the cache's entries, in milliseconds. Default: no TTL. */
   readonly ttlMs?: number | undefined;
   /**
-   * The timeout for every cache call except `getOrLoad`, in milliseconds. Default: the store's
-   * request timeout.
+   * The timeout for every cache call except `getOrLoad`, in milliseconds. Without it, calls on a
+   * store that was opened with `retry: true` wait for as long as the store is down. Default: the
+   * store's request timeout.
    */
   readonly timeoutMs?: number | undefined;
   /**
    * How long `cache.getOrLoad` waits for the cache to respond, in milliseconds. After that, it
-   * bypasses the cache and gets the value from your `load` function. Default: 1,000, or `timeoutMs`
-   * if that is given.
+   * bypasses the cache and gets the value from your `load` function. The limit applies separately
+   * to each of the three steps of a miss: reading the key, locking it for loading, and storing the
+   * value. In a burst of thousands of misses, the writes queue up, and a step may take up to ten
+   * times as long, provided that the store keeps completing those writes. Default: 1,000, or
+   * `timeoutMs` if that is given.
    */
   readonly storeWaitMs?: number | undefined;
   /**
    * How long `getOrLoad` waits for another caller that is loading the key, in milliseconds. After
-   * that, it loads the value itself. Default: 30,000.
+   * that, each waiting `Cache` object starts a load of its own, and the first result is cached. A
+   * call waits for at most two loads, unless a loading process dies. Default: 30,000.
    */
   readonly loadWaitMs?: number | undefined;
   /**
@@ -135,7 +140,8 @@ export interface Cache<T = Value> {
    * Stores a value, evicting other entries of this cache if space is needed.
    *
    * Resolves to false if the value is not cached because it takes more than a quarter of the size
-   * limit. Any previous entry for the key is then removed. The value must not be `undefined`.
+   * limit, or more than 64 MiB. Any previous entry for the key is then removed. The value must not
+   * be `undefined`.
    */
   set(key: string, value: T, options?: CacheSetOptions): Promise<boolean>;
 
@@ -146,6 +152,23 @@ export interface Cache<T = Value> {
    * If the store is full, down or slow, the caller still gets the loaded value. A result of
    * `undefined` is not cached. Rejects with the error from `load`, or with
    * `RAFT_VALUE_NOT_CLONEABLE` if the result cannot be serialized.
+   *
+   * Callers that use the same `Cache` object share one load. Other `Cache` objects, such as those
+   * in other processes, notice within 200 ms that the load has finished. If the load does not
+   * produce a cached value, the waiting callers are affected as follows:
+   *
+   * - If `load` throws, the callers on the same `Cache` object get the error. Each other waiting
+   *   `Cache` object then loads the value once itself.
+   * - If the value is too large to cache, or the key is invalidated during the load, the callers on
+   *   the same `Cache` object still get the value. Each other waiting `Cache` object then loads the
+   *   value once itself.
+   * - If the loading process dies, one of the waiting processes loads the value. In a shared store,
+   *   it starts immediately.
+   * - If the store is full, down or slower than `storeWaitMs`, each `Cache` object loads the value
+   *   itself and caches nothing.
+   *
+   * Each caller gets its own copy of the loaded value, even if the value is too large to cache.
+   * Only a value of more than 256 MiB is shared between the callers instead of being copied.
    *
    * `options.tags` labels the entry, so that `cache.invalidate` can invalidate it by tag. If the
    * key is already cached but lacks one of these tags, its value is loaded again. The entry then

@@ -32,10 +32,17 @@ const listCommand: CommandMaker = define({
   description:
     "Lists the caches by name. The limit is the 'bytesMax' option of the newest process that " +
     'uses the cache. Hits, misses and evictions are counted since the cache was created or ' +
-    'last cleared.',
+    'last cleared.\n\n' +
+    'With --json, the output is an object with a "caches" array. Each element has the ' +
+    'fields of cache.stats() and the name of the cache: "name", "entries", "bytes", ' +
+    '"bytesMax", "hits", "misses", "hitRatio", "loads" and "evictions".',
   examples: `
 Examples:
-  balsa cache list --data-dir data`,
+  balsa cache list --data-dir data
+
+Sample output:
+  cache  entries      bytes      limit   hits  misses  hit ratio  evictions
+  pages       37  2,227,205  4,194,304  1,778      37     98.0 %          0`,
   options: listFlags,
   run: list,
 });
