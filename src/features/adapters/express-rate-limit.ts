@@ -97,6 +97,9 @@ const windowOption = decimal({ min: Number.MIN_VALUE });
  * A client's window begins with its first request. Limiters share their counts if they have the
  * same namespace and the same `windowMs`.
  *
+ * Each client takes two keys in the store. One expires with the client's window, and the other 10
+ * seconds later.
+ *
  * @example
  * const counts = new RateLimitStore(store, { timeoutMs: 1_000 });
  * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: counts }));

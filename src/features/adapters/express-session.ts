@@ -102,7 +102,7 @@ export class SessionStore extends BaseStore {
 
   /**
    * Counts the sessions in this session store. Sessions with a different `namespace` are not
-   * counted.
+   * counted. The call reads every session that it counts, so avoid making it in every request.
    */
   override length(callback?: (error: unknown, length?: number) => void): Promise<number> {
     return withCallback(callback, this.#sessions.length());

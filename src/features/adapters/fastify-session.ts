@@ -32,6 +32,9 @@ class Origin {
  * The adapter uses the same keys and options as balsa's `SessionStore` for Express, but does not
  * need express-session. `S` is the type of a session.
  *
+ * The adapter adds the property `__balsaOrigin` to each session that it reads, in order to detect
+ * what a request changed. `JSON.stringify` omits that property, so it is never stored.
+ *
  * Each method passes its result or error to the callback. Without a callback, it returns a promise
  * of the result.
  *
@@ -104,7 +107,10 @@ export class FastifySessionStore<S extends object = any> {
     return withCallback(callback, this.#sessions.all());
   }
 
-  /** Counts the sessions that are stored under this session store's `namespace` option. */
+  /**
+   * Counts the sessions that are stored under this session store's `namespace` option. The call
+   * reads all of those sessions, so avoid making it in every request.
+   */
   length(callback?: (error: unknown, length?: number) => void): Promise<number> {
     return withCallback(callback, this.#sessions.length());
   }

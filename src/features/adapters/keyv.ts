@@ -97,7 +97,21 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl } objects');
  * separate `KeyvStore` for each `Keyv` instance.
  *
  * The adapter follows the interface of the Keyv version that uses it. When it is used without Keyv,
- * `set` and `deleteMany` behave as for Keyv 5.
+ * `set` and `deleteMany` behave as for Keyv 5. Keyv 6 uses the adapter directly, with absolute
+ * expiry times, so you don't need a `KeyvBridgeAdapter`.
+ *
+ * After an upgrade from Keyv 5 to Keyv 6, existing entries remain readable, unless Keyv 5
+ * compressed them. A Keyv 6 instance without a namespace also reads and clears Keyv 5's default
+ * namespace, `keyv`. Keyv 6 writes to the store key `keyv6/NAMESPACE/KEY`, which Keyv 5 does not
+ * read, so upgrade all processes that use the store together.
+ *
+ * If a read from the store fails, Keyv may report a miss instead of an error. Keyv 5 does so unless
+ * you set its `throwOnErrors` option. Keyv 6 does so if it has an `error` listener.
+ *
+ * Sharing one adapter between `Keyv` instances is not supported. With Keyv 6, creating the second
+ * instance throws `RAFT_INVALID_OPTION`. With earlier versions, if the instances have different
+ * namespaces, `clear` fails with that code, and so does any call on a key when `useKeyPrefix` is
+ * off. `iterator` then yields only the namespace of the instance that was created last.
  *
  * @example
  * const cache = new Keyv(new KeyvStore(store, { timeoutMs: 1_000 }), { namespace: 'pages' });
@@ -221,7 +235,9 @@ export class KeyvStore extends EventEmitter {
     return value as KeyvData<T> | undefined;
   }
 
-  /** Reads any number of keys. Resolves to their values, in the order of the keys. */
+  /**
+   * Reads any number of keys, non-atomically. Resolves to their values, in the order of the keys.
+   */
   async getMany<T>(keys: string[]): Promise<KeyvData<T | undefined>[]> {
     const list = checkKeys(keys, this.#layouts);
     return (await this.#withEntries((entries) => entries.read(list))) as KeyvData<T>[];
@@ -243,10 +259,12 @@ export class KeyvStore extends EventEmitter {
   /**
    * Sets a key, with an optional TTL in milliseconds.
    *
-   * If `ttl` is omitted or 0, the key does not expire. A negative `ttl` deletes the key. With Keyv
-   * 6, `ttl` may also be an expiry time in milliseconds since the Unix epoch, and the call resolves
-   * to `true`. With any Keyv version, it resolves to `false` if the value is not stored because it
-   * is too large for the adapter's size limit, the `bytesMax` option.
+   * If `ttl` is omitted or 0, the key does not expire. A negative `ttl` deletes the key, except
+   * that Keyv 6 treats a negative TTL as 0 before it calls the adapter.
+   *
+   * With Keyv 6, `ttl` may also be an expiry time in milliseconds since the Unix epoch, and the
+   * call resolves to `true`. With any Keyv version, it resolves to `false` if the value is not
+   * stored because it is too large for the adapter's size limit, the `bytesMax` option.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async set(key: string, value: unknown, ttl?: number): Promise<any> {
@@ -260,8 +278,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Sets several keys, non-atomically. Resolves to whether each was stored, or rejects with the
-   * first error.
+   * Sets any number of keys, non-atomically. Each entry can have a `ttl` or an absolute expiry
+   * time, `expires`. Resolves to whether each was stored, or rejects with the first error.
    */
   // biome-ignore lint/suspicious/noExplicitAny: Keyv declares `void`, and returns it as a list.
   async setMany(writes: KeyvWrite[]): Promise<any> {
@@ -282,8 +300,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes several keys, non-atomically. Resolves to whether all of them existed. With Keyv 6, the
-   * result is instead an array that says whether each key existed.
+   * Deletes any number of keys, non-atomically. Resolves to whether all of them existed. With Keyv
+   * 6, the result is instead an array that says whether each key existed.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async deleteMany(keys: string[]): Promise<any> {

@@ -10,9 +10,10 @@ import { namespaceOption } from './namespace.js';
 export interface TimeoutOptions {
   /**
    * The timeout for each adapter call, in milliseconds. It includes any time spent waiting for the
-   * store to open or for earlier calls to finish. When it expires, the call rejects with
-   * `RAFT_TIMEOUT`. By default only the store's `requestTimeoutMs` applies. A store that was opened
-   * with `retry: true` has no default timeout, so a call can then wait indefinitely.
+   * store to open or for earlier calls to finish. For an iterator, it applies to each step. When it
+   * expires, the call rejects with `RAFT_TIMEOUT`. By default only the store's `requestTimeoutMs`
+   * applies. A store that was opened with `retry: true` has no default timeout, so a call can then
+   * wait indefinitely.
    */
   readonly timeoutMs?: number | undefined;
 }

@@ -305,7 +305,7 @@ function merged(own: SessionRecord, { seen, stored }: Versions): SessionRecord {
 
 /**
  * Returns `own` without the parts, at any depth, that another request has removed. For example,
- * updating `user.findMergeBase` must not bring back a `user` that a logout deleted.
+ * updating `user.name` must not bring back a `user` that a logout deleted.
  */
 function withoutRemoved(own: unknown, before: unknown, stored: unknown): unknown {
   if (before && !stored && isSame(own, before)) return stored;

@@ -29,6 +29,11 @@ export type { SocketIoOptions };
  * The adapter uses the store until `io.close()`, and never closes it. Throws `RAFT_INVALID_OPTION`
  * for an invalid argument.
  *
+ * The adapter needs the package `socket.io-adapter`, which is installed with socket.io. If your
+ * package manager hides indirect dependencies, install that package yourself. With a version older
+ * than 2.5.4, importing `balsa/socket.io` throws `RAFT_INVALID_OPTION`. To fix that, run `npm
+ * install socket.io@4 socket.io-adapter@2`.
+ *
  * @example
  * import { createAdapter } from 'balsa/socket.io';
  * import { Server } from 'socket.io';

@@ -90,11 +90,19 @@ export interface UnstorageDriver {
   /**
    * Removes the items whose keys start with the prefix `base`, such as `user:`. Without `base`,
    * removes all items of this driver.
+   *
+   * unstorage does not pass `storage.clear(base)` on to the driver if `base` is below a mount
+   * point. To clear part of a mount point, call the driver directly:
+   * `useStorage().getMount('cache').driver.clear('nitro:handlers')`.
    */
   clear(base?: string): Promise<void>;
   /**
    * Calls `listener` for every change to an item, in order, whichever process made it. An expiry or
    * eviction is reported as `remove`. Resolves to a function that stops the watch.
+   *
+   * The watch continues after a host failover in a shared store. If it falls so far behind that the
+   * store no longer has the changes it missed, it emits a process warning. It then reports the
+   * items that were set in the meantime, but not those that were removed.
    */
   watch(listener: (event: 'update' | 'remove', key: string) => unknown): Promise<() => void>;
   /** Stops all watches, and closes the store if the driver opened it. No items are removed. */
