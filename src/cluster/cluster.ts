@@ -334,6 +334,11 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * result identifies the last log entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if
    * the file cannot be written, and leaves no partial file behind. Can also reject with
    * `RAFT_INVALID_OPTION`, or for the same reasons as a read.
+   *
+   * The export is written to a temporary file next to `path`, synced and then renamed, so it needs
+   * no space in the data directory. If `path` is a symbolic link, the link is replaced, not its
+   * target. If `path` is a device, a FIFO or one of a node's files, the call rejects with
+   * `RAFT_INVALID_OPTION`.
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
@@ -411,7 +416,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /**
    * Replaces one node with a new one, and resolves to the new node's name. The old node may be down
-   * or have lost its disk.
+   * or have lost its disk. If the old node is a learner, the new node is a learner too.
    *
    * Rejects with `RAFT_UNKNOWN_NODE`, and with `RAFT_INVALID_OPTION` unless `who` selects exactly
    * one node. Like every membership change, it can also reject with `RAFT_CHANGE_IN_PROGRESS`,
@@ -423,7 +428,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /**
    * Adds or removes voters in a single membership change until there are `size` of them, 1 to 9.
-   * Resolves to the resulting voters. Nodes that are down are removed first, and the leader last.
+   * Resolves to the resulting voters. Nodes that are damaged or down are removed first, and the
+   * leader last.
    *
    * Rejects with `RAFT_INVALID_OPTION`, `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
    * `RAFT_TIMEOUT`.

@@ -59,7 +59,10 @@ const exportCommand = define({
   examples: `
 Examples:
   balsa snapshot export backup.balsa --data-dir data
-  balsa snapshot export backup.balsa --data-dir data --machines counter=./counter.js`,
+  balsa snapshot export backup.balsa --data-dir data --machines counter=./counter.js
+
+To export a closed cluster, the command replays its log on a temporary copy. If each node
+has its own path, pass the directory of any node as --data-dir.`,
   options: {
     dataDir: setting("the cluster's data directory", text('a directory')),
     timeoutMs: setting(
@@ -89,7 +92,11 @@ const importCommand = define({
   examples: `
 Examples:
   balsa snapshot import backup.balsa --data-dir restored
-  balsa snapshot import backup.balsa --data-dir data --replace`,
+  balsa snapshot import backup.balsa --data-dir data --replace
+
+With --replace, the backup must have the same codec and custom state machines as the
+cluster. Nodes that are lost or damaged are recreated. If each node has its own path,
+pass the directory of any node as --data-dir.`,
   options: {
     dataDir: setting('where to restore the cluster, created if necessary', text('a directory')),
     nodes: setting('number of nodes in the new cluster', clusterSize),

@@ -72,7 +72,13 @@ const rebuildCommand = define({
     'be closed. Any old files are moved to a subdirectory such as set-aside-1.',
   examples: `
 Examples:
-  balsa log rebuild data/n2 data/n1 data/n3`,
+  balsa log rebuild data/n2 data/n1 data/n3
+
+The rebuilt node gets a copy of the most up-to-date log. It also gets a later term, so
+the votes that it has forgotten no longer matter. The other directories are only read.
+
+The command fails if the node was the only voter, or if a membership change was in
+progress. If the command is interrupted, run it again.`,
   words: {
     '<directory>': 'the directory of the lost or damaged node',
     '<others...>': 'the directories of all other nodes',

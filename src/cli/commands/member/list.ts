@@ -49,7 +49,12 @@ export const listCommand: CommandMaker = define({
     'recorded in the data directory. It does not write anything or start any nodes.',
   examples: `
 Examples:
-  balsa member list --data-dir data`,
+  balsa member list --data-dir data
+
+During a membership change, a node can also be listed as:
+  joining  it is one of the new voters, but not one of the old ones
+  leaving  it is one of the old voters, but not one of the new ones
+  outside  it is about to be added as a learner, or has just been removed`,
   options: { ...memberFlags, timeoutMs: targetFlags.timeoutMs },
   run: async (flags, { stdout, signal }) => {
     const dataDir = directoryOf(flags);

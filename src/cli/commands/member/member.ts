@@ -29,6 +29,15 @@ Examples:
   balsa member add --learner --data-dir data
   balsa member replace n2 --node-dir /mnt/new/n4 --data-dir data
 
+With --json, a successful change prints an object with "outcome" set to "done", the names
+of the "added" and "removed" nodes, and the new "configuration". A failed change prints
+"outcome" ("rejected" or "unknown") and a "problem" with the error's code and message.
+
+The outcome is unknown if the application exits during the change, or has not responded
+5 seconds after --timeout-ms has expired. Ctrl-C stops only the command, not the change.
+If a change to a closed cluster is interrupted, the next start completes it or rolls it
+back.
+
 Exit codes of add, promote, remove and replace:
   0  the change was applied
   1  the change was rejected, for example because the cluster would lose its quorum

@@ -53,7 +53,11 @@ export const recoverCommand: CommandMaker = define({
 Examples:
   balsa member recover --data-dir data
   balsa member recover --data-dir data --accept-data-loss
-  balsa member recover a=/disk1/balsa b=/disk2/balsa c=/disk3/balsa`,
+  balsa member recover a=/disk1/balsa b=/disk2/balsa c=/disk3/balsa
+
+The command fails if the cluster is running or still has a majority. Each surviving node
+needs disk space for a second copy of its files. If the command is interrupted, run it
+again.`,
   run: async (flags, { stdout }, paths: readonly string[]) => {
     const isOne = paths.length === 0 || flags.store !== undefined;
     const dataDir = isOne ? directoryOf(flags) : directoriesOf(paths, flags.dataDir);

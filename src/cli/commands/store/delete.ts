@@ -40,7 +40,10 @@ export const deleteCommand: CommandMaker = define({
   examples: `
 Examples:
   balsa delete user/7 --data-dir data
-  balsa delete --prefix session/ --data-dir data`,
+  balsa delete --prefix session/ --data-dir data
+
+If you combine --prefix with bounds such as --gt, only the keys that match all of them
+are deleted. An empty prefix or bound is rejected.`,
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     const named = parseKeyOrRange(word, flags);
     if (flags.onceRecords && named !== undefined) {

@@ -39,7 +39,32 @@ export const getCommand: CommandMaker = define({
 Examples:
   balsa get user/7 --data-dir data
   balsa get logo --raw --data-dir data > logo.png
-  balsa get user/7 --store etcd://10.0.0.1:2379`,
+  balsa get user/7 --store etcd://10.0.0.1:2379
+
+A type that JSON cannot represent is printed as {"$balsa":TYPE,"value":VALUE}:
+  TYPE          VALUE
+  BigInt        the digits, as a string
+  Number        a string such as "NaN" or "Infinity"
+  Date          the time as an ISO 8601 string
+  Map           an array of [key, value] pairs
+  Set           an array of the members
+  RegExp        [source, flags]
+  Uint8Array    the bytes in base64; likewise ArrayBuffer and its other views
+  undefined     null
+  Boxed         the primitive inside a wrapper object such as new String('a')
+  Object        the [name, value] pairs of an object that has its own $balsa property
+  Array         the [name, value] pairs of an array with holes or extra properties,
+                including its length
+  Error         an object with the name, message, stack and cause
+  Cycle         for a circular reference, how many levels up its target is
+  Repeated      null; replaces an object that was already printed, once such
+                repetitions have taken up 16 million characters
+  Unreadable    in "balsa watch", the base64 of bytes that the codec cannot decode
+
+"balsa set" accepts all of these tags except Array, Error, Cycle, Repeated and Unreadable.
+
+Control characters in keys and values are printed as JSON escape sequences. Only --raw
+writes them unescaped, and only to a file or a pipe.`,
   run: async (flags, { stdout, stderr, signal }, word: string) => {
     const key = parseKey('the key', word, flags);
     if (flags.raw && flags.entry)

@@ -64,11 +64,31 @@ Examples:
   balsa lock backup --data-dir data -- ./backup.sh --full
   balsa lock report --wait-ms 1000 --data-dir data -- sh -c 'echo $BALSA_LOCK_TOKEN'
 
+The command runs in its own session, without a controlling terminal. It cannot open
+/dev/tty, so password prompts do not work.
+
+Signals that balsa receives are forwarded to the command and all its descendants. After
+Ctrl-Z, they resume only if the lock is still held.
+
+If the lock is lost, the command and its descendants receive SIGTERM, and then SIGKILL
+after --kill-after-ms. The next holder may start before they have exited, so use the
+fencing token. If balsa itself is killed, they receive SIGKILL immediately.
+
+balsa finds the command's descendants by their process group. On Linux, it also finds
+them by their session, their parent and a BALSA_JOB_* environment variable. A descendant
+that balsa cannot find receives no signals, but still holds the lock for as long as it
+keeps the inherited file descriptor 19 open, as with flock(1). For the differences on
+Windows, see docs/operations/platforms.md.
+
+The time limit of --wait-ms includes the request for the lock, so a few milliseconds may
+be too short even if the lock is free.
+
 Exit codes, in addition to the command's own:
-  4    the lock was not free within --wait-ms
-  5    the lock was lost while the command was running
-  126  the command could not be executed
-  127  the command was not found`,
+  4      the lock was not free within --wait-ms
+  5      the lock was lost while the command was running
+  126    the command could not be executed
+  127    the command was not found
+  128+N  signal N killed the command, or interrupted the wait for its descendants`,
   run,
 });
 

@@ -60,7 +60,16 @@ export const setCommand: CommandMaker = define({
 Examples:
   balsa set user/7 '{"name":"Ann"}' --data-dir data
   balsa set version 1.10 --text --ttl-ms 60000 --data-dir data
-  balsa set logo --bytes --data-dir data < logo.png`,
+  balsa set logo --bytes --data-dir data < logo.png
+
+A JSON value can contain the type tags that "balsa get" prints (see "balsa help get").
+If the store uses the bytes codec, the value is stored as given, without being parsed.
+
+Standard input can be up to 64 MiB long. Empty input is rejected unless you pass --text
+or --bytes.
+
+etcd does not record the codec of its values. If a nearby key in etcd has a value that
+was not written with the balsa codec, you must pass --codec.`,
   run,
 });
 
