@@ -204,7 +204,7 @@ interface GrpcFailure {
 /**
  * Returns the name of the etcd error in a grpc-js failure, or in the `RaftError` that
  * `classifyFailure` built from it. Returns `undefined` if the failure is not one of etcd's
- * recognized errors.
+ * recognized errors. A `RaftError` carries this name, etcd's response, in `details.answer`.
  */
 export function etcdErrorIn(failure: unknown): EtcdErrorName | undefined {
   if (isRaftError(failure)) return failure.details?.['answer'] as EtcdErrorName | undefined;

@@ -80,6 +80,7 @@ export function actorRef<H = any>(actor: ActorId): ActorRef<H> {
 
 /**
  * The frame kinds reserved for `Messenger`. Behaviors can use kinds 0 to 239 for their own frames.
+ * `answer` is the successful response to an `ask`, and `failure` is an error response.
  */
 export const messageKinds = { tell: 240, ask: 241, answer: 242, failure: 243 } as const;
 

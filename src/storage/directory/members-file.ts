@@ -15,7 +15,7 @@ import { corruptionError } from '../wal/wal-segment.js';
 import { checksumOf, readJsonObject, writeChecked } from './checked-json.js';
 
 /**
- * The contents of `members.json`. The fields from `founders` onward are documented in
+ * The contents of `members.json`. The fields after `founders` are documented in
  * `cluster/membership/membership-record.ts`.
  */
 export interface StoredMembership {
@@ -36,6 +36,7 @@ export interface StoredMembership {
   readonly paths: Readonly<Record<NodeId, string>>;
   /** Removed nodes whose files may not have been deleted yet. */
   readonly leaving: readonly NodeId[];
+  /** The initial members: the voters that the cluster was bootstrapped with. */
   readonly founders: readonly NodeId[];
   readonly nodes: readonly NodeId[];
   readonly tentative: readonly NodeId[];
