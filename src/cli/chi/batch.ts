@@ -42,7 +42,10 @@ const options = {
     'simulate the nodes in virtual time, so that a run takes milliseconds',
     flag(false),
   ),
-  transcripts: setting('where to save the output of every run', optional(text('a directory'))),
+  transcripts: setting(
+    'where to save the output of every run, such as NAME.7.out and NAME.7.err for run 7',
+    optional(text('a directory')),
+  ),
   junit: setting('where to write a JUnit XML report', optional(text('a file'))),
   tap: setting('print TAP instead of a table', flag(false)),
   json: setting('print one JSON object instead of a table', flag(false)),
