@@ -12,13 +12,13 @@ export interface SectionOutline {
 interface PageHead {
   readonly file: string;
   readonly title: string;
-  /** One line for the first page. */
+  /** One line for the table on the index page. */
   readonly summary: string;
   readonly introduction: string;
 }
 
 export interface PageOutline extends PageHead {
-  /** The module that programs import its names from. */
+  /** The module that applications import the page's names from. */
   readonly entry: string;
   /** Whether it shows the comment at the top of the entry's file. */
   readonly hasEntryDoc?: boolean;
@@ -38,11 +38,14 @@ const store: PageOutline = {
   title: 'Store',
   summary: 'Reads, writes, transactions, watches, leases and locks',
   introduction:
-    'The methods of the key-value store. `BalsaStore` has all of them: it is what `openStore` ' +
-    'resolves to, and a `Cluster` and a `Client` are one. `Store` is the part that an adapter ' +
-    'needs. These types, `SharedStore` and `LockedStore` have each method, unless it says "Not in". ' +
-    'The [guide](../README.md) shows them at work, and ' +
-    '[Outcomes](../guide/retries.md) says what a write that failed may have done.',
+    'The methods of the key-value store. For examples, start with ' +
+    '[Keys and values](../guide/keys.md). [Errors, retries and idempotency](../guide/retries.md) ' +
+    'explains how to tell whether a failed write was applied.\n\n' +
+    '`BalsaStore` is the full store interface. `openStore` resolves to a `BalsaStore`, and ' +
+    '`Cluster` and `Client` both implement it. `Store` is the smaller interface that the ' +
+    'adapters require.\n\n' +
+    'Each store method is available on `Store`, `BalsaStore`, `Cluster`, `Client`, `SharedStore` ' +
+    'and `LockedStore`, unless its entry lists the type under "Not available on".',
   entry: 'balsa',
   sections: [
     section(
@@ -76,18 +79,23 @@ const cluster: PageOutline = {
   title: 'Cluster and clients',
   summary: 'Opening a store, status and metrics, backups, custom state machines',
   introduction:
-    'How to open a store, and what a cluster can do beyond the methods of `Store`. Its ' +
-    '[events](events.md) and [faults](faults.md) have their own pages.',
+    'The functions that open a store, and the methods that a `Cluster` has in addition to the ' +
+    '[store methods](store.md). For cluster events and fault injection, see ' +
+    '[Events](events.md) and [Faults](faults.md).',
   entry: 'balsa',
   sections: [
-    section('Opening', '', 'createCluster connect openStore'),
+    section('Opening a store', '', 'createCluster connect openStore'),
     section(
       'The cluster',
       'Cluster',
       'Cluster .nodes .options .leaderId .transferLeadership .close',
     ),
     section('Clients', 'Cluster', '.client .port PortOptions Client'),
-    section('Waiting', 'Cluster', '.waitForLeader .waitForApplied .waitForConverged'),
+    section(
+      'Waiting for the cluster',
+      'Cluster',
+      '.waitForLeader .waitForApplied .waitForConverged',
+    ),
     section(
       'Status and metrics',
       'Cluster',
@@ -107,10 +115,11 @@ const cluster: PageOutline = {
 const options: PageOutline = {
   file: 'options.md',
   title: 'Options',
-  summary: 'The options of a cluster, of etcd and of each call, with ranges and defaults',
+  summary: 'Cluster, etcd and per-call options, with their ranges and defaults',
   introduction:
-    'An option that is misspelt or out of range is refused with `RAFT_INVALID_OPTION`. The ' +
-    'options of faults are [on their page](faults.md).',
+    'The options for opening a store and for individual calls. balsa rejects an unknown option ' +
+    'or an out-of-range value with `RAFT_INVALID_OPTION`. The options for fault injection are ' +
+    'listed under [Faults](faults.md).',
   entry: 'balsa',
   sections: [
     section(
@@ -118,7 +127,7 @@ const options: PageOutline = {
       '',
       'ClusterOptions TimeoutRange RestartOptions ConnectOptions EtcdOptions EtcdCredentials',
     ),
-    section('Every call', '', 'CallOptions'),
+    section('Options for every call', '', 'CallOptions'),
     section('Reads', '', 'ReadOptions RangeOptions WatchOptions'),
     section(
       'Writes',
@@ -127,34 +136,36 @@ const options: PageOutline = {
         'DeleteOptions IncrementOptions',
     ),
     section('Leases and locks', '', 'LeaseOptions BreakLockOptions'),
-    section('Waits and backups', '', 'WaitOptions LeaderOptions BackupOptions'),
+    section('Waiting and backups', '', 'WaitOptions LeaderOptions BackupOptions'),
   ],
 };
 
 const events: PageOutline = {
   file: 'events.md',
   title: 'Events',
-  summary: 'What a cluster reports, and how to listen',
+  summary: 'The events that a cluster emits, and how to subscribe to them',
   introduction:
-    'A `Cluster` reports what happens to its nodes. The diagnostics channel `balsa:event` gets ' +
-    'the same events as `{ cluster, event }`, and `NODE_DEBUG=balsa` prints them. ' +
-    '[Monitoring](../operations/monitoring.md) has more ways to see into a cluster.',
+    'A `Cluster` emits events about its nodes, such as elections and crashes. The same events ' +
+    'are published on the diagnostics channel `balsa:event` as `{ cluster, event }`, and ' +
+    'setting `NODE_DEBUG=balsa` prints them. See [Monitoring](../operations/monitoring.md) for ' +
+    'other ways to observe a cluster.',
   entry: 'balsa',
   unfolded: ['ClusterEvent', 'HostEvent'],
   sections: [
-    section('Listening', 'Cluster', '.on .onAny .once OnceOptions'),
-    section('The events', '', 'ClusterEvent DownReason'),
-    section('The events of a shared store', '', 'SharedEvent HostEvent'),
+    section('Subscribing to events', 'Cluster', '.on .onAny .once OnceOptions'),
+    section('Cluster events', '', 'ClusterEvent DownReason'),
+    section('Shared store events', '', 'SharedEvent HostEvent'),
   ],
 };
 
 const faults: PageOutline = {
   file: 'faults.md',
   title: 'Faults',
-  summary: 'Crashes, pauses, partitions, bad links, failing disks, slow motion',
+  summary: 'Crashes, pauses, partitions, unreliable links, disk failures and slow motion',
   introduction:
-    'The methods of a `Cluster` that inject faults into its nodes, network and disks. ' +
-    '[The laboratory](../lab/faults.md) shows them at work. A frame is one message on a link.',
+    'The `Cluster` methods that inject faults into the nodes, the network and the disks. See ' +
+    '[Fault injection](../lab/faults.md) for examples. On this page, a _frame_ is a single ' +
+    'message sent over a link.',
   entry: 'balsa',
   unfolded: ['PartitionShape', 'Effect', 'Distribution'],
   sections: [
@@ -166,7 +177,7 @@ const faults: PageOutline = {
     section('Partitions', 'Cluster', '.partition .isolate PartitionOptions PartitionShape'),
     section('Links', 'Cluster', '.link LinkOptions .rule Rule Effect Distribution'),
     section('Clients', 'Cluster', '.endLeases WithClients OrClient'),
-    section('Healing', 'Cluster', '.heal .faults Fault ReleaseOptions'),
+    section('Removing faults', 'Cluster', '.heal .faults Fault ReleaseOptions'),
     section('Disks', 'Cluster', '.disk DiskFaults'),
     section('Messages', 'Cluster', '.slowMotion SlowMotionOptions .hopMs .onMessage .held .inject'),
   ],
@@ -175,8 +186,10 @@ const faults: PageOutline = {
 const raft: PageOutline = {
   file: 'raft.md',
   title: '`balsa/raft`',
-  summary: 'The pure core of Raft, for your own storage and transport',
-  introduction: "`import { Raft } from 'balsa/raft'`",
+  summary: 'The Raft algorithm without I/O, for use with your own storage and transport',
+  introduction:
+    "Import the Raft core with `import { Raft } from 'balsa/raft'`. See " +
+    '[The Raft core](../guide/raft.md) for examples.',
   entry: 'balsa/raft',
   hasEntryDoc: true,
   unfolded: ['Message'],
@@ -203,10 +216,10 @@ const actor: PageOutline = {
   entry: 'balsa/actor',
   hasEntryDoc: true,
   sections: [
-    section('Supervising', '', 'Supervisor SupervisorOptions Backoff RingOptions ChildSpec Child'),
-    section('Actors with messages', '', 'messageActor Handlers actorRef Messenger AskOptions'),
-    section('Actors with frames', '', 'runActor ActorContext Behavior Mailbox Frame LinkWriter'),
-    section('Guests', '', 'openGuest Guest'),
+    section('Supervisors', '', 'Supervisor SupervisorOptions Backoff RingOptions ChildSpec Child'),
+    section('Message-based actors', '', 'messageActor Handlers actorRef Messenger AskOptions'),
+    section('Frame-based actors', '', 'runActor ActorContext Behavior Mailbox Frame LinkWriter'),
+    section('Guest actors', '', 'openGuest Guest'),
     section('Events', '', 'SupervisorEvent ChildEvent ChildNews LinkEvent DownReason'),
   ],
 };
@@ -214,7 +227,7 @@ const actor: PageOutline = {
 const chaos: PageOutline = {
   file: 'chaos.md',
   title: '`balsa/chaos`',
-  summary: 'The checker of linearizability, for histories of any store',
+  summary: 'A linearizability checker for operation histories from any store',
   introduction: '',
   entry: 'balsa/chaos',
   hasEntryDoc: true,
@@ -229,37 +242,47 @@ const chaos: PageOutline = {
 const dashboard: PageOutline = {
   file: 'dashboard.md',
   title: '`balsa/dashboard`',
-  summary: 'The live page of a cluster in your program',
-  introduction: 'Serves the dashboard of a cluster. docs/dashboard.md explains what it shows.',
+  summary: 'A live web dashboard for a cluster in your application',
+  introduction:
+    'Serves a web page that shows the live state of a cluster. ' +
+    '[The dashboard](../dashboard.md) explains what the page shows.',
   entry: 'balsa/dashboard',
-  sections: [section('Serving the page', '', 'dashboard DashboardOptions Dashboard')],
+  sections: [section('Serving the dashboard', '', 'dashboard DashboardOptions Dashboard')],
 };
 
 const test: PageOutline = {
   file: 'test.md',
   title: '`balsa/test`',
-  summary: 'Your own code under faults and virtual time, from a seed',
-  introduction: 'Tests your own code under faults. docs/lab/simulate.md shows it at work.',
+  summary: 'Deterministic simulation tests of your code, with faults and virtual time',
+  introduction:
+    'Functions for testing your own code under faults. See ' +
+    '[Test your code with simulate](../lab/simulate.md) for examples.',
   entry: 'balsa/test',
   sections: [
-    section('Simulating', '', 'simulate SimulateOptions SimulatedTest FaultName'),
-    section('Inside a seed', '', 'Sim SimCluster ClientFaultOptions ClientFault'),
+    section('Running a simulation', '', 'simulate SimulateOptions SimulatedTest FaultName'),
+    section('Inside a simulated test', '', 'Sim SimCluster ClientFaultOptions ClientFault'),
     section('Results', '', 'SimulationReport SimulationError'),
-    section('A live cluster', '', 'createTestCluster TestClusterOptions Teardown TestCluster'),
+    section(
+      'Testing on a live cluster',
+      '',
+      'createTestCluster TestClusterOptions Teardown TestCluster',
+    ),
   ],
 };
 
 const queue: PageOutline = {
   file: 'queue.md',
   title: '`balsa/queue`',
-  summary: 'Jobs that commit with the data: workers, retries and schedules',
-  introduction: 'A job queue in a store. docs/guide/queues.md shows it at work.',
+  summary: 'A job queue with workers, retries, schedules and transactional enqueueing',
+  introduction:
+    'A job queue that keeps its jobs in a store. See [Job queue](../guide/queues.md) for ' +
+    'examples.',
   entry: 'balsa/queue',
   sections: [
-    section('Opening', 'Queue', 'openQueue QueueOptions Queue BalsaQueue .name listQueues'),
+    section('Opening a queue', 'Queue', 'openQueue QueueOptions Queue BalsaQueue .name listQueues'),
     section('Adding jobs', 'Queue', '.add .addMany AddOptions AddManyOptions JobOptions AddResult'),
     section(
-      'Working',
+      'Processing jobs',
       'Queue',
       '.work WorkOptions JobHandler Job Worker WorkerEvents BalsaWorker BalsaWorkerEvents CloseOptions',
     ),
@@ -269,18 +292,18 @@ const queue: PageOutline = {
       '.result BalsaJob BalsaJobHandler PermanentError',
     ),
     section(
-      'Pause and limits',
+      'Pausing and limiting a queue',
       'BalsaQueue',
       '.pause .resume .isPaused .setLimits .limits WorkLimits',
     ),
     section('Schedules', 'Queue', '.schedule .unschedule .schedules ScheduleOptions ScheduleInfo'),
-    section('Looking at jobs', 'Queue', '.job .jobs PageOptions JobPage JobInfo JobState JobError'),
+    section('Inspecting jobs', 'Queue', '.job .jobs PageOptions JobPage JobInfo JobState JobError'),
     section(
-      'Retrying and removing',
+      'Retrying and removing jobs',
       'Queue',
       '.retry .remove .clear JobChangeOptions RemoveOptions BalsaRemoveOptions',
     ),
-    section('Cancelling', 'BalsaQueue', '.cancel'),
+    section('Cancelling jobs', 'BalsaQueue', '.cancel'),
     section('Timeouts', 'Queue', 'QueueCallOptions AddCallOptions'),
     section(
       'Metrics',
@@ -293,17 +316,19 @@ const queue: PageOutline = {
 const cache: PageOutline = {
   file: 'cache.md',
   title: '`balsa/cache`',
-  summary: 'A cache with a bound of its own, tags, and one load for all processes',
-  introduction: 'A cache in a store. docs/guide/cache.md shows it at work.',
+  summary: 'A size-limited cache with tags and stampede protection across processes',
+  introduction:
+    'A size-limited cache that keeps its entries in a store. See [Cache](../guide/cache.md) ' +
+    'for examples.',
   entry: 'balsa/cache',
   sections: [
-    section('Opening', 'Cache', 'openCache CacheOptions Cache .name'),
+    section('Opening a cache', 'Cache', 'openCache CacheOptions Cache .name'),
     section(
       'Reading and writing',
       'Cache',
       '.get .set .getOrLoad CacheEntryOptions CacheSetOptions CacheLoadOptions CacheCallOptions',
     ),
-    section('Invalidating', 'Cache', '.delete .invalidate .clear CacheChangeOptions'),
+    section('Invalidating entries', 'Cache', '.delete .invalidate .clear CacheChangeOptions'),
     section('Statistics', 'Cache', '.stats CacheStats'),
   ],
 };
@@ -313,7 +338,7 @@ function adapter(name: string, summary: string, names: string): PageOutline {
     file: `${name}.md`,
     title: `\`balsa/${name}\``,
     summary,
-    introduction: `${summary}. docs/guide/adapters.md has examples and limits.`,
+    introduction: `${summary}. See [Framework adapters](../guide/adapters.md) for examples.`,
     entry: `balsa/${name}`,
     sections: [section('The adapter', '', names)],
   };
@@ -332,13 +357,17 @@ export const outline: readonly PageOutline[] = [
   actor,
   chaos,
   dashboard,
-  adapter('express-session', 'A store for express-session', 'SessionStore SessionStoreOptions'),
+  adapter(
+    'express-session',
+    'A session store for express-session',
+    'SessionStore SessionStoreOptions',
+  ),
   adapter(
     'express-rate-limit',
     'A store for express-rate-limit',
     'RateLimitStore RateLimitHits AdapterOptions',
   ),
-  adapter('fastify-session', 'A store for `@fastify/session`', 'FastifySessionStore'),
+  adapter('fastify-session', 'A session store for `@fastify/session`', 'FastifySessionStore'),
   adapter(
     'keyv',
     'A storage adapter for Keyv',
@@ -349,10 +378,14 @@ export const outline: readonly PageOutline[] = [
     'A driver for unstorage, Nitro and Nuxt',
     'balsaDriver UnstorageOptions UnstorageDriver ItemOptions ItemWrite',
   ),
-  adapter('level', 'A database of abstract-level', 'BalsaLevel LevelOptions'),
+  adapter(
+    'level',
+    'A database that implements the abstract-level interface',
+    'BalsaLevel LevelOptions',
+  ),
   {
     ...adapter('socket.io', 'An adapter for socket.io', 'createAdapter SocketIoOptions'),
-    introduction: 'An adapter for socket.io. docs/guide/socket-io.md has examples and limits.',
+    introduction: 'An adapter for socket.io. See [socket.io](../guide/socket-io.md) for examples.',
   },
 ];
 
@@ -361,26 +394,29 @@ export const commandsOutline: PageHead = {
   title: 'Commands',
   summary: '`balsa`, `balsa-chistributed` and `balsa-node`, with every flag',
   introduction:
-    'The package has three programs: [`balsa`](#balsa), ' +
-    '[`balsa-chistributed`](#balsa-chistributed) and [`balsa-node`](#balsa-node). Each prints ' +
-    'its help with `--help`. An option takes a value if it says what it accepts. How a benchmark measures is in its help and in [docs/benchmarks.md](../benchmarks.md). The commands within a script are in ' +
-    '[docs/chistributed.md](../chistributed.md).',
+    'The package includes three executables: [`balsa`](#balsa), ' +
+    '[`balsa-chistributed`](#balsa-chistributed) and [`balsa-node`](#balsa-node). Run any ' +
+    'command with `--help` to print its help. An option takes a value if this page lists the ' +
+    'values that it accepts.\n\nFor the method behind a benchmark, see its `--help` and ' +
+    '[Benchmarks](../benchmarks.md). For the commands that you can use inside a `.chi` script, ' +
+    'see [chistributed](../chistributed.md).',
 };
 
 export const indexOutline: Omit<PageHead, 'summary'> & { readonly conventions: string } = {
   file: 'README.md',
   title: 'Reference',
   introduction:
-    'Every function, method, option, event, fault and command of balsa. The error codes are in ' +
-    '[docs/errors.md](../errors.md).',
+    'This reference describes every function, method, option, event, fault and command in ' +
+    'balsa. For error codes, see [Errors](../errors.md).',
   conventions: `
-- A \`?\` marks a parameter or a field that may be left out. \`readonly\` is not shown.
-- An option is not set by default, unless it has a default or is required.
-- A † marks a row that has a note below its table.
-- A range includes both ends. Numbers are whole, unless the range says "with fractions".
-- Options take plain numbers: milliseconds if the name has \`Ms\`, and bytes if it has \`Bytes\`.
-  1 KiB is 1,024 bytes.
-- "Depends on" names other options that move a range or a default. The figures hold while those
-  have their defaults.
-- § cites a section of the Raft paper, and "dissertation" is Diego Ongaro's.`.trim(),
+- A \`?\` marks an optional parameter or field. The \`readonly\` modifier is not shown.
+- An option that has no listed default and is not marked as required is unset by default.
+- A † marks a table row whose description continues below the table.
+- Ranges are inclusive. A number must be an integer unless its range says "with fractions".
+- Durations and sizes are plain numbers. An option with \`Ms\` in its name is in milliseconds, and
+  one with \`Bytes\` is in bytes. 1 KiB is 1,024 bytes.
+- "Depends on" means that an option's range or default changes with the other options named there.
+  The values shown apply when those other options have their defaults.
+- § refers to a section of the Raft paper, and "dissertation" means Diego Ongaro's dissertation on
+  Raft.`.trim(),
 };

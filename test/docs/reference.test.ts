@@ -73,14 +73,14 @@ test('a method of a store names the types that lack it, and one of a cluster tho
   const sections = text.split(/^#+ /m);
   const of = (head: string) => {
     const section = sections.find((one) => one.startsWith(`\`${head}(`)) ?? t.fail(head);
-    return seen(section).match(/(?:Not|Also) in .*/)?.[0];
+    return seen(section).match(/(?:Not|Also) available on .*/)?.[0];
   };
 
   t.is(of('store.get'), undefined);
-  t.is(of('store.expire'), 'Not in Store.');
-  t.is(of('store.lock'), 'Not in LockedStore.');
+  t.is(of('store.expire'), 'Not available on Store.');
+  t.is(of('store.lock'), 'Not available on LockedStore.');
   t.is(of('cluster.waitForLeader'), undefined);
-  t.is(of('cluster.machine'), 'Also in Client, SharedStore.');
+  t.is(of('cluster.machine'), 'Also available on Client, SharedStore.');
 });
 
 /** What a reader sees of Markdown. */

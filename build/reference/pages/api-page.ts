@@ -120,9 +120,9 @@ function notesOn(declaration: Declaration, { page, layout: { library } }: Place)
   const others = exports.filter(([alias, target]) => target === key && alias !== name);
   return [
     ...(typeParameters === '' ? [] : [`Generic: ${code(name + typeParameters)}.`]),
-    ...(disposal === undefined ? [] : [`Works with ${code(disposal)}.`]),
-    ...others.map(([alias]) => `${code(alias)} is a deprecated name of it.`),
-    ...(entriesOf(declaration, library).length === 0 ? ['Not exported.'] : []),
+    ...(disposal === undefined ? [] : [`Supports ${code(disposal)}.`]),
+    ...others.map(([alias]) => `${code(alias)} is a deprecated alias for this type.`),
+    ...(entriesOf(declaration, library).length === 0 ? ['This type is not exported.'] : []),
   ];
 }
 
@@ -138,7 +138,7 @@ function inheritanceLine(
     const lacks = base.members.map(({ name }) => name).filter((name) => !all.includes(name));
     const type = links.type([from]);
     if (names.length < 4 || lacks.length >= names.length)
-      return `${names.map(code).join(', ')} of ${type}`;
+      return `${names.map(code).join(', ')} from ${type}`;
     return `the members of ${type}${lacks.length === 0 ? '' : ` except ${lacks.map(code).join(', ')}`}`;
   });
   return parts.length === 0 ? '' : `Also has ${parts.join('; ')}.`;

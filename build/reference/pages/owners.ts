@@ -16,8 +16,8 @@ export function ownerNote({ declaration, member }: Item, library: Library, links
   const has = (type: Declaration): boolean => namesOf(type).includes(member.name);
   const [words, named] =
     receiverOf(declaration) === 'store'
-      ? ['Not in', types.filter((type) => !has(type))]
-      : ['Also in', types.filter((type) => has(type) && type.key !== declaration.key)];
+      ? ['Not available on', types.filter((type) => !has(type))]
+      : ['Also available on', types.filter((type) => has(type) && type.key !== declaration.key)];
   return named.length === 0
     ? ''
     : `${words} ${named.map((type) => links.type([type])).join(', ')}.`;
