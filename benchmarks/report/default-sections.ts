@@ -59,19 +59,26 @@ const manyCalls = excerptOf(throughput, {
 
 const oneSet = excerptOf(single, {
   question: 'How long does a single write take?',
-  method:
-    'Writes one key repeatedly, awaiting each write before the next. `threads` is the ' +
-    'number of threads that the three nodes share (default: 3). With 0, they run on the ' +
-    "application's thread. `floor` is a practical lower limit: the p50 of bare threads " +
-    'that only wake each other and, on disk, write and sync a record.',
+  method: [
+    'Writes one key repeatedly, awaiting each write before the next. `threads` is the number ' +
+      'of threads that the three nodes share (default: 3). With 0, the nodes run on the ' +
+      "application's thread.",
+    '`floor` is a practical lower limit for the latency. It is the p50 of threads that run ' +
+      'no Raft code and only wake each other. In the on-disk case, those threads also write ' +
+      'and sync a record.',
+  ].join('\n\n'),
   columns: ['data', 'threads', ['set, p50', 'p50'], 'p99', 'floor'],
 });
 
 const reads = excerptOf(verbs, {
   question: 'What do reads, ranges, watches and contended transactions cost?',
-  method:
-    'Reads are sequential, over 10,000 keys. Watch latency is measured from the `set` call ' +
-    'in another thread.',
+  method: [
+    'The `peek` and `get` rows make one read at a time, over 10,000 keys. The `transfers` ' +
+      'row is the total time for 200 concurrent transactions that all update the same two keys.',
+    'The `entries` row is the time for a range scan, and `longest turn` is the longest time ' +
+      'that a node was blocked during the scans. The last row is the time from a `set` call in ' +
+      'another thread until 100 watchers have received the change.',
+  ].join('\n\n'),
   examples: { '3 nodes': '--seconds 1' },
   rows: ['time', /./],
   columns: ['measurement', 'time'],
@@ -81,13 +88,19 @@ const costs: Section = {
   ...benchmark<object, Result, PartRow>({
     ...ratios,
     question: 'What are the costs of other calls, warm-up, tail latency and disk space?',
-    method:
-      'Calls are made one at a time, alternating with their reference. The empty state ' +
-      'machine does nothing, so its row shows the cost of consensus alone. The warm-up is ' +
-      "the period in which V8 optimizes a new cluster's code. The `tail` rows time each set " +
-      'from its scheduled start, after 13 s of warm-up, and the cold start is the first 3 s ' +
-      'of that warm-up. The last of these rows uses `corruptionCheckMs: 1000`. File sizes ' +
-      'are totals for all nodes after the cluster has closed.',
+    method: [
+      'Each `ratio` is a measurement divided by the reference in the `divided by` column. ' +
+        'The `calls` rows make one call at a time, alternating with the reference call, and ' +
+        'compare their times. `once` means that the call has an idempotency key.',
+      'The `state machine` row submits commands to a state machine that does nothing, so it ' +
+        'shows the cost of consensus alone. The `warm-up` rows compare the throughput of a new ' +
+        'cluster, whose code V8 is still optimizing, with its throughput a few seconds later.',
+      'The `tail` rows send sets at a fixed rate, and time each set from its scheduled ' +
+        'start. `cold start` covers the first 3 s of a new cluster, and the other rows are ' +
+        'measured after 13 s of warm-up. `no store` is the same loop without a store. `checked ' +
+        'every second` runs the corruption check with `corruptionCheckMs: 1000`.',
+      "The `files` rows show the total size of all nodes' files after the cluster has closed.",
+    ].join('\n\n'),
     examples: {
       calls: '--only calls',
       'state machine': '--only machine',
@@ -131,9 +144,9 @@ const sizes: Section = {
 
 const firstWrite = excerptOf(start, {
   method:
-    'The first row is the time to import balsa in a fresh process. The others run from the ' +
-    '`createCluster` call until a write is acknowledged, and are shorter after `balsa ' +
-    'compile` has cached the bytecode.',
+    'The first row is the time to import balsa in a fresh process. The other rows are the time ' +
+    'from the `createCluster` call until the first write is acknowledged. Running `balsa ' +
+    'compile` beforehand shortens those times, because it caches the bytecode.',
   examples: { 'in a fresh process': '--rounds 3' },
   rows: ['measurement', /^(?!.*bare)/],
   columns: ['measurement', 'time'],
@@ -142,8 +155,9 @@ const firstWrite = excerptOf(start, {
 const atRest = excerptOf(idle, {
   method:
     '`CPU` is a percentage of one core, and `memory` is the resident memory of the whole ' +
-    'process. The writes go to fresh processes, which sync every write. The results for ' +
-    'balsa include the client, while those for the other stores do not.',
+    'process. In the rows with writes, each store runs in fresh processes and syncs every ' +
+    'write to disk. The results for balsa include the client, while those for the other stores ' +
+    'do not.',
   examples: { '3 nodes': '--seconds 20' },
   isSteady: true,
   columns: ['store', 'nodes', 'writes/s', 'CPU', 'memory'],
@@ -154,13 +168,14 @@ const comparedWithRedis = excerptOf(processes, {
   method: [
     'Two client processes are measured alternately. One has joined a shared store on disk, ' +
       'and the other uses ioredis over a Unix socket. Both stores sync each write before ' +
-      'responding (Redis uses `appendfsync always`). Redis writes one copy, while balsa ' +
-      'writes one per node. A ratio above 1 means that balsa is faster.',
-    'Each value is a shopping cart of ten items, and there are 500 keys. The `expire`, ' +
-      '`keepTtl` and `once` rows have 32 calls in flight. Each call with `once` has a new ' +
-      'idempotency key, which Redis implements with one Lua script. Each transaction reads ' +
-      'and writes one of 10,000 counters, for which Redis uses `WATCH` and `MULTI` on a ' +
+      'responding (Redis uses `appendfsync always`). Redis writes one copy, while balsa writes ' +
+      'one per node. A ratio above 1 means that balsa is faster.',
+    'Each value is a shopping cart of ten items, and there are 500 keys. Each transaction ' +
+      'reads and writes one of 10,000 counters, for which Redis uses `WATCH` and `MULTI` on a ' +
       'connection pool.',
+    'The `expire`, `keepTtl` and `once` rows have 32 calls in flight. Each call with the ' +
+      '`once` option has a new idempotency key. On Redis, one Lua script implements the ' +
+      'equivalent of such a call.',
   ].join('\n\n'),
   examples: { '1 node': '--only redis --nodes 1', '3 nodes': '--only redis' },
   rows: ['measurement', /^(?!.* 16 in flight)/],
@@ -170,10 +185,14 @@ const comparedWithRedis = excerptOf(processes, {
 
 const takeover = excerptOf(processes, {
   question: 'How long does a host failover take?',
-  method:
-    "A host failover (`takeover`) is timed from the host's SIGKILL until a client process " +
-    'has a write acknowledged, or with several waiting processes, until the last one has. ' +
-    '`ratio` is that time divided by the time to open the same data without `shared`.',
+  method: [
+    'A host failover (`takeover` in the table) happens when the process that runs a shared ' +
+      "store's nodes dies, and a client process replaces it. The time runs from killing the " +
+      "host with SIGKILL until a client's write is acknowledged. With 16 waiting client " +
+      'processes, it runs until all their writes are acknowledged.',
+    '`ratio` is the failover time divided by the time to open the same data without the ' +
+      '`shared` option.',
+  ].join('\n\n'),
   examples: { '3 nodes': '--only takeovers' },
   rows: ['measurement', /^a takeover/],
   columns: ['measurement', ['result', 'time'], 'ratio'],
@@ -181,11 +200,14 @@ const takeover = excerptOf(processes, {
 });
 
 const jobs = excerptOf(queue, {
-  method:
-    'One process adds jobs to a shared store on disk. Four others each run a worker with ' +
-    'an empty handler, and `4 × 16` means that each has a `concurrency` of 16. BullMQ ' +
-    'alternates with balsa in the same processes, using Redis with `appendfsync always`. ' +
-    'To measure the time from `add` to the handler, jobs are added one at a time.',
+  method: [
+    'One process adds jobs to a shared store on disk, and four other processes each run a ' +
+      'worker with an empty handler. `4 × 16` means that each of the four workers has a ' +
+      '`concurrency` of 16. To measure the time from `add` to the handler, jobs are added one ' +
+      'at a time.',
+    'The same processes run balsa and BullMQ alternately, and BullMQ uses Redis with ' +
+      "`appendfsync always`. `ratio` is balsa's result divided by BullMQ's.",
+  ].join('\n\n'),
   examples: { '1 node': '--only bullmq --nodes 1', '3 nodes': '--only bullmq' },
   rows: ['measurement', /^(?:jobs|from)/],
   columns: ['measurement', 'result', ['reference result', 'BullMQ'], 'ratio'],
@@ -194,10 +216,13 @@ const jobs = excerptOf(queue, {
 
 const backlog = excerptOf(queue, {
   question: 'Do results, groups or a long queue slow the workers down?',
-  method:
-    'Four processes each run a worker with a `concurrency` of 16, on a shared store on ' +
-    'disk. `ratio` is their throughput divided by their throughput with 10,000 plain jobs. ' +
-    'The last row measures other jobs while the busy group is blocked by its first job.',
+  method: [
+    'Four processes each run a worker with a `concurrency` of 16, on a shared store on disk. ' +
+      '`ratio` is the throughput in the situation that the row names, divided by the ' +
+      'throughput with 10,000 plain jobs. Below 1, the workers are slower.',
+    "In the last row, a million jobs wait in one job group, blocked behind that group's " +
+      'running job. The row measures the throughput of the jobs outside that group.',
+  ].join('\n\n'),
   examples: { '3 nodes': '--only backlog' },
   rows: ['measurement', /^jobs/],
   columns: ['measurement', 'ratio'],
@@ -206,18 +231,23 @@ const backlog = excerptOf(queue, {
 
 const caching = excerptOf(cache, {
   method: [
-    '`ratio` is each result divided by its reference, and `× Redis` is the result divided ' +
-      'by that of Redis with `allkeys-lru` and the same size limit. Values are 1 kB. Redis ' +
-      'uses a Unix socket, and `appendfsync always` when it is compared with a store on disk.',
-    'Hit ratios are measured on generated traces, with a size limit of 1 kB for every ten ' +
-      "distinct keys. The exact LRU has as many entries as the cache. Redis's LRU clock has " +
-      'a resolution of one second, so this fast replay lowers its hit ratio. Use `--trace ' +
-      'FILE` to replay your own trace.',
-    'Hits and sets alternate with plain calls on the same store. Each set evicts an entry, ' +
-      'except in the `one key` row. `4 × 64` means four processes, each with 64 calls in ' +
-      'flight. The size rows write 100 times the size limit (the `bound`), and compare the ' +
-      'peak in the second half with the peak in the first. The bytes written are roughly ' +
-      'what etcd keeps in its history, for 200-byte values.',
+    '`ratio` is each result divided by the measurement in the `reference` column. `× Redis` ' +
+      'is the result divided by that of Redis with `allkeys-lru` and the same size limit. ' +
+      'Values are 1 kB. Redis is accessed over a Unix socket, and uses `appendfsync always` ' +
+      'when it is compared with a store on disk.',
+    'The `hit ratio` rows replay generated traces of key accesses, on a cache that is large ' +
+      'enough for about a tenth of the distinct keys. The reference is an exact LRU cache with ' +
+      "the same number of entries. Redis's LRU clock has a resolution of one second, so this " +
+      'fast replay lowers its hit ratio. Use `--trace FILE` to replay your own trace.',
+    'The `a hit` and `sets` rows compare cache calls with plain `get` and `set` calls on the ' +
+      'same store. Each cache set evicts an entry, except in the `one key` row. `host` is the ' +
+      'process that runs the nodes, and `guest` is a client process. `4 × 64` means four ' +
+      'processes, each with 64 calls in flight.',
+    'The `100 times the bound` rows check whether memory and disk use keep growing while 100 ' +
+      "times the cache's size limit is written to it. The result is the peak during the second " +
+      'half of the run, and the reference (`up to 50`) is the peak during the first half.',
+    'The `bytes written` rows show how much a cache miss or hit writes to the store, with ' +
+      "200-byte values. On etcd, this is roughly how much the call adds to etcd's history.",
   ].join('\n\n'),
   examples: { '3 nodes': '' },
   columns: ['measurement', 'result', 'reference', 'ratio', 'Redis', '× Redis'],
@@ -247,12 +277,14 @@ function speedColumn(head: string, call: 'set' | 'get', time: keyof Times): Colu
 const comparedWithOthers = benchmark<object, Result, Peer>({
   ...compare,
   question: 'How fast is an embedded store compared with a Map, SQLite, lmdb and Redis as a cache?',
-  method:
-    "Each number is balsa's speed, in the process that runs its nodes, divided by the " +
-    "other store's speed. Below 1, balsa is slower. The stores differ in durability. On " +
-    "disk, a majority of balsa's nodes syncs each set. SQLite uses a write-ahead log and " +
-    '`synchronous = NORMAL`, and would be much faster with all sets in one transaction. ' +
-    'The `concurrent` columns make 10,000 calls concurrently.',
+  method: [
+    "Each number is balsa's speed divided by the other store's speed, so below 1 balsa is " +
+      'slower. balsa is called from the process that runs its nodes. The `concurrent` columns ' +
+      'make 10,000 calls concurrently.',
+    'The stores differ in durability. When balsa is on disk, a majority of its nodes syncs ' +
+      'each set. SQLite uses a write-ahead log and `synchronous = NORMAL`, and would be much ' +
+      'faster with all sets in one transaction.',
+  ].join('\n\n'),
   rows: (result): Peer[] => {
     const stores = result['stores'] as readonly StoreResult[];
     const others = stores.filter(({ name }) => !/^(?:balsa|etcd)/.test(name));
@@ -290,23 +322,28 @@ const comparedWithEtcd = excerptOf(etcd, {
 });
 
 const onEtcd = excerptOf(outgrow, {
-  method:
-    'The store and a bare `@grpc/grpc-js` client alternately write to three etcd members, ' +
-    "which keep their data in memory. `ratio` is the store's throughput divided by the " +
-    "bare client's. Writes to a single key must stay in order, so they are sent one at a " +
-    'time.',
+  method: [
+    'A balsa store on etcd and a bare `@grpc/grpc-js` client alternately write to three etcd ' +
+      "members, which keep their data in memory. `ratio` is the store's throughput divided by " +
+      "the bare client's.",
+    'With `exactlyOnce`, each write has an idempotency key. In the `one key` row, the store ' +
+      'sends the writes one at a time, because writes to the same key must stay in order.',
+  ].join('\n\n'),
   examples: { '3 members': '--data-dir /dev/shm --seconds 2' },
   rows: ['client', /^store/],
   columns: ['load', 'client', 'operations/s', 'p50', ['speed ratio', 'ratio']],
 });
 
 const faults = excerptOf(downtime, {
-  method:
+  method: [
     'Three nodes on disk receive 5,000 writes per second, and each fault is injected 20 ' +
-    'times, always into a healthy cluster. The downtime is the longest gap between ' +
-    'acknowledged writes. The other nodes are notified immediately when the leader crashes ' +
-    'or its disk fails. After a pause, a partition or an unannounced crash, they wait for ' +
-    'their election timeout of 150 to 300 ms, as on a real network.',
+      'times, always into a healthy cluster. The downtime is the longest gap between ' +
+      'acknowledged writes.',
+    'When the leader crashes or its disk fails, the other nodes are notified immediately. ' +
+      'They are not notified when the leader is paused (`stands still`), is partitioned (`cut ' +
+      'off`) or crashes unannounced. In those cases they wait for their election timeout of ' +
+      '150 to 300 ms, as on a real network.',
+  ].join('\n\n'),
   columns: ['fault', ['downtime', 'median'], 'min', 'max'],
   drawn: ['downtime'],
   isSteady: true,
@@ -314,24 +351,27 @@ const faults = excerptOf(downtime, {
 
 const catchingUp = excerptOf(catchUp, {
   method:
-    'A follower on disk misses a million writes to 100,000 keys, and then restarts under a ' +
-    'load of 20,000 writes per second. The percentiles are the latencies of that load.',
+    'A follower on disk misses a million writes to 100,000 keys, and then restarts while the ' +
+    'cluster receives 20,000 writes per second. The p99 columns show the latency of those ' +
+    'writes before and during the catch-up.',
   examples: { 'on disk': '--data-dir --seconds 2' },
   columns: ['caught up after', 'via', 'p99 before', 'p99 during'],
 });
 
 const replacing = excerptOf(replace, {
   method:
-    '`replaceNode` replaces a follower that has a million keys on disk, under a load of ' +
-    '5,000 writes per second. The percentiles are the latencies of that load.',
+    '`replaceNode` replaces a follower that has a million keys on disk, while the cluster ' +
+    'receives 5,000 writes per second. The p99 and max columns show the latency of those ' +
+    'writes before and during the replacement.',
   examples: { 'on disk': '--data-dir --seconds 2' },
   columns: ['replaced in', 'p99 before', 'p99 during', 'max during', 'failed'],
 });
 
 const exporting = excerptOf(backup, {
   method:
-    'Exports a million keys to a file and imports them again, while a client makes one ' +
-    'write at a time. Its longest write shows how long the cluster was blocked.',
+    'Exports a million keys to a file and imports them again, while a client makes one write ' +
+    "at a time. That client's longest write shows how long the export or import blocked the " +
+    'cluster.',
   rows: ['duration', /./],
   columns: [['during', 'operation'], 'duration', 'file size', ['max', 'longest write']],
   isSteady: true,

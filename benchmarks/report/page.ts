@@ -126,8 +126,8 @@ function pageOpening(): string {
     '- Each run uses a fresh process, without the bytecode cache of `balsa compile`.',
     '- Each result is the median of the runs. Parentheses show the minimum and maximum.',
     '- Each ratio is computed within a single run, so it may differ from the quotient of two medians.',
-    '  The machine is noisy, so compare results only within a table.',
-    '- `balsa bench` reads its writes back and fails if any was lost, as do its subcommands',
+    '- The tables were measured separately on noisy machines, so compare results only within a table.',
+    '- `balsa bench` reads back what it wrote, and fails if a write was lost. So do these subcommands:',
     `  ${names.join(', ')}.`,
     '',
     'Running all nodes in one process allows [two optimizations](lab/faults.md#in-process-optimizations) that are',
@@ -135,8 +135,8 @@ function pageOpening(): string {
     '',
     '- The other nodes are notified of a crash immediately, so they skip the election timeout. To',
     '  disable this, use `crash(who, { announce: false })` or `balsa bench failover --no-announce`.',
-    '- `get` reads shared memory, regardless of link delays. `get(key, { node })` sends a message',
-    '  instead, and the leader confirms the read with a majority.',
+    '- `get` reads from shared memory, so network delays do not affect it. To bypass this, use',
+    '  `get(key, { node })`, which sends a message and has the leader confirm the read with a majority.',
   ].join('\n');
 }
 
