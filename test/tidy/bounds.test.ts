@@ -14,7 +14,7 @@ import { database, fixed, promised } from './bounds.js';
 import { readSources } from './source.js';
 
 const root = new URL('../../../', import.meta.url);
-const lines = ['operations/memory.md', 'edge-cases/memory.md'].flatMap((name) =>
+const lines = ['limits.md', 'etcd/differences.md', 'edge-cases/etcd.md'].flatMap((name) =>
   readFileSync(new URL(`docs/${name}`, root), 'utf8').split('\n'),
 );
 
@@ -72,25 +72,25 @@ test('the limits documentation gives the value of each limit that a user can rea
     return [words, new Function(`return ${constants.get(name)}`)()];
   });
   const ofParameters = [
-    ['| for one client', simBounds.sessionBytes],
-    ['a batch stops at', simBounds.allBytes],
-    ['each client has only', simBounds.reserveEndBytes],
-    ['each client has only', simBounds.leastBytes],
-    ['the oldest answers are dropped', simBounds.namedBytes],
-    ['the oldest answers are dropped', simBounds.keptBytes],
-    ['of answers loses none', simBounds.uncountedBytes],
-    ['one batch can pass a limit', simBounds.storedBytesMax],
-    ['Calls to etcd are sent', simBounds.runningMax],
-    ['a range delete, a revoked lease', simBounds.applyStepsMax],
-    ['gets that ask a node', simBounds.readBytesWanted],
-    ['rows at a time', simBounds.leaseRowsWanted],
-    ['only its newest', simBounds.cacheBytesMax],
-    ['a page of a range', simBounds.pageEntriesMax],
-    ['a page of a range', simBounds.pageBytesMax],
-    ['waits in all connections', simBounds.bufferedBytesMax],
-    ['jobs that wait for a commit', queueLimits.waitingBytesMax],
-    ['jobs that become due', queueLimits.pageJobs],
-    ['in one handle of a cache', cacheLimits.waitingBytesMax],
+    ['Unconfirmed responses of one client', simBounds.sessionBytes],
+    ['all clients, first threshold', simBounds.allBytes],
+    ['all clients, second threshold', simBounds.reserveEndBytes],
+    ['The limit for each client drops', simBounds.leastBytes],
+    ['all named sessions together', simBounds.namedBytes],
+    ['all named sessions together', simBounds.keptBytes],
+    ['except for clients that have at most', simBounds.uncountedBytes],
+    ['Stored values that one batch may copy', simBounds.storedBytesMax],
+    ['reads to etcd at a time', simBounds.runningMax],
+    ['Keys deleted per step', simBounds.applyStepsMax],
+    ['Values in one response to `getMany`', simBounds.readBytesWanted],
+    ['Rows that `locks()`', simBounds.leaseRowsWanted],
+    ['Newest log entries', simBounds.cacheBytesMax],
+    ['One page of a range read', simBounds.pageEntriesMax],
+    ['One page of a range read', simBounds.pageBytesMax],
+    ['Data buffered in all connections', simBounds.bufferedBytesMax],
+    ['`add` calls waiting to be committed', queueLimits.waitingBytesMax],
+    ['Delayed jobs that become ready', queueLimits.pageJobs],
+    ['Cache writes waiting to be committed', cacheLimits.waitingBytesMax],
   ];
 
   const missing = [...ofConstants, ...ofParameters].filter((row) => !isOnPage(...row));

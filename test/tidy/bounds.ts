@@ -8,36 +8,39 @@
 export const database =
   /^(?:actor|api|client|cluster|etcd|features\/(?:cache|queue)|protocol|raft|replica|sharing|state-machine|storage)\//;
 
-/** What a user can meet, with words of its line in docs/operations/limits*.md. It is a promise. */
+/**
+ * The limits that a user can reach, each with words from the line that documents its value. The
+ * line is in docs/limits.md, or in the etcd pages for a limit of the etcd client.
+ */
 export const promised = {
-  'api/call-queue waitingMax': 'calls in flight with `retry`',
-  'features/cache/cache copyBytesMax': 'a loaded value that is copied',
-  'features/cache/options tagsMax': 'the tags of an entry',
-  'client/batches/batcher waitingMax': 'calls in flight with `retry`',
-  'client/core operationsMax': 'checks, and writes, of one commit',
-  'client/writes/same-key-writes uncountedMax': 'writes may follow in this way',
-  'cluster/assembly actorsMax': 'nodes, clients and other actors',
-  'cluster/membership/plan votersMax': 'voters; nodes',
-  'cluster/operators/operator-sessions sessionsMax': 'commands that are attached',
-  'etcd/store keyBytesMax': '| a key ',
-  'etcd/store operationsMax': 'checks, and writes, of one commit',
-  'protocol/custom-machine resultBytesMax': 'the result of a command',
-  'protocol/encoding/byte-reader levelsMax': 'levels of objects',
-  'protocol/prefix moveBytesMax': 'one `move`',
-  'protocol/prefix moveKeysMax': 'one `move`',
-  'features/queue/metrics requestsMax': 'the search for `oldestDueMs`',
-  'features/queue/metrics scannedBytesMax': 'the search for `oldestDueMs`',
-  'features/queue/worker/progress progressBytesMax': 'the progress of a job',
-  'replica/node/node-exports exportsMax': 'exports of one node',
-  'sharing/gateway/reception clientsMax': 'open stores and commands',
-  'state-machine/capacity keysMax': 'keys that have a value',
-  'state-machine/contents stateBytesMax': '| `storeBytesMax` |',
-  'state-machine/machine-host queryResultBytesMax': 'the answer to a query',
-  'state-machine/machine-host messageMax': 'the message of an error',
-  'state-machine/memory/memory memoryBytesMax': 'for each node',
-  'state-machine/memory/published slotsMax': 'voters; nodes',
-  'state-machine/queries/failure-response valuesBytesMax': 'Calls of one tick may share a batch',
-  'state-machine/queries/query readBytesMax': 'the third attempt',
+  'api/call-queue waitingMax': 'Calls in flight with `retry`',
+  'features/cache/cache copyBytesMax': 'Size of a loaded value',
+  'features/cache/options tagsMax': 'Tags on one entry',
+  'client/batches/batcher waitingMax': 'Calls in flight or waiting',
+  'client/core operationsMax': 'Checks and writes in one transaction',
+  'client/writes/same-key-writes uncountedMax': 'Writes exempt from `outstandingMax`',
+  'cluster/assembly actorsMax': 'Nodes, clients and internal actors',
+  'cluster/membership/plan votersMax': 'Voting nodes',
+  'cluster/operators/operator-sessions sessionsMax': 'Commands attached to a running cluster',
+  'etcd/store keyBytesMax': 'Length of a key',
+  'etcd/store operationsMax': 'Keys in one atomic write or transaction',
+  'protocol/custom-machine resultBytesMax': 'Encoded result of a command',
+  'protocol/encoding/byte-reader levelsMax': 'Levels of nesting in a value',
+  'protocol/prefix moveBytesMax': 'Data that one `move` renames',
+  'protocol/prefix moveKeysMax': 'Keys that one `move` renames',
+  'features/queue/metrics requestsMax': 'the queue metric `oldestDueMs`',
+  'features/queue/metrics scannedBytesMax': 'the queue metric `oldestDueMs`',
+  'features/queue/worker/progress progressBytesMax': 'progress value',
+  'replica/node/node-exports exportsMax': 'Concurrent exports from one node',
+  'sharing/gateway/reception clientsMax': 'connected to one host',
+  'state-machine/capacity keysMax': 'Number of keys',
+  'state-machine/contents stateBytesMax': 'Total size of the store',
+  'state-machine/machine-host queryResultBytesMax': 'Encoded result of a query',
+  'state-machine/machine-host messageMax': 'Message of an error',
+  'state-machine/memory/memory memoryBytesMax': 'Memory for one node',
+  'state-machine/memory/published slotsMax': 'Nodes including learners',
+  'state-machine/queries/failure-response valuesBytesMax': 'failed conditions of one batch',
+  'state-machine/queries/query readBytesMax': 'read in a single response',
 };
 
 /** By reason: a folder, a file, or a file and some of its constants. */

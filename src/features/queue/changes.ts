@@ -40,7 +40,7 @@ const sharedOperations = 8;
 
 /**
  * Commit options for claims, leases and other small or temporary growth. Such a commit can use all
- * three parts of a full store's reserved space (docs/edge-cases/memory.md). New jobs may
+ * three parts of a full store's reserved space (docs/internals/memory.md). New jobs may
  * not use any.
  */
 export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 19 };
