@@ -1,4 +1,4 @@
-/** The score as a page. */
+/** Generates docs/internals/mutation-tests.md from the recorded results of the mutation tests. */
 import {
   isCaught,
   type MutationScore,
@@ -23,22 +23,44 @@ const kinds = [
   'network',
 ] as const;
 
-/** `npm run mutation` does not renew these figures. */
+/** Explains the table of bugs, including each label in `kinds`. */
+const legend = [
+  'In the table below, "Detected by" shows the first seed that detects the bug, and says "pinned" if a pinned scenario',
+  'detects it. A plain number is a seed of `balsa sim`. A label after the number names a different simulation:',
+  '',
+  '- changes: `balsa sim --changes`, which includes membership changes',
+  '- coordinator: `balsa sim --coordinator`',
+  '- sharing: the simulation of [a store shared between processes](simulator.md#shared-stores)',
+  '- ownership: the simulation of [processes that compete for a data directory](directories.md#directory-ownership)',
+  '- directories: the simulation of [opening a data directory on a damaged disk](directories.md#opening-a-directory)',
+  '- queue: the [job queue](../guide/queues.md) running under `simulate` (`test/mutation/queue-seeds.ts`)',
+  '- cache: a [generated program](generated-programs.md) that uses the [cache](../guide/cache.md)',
+  '- etcd: a generated program that runs on [the simulated etcd](simulated-etcd.md)',
+  '- network: checks of speed and traffic on [slow or lossy networks](replication.md) (`test/mutation/network-seeds.ts`)',
+];
+
+/** `npm run mutation` does not measure these figures again. */
 const randomMutants = [
-  '## Mutants that nobody chose',
+  '## Random mutants',
   '',
-  'The mutants above are bugs that an author thought of. To measure the tests without that choice, one operator of the',
-  'compiled code was changed at a time, and the tests were run: `===` and `!==`, `&&` and `||`, `<` and `<=`, `>` and `>=`,',
-  '`+` and `-`, or an assigned `true` and `false`. A hang counts as noticed. This is no part of CI.',
+  'The bugs above were chosen deliberately, so they say little about bugs that nobody anticipated. A separate experiment,',
+  'which is not part of CI, therefore changed one operator at a time in the compiled code and ran the tests. A mutant counted',
+  'as detected if a test failed or hung.',
   '',
-  '| code | mutants | tests | noticed at first | noticed with the tests added for the survivors |',
+  'Each random mutant swapped `===` and `!==`, `&&` and `||`, `<` and `<=`, `>` and `>=`, or `+` and `-`, or inverted an',
+  'assigned `true` or `false`. The last column shows the result after tests were added for the mutants that had survived.',
+  '',
+  '| Code | Mutants | Tests that ran | Detected at first | Detected after adding tests |',
   '| --- | --- | --- | ---: | ---: |',
-  '| `state-machine/commands` | 30, drawn from 329 | the quick tests of `store` | 26 | 30 |',
+  '| `state-machine/commands` | 30, sampled from 329 | the quick tests of `store` | 26 | 30 |',
   '| `raft/snapshot.ts`, `raft/membership/reconfiguration.ts` | all 78 | the quick tests of `raft` | 59 | 72 |',
-  '| `etcd` | 30, drawn from 815 | the quick tests of `etcd` | 12 | 23 |',
+  '| `etcd` | 30, sampled from 815 | the quick tests of `etcd` | 12 | 23 |',
   '',
-  'Of the six survivors in `raft`, five change no behaviour that matters, and one sends a lost part of a snapshot a tick later.',
-  'Of the seven in `etcd`, the soak notices four, and three change no behaviour that matters.',
+  'Six random mutants in `raft` remain undetected. Five of them do not change any behavior that matters, and the sixth',
+  'resends a lost part of a snapshot one tick later.',
+  '',
+  'Seven random mutants in `etcd` are not detected by the quick tests. The soak tests detect four of them, and the other',
+  'three do not change any behavior that matters.',
 ];
 
 export function pageOf(score: MutationScore): string {
@@ -54,47 +76,54 @@ export function pageOf(score: MutationScore): string {
   const idsOf = (pitfall: number): string[] =>
     bugs.filter((bug) => bug.pitfall === pitfall).map(({ id }) => `\`${id}\``);
   const covered = pitfalls.filter((_, at) => idsOf(at + 1).length > 0).length;
+  const undetected =
+    missed === 0
+      ? ''
+      : ` Neither method detects the remaining ${missed === 1 ? 'bug' : `${missed} bugs`}.`;
   const lines = [
     '# Mutation tests',
     '',
-    'These are mutation tests. Each row is a bug that somebody has had, or a risk of balsa’s own design.',
-    '`test/mutation/` puts it into a copy of the compiled sources, and the simulator runs seeds 1, 2, … until',
-    'an invariant breaks. A bug that random search rarely reaches also has a pinned scenario, which plays',
-    'its exact sequence, and passes without the bug.',
+    "Mutation tests check that balsa's simulator can find real bugs. Each test injects one bug into a copy of the compiled",
+    'source. The modified copy is called a _mutant_. The bugs, which are defined in `test/mutation/`, either occurred in',
+    "real systems or are risks of balsa's own design.",
     '',
-    `Of ${bugs.length} bugs, random search finds ${found} within ${seedsMax} seeds each ` +
-      `(${10 * seedsMax} of the short seeds of damaged disks), in ` +
-      `${simulatedHours.toFixed(1)} simulated hours in all. Pinned scenarios show ${shown} more` +
-      `${missed === 0 ? '' : `; neither shows ${missed}`}.`,
-    `Measured by ${methodOf(score)}.`,
+    'The simulator runs each mutant with seeds 1, 2, 3 and so on, until an invariant is violated. If random seeds rarely',
+    'trigger a bug, the bug also has a _pinned scenario_: a scripted sequence of events that fails with the bug and passes',
+    'without it.',
     '',
-    '`npm run mutation` writes this page and [mutation-tests.json](mutation-tests.json), which also has the simulated time of',
-    'each bug. With `-- --check` it runs the recorded seed and scenario of each bug. If they miss it, it',
-    `searches on, and fails only if none of ${searchSeedsMax} seeds finds the bug. \`--renew --only ID,…\` measures some bugs again.`,
+    '## Results',
+    '',
+    `Random seeds detect ${found} of the ${bugs.length} bugs, each within ${seedsMax} seeds. The simulation of damaged disks has much shorter`,
+    `runs, and is allowed ${10 * seedsMax} seeds. The searches add up to ${simulatedHours.toFixed(1)} hours of simulated time.`,
+    '',
+    `Pinned scenarios detect another ${shown} bugs.${undetected}`,
+    '',
+    `These results were measured with ${methodOf(score)}.`,
+    '',
+    '## Running the mutation tests',
+    '',
+    '`npm run mutation` measures all bugs, and writes this page and [mutation-tests.json](mutation-tests.json). The JSON file',
+    'also records the simulated time for each bug. To measure only some bugs again, run',
+    '`npm run mutation -- --renew --only ID,…`.',
+    '',
+    '`npm run mutation -- --check` verifies that each bug is still detected, by running its recorded seed and its pinned',
+    `scenario. If those no longer detect the bug, the command tries other seeds, and fails only if none of ${searchSeedsMax} seeds`,
+    'detects it.',
     '',
     '## Bugs',
     '',
-    'A seed is one of `balsa sim`, unless it is marked:',
+    ...legend,
     '',
-    '- changes, coordinator: `balsa sim --changes`, `balsa sim --coordinator`',
-    '- sharing: [a shared store](simulator.md#shared-stores)',
-    '- ownership: [the simulated kernel](directories.md#who-owns-a-directory)',
-    '- directories: [damaged disks](directories.md#how-it-is-opened)',
-    '- queue: the [job queue](../guide/queues.md) under `simulate` (`test/mutation/queue-seeds.ts`)',
-    '- cache: a [generated program](generated-programs.md) of the [cache](../guide/cache.md)',
-    '- etcd: a generated program on [the simulated etcd](simulated-etcd.md)',
-    '- network: speed and traffic on [bad networks](replication.md) (`test/mutation/network-seeds.ts`)',
-    '',
-    '| pitfall | bug | seen in | found by seed | what broke |',
+    '| Pitfall | Injected bug | Where it has occurred | Detected by | Violated invariant |',
     '| ---: | --- | --- | --- | --- |',
     ...bugs.map(rowOf),
     '',
     '## Pitfalls',
     '',
-    `${covered} of ${pitfalls.length} kinds of bugs have a mutant. A bug of none of them has no`,
-    'number above.',
+    `A _pitfall_ is a category of bugs that Raft implementations are prone to. Of the ${pitfalls.length} pitfalls below, ${covered} have at least one`,
+    'mutant. In the table of bugs, the "Pitfall" column is empty if a bug fits none of these categories.',
     '',
-    '| pitfall | what goes wrong | mutants, or why there is none |',
+    '| Pitfall | What goes wrong | Mutants, or why there are none |',
     '| ---: | --- | --- |',
     ...pitfalls.map(({ title, absent }, at) => {
       return `| ${at + 1} | ${title} | ${absent ?? idsOf(at + 1).join(', ')} |`;
@@ -116,7 +145,8 @@ function rowOf(bug: ScoredBug): string {
     title,
     seen,
     finders.join(', ') || 'none',
-    broken.join('; pinned: ') || (safeguard === null ? '' : `nothing: ${safeguard}`),
+    broken.join('; pinned: ') ||
+      (safeguard === null ? '' : `none, because of a safeguard: ${safeguard}`),
   ];
   return `| ${cells.join(' | ')} |`;
 }

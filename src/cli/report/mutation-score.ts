@@ -88,5 +88,5 @@ export function isCaught({ swarm, pinned }: ScoredBug): boolean {
  * the JSON file for commits, because each bug may have been measured at a different one.
  */
 export function methodOf({ machine }: MutationScore): string {
-  return `\`npm run mutation\` on ${machine}; docs/internals/mutation-tests.json has the commits`;
+  return `\`npm run mutation\` on ${machine}, at the commits recorded in docs/internals/mutation-tests.json`;
 }

@@ -84,7 +84,10 @@ soak('a report has a summary, its chapters, and how to repeat it', async (t) => 
   t.regex(page, /No guarantee was violated/);
   // The score of the mutation tests was recorded; the swarm was run now.
   t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs deliberately injected into a copy of balsa/);
-  t.regex(page, /Recorded earlier: npm run mutation on .*mutation-tests\.json has the commits/);
+  t.regex(
+    page,
+    /Recorded earlier: npm run mutation on .*commits recorded in .*mutation-tests\.json/,
+  );
   t.regex(page, /<code>balsa sim --seeds \d+\.\.\d+<\/code>/);
   t.regex(page, /<code>balsa report museum --length quick --seed \d+<\/code>/);
   t.notRegex(page, /NaN|undefined|\[object/);
