@@ -23,7 +23,7 @@ export interface Listeners {
 }
 
 export interface Clients extends Omit<Stage, 'store' | 'run' | 'mayRefuse'> {
-  /** Some are of an earlier release. Then a move may pass over keys (docs/upgrading.md). */
+  /** Some are of an earlier release. Then a move may skip keys (docs/compatibility.md). */
   readonly isMixed?: boolean;
   /** Never settles if the client crashes first. */
   perform(name: string, call: Call): Promise<Outcome>;

@@ -1,4 +1,4 @@
-/** Calls beside processes of 0.4.0, as "Beside workers of 0.4.0" in docs/upgrading.md has them. */
+/** Calls made alongside 0.4.0 workers: see "Mixed versions in a queue" in docs/compatibility.md. */
 import type { Call } from '../dice.js';
 import { lineOf, type Made } from '../history.js';
 import type { Run } from '../rounds.js';

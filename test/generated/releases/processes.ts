@@ -103,7 +103,7 @@ export class Processes implements Clients, AsyncDisposable {
   readonly knows = (name: string, call: Call): boolean => this.#offers.get(name)(call);
 
   /**
-   * An old host refuses some calls (docs/upgrading.md), and an old client some arguments. A client
+   * An old host rejects some calls (docs/compatibility.md), an old client some arguments. A client
    * of 0.3.0 has two forms of one write, and a serial number knows only the first.
    */
   readonly mayRefuse = (name: string, { code, message }: Outcome): boolean => {
@@ -120,7 +120,7 @@ export class Processes implements Clients, AsyncDisposable {
   readonly perform = async (name: string, call: Call): Promise<Outcome> => {
     const outcome = await (this.#running.get(name) ?? this.#start(name)).perform(call);
     const { checkouts } = this.#fleet;
-    // A client of 0.5.0 adds an outcome to the timeout of a job (docs/upgrading.md).
+    // A client of 0.5.0 adds an outcome to the timeout of a job (docs/compatibility.md).
     const isJobTimeout = call.method === 'queue.result' && outcome.result?.error === 'RAFT_TIMEOUT';
     if (isJobTimeout && checkouts[name] !== checkouts[observer])
       return { ...outcome, result: { error: 'RAFT_TIMEOUT' } };

@@ -1,4 +1,4 @@
-/** Beside an old host, the model allows a move only what docs/upgrading.md says. */
+/** Beside an old host, the model allows a move only what docs/compatibility.md says. */
 import test from 'ava';
 import { storeModel } from './model.js';
 
