@@ -74,7 +74,13 @@ export interface Machine {
    * leave the state unchanged.
    */
   apply(command: Value, index: number, context: MachineContext): Value;
-  /** Returns the result of a read-only query. It must not change the state. */
+  /**
+   * Returns the result of a read-only query. It must not change the state.
+   *
+   * Unlike `apply`, this method does not receive the current time. If the result depends on the
+   * time, such as whether a reservation has expired, either pass the time as part of the query, or
+   * return the deadline and let the caller compare it.
+   */
   query(question: Value): Value;
   /**
    * Serializes the whole state, as one `Uint8Array` or as an iterable of pieces. Equal states

@@ -103,6 +103,10 @@
  * part to send or store. The caller owns the bytes, and must keep the snapshot named by `transfer`
  * until it has been sent.
  *
+ * For the best performance, the transport should deliver the `append-entries` and
+ * `install-snapshot` messages for each node in order, because the leader treats a reordered message
+ * as lost. On a slow link, it should let all other kinds of message overtake these two kinds.
+ *
  * ## Members
  *
  * `proposeChange()` adds, promotes, demotes and removes nodes, using joint consensus (dissertation

@@ -34,7 +34,8 @@ export interface RecoveredLog {
   /**
    * The term of the log entry just before `entries[0]`, the first stored entry. Pass it if the
    * snapshot also covers `entries[0]`. If you omit it in that case, the node treats `entries[0]` as
-   * compacted and cannot send it to followers. In all other cases, the term is not needed.
+   * compacted and cannot send it to followers. Instead of storing this term, you can therefore keep
+   * one extra entry at the start of the log. In all other cases, the term is not needed.
    */
   readonly baseTerm?: number;
   /**
