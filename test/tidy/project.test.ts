@@ -1,4 +1,4 @@
-/** The rules of CONTRIBUTING.md that are not about the text of a source file. */
+/** The rules in docs/internals/tests.md and ci.md that are not about the text of a source file. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
