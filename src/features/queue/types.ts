@@ -157,9 +157,11 @@ export interface WorkOptions {
    * jobs. Default: 1,000, or 10,000 on etcd.
    *
    * An embedded or shared store knows whether the worker's thread is alive, so the lease needs no
-   * renewal and a short TTL is safe. On etcd, the worker has to renew the lease, which it cannot do
-   * while its event loop is blocked. On etcd, choose a TTL above the longest time for which a
-   * handler blocks the event loop.
+   * renewal and a short TTL is safe. When the thread exits, its jobs are taken over immediately.
+   * The TTL applies if the store goes down with the worker, and then counts from the restart.
+   *
+   * On etcd, the worker has to renew the lease, which it cannot do while its event loop is blocked.
+   * Choose a TTL above the longest time for which a handler blocks the event loop.
    */
   readonly leaseTtlMs?: number;
 }
