@@ -142,6 +142,8 @@ export interface Cache<T = Value> {
    * Resolves to false if the value is not cached because it takes more than a quarter of the size
    * limit, or more than 64 MiB. Any previous entry for the key is then removed. The value must not
    * be `undefined`.
+   *
+   * If the store is low on space, the call can also resolve to false for a smaller value.
    */
   set(key: string, value: T, options?: CacheSetOptions): Promise<boolean>;
 
