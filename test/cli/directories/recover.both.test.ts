@@ -33,6 +33,7 @@ soak('the survivor becomes a cluster only with the flag, and the lost stay out',
 
   t.is(told.exitCode, 1);
   t.regex(told.stdout, /n3 survived.*n1 is lost.*would have voters n3.*may be lost.*--accept/s);
+  t.regex(told.stdout, /revisions and fencing tokens skip ahead/);
   t.deepEqual(filesBelow(dataDir), before);
   t.like(await recover(dataDir, accept), { exitCode: 0, stderr: '' });
   t.is(await contentsOf({ dataDir, size: 3, threads: 3 }), 'n3: 1');

@@ -148,7 +148,7 @@ function linesOf(
     '',
     `The new cluster ${has} ${members}, starting from the log of ${owner}.`,
     `Acknowledged writes after entry ${index} may be lost, because only the lost nodes had them.`,
-    'Their revisions and fencing tokens may be reused, and the locks they took may be released.',
+    'Locks taken by those writes may be released. New revisions and fencing tokens skip ahead.',
     'Writes whose outcome was unknown may take effect. The lost nodes can never rejoin.',
   ];
 }
