@@ -228,7 +228,7 @@ const ports = `
   await cluster.port({ memoryRead: false });
 `;
 
-/** What CHANGELOG.md advises where 0.4.0 and 0.5.0 contradict each other. */
+/** What docs/compatibility.md advises where 0.4.0 and 0.5.0 contradict each other. */
 const remedies = `${queueHead}
   const plain: q.Queue<string> = q.openQueue(store, 'mails');
   ((queue = plain) => queue)(fake);
