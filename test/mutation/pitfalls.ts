@@ -1,84 +1,109 @@
-/** What has gone wrong in other people's Raft, in the order that the mutants name. */
+/** Categories of bugs that Raft implementations are prone to. Mutants refer to them by number. */
 
 export interface Pitfall {
   readonly title: string;
-  /** Why it has no mutant. */
+  /** The reason why this pitfall has no mutant. */
   readonly absent?: string;
 }
 
-/** The first one is pitfall 1. */
+/** Pitfalls are numbered from 1, in the order of this list. */
 export const pitfalls: readonly Pitfall[] = [
-  { title: 'term or vote is not durable when somebody relies on it' },
-  { title: 'term and vote are stored in two steps' },
-  { title: 'stepping down within a term clears the vote' },
-  { title: 'votes or acknowledgements are counted instead of kept as a set of voters' },
-  { title: 'answers of removed or unknown peers count' },
-  { title: 'logs are not compared before a vote, or wrongly' },
-  { title: 'a pre-vote has effects, or its answer carries the wrong term' },
+  { title: 'the term or vote is not yet durable when a node relies on it' },
+  { title: 'the term and the vote are not persisted atomically' },
+  { title: 'a node clears its vote when it steps down within the same term' },
+  { title: 'votes or acknowledgements are tallied with a counter instead of a set of voters' },
+  { title: 'responses from removed or unknown nodes count toward a quorum' },
+  { title: "a voter skips the check that the candidate's log is up to date, or gets it wrong" },
+  { title: "a PreVote changes a node's state, or its response carries the wrong term" },
   {
-    title: 'a node that sends but does not hear raises terms for ever',
-    absent: 'it costs time while the link is cut; the swarm asks for progress after that',
+    title: 'a node that can send but not receive messages keeps increasing the term',
+    absent:
+      'the bug only delays progress while the link is down, ' +
+      'and the simulator requires progress only after faults are healed',
   },
-  { title: 'a role drops messages that it does not expect' },
-  { title: 'somebody without a vote is elected through a transfer' },
-  { title: 'entries of earlier terms are committed by counting replicas' },
-  { title: 'a follower deletes what agrees with the leader' },
+  { title: 'a node ignores messages that it does not expect in its current role' },
+  { title: 'a leadership transfer makes a non-voting node the leader' },
+  { title: 'a leader commits entries from earlier terms by counting replicas' },
+  { title: "a follower truncates entries that match the leader's log" },
   { title: 'a committed entry is truncated' },
-  { title: 'a follower commits what this leader has not verified' },
-  { title: 'matchIndex is raised, or lowered, by what is stale' },
-  { title: 'quorum arithmetic' },
-  { title: 'an acknowledgement, or the own copy, counts before it is durable' },
-  { title: 'storage that ends out of order' },
-  { title: 'what is known as applied is ahead of the log that is durable' },
-  { title: 'paginated sends: gaps, leaks, lost tails' },
-  { title: 'catching up never ends' },
-  { title: 'entries in conflict stay with a snapshot' },
-  { title: 'an installation races with appends, with applying, or with another one' },
-  { title: 'what stands right before the log is taken for a conflict' },
-  { title: 'sessions or members are missing from a snapshot, or stale after it' },
-  { title: 'who sends a snapshot stops before it has arrived' },
-  { title: 'members are changed before an entry of the own term is committed' },
-  { title: 'changes of members overlap, or are applied by halves' },
-  { title: 'reads before the new leader has committed in its term' },
-  { title: 'the confirmation of a read is used again' },
-  { title: 'a lease that lasts longer than it may' },
-  { title: 'timers that run in step' },
+  { title: "a follower commits entries that are not known to match the current leader's log" },
+  { title: 'a stale response increases or decreases `matchIndex`' },
+  { title: 'the quorum is computed incorrectly' },
+  {
+    title:
+      "a follower's or the leader's copy of an entry counts toward the quorum before it is durable",
+  },
+  { title: 'asynchronous storage operations complete out of order' },
+  { title: 'the recorded applied index is ahead of the durable log' },
+  { title: 'sending entries in batches leaves gaps, leaks resources, or loses the last entries' },
+  { title: 'a lagging follower never catches up' },
+  { title: 'log entries that conflict with an installed snapshot are kept' },
+  {
+    title:
+      'installing a snapshot races with appending entries, applying entries, ' +
+      'or installing another snapshot',
+  },
+  { title: 'the entry just before the start of a compacted log is mistaken for a conflict' },
+  {
+    title:
+      'client sessions or the cluster configuration are missing from a snapshot, ' +
+      'or stale after it is installed',
+  },
+  { title: 'a leader stops sending a snapshot before the follower has received all of it' },
+  { title: 'a leader starts a membership change before it has committed an entry in its own term' },
+  { title: 'membership changes overlap, or are only partly applied' },
+  { title: 'a new leader serves reads before it has committed an entry in its own term' },
+  { title: 'the leadership confirmation for one read is reused for a later read' },
+  { title: 'a leader relies on its lease for longer than is safe' },
+  { title: 'the election timers of different nodes fire in lockstep' },
   { title: 'a command is applied twice' },
-  { title: 'sessions are evicted differently on each replica' },
-  { title: 'success before the commit, waiters that nobody settles, an outcome of another' },
-  { title: 'requests that were passed on are lost' },
-  { title: 'state machines diverge, or share what changes' },
-  { title: 'acknowledged before it is synced; damage that is believed' },
-  { title: 'a node goes on after its disk has failed' },
+  { title: 'replicas evict different client sessions' },
   {
-    title: 'an await lets another message come in between a check and its write',
-    absent: 'the core and the replica never await; `test/tidy/tidy.test.ts` sees to it',
+    title:
+      'a client is told of success before the commit, gets no response, ' +
+      "or gets another request's result",
+  },
+  { title: 'requests that were forwarded to the leader are lost' },
+  { title: 'the state machines of different replicas diverge, or share mutable data' },
+  { title: 'data is acknowledged before it is synced, or corrupt data is accepted as valid' },
+  { title: 'a node keeps running after a disk error' },
+  {
+    title:
+      'an `await` between a check and the write that it guards lets another ' +
+      'message change the state',
+    absent:
+      'the Raft core and the replica never use `await`, which `test/tidy/tidy.test.ts` enforces',
   },
   {
-    title: 'a message to or from an earlier life of a node arrives late',
-    absent: 'the links of the simulator drop it in the place of the rings: see `test/actor/`',
+    title:
+      "a message to or from a node's previous incarnation arrives after the node has restarted",
+    absent:
+      'the simulator replaces the ring buffers, which drop such messages, ' +
+      'with its own links; `test/actor/` tests the real ones',
   },
-  { title: 'memory that is shared where threads would copy' },
-  { title: 'ticks that pile up, or are lost, while a node stands still' },
+  { title: 'a message shares memory with its sender instead of being copied' },
+  { title: 'timer ticks pile up or are lost while a node is stalled' },
   {
-    title: 'numbers beyond 31 or 53 bits',
-    absent: 'no run lasts so long; `test/storage/` begins near 2^31, 2^32 and 2^53',
+    title: 'a number overflows 31 or 53 bits',
+    absent:
+      'no simulation runs long enough; tests in `test/storage/` start near 2^31, ' +
+      '2^32 and 2^53 instead',
   },
-  { title: 'a watch misses what happens between a read and its start' },
-  { title: 'a lease ends by the clock of one node' },
-  { title: 'a reader of shared memory sees a value that is torn, or another one' },
-  { title: 'a reader sees half of a transaction' },
-  { title: 'a reader believes a leader that was replaced' },
-  { title: 'a write that is called done is not, or the other way round' },
-  { title: 'a call takes over the outcome of another request' },
-  { title: 'a wait that has ended leaves something behind' },
-  { title: 'a key outlives its deadline' },
-  { title: 'a jump of the calendar is taken for time that has passed' },
-  { title: 'locks and data meet' },
-  { title: 'a lock is not fair' },
-  { title: 'a reader sees a part of a change of many keys' },
-  { title: 'a turn grows with the data' },
-  { title: 'history that a reader needs is forgotten' },
-  { title: 'what is full cannot be emptied' },
-  { title: 'the state depends on something that is not in the log' },
+  { title: 'a watch misses the changes between a read and the start of the watch' },
+  { title: "a lease expires according to a single node's local clock" },
+  { title: 'a reader of shared memory sees a torn value or the wrong value' },
+  { title: 'a reader sees only part of a transaction' },
+  { title: 'a reader trusts a deposed leader' },
+  { title: 'a write is reported as applied when it was not, or vice versa' },
+  { title: "a call reports another request's outcome as its own" },
+  { title: 'a waiter that failed, timed out or exited is not cleaned up' },
+  { title: 'a key still exists after its expiry time' },
+  { title: 'a jump of the wall clock is mistaken for elapsed time' },
+  { title: 'operations on keys interfere with locks' },
+  { title: 'a lock is not granted in the order in which it was requested' },
+  { title: 'a reader sees only part of a change that affects many keys' },
+  { title: 'the time for which an operation blocks the event loop grows with the amount of data' },
+  { title: 'history that a reader still needs is compacted' },
+  { title: 'a full store rejects the deletes that would free space' },
+  { title: 'the replicated state depends on an input that is not in the log' },
 ];

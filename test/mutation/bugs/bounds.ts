@@ -1,10 +1,12 @@
-/** Mistakes at internal bounds. Only the seeds that make a bound tiny come near them. */
+/** Bugs at internal limits. Only seeds that make a limit very small can trigger them. */
 import type { Mutant } from '../mutant.js';
 
 export const bounds: readonly Mutant[] = [
   {
     id: 'session-evicted-for-its-answers',
-    title: 'a session is forgotten for the bytes of its answers, while its client waits for them',
+    title:
+      'a session is evicted because of the size of its cached responses, ' +
+      'while its client still waits for them',
     seen: 'balsa, release 93bf763',
     edits: [
       {
@@ -16,8 +18,8 @@ export const bounds: readonly Mutant[] = [
   },
   {
     id: 'empty-page-ends-scan',
-    title: 'a scan ends at a page that has looked only at deleted keys',
-    seen: 'planted',
+    title: 'a range scan stops early at a page that covered only deleted keys',
+    seen: 'not observed; written for these tests',
     edits: [
       {
         file: 'client/reads/message-reads.js',

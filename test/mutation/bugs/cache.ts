@@ -1,27 +1,27 @@
-/** The cache: its bound, its ledger, tags and loads. */
+/** Bugs in the cache: its size limit, space accounting, tags and loads. */
 import type { Edit, Mutant } from '../mutant.js';
 
 const editOf =
   (file: string) =>
   (find: string, replace: string): Edit => ({ file: `features/cache/${file}.js`, find, replace });
-const danger = 'a danger of this design';
+const danger = "a risk of balsa's design";
 
 const bugs: readonly Mutant[] = [
   {
     id: 'cache-page-unchecked',
-    title: 'a writer of a cache uses room that a sweep has taken back',
+    title: 'a cache writer uses allocated space that an eviction pass has already reclaimed',
     seen: danger,
     edits: [editOf('writes/batch')('if (this.spentBytes > 0)', 'if (false)')],
   },
   {
     id: 'cache-state-unchecked',
-    title: 'two writers of a cache get the same room',
+    title: 'two cache writers are granted the same space',
     seen: danger,
     edits: [editOf('capacity/space-allocator')('keys.taken, wanted)', 'keys.taken, bytes)')],
   },
   {
     id: 'cache-refund-unread',
-    title: 'a sweep frees the room of a record that is still there',
+    title: "an eviction pass counts a record's space as free without deleting the record",
     seen: danger,
     edits: [
       editOf('capacity/eviction-pass')(
@@ -32,7 +32,7 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'cache-bound-not-lowered',
-    title: 'an older handle of a cache ignores the lower bound of a newer one',
+    title: 'an older cache handle ignores the lower size limit set by a newer handle',
     seen: danger,
     edits: [
       editOf('capacity/size-limit')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax'),
@@ -40,14 +40,14 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'cache-fill-unconditional',
-    title: 'a load that began before a delete stores its value',
-    seen: 'every look-aside cache without leases (stale set)',
+    title: 'a cache load that began before its key was deleted still stores its stale value',
+    seen: 'any look-aside cache without leases (stale set)',
     edits: [editOf('loads/load-locks')('tags, condition: isLockWithToken(lock.token)', 'tags')],
   },
   {
     id: 'cache-shares-any-load',
-    title: 'a caller shares a load that began before an invalidation',
-    seen: 'every map of running promises by key',
+    title: 'a caller joins a cache load that began before an invalidation, and gets a stale value',
+    seen: 'any cache that shares in-flight promises by key',
     edits: [
       editOf('loads/loader')(
         'const shared = this.#attempts.get(request.key);',
@@ -59,19 +59,19 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'cache-token-not-compared',
-    title: 'an invalidated entry is valid again once its tag is used again',
+    title: 'an invalidated cache entry becomes valid again when its tag is reused',
     seen: danger,
     edits: [editOf('reader')('=== token)', '!== undefined)')],
   },
   {
     id: 'cache-evicts-by-estimate',
-    title: 'a sweep evicts for overwrites, although its count shows free space',
+    title: 'overwrites cause cache evictions even though the eviction pass finds enough free space',
     seen: 'balsa 00f78ef',
     edits: [editOf('capacity/eviction-pass')('liveBytes <= fullBytes', 'false')],
   },
   {
     id: 'cache-drops-tags',
-    title: 'a load drops the tags of the valid entry that it replaces',
+    title: 'a cache load drops the tags of the valid entry that it replaces',
     seen: 'balsa 00f78ef',
     edits: [editOf('reader')('validTags: tags', 'validTags: []')],
   },

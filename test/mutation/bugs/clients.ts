@@ -1,4 +1,4 @@
-/** What clients are told: reads, leases, sessions, answers. */
+/** Bugs that clients can observe: in reads, leader leases, sessions and responses. */
 import type { Mutant } from '../mutant.js';
 import {
   answeredLate,
@@ -14,7 +14,7 @@ export const clients: readonly Mutant[] = [
   {
     id: 'read-before-noop',
     pitfall: 29,
-    title: 'a new leader serves reads before it has committed in its term',
+    title: 'a new leader serves reads before it has committed an entry in its own term',
     seen: 'etcd-io/etcd #7331; redisraft #22; tikv #6340, #9239; sofa-jraft 8cdde763',
     edits: [
       {
@@ -27,7 +27,7 @@ export const clients: readonly Mutant[] = [
   {
     id: 'read-confirmed-by-any-round',
     pitfall: 30,
-    title: 'an answer to an older heartbeat confirms a younger read',
+    title: 'the response to an earlier heartbeat confirms a ReadIndex request that was made later',
     seen: 'etcd-io/raft #397; etcd-io/etcd #20418',
     scenario: confirmedLate,
     edits: [
@@ -41,8 +41,8 @@ export const clients: readonly Mutant[] = [
   {
     id: 'read-unconfirmed',
     pitfall: 30,
-    title: 'a leader serves reads without asking whether it still leads',
-    seen: 'hashicorp/raft #603; the classic',
+    title: 'a leader serves reads without confirming with a quorum that it is still the leader',
+    seen: 'hashicorp/raft #603; a classic mistake',
     edits: [
       {
         file: 'raft/reads/read-index.js',
@@ -54,7 +54,7 @@ export const clients: readonly Mutant[] = [
   {
     id: 'read-before-apply',
     pitfall: 29,
-    title: 'a confirmed read is served before its index is applied',
+    title: 'a node serves a confirmed read before it has applied the log up to the read index',
     seen: 'RedisLabs/redisraft #22',
     edits: [
       {
@@ -67,7 +67,9 @@ export const clients: readonly Mutant[] = [
   {
     id: 'lease-from-answer',
     pitfall: 31,
-    title: 'a lease runs from when the answer came, not from when it was asked for',
+    title:
+      'the leader lease starts when a heartbeat response arrives, ' +
+      'instead of when the heartbeat was sent',
     seen: 'openraft leader-lease; MicroRaft QueryPolicy',
     scenario: answeredLate,
     edits: [
@@ -81,7 +83,7 @@ export const clients: readonly Mutant[] = [
   {
     id: 'lease-during-transfer',
     pitfall: 31,
-    title: 'a lease is kept while the leadership is handed over',
+    title: 'a leader keeps serving lease reads during a leadership transfer',
     seen: 'etcd-io/raft #99',
     scenario: handedOverWithinLease,
     edits: [
@@ -95,7 +97,8 @@ export const clients: readonly Mutant[] = [
   {
     id: 'lease-sleeps',
     pitfall: 43,
-    title: 'a lease does not grow old while its node is stalled',
+    title:
+      'the time during which a leader is stalled does not count toward the expiry of its lease',
     seen: 'hashicorp/raft #603',
     scenario: { ...stalledWithinLease, seed: 2 },
     edits: [
@@ -109,7 +112,9 @@ export const clients: readonly Mutant[] = [
   {
     id: 'lease-quiescent',
     pitfall: 43,
-    title: 'a lease does not grow old while its leader is quiescent',
+    title:
+      'the time during which a leader is quiescent (idle) does not count toward ' +
+      'the expiry of its lease',
     seen: 'a risk of quiescence',
     scenario: replacedInSleep,
     edits: [
@@ -123,7 +128,9 @@ export const clients: readonly Mutant[] = [
   {
     id: 'lease-unprotected',
     pitfall: 31,
-    title: 'voters depose a leader that they hear, though leases rest on their promise',
+    title:
+      'followers vote for a candidate despite recent contact with the leader, ' +
+      'whose lease is still valid',
     seen: 'the dissertation, section 6.4.1',
     scenario: deposedWithinLease,
     edits: [
@@ -142,7 +149,7 @@ export const clients: readonly Mutant[] = [
   {
     id: 'applied-twice',
     pitfall: 33,
-    title: 'a command that is repeated is applied again',
+    title: 'the state machine applies a retried command a second time',
     seen: 'etcd-io/etcd #18424; raftos #2; dissertation 6.3',
     edits: [
       {
@@ -155,7 +162,8 @@ export const clients: readonly Mutant[] = [
   {
     id: 'renumbered-repeat',
     pitfall: 33,
-    title: 'the client numbers a command anew when it repeats it',
+    title:
+      'the client assigns a new serial number to a retried command, which defeats deduplication',
     seen: 'etcd-io/etcd #18424',
     edits: [
       {
@@ -176,7 +184,9 @@ export const clients: readonly Mutant[] = [
   {
     id: 'session-kept-by-leader',
     pitfall: 34,
-    title: 'a session is renewed at the node that answers only: replicas evict others',
+    title:
+      'only the node that responds to a client renews its session, ' +
+      'so replicas evict different sessions',
     seen: 'logcabin 445f383; zmq-raft',
     edits: [
       {
@@ -195,7 +205,8 @@ export const clients: readonly Mutant[] = [
   {
     id: 'diverging-machine',
     pitfall: 37,
-    title: 'what a command does depends on who waits for its outcome',
+    title:
+      "only the node that responds to the client caches a command's response, so replicas diverge",
     seen: 'sofa-jraft #1246',
     edits: [
       {
@@ -208,8 +219,8 @@ export const clients: readonly Mutant[] = [
   {
     id: 'failure-for-doubt',
     pitfall: 35,
-    title: 'a write whose fate nobody knows is reported as not done',
-    seen: 'openraft 43dd8b6f; Jepsen, again and again',
+    title: 'a write whose outcome is unknown is reported as not applied',
+    seen: 'openraft 43dd8b6f; many Jepsen analyses',
     edits: [
       {
         file: 'client/batches/sender.js',
@@ -226,7 +237,9 @@ export const clients: readonly Mutant[] = [
   {
     id: 'waiters-forgotten',
     pitfall: 35,
-    title: 'a leader that steps down forgets who waits for its entries',
+    title:
+      'a leader that steps down never responds to the clients that are waiting for ' +
+      'its uncommitted entries',
     seen: 'braft #91',
     scenario: replacedUnderWaiters,
     edits: [
@@ -240,7 +253,9 @@ export const clients: readonly Mutant[] = [
   {
     id: 'answer-of-another-term',
     pitfall: 35,
-    title: 'a client gets the result of the entry that replaced its own',
+    title:
+      "a client receives the result of another term's entry, " +
+      "which overwrote the client's own entry",
     seen: 'openraft 43dd8b6f; braft #91',
     edits: [
       {
@@ -259,7 +274,8 @@ export const clients: readonly Mutant[] = [
   {
     id: 'success-before-commit',
     pitfall: 35,
-    title: 'a write is acknowledged when the leader has it',
+    title:
+      'the leader acknowledges a write as soon as it is in its own log, before it is committed',
     seen: '@usex/raft appendLog',
     edits: [
       {
@@ -280,7 +296,9 @@ export const clients: readonly Mutant[] = [
   {
     id: 'answer-is-a-view',
     pitfall: 42,
-    title: 'an answer that waits for room is a view of memory that is used again',
+    title:
+      'a queued response refers to a reused buffer instead of a copy, ' +
+      'and is overwritten before it is sent',
     seen: 'balsa, seed 3009 of the simulator',
     scenario: responsesWithoutSpace,
     edits: [
@@ -294,7 +312,7 @@ export const clients: readonly Mutant[] = [
   {
     id: 'forwards-never-given-up',
     pitfall: 36,
-    title: 'a request that was passed on to a leader that died is never answered',
+    title: 'a request that was forwarded to a leader that then crashed never gets a response',
     seen: 'nats-server eac92e553, b4506ec4a',
     edits: [
       {

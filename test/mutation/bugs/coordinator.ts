@@ -1,4 +1,4 @@
-/** The coordinator of a change of members, and the roster that it stores. */
+/** Bugs in the coordinator of membership changes, and in the member list that it persists. */
 import type { Mutant } from '../mutant.js';
 
 const change = 'cluster/membership/change.js';
@@ -7,7 +7,9 @@ const coordinatorFile = 'cluster/membership/coordinator.js';
 const bugs: readonly Mutant[] = [
   {
     id: 'change-before-resume',
-    title: 'a change begins while its process starts, and the start settles it half way',
+    title:
+      'a membership change begins during startup, ' +
+      'and startup cleanup treats it as an interrupted change',
     seen: 'balsa, release 059256b',
     edits: [
       { file: coordinatorFile, find: 'if (this.#starting !== undefined)', replace: 'if (false)' },
@@ -15,14 +17,14 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'shrink-onto-damaged-copy',
-    title: 'a membership change removes the sound nodes, and leaves only a damaged one',
+    title: 'a membership change removes the healthy nodes and keeps only a node with corrupt data',
     seen: 'balsa, release 059256b',
     edits: [{ file: 'storage/file-storage.js', find: 'yield* readBack(', replace: 'readBack(' }],
   },
   {
     id: 'take-back-in-doubt',
-    title: 'a change is taken back although its proposal can still win',
-    seen: 'a danger of `takeBack`',
+    title: 'a membership change is rolled back even though its proposal can still be committed',
+    seen: 'a risk of rolling back a membership change',
     edits: [
       {
         file: change,
@@ -33,8 +35,9 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'settle-in-joint-phase',
-    title: 'a change is settled by a view whose configuration is not committed',
-    seen: 'a danger of `settle`',
+    title:
+      'the cleanup after a membership change relies on a configuration that is not yet committed',
+    seen: 'a risk of cleaning up after a membership change',
     edits: [
       {
         file: 'cluster/membership/leader-connection.js',
@@ -45,14 +48,17 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'settle-leaves-learner',
-    title: 'the learner of a failed change is ended, and stays in the configuration',
-    seen: 'a danger of `settle`',
+    title:
+      'after a failed membership change, the new learner is stopped but stays in the configuration',
+    seen: 'a risk of cleaning up after a membership change',
     edits: [{ file: change, find: 'if (gone.length === 0)', replace: 'if (true)' }],
   },
   {
     id: 'removal-not-recorded',
-    title: 'a removal is proposed while the roster on disk says that no change is open',
-    seen: 'a danger of the roster',
+    title:
+      "a node's removal is proposed without first recording on disk that a membership " +
+      'change is in progress',
+    seen: 'a risk of storing the member list on disk',
     edits: [
       { file: change, find: 'await directories?.record(list.membershipRecord);', replace: ';' },
     ],

@@ -1,4 +1,4 @@
-/** How a directory is read, and what becomes of it. */
+/** Bugs in opening, bootstrapping and recovering a data directory. */
 import type { Mutant } from '../mutant.js';
 
 const folder = 'cluster/directories';
@@ -6,7 +6,9 @@ const folder = 'cluster/directories';
 const bugs: readonly Mutant[] = [
   {
     id: 'no-trace-on-named-paths',
-    title: 'when all founders are replaced, their paths found a new, empty cluster',
+    title:
+      'after all initial members were replaced, ' +
+      'opening their original directories bootstraps a new, empty cluster',
     seen: 'balsa, release 059256b',
     edits: [
       {
@@ -18,7 +20,9 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'founding-ignores-neighbours',
-    title: 'a start with another size founds an empty store in a lost folder, beside sound nodes',
+    title:
+      'starting with a different node count bootstraps an empty store in a lost ' +
+      'directory, next to intact nodes',
     seen: 'balsa, release 059256b',
     edits: [
       { file: `${folder}/decision.js`, find: 'if (trace !== undefined)', replace: 'if (false)' },
@@ -26,7 +30,8 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'given-up-nodes-serve',
-    title: 'nodes that a recovery has given up serve again when their disks return',
+    title:
+      'nodes that were abandoned in a recovery serve requests again when their disks come back',
     seen: 'balsa, release 059256b',
     edits: [
       {
@@ -38,7 +43,7 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'recovery-takes-first-log',
-    title: 'a recovery takes the first log that it finds, and ignores complete ones',
+    title: 'recovery uses the first log that it finds instead of the most up-to-date one',
     seen: 'balsa, release 059256b',
     edits: [
       {
@@ -50,8 +55,8 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'oldest-roster-counts',
-    title: 'the roster of an old copy counts, and hides the nodes that have joined since',
-    seen: 'possible wherever each node keeps a list of members',
+    title: 'startup uses the oldest member list on disk, and misses the nodes that joined later',
+    seen: 'possible wherever each node stores its own member list',
     edits: [
       {
         file: `${folder}/found-clusters.js`,

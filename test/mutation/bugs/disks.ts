@@ -1,4 +1,4 @@
-/** The write-ahead log, its snapshots and the disk below them. */
+/** Bugs in how the write-ahead log and snapshots are persisted to disk. */
 import type { Mutant } from '../mutant.js';
 import {
   failedBeforePowerLoss,
@@ -12,7 +12,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'log-not-synced',
     pitfall: 38,
-    title: 'what is written is taken for durable, without fdatasync',
+    title: 'log writes are treated as durable without calling fdatasync',
     seen: 'Jepsen: NATS 2.12.1; etcd-io/etcd #14143',
     edits: [
       {
@@ -25,7 +25,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'sync-failure-ignored',
     pitfall: 39,
-    title: 'a sync that fails is passed over, and the node goes on',
+    title: 'a node ignores a failed sync of its log and keeps running',
     seen: 'nats-server 860e23645; the fsync of PostgreSQL in 2018',
     scenario: { ...failedBeforePowerLoss, seed: 2 },
     edits: [
@@ -39,7 +39,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'write-failure-ignored',
     pitfall: 39,
-    title: 'a write that fails is passed over, and the node goes on',
+    title: 'a node ignores a failed write to its log and keeps running',
     seen: 'hashicorp/raft #503; nats-server 860e23645',
     scenario: { ...failedBeforePowerLoss, seed: 2 },
     edits: [
@@ -55,7 +55,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'acknowledged-before-sync',
     pitfall: 17,
-    title: 'a storage says that it is done before it begins to sync',
+    title: 'the storage reports a sync as complete before the sync has started',
     seen: 'etcd-io/etcd #14370; rabbitmq/ra 324d9bc5',
     edits: [
       {
@@ -68,7 +68,9 @@ export const disks: readonly Mutant[] = [
   {
     id: 'vote-record-before-term',
     pitfall: 2,
-    title: 'term and vote are stored in two steps, and power goes between them',
+    title:
+      'the term and the vote are synced to disk separately, ' +
+      'so a power loss can persist only the vote',
     seen: 'hashicorp/raft #661; willemt/raft #47; ClickHouse #111454',
     edits: [
       {
@@ -88,7 +90,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'vote-not-logged',
     pitfall: 1,
-    title: 'the vote is kept in memory and never stored',
+    title: 'a node keeps its vote in memory and never persists it',
     seen: 'PySyncObj #84, #202; seaweedfs/raft #9',
     edits: [
       {
@@ -101,7 +103,9 @@ export const disks: readonly Mutant[] = [
   {
     id: 'corruption-taken-for-torn',
     pitfall: 38,
-    title: 'a damaged record in the middle of the log ends it, as a torn tail would',
+    title:
+      'a corrupt record in the middle of the log is mistaken for a torn write, ' +
+      'which truncates the log',
     seen: 'etcd-io/etcd #14143; Jepsen: NATS 2.12.1',
     scenario: rotInTheMiddle,
     edits: [
@@ -115,8 +119,8 @@ export const disks: readonly Mutant[] = [
   {
     id: 'checksum-not-compared',
     pitfall: 38,
-    title: 'records are believed whatever their checksum says',
-    seen: 'PySyncObj; the classic',
+    title: 'log records are accepted without verifying their checksums',
+    seen: 'PySyncObj; a classic mistake',
     edits: [
       {
         file: 'storage/wal/wal-record.js',
@@ -128,9 +132,11 @@ export const disks: readonly Mutant[] = [
   {
     id: 'torn-tail-left',
     pitfall: 19,
-    title: 'what a torn write left stays behind the end of the log',
+    title: 'recovery does not erase the remains of a torn write after the end of the log',
     seen: 'rabbitmq/ra #562',
-    safeguard: 'a record is valid in one place only, and counts where the one before it ends',
+    safeguard:
+      'a record is valid only at its original position, ' +
+      'and only if it directly follows the previous record',
     edits: [
       {
         file: 'storage/wal/wal.js',
@@ -147,8 +153,9 @@ export const disks: readonly Mutant[] = [
   {
     id: 'segment-name-not-synced',
     pitfall: 2,
-    title: 'the name of a new segment is not durable when the log goes on in it',
-    seen: 'LevelDB and many after it; willemt/raft #47',
+    title:
+      'entries are written to a new log segment without syncing the directory that contains it',
+    seen: 'LevelDB and many later systems; willemt/raft #47',
     scenario: powerAgainAndAgain,
     edits: [
       {
@@ -161,7 +168,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'snapshot-not-synced',
     pitfall: 38,
-    title: 'a snapshot gets its name before its bytes are durable',
+    title: 'a snapshot file is renamed to its final name before its contents are synced',
     seen: 'ClickHouse #111454; nats-server, lost stream snapshots',
     edits: [
       {
@@ -174,8 +181,8 @@ export const disks: readonly Mutant[] = [
   {
     id: 'snapshot-name-not-synced',
     pitfall: 23,
-    title: 'the name of a snapshot is not durable when the log relies on it',
-    seen: 'canonical/raft #191, the same race in another place',
+    title: 'the log relies on a new snapshot file whose directory entry has not been synced',
+    seen: 'canonical/raft #191 (the same race in different code)',
     edits: [
       {
         file: 'storage/snapshot/piece-file.js',
@@ -187,7 +194,8 @@ export const disks: readonly Mutant[] = [
   {
     id: 'old-files-removed-early',
     pitfall: 26,
-    title: 'what a snapshot replaces is removed before the log says so',
+    title:
+      'old snapshots are deleted before the log durably records the snapshot that replaces them',
     seen: 'rabbitmq/ra #619; PySyncObj #197',
     scenario: powerAfterSnapshot,
     edits: [
@@ -208,7 +216,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'snapshot-not-logged',
     pitfall: 19,
-    title: 'the log is not told that a snapshot has replaced it',
+    title: 'the write-ahead log does not record that a snapshot has replaced its entries',
     seen: 'rabbitmq/ra #562; PySyncObj #197',
     edits: [
       {
@@ -221,7 +229,9 @@ export const disks: readonly Mutant[] = [
   {
     id: 'snapshot-keeps-conflict-on-disk',
     pitfall: 22,
-    title: 'on disk, a snapshot leaves entries in conflict with it behind it',
+    title:
+      'after installing a snapshot, a node with disk storage keeps log entries that ' +
+      'conflict with the snapshot',
     seen: 'hashicorp/raft #697; openraft 674e78aa',
     scenario: tailBeyondSnapshotOnDisk,
     edits: [
@@ -241,7 +251,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'truncation-not-replayed',
     pitfall: 12,
-    title: 'a restart finds the entries again that others had replaced',
+    title: 'log entries that were truncated after a conflict reappear when the node restarts',
     seen: 'openraft 9540c904; PySyncObj; nats-server f871570fb',
     scenario: replacedBeforeRestartOnDisk,
     edits: [
@@ -260,7 +270,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'base-term-not-logged',
     pitfall: 24,
-    title: 'the term before the first entry is not found again after a restart',
+    title: 'after a restart, a node has lost the term of the entry that precedes its compacted log',
     seen: 'openraft 71a290cd; RedisLabs/raft #49',
     edits: [
       {
@@ -273,7 +283,7 @@ export const disks: readonly Mutant[] = [
   {
     id: 'lost-directory-begins-anew',
     pitfall: 38,
-    title: 'a node whose directory is gone comes back empty, and votes',
+    title: 'a node whose data directory was lost restarts with empty state and votes in elections',
     seen: 'Jepsen: NATS 2.12.1; etcd-io/etcd #14143',
     edits: [
       {

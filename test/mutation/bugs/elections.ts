@@ -1,4 +1,4 @@
-/** Votes, terms and who may lead. */
+/** Bugs in leader election: votes, terms and quorums. */
 import type { Mutant } from '../mutant.js';
 import { calledAgainAndAgain, diesSlowly, toldLate } from './pinned.js';
 import { begunAtOnce, longAgainstNew } from './pinned-logs.js';
@@ -7,7 +7,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'vote-before-disk',
     pitfall: 1,
-    title: 'a vote is answered before it is stored',
+    title: 'a node grants its vote before persisting it',
     seen: 'PySyncObj #84, #202; seaweedfs/raft #9; NodeDB #161',
     edits: [
       {
@@ -20,7 +20,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'request-before-disk',
     pitfall: 1,
-    title: 'a candidate asks for votes before its own is stored',
+    title: 'a candidate sends RequestVote messages before persisting its own vote',
     seen: 'sofa-jraft #1245',
     edits: [
       {
@@ -33,8 +33,8 @@ export const elections: readonly Mutant[] = [
   {
     id: 'own-vote-before-disk',
     pitfall: 1,
-    title: 'a candidate counts its own vote before it is stored',
-    seen: 'etcd-io/etcd #14370, for votes',
+    title: 'a candidate counts its own vote before persisting it',
+    seen: 'etcd-io/etcd #14370 (adapted to votes)',
     edits: [
       {
         file: 'raft/roles/candidate.js',
@@ -46,7 +46,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'vote-stored-before-term',
     pitfall: 2,
-    title: 'term and vote are stored in two writes, the vote first',
+    title: 'a node persists its vote and its term in two separate writes, with the vote first',
     seen: 'hashicorp/raft #661; willemt/raft #47; ClickHouse #111454',
     edits: [
       {
@@ -63,7 +63,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'step-down-clears-vote',
     pitfall: 3,
-    title: 'stepping down within a term forgets the vote',
+    title: 'a node clears its vote when it steps down to follower within the same term',
     seen: 'microsoft/CCF #5891, #8094; nats-server f4aca783c, bf8ebe7dd; akka-raft #56',
     edits: [
       {
@@ -76,8 +76,10 @@ export const elections: readonly Mutant[] = [
   {
     id: 'vote-forgotten-silently',
     pitfall: 3,
-    title: 'stepping down forgets the vote, and nothing in storage notices',
-    seen: 'the same, where the storage keeps whatever it is given',
+    title:
+      'a node clears its vote when it steps down, ' +
+      'and the storage check that would catch this is disabled',
+    seen: 'possible wherever the storage does not validate changes to the vote',
     edits: [
       {
         file: 'raft/roles/transition.js',
@@ -99,7 +101,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'leader-as-vote',
     pitfall: 3,
-    title: 'the leader that is heard is recorded as the vote',
+    title: 'a follower overwrites `votedFor` with the id of the leader that contacts it',
     seen: 'willemt/raft bdabd1d',
     edits: [
       {
@@ -112,7 +114,9 @@ export const elections: readonly Mutant[] = [
   {
     id: 'votes-counted',
     pitfall: 4,
-    title: 'answers to a request for votes are counted, and a copy counts twice',
+    title:
+      'a candidate counts vote responses instead of distinct voters, ' +
+      'so a duplicate response counts twice',
     seen: 'xraft #27; jgroups-raft #24; coyote-samples #8; PySyncObj',
     edits: [
       {
@@ -128,7 +132,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'any-candidate',
     pitfall: 6,
-    title: 'votes are given whatever the candidate has in its log',
+    title: "a node grants its vote without checking that the candidate's log is up to date",
     seen: 'akka-raft #30',
     edits: [
       {
@@ -141,7 +145,9 @@ export const elections: readonly Mutant[] = [
   {
     id: 'length-before-term',
     pitfall: 6,
-    title: 'logs are compared by length first and by term second',
+    title:
+      "a voter compares the candidate's log with its own by length first, " +
+      'instead of by last term first',
     seen: 'openraft a48a3282',
     scenario: longAgainstNew,
     edits: [
@@ -165,7 +171,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'pre-vote-consent-raises-term',
     pitfall: 7,
-    title: 'consent to a pre-vote is taken for a message of that term',
+    title: 'a pre-candidate increases its term when it receives a granted PreVote response',
     seen: 'openraft 511f33c7',
     edits: [
       {
@@ -178,7 +184,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'even-quorum',
     pitfall: 16,
-    title: 'half of an even number of nodes counts as a majority',
+    title: 'exactly half of an even number of voters counts as a majority',
     seen: 'hashicorp/raft 163a55f',
     edits: [
       {
@@ -191,7 +197,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'one-node-too-few',
     pitfall: 16,
-    title: 'a quorum is one node short of a majority',
+    title: 'the quorum size is one node less than a majority',
     seen: 'openraft #1802, d60f1e85',
     edits: [
       {
@@ -204,7 +210,7 @@ export const elections: readonly Mutant[] = [
   {
     id: 'same-timeouts',
     pitfall: 32,
-    title: 'all nodes draw their election timeouts from one sequence',
+    title: 'all nodes use the same random sequence for their election timeouts',
     seen: 'hashicorp/raft #50; openraft 5e15946d',
     scenario: begunAtOnce,
     edits: [
@@ -218,8 +224,10 @@ export const elections: readonly Mutant[] = [
   {
     id: 'successor-unchecked',
     pitfall: 6,
-    title: 'who is told to succeed a dead leader gets votes whatever it has in its log',
-    seen: 'possible wherever a process calls an election',
+    title:
+      'the designated successor of a crashed leader receives votes even if its ' +
+      'log is not up to date',
+    seen: 'possible wherever a supervisor triggers elections',
     scenario: calledAgainAndAgain,
     edits: [
       {
@@ -234,8 +242,10 @@ export const elections: readonly Mutant[] = [
   {
     id: 'late-death-for-successor',
     pitfall: 31,
-    title: 'late news that a leader has ended is taken for news of its successor',
-    seen: 'possible where only some nodes hear of a death in time',
+    title:
+      "a node mistakes a delayed notice of the previous leader's crash for a crash " +
+      'of the current leader',
+    seen: 'possible wherever crash notices reach some nodes late',
     scenario: toldLate,
     edits: [
       {
@@ -250,8 +260,9 @@ export const elections: readonly Mutant[] = [
   {
     id: 'death-told-early',
     pitfall: 31,
-    title: 'a leader is said to have ended while its thread still serves reads by lease',
-    seen: 'possible where a process tells of a death that it has ordered',
+    title:
+      'nodes are notified that the leader has exited while its thread is still serving lease reads',
+    seen: 'possible wherever a supervisor announces an exit that it has only requested',
     scenario: diesSlowly,
     edits: [
       {
@@ -266,8 +277,8 @@ export const elections: readonly Mutant[] = [
   },
   {
     id: 'leader-keeps-leading',
-    title: 'a leader that sees a higher term follows, and leads on',
-    seen: 'seen in teaching code again and again',
+    title: 'a leader that sees a higher term becomes a follower but keeps its leader state',
+    seen: 'common in educational implementations',
     edits: [
       {
         file: 'raft/roles/transition.js',

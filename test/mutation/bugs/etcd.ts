@@ -1,16 +1,18 @@
-/** The store on etcd: its leases, its repeats, its locks and its watches. */
+/** Bugs in the etcd-backed store: leases, retries, locks and watches. */
 import type { Edit, Mutant } from '../mutant.js';
 
 const editOf =
   (file: string) =>
   (find: string, replace: string): Edit => ({ file: `etcd/${file}.js`, find, replace });
 const pool = editOf('leases/ttl-pool');
-const danger = 'a danger of this design';
+const danger = "a risk of balsa's design";
 
 const bugs: readonly Mutant[] = [
   {
     id: 'listed-empty-lease-revoked',
-    title: 'a lease is revoked because etcd lists no key for it',
+    title:
+      'a lease is revoked just because etcd lists no keys for it, ' +
+      'although keys may still be attached',
     seen: 'balsa 0.4.0',
     edits: [
       pool(
@@ -21,25 +23,26 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'etcd-write-sent-again',
-    title: 'a write that etcd may have done is sent again without an idempotency key',
+    title: 'a write that etcd may already have applied is resent without an idempotency key',
     seen: danger,
     edits: [editOf('connection/connection')('write?.isRepeatable ?? true', 'true')],
   },
   {
     id: 'etcd-timeout-rejected',
-    title: 'a write that etcd has not answered counts as rejected',
+    title: 'a write that got no response from etcd is reported as rejected',
     seen: danger,
     edits: [editOf('failure')("answer === undefined ? 'open'", "answer === undefined ? 'none'")],
   },
   {
     id: 'idempotency-key-unchecked',
-    title: 'a repeated write does not compare its idempotency key',
+    title: 'a retried write to etcd does not check whether its idempotency key was already used',
     seen: danger,
     edits: [editOf('writes/idempotency-keys')('revisionIs(key, idempotencyKey.revision), ', '')],
   },
   {
     id: 'watch-resumes-at-present',
-    title: 'a watch whose stream has broken goes on at the present',
+    title:
+      'after its stream breaks, an etcd watch resumes at the current revision and misses events',
     seen: danger,
     edits: [
       editOf('watches/watch')(
@@ -50,7 +53,9 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'waiter-overlooks-older-key',
-    title: 'a waiter takes the lock as soon as the key right before its own is gone',
+    title:
+      'on etcd, a waiter acquires a lock when its immediate predecessor leaves, ' +
+      'without checking for earlier waiters',
     seen: danger,
     edits: [editOf('locks/wait-queue')('this.forget(before.createRevision);', 'return true;')],
   },

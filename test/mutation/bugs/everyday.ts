@@ -1,4 +1,4 @@
-/** What ordinary programs break: long readers, locks beside data, deadlines, a full store. */
+/** Bugs that ordinary applications trigger, with long scans, locks, TTLs or a full store. */
 import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
 import type { PlannedProgram, Scenario } from '../../../src/lab/sim/scenario.js';
 import type { Mutant } from '../mutant.js';
@@ -54,7 +54,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'history-not-held',
     pitfall: 59,
-    title: 'a scan that keeps reading loses its revision in a burst of writes',
+    title: 'a burst of writes compacts the revision that an active scan is still reading',
     seen: release,
     scenario: scanned,
     edits: [
@@ -68,7 +68,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'full-store-refuses-all',
     pitfall: 60,
-    title: 'a full store refuses deletes, too',
+    title: 'a full store also rejects range deletes, which would free space',
     seen: release,
     scenario: filled,
     edits: [
@@ -84,7 +84,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'downtime-not-counted',
     pitfall: 53,
-    title: 'the time in which the store was closed does not count for deadlines',
+    title: 'the time during which the store was closed does not count toward TTLs',
     seen: `${release}; etcd-io/etcd #9395, #13294`,
     scenario: running('deadlines', restart),
     edits: [
@@ -98,8 +98,8 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'expiry-needs-a-write',
     pitfall: 53,
-    title: 'keys end only when somebody writes',
-    seen: 'every store whose time is that of its last command',
+    title: 'expired keys are deleted only when a client writes to the store',
+    seen: 'any store whose clock advances only with commands',
     scenario: running('deadlines'),
     edits: [
       {
@@ -112,7 +112,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'expired-until-swept',
     pitfall: 53,
-    title: 'a node shows an expired key until its delete is applied',
+    title: "a node keeps returning an expired key until the key's deletion is applied",
     seen: 'redis/redis #187; denoland/denokv #79',
     scenario: running('deadlines'),
     edits: [
@@ -126,7 +126,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'expired-in-memory',
     pitfall: 53,
-    title: 'a reader of shared memory shows a key after its deadline',
+    title: 'a read from shared memory returns a key that has already expired',
     seen: 'balsa, release 30e91bd; jaredwray/keyv #949',
     scenario: running('deadlines'),
     edits: [{ file: 'state-machine/reader.js', find: '+ this.graceMs', replace: '+ 500' }],
@@ -134,7 +134,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'deadline-follows-calendar',
     pitfall: 54,
-    title: 'a correction of the calendar ends keys early',
+    title: 'a forward jump of the wall clock makes keys expire early',
     seen: 'etcd-io/etcd #6700, #7565',
     scenario: running('deadlines', weekLater),
     edits: [
@@ -148,7 +148,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'sessions-follow-calendar',
     pitfall: 54,
-    title: 'a calendar that has jumped ends all sessions, and a named write happens twice',
+    title: 'a jump of the wall clock expires all sessions, so a retried write is applied twice',
     seen: release,
     scenario: running('payments', restart, weekLater),
     edits: [
@@ -162,7 +162,8 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'range-delete-frees-locks',
     pitfall: 55,
-    title: 'a range delete hands the locks of its names to a second holder',
+    title:
+      'a range delete releases a lock whose name is in the range, so the lock gets a second holder',
     seen: release,
     scenario: { ...running('locks'), seed: 1 },
     edits: [
@@ -177,8 +178,8 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'last-waiter-first',
     pitfall: 56,
-    title: 'a new waiter for a lock passes those who wait',
-    seen: 'every lock that its waiters poll for',
+    title: 'a new waiter for a lock is queued ahead of earlier waiters',
+    seen: 'any lock that is acquired by polling',
     scenario: running('queue'),
     edits: [
       {
@@ -193,8 +194,8 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'lock-outlives-thread',
     pitfall: 52,
-    title: 'the locks and leases of a thread that has ended stay',
-    seen: 'every lock without an owner',
+    title: 'the locks and leases of a thread are not released when the thread exits',
+    seen: "any lock that is not tied to its owner's lifetime",
     scenario: running('queue', ...threadExits),
     edits: [
       {
@@ -207,8 +208,8 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'read-within-an-entry',
     pitfall: 57,
-    title: 'a node answers reads while it is in the middle of a range delete',
-    seen: 'every delete that is done in pieces without a snapshot for readers',
+    title: 'a node serves reads while a range delete is only partly applied',
+    seen: 'any incremental delete without snapshot isolation for readers',
     scenario: running('sweeps'),
     edits: [
       {
@@ -223,8 +224,10 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'expiry-published-in-pieces',
     pitfall: 57,
-    title: 'readers of shared memory see some keys of one deadline gone, and others not',
-    seen: 'every store that ends a few keys in each cycle',
+    title:
+      'keys with the same expiry time disappear one by one for readers of shared ' +
+      'memory, instead of atomically',
+    seen: 'any store that expires a few keys per cycle',
     scenario: running('sweeps'),
     edits: [
       {
@@ -237,7 +240,7 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'delete-in-one-turn',
     pitfall: 58,
-    title: 'a range delete keeps a node busy for as long as it takes',
+    title: 'a range delete runs to completion without yielding, which blocks the node',
     seen: release,
     scenario: running('sweeps'),
     edits: [
@@ -250,7 +253,7 @@ export const everyday: readonly Mutant[] = [
   },
   {
     id: 'set-many-writes-twice',
-    title: 'a key that `setMany` gets twice changes twice in one revision',
+    title: 'a key that is passed to `setMany` twice is changed twice in one revision',
     seen: 'pmem/kvdk #285; facebook/rocksdb #2969',
     scenario: running('sweeps'),
     edits: [
@@ -263,8 +266,8 @@ export const everyday: readonly Mutant[] = [
   },
   {
     id: 'atomic-write-without-room',
-    title: 'an atomic write of plain sets is not judged, even if the store is full',
-    seen: 'every bulk path that skips a limit',
+    title: "an atomic write that contains only plain sets bypasses the store's size limit",
+    seen: 'any bulk operation that skips a limit check',
     scenario: filled,
     edits: [
       {
@@ -276,8 +279,8 @@ export const everyday: readonly Mutant[] = [
   },
   {
     id: 'guessed-key-is-trusted',
-    title: 'a command or a read gets the key that was looked up ahead for another one',
-    seen: 'every cache that is not checked',
+    title: 'a command or read uses a prefetched key without checking that it is the requested key',
+    seen: 'any cache whose hits are not validated',
     edits: [
       {
         file: 'state-machine/keys/records.js',
@@ -289,7 +292,9 @@ export const everyday: readonly Mutant[] = [
   {
     id: 'line-without-time-limit',
     pitfall: 52,
-    title: 'the time limit of a lock holds for its write, but not for the wait in its line',
+    title:
+      "a lock's timeout applies to the write that requests the lock, " +
+      'but not to waiting for the lock',
     seen: 'OpenNMS/opennms #2376',
     scenario: running('locks'),
     edits: [
@@ -302,8 +307,8 @@ export const everyday: readonly Mutant[] = [
   },
   {
     id: 'move-leaves-source',
-    title: 'a move copies its keys, so two workers take the same one',
-    seen: 'balsa’s own design',
+    title: '`move` copies keys without deleting the originals, so two workers take the same key',
+    seen: "a risk of balsa's design",
     scenario: running('moves'),
     edits: [
       { file: 'state-machine/commands/move-command.js', find: 'records.delete(key);', replace: '' },

@@ -1,4 +1,4 @@
-/** Entries on their way into the logs, and what counts as committed. */
+/** Bugs in log replication and in advancing the commit index. */
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import type { Mutant } from '../mutant.js';
 import { acknowledgedBefore } from './pinned.js';
@@ -7,7 +7,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'figure-8',
     pitfall: 11,
-    title: 'entries of earlier terms are committed by counting replicas',
+    title: 'a leader commits entries from earlier terms by counting replicas',
     seen: 'logcabin #44; nats-server c8687fc4d; liferaft',
     edits: [
       {
@@ -20,7 +20,8 @@ export const logs: readonly Mutant[] = [
   {
     id: 'truncate-always',
     pitfall: 12,
-    title: 'a follower gives up everything after prevLogIndex, equal or not',
+    title:
+      "a follower truncates all entries after `prevLogIndex`, even those that match the leader's",
     seen: 'openraft 9540c904; PySyncObj; nats-server f871570fb',
     edits: [
       {
@@ -33,7 +34,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'truncate-committed',
     pitfall: 13,
-    title: 'the same, and committed entries go as well',
+    title: 'a follower truncates all entries after `prevLogIndex`, including committed ones',
     seen: 'willemt/raft 396f7b7; openraft ac3e5a89',
     edits: [
       {
@@ -50,7 +51,7 @@ export const logs: readonly Mutant[] = [
   },
   {
     id: 'no-previous-check',
-    title: 'a follower takes entries without comparing what stands before them',
+    title: 'a follower appends entries without checking `prevLogTerm` against its own log',
     seen: 'PySyncObj; @usex/raft',
     edits: [
       {
@@ -63,7 +64,9 @@ export const logs: readonly Mutant[] = [
   {
     id: 'commit-unverified',
     pitfall: 14,
-    title: 'a follower commits up to its own last entry, verified by the leader or not',
+    title:
+      'a follower advances its commit index over entries that are not known to ' +
+      "match the leader's log",
     seen: 'cowsql/raft 000eacf2; rabbitmq/ra #508; PySyncObj',
     edits: [
       {
@@ -81,7 +84,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'old-acknowledgements',
     pitfall: 15,
-    title: 'acknowledgements of an earlier term count in this one',
+    title: 'a leader accepts AppendEntries responses from an earlier term',
     seen: 'openraft cecb5de8, fbbf37b1; rabbitmq/ra #637',
     scenario: acknowledgedBefore,
     edits: [
@@ -96,7 +99,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'match-goes-back',
     pitfall: 15,
-    title: 'a stale acknowledgement takes matchIndex back',
+    title: 'a stale AppendEntries response decreases `matchIndex`',
     seen: 'ongardie/raft.tla #18, #19',
     edits: [
       {
@@ -109,7 +112,9 @@ export const logs: readonly Mutant[] = [
   {
     id: 'next-below-match',
     pitfall: 20,
-    title: 'a stale refusal takes nextIndex below what is acknowledged',
+    title:
+      'a stale AppendEntries rejection moves `nextIndex` back to entries that the ' +
+      'follower already acknowledged',
     seen: 'etcd 76f1249',
     edits: [
       {
@@ -132,8 +137,8 @@ export const logs: readonly Mutant[] = [
   {
     id: 'sorted-as-text',
     pitfall: 16,
-    title: 'match indexes are sorted as texts: 10 comes before 9',
-    seen: 'MicroRaft c768342, another order that was lost',
+    title: '`matchIndex` values are sorted as strings, so 10 comes before 9',
+    seen: 'MicroRaft c768342 (a different ordering bug)',
     edits: [
       {
         file: 'raft/quorum.js',
@@ -145,7 +150,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'acknowledged-before-disk',
     pitfall: 17,
-    title: 'a follower acknowledges entries before they are stored',
+    title: 'a follower acknowledges entries before persisting them',
     seen: 'etcd-io/etcd #14370; Jepsen: NATS 2.12.1',
     edits: [
       {
@@ -158,7 +163,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'leader-counts-unstored',
     pitfall: 17,
-    title: 'a leader counts itself for entries that it has not stored',
+    title: 'a leader counts itself toward the quorum for entries that it has not persisted',
     seen: 'openraft a9f696a9; rabbitmq/ra 324d9bc5',
     edits: [
       {
@@ -171,7 +176,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'late-sync-confirms-all',
     pitfall: 17,
-    title: 'a sync that ends late confirms what was written after it began',
+    title: 'a completed sync also marks the entries that were written after it began as durable',
     seen: 'etcd async_storage_writes_append_aba_race',
     edits: [
       {
@@ -184,7 +189,9 @@ export const logs: readonly Mutant[] = [
   {
     id: 'acknowledged-by-later-sync',
     pitfall: 18,
-    title: 'what a batch promises is sent when an earlier sync ends',
+    title:
+      'a node sends votes and acknowledgements without waiting for the sync ' +
+      'that makes them durable',
     seen: 'openraft #1960',
     edits: [
       {
@@ -196,7 +203,7 @@ export const logs: readonly Mutant[] = [
   },
   {
     id: 'no-noop',
-    title: 'a leader opens its term without an entry: what is older is never committed',
+    title: 'a new leader appends no no-op entry, so entries from earlier terms stay uncommitted',
     seen: 'the Raft paper, section 8; zmq-raft',
     edits: [
       {
@@ -209,7 +216,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'lost-tail',
     pitfall: 20,
-    title: 'a lost append is never sent again while nothing new is written',
+    title: 'a lost AppendEntries message is never resent unless new entries are written',
     seen: 'etcd 8ecce32, a370b6f',
     scenario: drawScenario(67),
     edits: [
@@ -223,7 +230,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'stuck-probe',
     pitfall: 21,
-    title: 'a probe that was lost is never repeated',
+    title: 'a leader never resends a lost AppendEntries probe, so the follower never catches up',
     seen: 'openraft #1828, 6d53aa12',
     edits: [
       {
@@ -236,7 +243,8 @@ export const logs: readonly Mutant[] = [
   {
     id: 'no-way-back',
     pitfall: 21,
-    title: 'the leader goes back to the hint of the follower, which may be where it was',
+    title:
+      'a leader does not decrease `nextIndex` after a rejection, so the follower never catches up',
     seen: 'yugabyte-db #32876',
     edits: [
       {
@@ -249,7 +257,7 @@ export const logs: readonly Mutant[] = [
   {
     id: 'trimmed-too-far',
     pitfall: 24,
-    title: 'the log is trimmed to what all hold, be it in a snapshot or not',
+    title: 'log compaction discards entries that no snapshot covers yet',
     seen: 'openraft 71a290cd; MicroRaft d300e13',
     edits: [
       {
@@ -262,7 +270,9 @@ export const logs: readonly Mutant[] = [
   {
     id: 'commit-not-told',
     pitfall: 9,
-    title: 'followers learn of a commit with the next entry only',
+    title:
+      'followers ignore the commit index in heartbeats, ' +
+      'and learn of a commit only with the next entry',
     seen: 'rabbitmq/ra #607',
     edits: [
       {
@@ -275,7 +285,9 @@ export const logs: readonly Mutant[] = [
   {
     id: 'proposal-overwritten',
     pitfall: 37,
-    title: 'two proposals of one drain share the memory of their payloads',
+    title:
+      "a proposal's buffer is reused before the proposal is stored, " +
+      'so a later proposal overwrites its payload',
     seen: 'sofa-jraft #1246; openraft 1d5cc706',
     edits: [
       {

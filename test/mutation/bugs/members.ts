@@ -1,4 +1,4 @@
-/** Changes of members, and where they meet a restart, a snapshot, a truncation or a reader. */
+/** Bugs in membership changes, and in how they interact with restarts, snapshots and reads. */
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
 import type { Mutant } from '../mutant.js';
 import { apart, base, campaign, stubborn } from '../plan.js';
@@ -31,7 +31,7 @@ const bugs: readonly Mutant[] = [
   {
     id: 'removed-peer-counts',
     pitfall: 5,
-    title: 'a leader counts the answers of a node that it has removed',
+    title: 'a leader counts acknowledgements from a removed node toward the quorum',
     seen: 'nats-server efabcbf87, f618bca80; openraft d000ee20',
     edits: [
       {
@@ -49,7 +49,7 @@ const bugs: readonly Mutant[] = [
   {
     id: 'learner-takes-over',
     pitfall: 10,
-    title: 'a learner campaigns when it is told to take over',
+    title: 'a learner starts an election when it is the target of a leadership transfer',
     seen: 'rabbitmq/ra #525; openraft #1805',
     edits: [
       {
@@ -67,7 +67,7 @@ const bugs: readonly Mutant[] = [
   {
     id: 'members-not-in-snapshot',
     pitfall: 25,
-    title: 'a snapshot lacks the members',
+    title: 'a snapshot does not include the cluster configuration',
     seen: 'openraft dba24036, #1808; nats-server 1fae6111c',
     edits: [
       {
@@ -80,21 +80,21 @@ const bugs: readonly Mutant[] = [
   {
     id: 'members-stale-after-install',
     pitfall: 25,
-    title: 'a node keeps its old members after it has installed a snapshot',
+    title: 'a node keeps its old cluster configuration after installing a snapshot',
     seen: 'openraft 01e813a5',
     edits: [{ file: 'raft/snapshot.js', find: 'adoptConfiguration(state);', replace: '' }],
   },
   {
     id: 'members-wrong-at-start',
     pitfall: 25,
-    title: 'a node that starts ignores the members in its snapshot',
+    title: 'a restarting node ignores the cluster configuration in its snapshot',
     seen: 'openraft 849b2d07',
     edits: [{ file: 'replica/boot.js', find: '...(membership && { membership }),', replace: '' }],
   },
   {
     id: 'promotion-not-in-snapshot',
     pitfall: 25,
-    title: 'a snapshot keeps a promoted node as a learner',
+    title: 'a snapshot records a promoted node as still being a learner',
     seen: 'etcd-io/etcd #20793; rabbitmq/ra e373a647',
     edits: [
       {
@@ -115,7 +115,8 @@ const bugs: readonly Mutant[] = [
   {
     id: 'change-before-own-commit',
     pitfall: 27,
-    title: 'a new leader changes the members before it has committed an entry of its term',
+    title:
+      'a new leader starts a membership change before it has committed an entry in its own term',
     seen: 'atomix/copycat #23; baidu/braft #182; hydro #3192',
     edits: [
       {
@@ -128,14 +129,16 @@ const bugs: readonly Mutant[] = [
   {
     id: 'changes-overlap',
     pitfall: 28,
-    title: 'a change begins before the last one is committed',
+    title: 'a membership change starts before the previous one is committed',
     seen: 'openraft c8fccb22; nats-server 2f60ea8fe',
     edits: [{ file: reconfiguration, find: 'if (leadership.isChanging)', replace: 'if (false)' }],
   },
   {
     id: 'quorum-updated-late',
     pitfall: 28,
-    title: 'the new voters do not count in the joint phase',
+    title:
+      'during joint consensus, a majority of the old voters is enough and the ' +
+      'new voters are ignored',
     seen: 'nats-server 12fff3a32',
     edits: [
       {
@@ -148,7 +151,8 @@ const bugs: readonly Mutant[] = [
   {
     id: 'change-not-taken-back',
     pitfall: 28,
-    title: 'a truncation does not bring the earlier members back',
+    title:
+      'truncating a configuration entry from the log does not restore the previous configuration',
     seen: 'rabbitmq/ra 82e5ca2f',
     edits: [
       {
@@ -161,7 +165,7 @@ const bugs: readonly Mutant[] = [
   {
     id: 'joint-phase-forgotten',
     pitfall: 28,
-    title: 'a new leader ignores the change that it finds in its log',
+    title: 'a new leader ignores an unfinished membership change in its log',
     seen: 'eBay/NuRaft #67; etcd bd3c759',
     edits: [
       {
@@ -174,7 +178,9 @@ const bugs: readonly Mutant[] = [
   {
     id: 'promotion-not-stored',
     pitfall: 28,
-    title: 'a promotion is in force, but the stored entry still has a learner',
+    title:
+      "a learner's promotion takes effect, but the persisted configuration entry still " +
+      'lists it as a learner',
     seen: 'etcd-io/etcd #19557',
     edits: [
       {
@@ -195,7 +201,7 @@ const bugs: readonly Mutant[] = [
   {
     id: 'learner-flag-lost',
     pitfall: 28,
-    title: 'a change makes voters of the learners that it does not name',
+    title: 'a membership change promotes learners that are not part of the change',
     seen: 'etcd-io/etcd #21694',
     edits: [
       {
@@ -209,8 +215,10 @@ const bugs: readonly Mutant[] = [
   {
     id: 'reader-keeps-first-nodes',
     pitfall: 49,
-    title: 'a reader counts the majority in the nodes that it began with',
-    seen: 'a danger of reads from shared memory',
+    title:
+      'after a membership change, a reader of shared memory still computes the quorum ' +
+      'from the original nodes',
+    seen: 'a risk of reading from shared memory',
     scenario: grownToFive,
     edits: [
       {

@@ -1,4 +1,4 @@
-/** What a node leaves out to save memory: the keys of a snapshot, and old entries of its log. */
+/** Bugs in two ways of saving memory: partial snapshots, and keeping old entries only on disk. */
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import type { Mutant } from '../mutant.js';
 import { apart, base, campaign, crash, small, writes } from '../plan.js';
@@ -44,13 +44,14 @@ const spoiledBehindTheCache: Scenario = {
   safetyMs: 2_500,
 };
 
-const seen = 'a danger of partial snapshots';
+const seen = 'a risk of partial snapshots';
 
 export const memory: readonly Mutant[] = [
   {
     id: 'partial-snapshot-unpinned',
     pitfall: 25,
-    title: 'the history frees the keys that a partial snapshot refers to',
+    title:
+      'history compaction frees key versions that a partial snapshot refers to instead of copying',
     seen,
     scenario: allEndAtOnce,
     edits: [
@@ -64,7 +65,8 @@ export const memory: readonly Mutant[] = [
   {
     id: 'partial-snapshot-sent',
     pitfall: 25,
-    title: 'a follower is sent a snapshot that needs the memory of the leader',
+    title:
+      "a leader sends a follower a partial snapshot, which refers to keys in the leader's memory",
     seen,
     scenario: behindPartialSnapshots,
     edits: [
@@ -78,7 +80,9 @@ export const memory: readonly Mutant[] = [
   {
     id: 'partial-snapshot-stays',
     pitfall: 26,
-    title: 'a leader without writes makes no whole snapshot for a follower that waits',
+    title:
+      'a leader that receives no writes never takes the full snapshot that a ' +
+      'follower is waiting for',
     seen,
     scenario: behindPartialSnapshots,
     edits: [
@@ -92,7 +96,9 @@ export const memory: readonly Mutant[] = [
   {
     id: 'old-entry-unchecked',
     pitfall: 38,
-    title: 'an entry that is read from the disk again is sent without a check',
+    title:
+      'a leader reads an old entry back from disk and replicates it without ' +
+      'checking it for corruption',
     seen: 'Jepsen, NATS 2.12.1',
     scenario: spoiledBehindTheCache,
     edits: [

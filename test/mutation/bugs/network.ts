@@ -7,43 +7,47 @@ const risk = 'a risk of retransmission';
 const bugs = [
   {
     id: 'entries-never-resent',
-    title: 'lost entries are resent only after a rejection',
+    title: 'a leader resends lost entries only after the follower rejects an AppendEntries message',
     seen: inBalsa,
     edit: ['raft/replication.js', 'recordLoss(peer);', ''],
   },
   {
     id: 'entries-always-resent',
-    title: 'heartbeats resend entries on a link that has lost nothing',
+    title: 'a leader resends entries with its heartbeats even on a link that has lost no messages',
     seen: risk,
     edit: ['raft/retransmission.js', 'resendLimits = [0, 0,', 'resendLimits = [1, 1,'],
   },
   {
     id: 'resends-never-stop',
-    title: 'heartbeats keep resending entries after the loss has ended',
+    title:
+      'a leader keeps resending entries with its heartbeats after the link has ' +
+      'stopped losing messages',
     seen: risk,
     edit: ['raft/retransmission.js', 'isSlow = isDuplicate ||', 'isSlow ='],
   },
   {
     id: 'resends-congest-link',
-    title: 'on a narrow link that loses messages, resends crowd out new entries',
+    title: 'on a lossy, low-bandwidth link, resent entries crowd out new entries',
     seen: risk,
     edit: ['raft/retransmission.js', 'if (isSlow || isFirstTry)', 'if (false)'],
   },
   {
     id: 'slow-probe-resent',
-    title: 'a probe that is still in transit is resent with its entries',
+    title:
+      'a leader resends an AppendEntries probe, including its entries, ' +
+      'while the original is still in transit',
     seen: risk,
     edit: ['raft/replication.js', "peer.retry === 'check' && isProbe && peer.probeSent", 'false'],
   },
   {
     id: 'slow-part-resent',
-    title: 'a snapshot part that is still in transit is resent',
+    title: 'a leader resends a snapshot chunk that is still in transit',
     seen: risk,
     edit: ['raft/snapshot.js', 'if (isOverdue(state, transfer.sentAt))', 'if (true)'],
   },
   {
     id: 'empty-append-overtakes',
-    title: 'an empty append overtakes entries, which then appear to be lost',
+    title: 'an empty AppendEntries message overtakes earlier entries, which then appear to be lost',
     seen: risk,
     edit: [
       'replica/wire.js',
@@ -53,7 +57,7 @@ const bugs = [
   },
   {
     id: 'heartbeats-behind-data',
-    title: 'heartbeats queue behind entries on a narrow link',
+    title: 'heartbeats queue behind log entries on a low-bandwidth link',
     seen: inBalsa,
     edit: ['network/pending.js', 'hasPriority ?', 'false ?'],
   },
@@ -71,7 +75,7 @@ const bugs = [
   },
   {
     id: 'idle-follower-early',
-    title: 'the idle time of a follower counts towards its election timeout',
+    title: 'the time that a follower spends quiescent (idle) counts toward its election timeout',
     seen: inBalsa,
     edit: ['raft/quiescence.js', 'ticks === 0 || isQuiescent(state)', 'ticks === 0'],
   },

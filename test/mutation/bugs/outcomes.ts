@@ -1,4 +1,4 @@
-/** What a failed call claims: `rejected`, `unknown`, and the answer of `settle()`. */
+/** Bugs in the outcome that a failed call reports, and in the result of `settle()`. */
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
 import type { Mutant } from '../mutant.js';
 import { base } from '../plan.js';
@@ -50,7 +50,7 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'thrown-but-settled-as-done',
     pitfall: 50,
-    title: '`settle()` says done for a transaction that threw',
+    title: '`settle()` reports a transaction as applied even though its callback threw',
     seen: `${release}; ydb-platform/ydb-rs-sdk #521`,
     scenario: thrownInLine,
     edits: [
@@ -64,14 +64,16 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'thrown-but-committed',
     pitfall: 50,
-    title: 'a transaction that threw commits what it had written until then',
-    seen: 'every transaction without a rollback',
+    title: 'a transaction whose callback throws still commits the writes made before the error',
+    seen: 'any transaction without rollback',
     edits: [{ file: 'api/transaction.js', find: 'run.writes.clear();', replace: ';' }],
   },
   {
     id: 'outcome-of-the-thrown',
     pitfall: 51,
-    title: 'a transaction passes on the `settle()` of an error that its code threw',
+    title:
+      "when its callback throws another write's error, " +
+      "a transaction reports that write's outcome as its own",
     seen: release,
     edits: [
       {
@@ -84,7 +86,9 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'abort-reason-believed',
     pitfall: 51,
-    title: 'the `rejected` of an abort reason is believed, although the write was sent',
+    title:
+      'an aborted write that was already sent is reported as `rejected` because the ' +
+      'abort reason has that outcome',
     seen: release,
     edits: [
       {
@@ -97,7 +101,9 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'lock-settled-as-done',
     pitfall: 51,
-    title: '`settle()` of a lock that has failed tells of its place in the line, and says done',
+    title:
+      '`settle()` reports a failed lock request as successful because the write that ' +
+      'queued the request was applied',
     seen: release,
     edits: [
       {
@@ -110,7 +116,9 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'refusal-after-doubt',
     pitfall: 35,
-    title: 'a refusal after an attempt in doubt is called rejected',
+    title:
+      'a write is reported as `rejected` after a rejected retry, ' +
+      'although an earlier attempt may have been applied',
     seen: 'apache/couchdb #3569; CorfuDB #974',
     edits: [
       {
@@ -123,8 +131,10 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'claim-not-kept',
     pitfall: 50,
-    title: '`settle()` says not done, and does not stop the write that is still on its way',
-    seen: 'every check that only reads whether a write has arrived',
+    title:
+      '`settle()` reports a write as not applied, ' +
+      'but does not prevent the in-flight write from being applied later',
+    seen: 'any outcome check that only reads, without blocking the pending write',
     edits: [
       {
         file: 'state-machine/entry-applier.js',
@@ -136,8 +146,10 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'forgotten-is-not-done',
     pitfall: 50,
-    title: '`settle()` says not done when the nodes have forgotten the answer',
-    seen: 'every table of results that forgets',
+    title:
+      '`settle()` reports a write as not applied when the nodes have merely ' +
+      'discarded its cached response',
+    seen: 'any deduplication table that evicts results',
     edits: [
       { file: 'client/batches/settlement.js', find: 'throw sessionExpired(batch);', replace: '' },
     ],
@@ -145,7 +157,7 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'empty-delete-not-done',
     pitfall: 50,
-    title: '`settle()` says not done for a delete that has succeeded and found no key',
+    title: '`settle()` reports a successful delete as not applied if the key did not exist',
     seen: release,
     scenario: deletedNothing,
     edits: [
@@ -164,7 +176,9 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'named-write-twice',
     pitfall: 33,
-    title: 'a named write is done twice after its session was evicted',
+    title:
+      'a retried write with `once: { session, ' +
+      'serial }` is applied again after its session was evicted',
     seen: release,
     scenario: repeatedLate,
     edits: [
@@ -178,7 +192,7 @@ export const outcomes: readonly Mutant[] = [
   {
     id: 'waiter-stays-in-line',
     pitfall: 52,
-    title: 'a wait for a lock that has failed keeps its place in the line',
+    title: "a failed lock request stays in the lock's wait queue",
     seen: 'etcd-io/etcd #9715',
     edits: [
       {

@@ -1,4 +1,4 @@
-/** Who owns a directory. */
+/** Bugs in deciding which process owns a data directory. */
 import type { Mutant } from '../mutant.js';
 
 const verdict = 'storage/owner/liveness.js';
@@ -7,8 +7,10 @@ const lock = 'storage/owner/lock.js';
 const bugs: readonly Mutant[] = [
   {
     id: 'lost-socket-means-dead',
-    title: 'an owner whose socket a cleaner has removed counts as dead',
-    seen: 'balsa, release 059256b; systemd/systemd #30760, for lock files',
+    title:
+      'the owner of a data directory is considered dead because a cleanup job ' +
+      'deleted its socket file',
+    seen: 'balsa, release 059256b; systemd/systemd #30760 (with lock files)',
     edits: [
       {
         file: verdict,
@@ -19,7 +21,9 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'same-name-means-restart',
-    title: 'another boot id under the same host name counts as a restart of the machine',
+    title:
+      "a data directory's owner with the same hostname but another boot id is assumed " +
+      'to have died in a reboot',
     seen: 'balsa, release 059256b',
     edits: [
       {
@@ -31,7 +35,8 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'lost-socket-stays-away',
-    title: 'a socket that was removed is not made again',
+    title:
+      'the owner of a data directory does not recreate its socket file after the file is deleted',
     seen: 'balsa, release 059256b',
     edits: [
       {
@@ -43,16 +48,20 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'claim-without-second-look',
-    title: 'a process that has shown its claim does not look for rivals again',
-    seen: 'rethinkdb/rethinkdb #1109, another race of two starts',
+    title:
+      'after publishing its claim on a data directory, ' +
+      'a process does not check again for competing claims',
+    seen: 'rethinkdb/rethinkdb #1109 (a different race between two starting processes)',
     edits: [
       { file: lock, find: '(await rivalsIn(place, own.claim)).length === 0', replace: 'true' },
     ],
   },
   {
     id: 'revoked-shares-files',
-    title: 'the successor of a revoked owner writes to the file that the other has open',
-    seen: 'gastownhall/beads #2933, for a removed lock file',
+    title:
+      "a data directory's new owner writes to files that the previous, " +
+      'revoked owner still has open',
+    seen: 'gastownhall/beads #2933 (with a deleted lock file)',
     edits: [
       {
         file: 'storage/owner/revocation.js',

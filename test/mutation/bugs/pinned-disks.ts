@@ -1,4 +1,4 @@
-/** Scenarios in which disks say no, or the power goes at a bad moment. */
+/** Pinned scenarios with disk errors, corruption, or a power loss at a critical moment. */
 import type { PlannedFault } from '../../../src/lab/faults/fault.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { base, writes } from '../plan.js';

@@ -1,4 +1,4 @@
-/** Scenarios in which logs differ, and it matters who is believed. */
+/** Pinned scenarios in which the nodes' logs diverge or a follower needs a snapshot. */
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { apart, base, campaign, crash, small, stubborn, writes } from '../plan.js';
 

@@ -1,4 +1,4 @@
-/** Scenarios for bugs that take more coincidences than random search has in its budget. */
+/** Pinned scenarios for bugs that need a combination of events that random seeds rarely produce. */
 import type { PlannedFault } from '../../../src/lab/faults/fault.js';
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
 import { base, campaign, crash, stubborn, writes } from '../plan.js';

@@ -1,4 +1,4 @@
-/** The job queue: claims, takeovers, `finish`, schedules, and the rules that make jobs wait. */
+/** Bugs in the job queue: claims, job recovery, `finish`, schedules, groups and limits. */
 import type { Edit, Mutant } from '../mutant.js';
 
 const editOf =
@@ -15,61 +15,66 @@ const limiter = editOf('worker/limits/limiter');
 const exchange = editOf('worker/claim-committer');
 const progress = editOf('worker/progress');
 const committed = '(await write.commit()).succeeded';
-const danger = 'a danger of this design';
+const danger = "a risk of balsa's design";
 
 const bugs: readonly Mutant[] = [
   {
     id: 'job-outside-transaction',
-    title: 'a job is added beside the transaction of its data',
-    seen: 'every queue in a second store (dual write)',
+    title: 'a job that is added within a transaction is committed separately from that transaction',
+    seen: 'any queue that is stored separately from the data (dual write)',
     edits: [editOf('adder')('return await this.#addWithin(tx, jobs, call);', ';')],
   },
   {
     id: 'claim-not-fenced',
-    title: 'a claim that has timed out can still commit after its worker has looked',
+    title:
+      'a timed-out claim for jobs can still commit after the worker has checked which jobs it owns',
     seen: danger,
     edits: [exchange('[presence, fence]', '[fence]')],
   },
   {
     id: 'claim-not-reconciled',
-    title: 'the jobs of a claim whose answer was lost never start',
+    title: 'a worker never starts the jobs that it claimed if the response to the claim is lost',
     seen: danger,
     edits: [claims('jobs.filter(({ key }) => !known.has(key))', '[]')],
   },
   {
     id: 'claim-started-twice',
-    title: 'after a failed commit, a worker starts its running jobs again',
+    title: 'after a failed commit, a worker starts jobs that it is already running a second time',
     seen: danger,
     edits: [claims('jobs.filter(({ key }) => !known.has(key))', 'jobs')],
   },
   {
     id: 'dead-worker-keeps-jobs',
-    title: 'nobody takes over the jobs of a dead worker',
-    seen: 'the queue recipe of balsa 0.3.0',
+    title: 'the jobs of a dead worker are never recovered by another worker',
+    seen: 'the queue recipe in balsa 0.3.0',
     edits: [recovery('for (const worker of dead)', 'for (const worker of [])')],
   },
   {
     id: 'living-worker-loses-jobs',
-    title: 'a takeover also takes the jobs of living workers',
+    title: 'recovering the jobs of dead workers also takes jobs away from live workers',
     seen: danger,
     edits: [recovery('dead.delete(worker);', 'worker === presence.name && dead.delete(worker);')],
   },
   {
     id: 'job-moved-unchecked',
-    title: 'a job is moved although another worker has moved it since it was read',
+    title:
+      "a worker changes a job's state without checking that no other worker changed " +
+      'it since it was read',
     seen: danger,
     edits: [changes('!fences || !change.isOwned', 'false')],
   },
   {
     id: 'finish-not-fenced',
-    title: '`finish` commits although the job was taken over',
+    title: '`finish` commits even though another worker has taken over the job',
     seen: danger,
     edits: [finish('(await tx.get(job.key)) === undefined', 'false')],
   },
   {
     id: 'finish-in-two-commits',
-    title: '`finish` commits its effect, and a later commit ends the job',
-    seen: 'every queue in a second store (dual write)',
+    title:
+      "`finish` commits the handler's writes and the job's completion separately " +
+      'instead of atomically',
+    seen: 'any queue that is stored separately from the data (dual write)',
     edits: [
       finish('writer.change({ job, isCompleted: true, hasProgress, keepsAloneKey });', ''),
       attempt(
@@ -80,13 +85,13 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'schedule-fires-unchecked',
-    title: 'each worker that finds a schedule due adds its job',
-    seen: 'the cron hint of balsa 0.3.0',
+    title: 'every worker that sees a due schedule adds the scheduled job, which creates duplicates',
+    seen: 'the advice on cron jobs in balsa 0.3.0',
     edits: [schedules('write.check(schedule).set(', 'write.set(')],
   },
   {
     id: 'schedule-job-lost',
-    title: 'a schedule moves on in one commit, and gets its job in the next',
+    title: 'a schedule advances in one commit and adds its job in the next, so the job can be lost',
     seen: danger,
     edits: [
       schedules(
@@ -99,7 +104,9 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'schedule-job-first',
-    title: 'a schedule gets its job in one commit, and moves on in the next',
+    title:
+      'a schedule adds its job in one commit and advances in the next, ' +
+      'so the job can be duplicated',
     seen: danger,
     edits: [
       schedules(
@@ -112,13 +119,15 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'declaration-skips-due-time',
-    title: 'a process that declares a schedule again drops the due time of its downtime',
+    title:
+      'declaring a schedule again after a restart skips the run that became ' +
+      'due during the downtime',
     seen: danger,
     edits: [schedules('isSame ? trusted.nextAt :', '')],
   },
   {
     id: 'worker-sleeps-after-failure',
-    title: 'a worker whose job fails forgets the jobs that it has heard of in the turn of another',
+    title: 'after one of its jobs fails, a worker goes idle even though other jobs are waiting',
     seen: 'balsa 0.4.0',
     edits: [
       exchange('if (isWaiting ||', 'if (true ||'),
@@ -127,55 +136,60 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'attempt-after-the-last',
-    title: 'a job gets one attempt more than `attemptsMax`',
+    title: 'a job gets one more attempt than `attemptsMax` allows',
     seen: danger,
     edits: [changes('counted.attempts >= record', 'counted.attempts > record')],
   },
   {
     id: 'retry-keeps-attempts',
-    title: '`retry` gives a failed job only one attempt',
+    title:
+      "`queue.retry` does not reset a failed job's attempt count, " +
+      'so the job gets only one more attempt',
     seen: danger,
     edits: [changes('dueAt, attempts: 0, losses: 0 }', 'dueAt }')],
   },
   {
     id: 'running-job-removed',
-    title: '`remove` takes a job that a living worker runs',
+    title: '`queue.remove` removes a job that a live worker is running',
     seen: danger,
     edits: [editOf('queue')('(await workerOf(jobStore, job)) ?', 'false ?')],
   },
   {
     id: 'group-freed-by-retry',
-    title: 'the next job of a group starts while the one before it is in its backoff',
+    title: 'the next job in a group starts while the previous job is still waiting to be retried',
     seen: danger,
     edits: [writer('!keepsGroup(to)', "to?.state !== 'waiting'")],
   },
   {
     id: 'group-not-woken',
-    title: 'a group becomes free, and no worker hears of it',
+    title: 'no worker is notified when the next job in a group becomes ready to run',
     seen: danger,
     edits: [writer('this.#groups.add(group);', '')],
   },
   {
     id: 'claim-ignores-pause',
-    title: 'a worker claims jobs of a paused queue',
+    title: 'a worker claims jobs from a paused queue',
     seen: danger,
     edits: [claims('|| this.#isPaused ||', '||')],
   },
   {
     id: 'limit-not-fenced',
-    title: 'two workers count the same room under a limit, and both take it',
+    title:
+      "two workers both use the same remaining quota of a queue's limit, " +
+      'and together exceed the limit',
     seen: danger,
     edits: [editOf('worker/limits/start-log')('write.check({ key, revision }).set(', 'write.set(')],
   },
   {
     id: 'room-not-noticed',
-    title: 'under `activeMax`, a worker does not hear that the job of another has ended',
+    title:
+      "a worker that is blocked by `activeMax` is not notified when another worker's job finishes",
     seen: danger,
     edits: [limiter('meta/entered/`', 'meta/a`')],
   },
   {
     id: 'window-ends-early',
-    title: 'a start leaves the window of `startsMax` after half of its time',
+    title: 'the `startsMax` rate limit counts each job start for only half of the time window',
     seen: danger,
     edits: [
       editOf('worker/limits/start-log')('(time) + windowMs > atMs', '(time) + windowMs / 2 > atMs'),
@@ -183,7 +197,7 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'progress-not-fenced',
-    title: '`progress` succeeds although the worker has lost the job',
+    title: '`job.progress` succeeds even though the worker no longer owns the job',
     seen: danger,
     edits: [
       progress('atomic().check(job)', 'atomic()'),
@@ -193,13 +207,13 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'cancel-not-told',
-    title: '`cancel` removes a running job, and its worker does not hear of it',
+    title: '`queue.cancel` removes a running job without notifying its worker',
     seen: danger,
     edits: [editOf('queue')('isCancelled = worker !== undefined', 'isCancelled = false')],
   },
   {
     id: 'event-before-commit',
-    title: 'the event `failed` comes before its commit',
+    title: "a worker emits the `failed` event before the job's failure is committed",
     seen: 'balsa 0.4.0',
     edits: [
       attempt(
@@ -210,19 +224,20 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'replaced-job-retried',
-    title: 'a job that was replaced while it ran gets another attempt',
-    seen: 'a generated program, before the release of `replace`',
+    title: 'a job that was replaced while it was running is still retried',
+    seen: 'balsa, found by a generated program before `replace` was released',
     edits: [changes("job.state === 'active' && (to?.state", 'false && (to?.state')],
   },
   {
     id: 'result-before-handler-ends',
-    title: '`result` resolves after `finish`, before the handler has returned',
+    title:
+      "`queue.result` resolves as soon as `finish` commits, before the job's handler has returned",
     seen: danger,
     edits: [editOf('results')('record.worker === undefined', 'true')],
   },
   {
     id: 'snooze-uses-attempt',
-    title: '`snooze` uses up an attempt',
+    title: "`snooze` uses up one of the job's attempts",
     seen: danger,
     edits: [changes('{ snoozes: (', '{ attempts: (record.attempts ?? 0) + 1, snoozes: (')],
   },

@@ -1,10 +1,10 @@
-/** The promises of `retry`, `once`, fences, conditions, TTLs, and ranges in transactions. */
+/** Bugs in `retry`, `once`, fencing, conditional writes, TTLs, and range reads in transactions. */
 import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.js';
 import type { Edit, Mutant } from '../mutant.js';
 import { base } from '../plan.js';
 
 const release = 'balsa, release 30e91bd';
-const design = 'balsa’s own design';
+const design = "a risk of balsa's design";
 
 const editOf =
   (file: string) =>
@@ -36,15 +36,17 @@ const forgotten: Scenario = {
 export const safeCalls: readonly Mutant[] = [
   {
     id: 'retry-gives-up',
-    title: 'a call with `retry` ends at the usual time limit',
+    title: 'a call with the `retry` option still fails when the default request timeout expires',
     seen: design,
     edits: [editOf('client/core.js')('retry ? Number.POSITIVE_INFINITY : timeoutMs', 'timeoutMs')],
   },
   {
     id: 'retry-in-new-session',
     pitfall: 33,
-    title: '`retry` sends a write again after the nodes have forgotten its session',
-    seen: 'every retry loop around a write',
+    title:
+      'the `retry` option resends a write after its session has expired, ' +
+      'when duplicates can no longer be detected',
+    seen: 'any retry loop around a write',
     scenario: forgotten,
     edits: [
       sender(
@@ -62,15 +64,16 @@ export const safeCalls: readonly Mutant[] = [
   {
     id: 'once-done-twice',
     pitfall: 33,
-    title: 'a write is done again under a used key of `once`',
+    title: 'a write is applied again even though its idempotency key (`once`) was already used',
     seen: design,
     edits: [commit('if (isUsed(contents, once))', 'if (false)')],
   },
   {
     id: 'once-transaction-twice',
     pitfall: 33,
-    title: 'the commit of a transaction does not require that its key of `once` is still free',
-    seen: 'every idempotency key that is looked up first and stored later',
+    title:
+      'a transaction commits without checking that its idempotency key (`once`) is still unused',
+    seen: 'any system that checks and stores an idempotency key in separate steps',
     edits: [
       editOf('api/transaction.js')(
         'const write = writes.get(name);',
@@ -80,37 +83,45 @@ export const safeCalls: readonly Mutant[] = [
   },
   {
     id: 'once-forgets-result',
-    title: 'the repeat of an increment or a delete does not get the first result',
+    title:
+      'a duplicate increment or delete with the same idempotency key does not ' +
+      'return the original result',
     seen: design,
     edits: [commit('time, completedRecordOf(batch, progress));', 'time);')],
   },
   {
     id: 'once-forgets-failure',
-    title: 'the repeat of a `cas` that has failed is judged again',
+    title:
+      'a duplicate of a failed `cas` with the same idempotency key is evaluated ' +
+      'again instead of failing',
     seen: design,
     edits: [commit('isFailedGuard(problem) && wantsDetail(once, onceFlags.failure)', 'false')],
   },
   {
     id: 'once-takes-other-write',
-    title: 'another write under a used key of `once` gets the first result',
+    title:
+      "a different write that reuses an idempotency key returns the original write's " +
+      'result instead of an error',
     seen: design,
     edits: [once('isSame(print, this.#argumentsHash) ?', 'true ?')],
   },
   {
     id: 'fingerprint-ignored',
-    title: 'a call with another fingerprint gets the first result',
+    title:
+      'a call that reuses an idempotency key with a different `fingerprint` ' +
+      'returns the original result',
     seen: design,
     edits: [once('if (fingerprint && own)', 'if (false)')],
   },
   {
     id: 'repeat-not-told',
-    title: 'a repeat does not call `onRepeat`',
+    title: 'a duplicate request with the same idempotency key does not call `onRepeat`',
     seen: design,
     edits: [once('this.isDuplicate = true;', ';')],
   },
   {
     id: 'failed-check-takes-key',
-    title: 'an atomic write whose check fails uses up its key of `once`',
+    title: 'an atomic write whose check fails still uses up its idempotency key (`once`)',
     seen: release,
     edits: [
       editOf('api/writes/write.js')("return method !== 'atomic';", 'return true;'),
@@ -122,49 +133,53 @@ export const safeCalls: readonly Mutant[] = [
   },
   {
     id: 'fence-only-in-client',
-    title: 'a fenced write is refused only if its client knows that the lock is lost',
-    seen: 'every lock without a fencing token',
+    title:
+      'a write that is fenced by a lock is rejected only if the client knows ' +
+      'that the lock was lost',
+    seen: 'any lock without a fencing token',
     edits: [keys('isHeld(contents, command) ? undefined : outcome.leaseEnded', 'undefined')],
   },
   {
     id: 'fence-of-any-holder',
-    title: 'a fence requires that the lock is held, but not by whom',
+    title: 'a fenced write checks that the lock is held, but not that the fencing token matches',
     seen: design,
     edits: [keys(' && holder.token === command.argument(0)', '')],
   },
   {
     id: 'phantom-in-range',
-    title: 'a transaction commits although a range that it has read has changed',
-    seen: 'every transaction that checks only the keys that it has read',
+    title: 'a transaction commits even though a key range that it read has changed',
+    seen: 'any transaction that validates only the individual keys that it read',
     edits: [commit('checksSpan && !(yield* isSpanUnchanged(contents, batch, budget))', 'false')],
   },
   {
     id: 'range-misses-delete',
-    title: 'the guard of a range does not notice a key that has gone',
+    title:
+      "a transaction's conflict check misses a key that was deleted from a range that " +
+      'the transaction read',
     seen: design,
     edits: [keys('return missing === 0;', 'return true;')],
   },
   {
     id: 'range-misses-own-write',
-    title: 'a range in a transaction does not show the earlier writes of its run',
+    title: "a range read in a transaction does not see the transaction's own earlier writes",
     seen: design,
     edits: [editOf('api/transaction-range.js')('Array.from(writes)', '[]')],
   },
   {
     id: 'increment-lost-in-transaction',
-    title: 'a second `tx.increment` of a key replaces the first',
+    title: 'a second `tx.increment` of the same key replaces the first instead of adding to it',
     seen: design,
     edits: [writes('by: sumOf(earlier.by, write)', 'by: write.by')],
   },
   {
     id: 'keep-ttl-of-the-store',
-    title: '`keepTtl` does not see the earlier writes of its transaction',
+    title: 'a `set` with `keepTtl` ignores earlier writes to the key in the same transaction',
     seen: release,
     edits: [writes('if (!write.keepTtl)', 'if (true)')],
   },
   {
     id: 'keep-ttl-drops-ttl',
-    title: 'a key that is set with `keepTtl` loses its TTL',
+    title: "a `set` with `keepTtl` removes the key's TTL",
     seen: design,
     edits: [
       keys('set(contents, command, currentLease(contents, command))', 'set(contents, command, 0)'),
@@ -172,7 +187,7 @@ export const safeCalls: readonly Mutant[] = [
   },
   {
     id: 'expire-keeps-old-ttl',
-    title: '`expire` and `persist` leave a key the TTL that it had',
+    title: "`expire` and `persist` leave a key's existing TTL unchanged",
     seen: design,
     edits: [
       keys(
@@ -183,13 +198,14 @@ export const safeCalls: readonly Mutant[] = [
   },
   {
     id: 'if-present-creates',
-    title: 'a `set` with `ifPresent` creates its key',
+    title: 'a `set` with `ifPresent` creates a key that does not exist',
     seen: design,
     edits: [keys('=== 0 ? outcome.absent : undefined;', '=== 0 ? undefined : undefined;')],
   },
   {
     id: 'bound-beats-prefix',
-    title: 'a bound beyond its prefix widens a range',
+    title:
+      'a key range whose upper bound lies beyond its `prefix` includes keys without that prefix',
     seen: design,
     edits: [
       editOf('api/key-range.js')(

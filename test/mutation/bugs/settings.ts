@@ -1,11 +1,13 @@
-/** Inputs of the state machine that are not in the log. */
+/** Bugs that make the state machine depend on inputs that are not in the log. */
 import type { Mutant } from '../mutant.js';
 
 export const settings: readonly Mutant[] = [
   {
     id: 'replay-under-own-options',
     pitfall: 61,
-    title: 'a node applies the log under the options of its own start',
+    title:
+      'a node applies log entries using its own startup options instead of the ' +
+      'settings recorded in the log',
     seen: 'balsa, release 059256b',
     edits: [
       {
@@ -23,7 +25,7 @@ export const settings: readonly Mutant[] = [
   {
     id: 'snapshot-without-limits',
     pitfall: 61,
-    title: 'the sessions of a snapshot are restored without their limits',
+    title: 'restoring a snapshot loses the configured limits on sessions',
     seen: 'balsa, release 059256b',
     edits: [
       {

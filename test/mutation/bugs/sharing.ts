@@ -1,26 +1,32 @@
-/** The gateway, the takeover and the healing of a shared store. */
+/** Bugs in a shared store: the gateway, host failover, and restarting failed nodes. */
 import type { Mutant } from '../mutant.js';
 
 const healer = 'sharing/peer/healer.js';
 const gateway = 'sharing/gateway/gateway.js';
-const danger = 'a danger of this design';
+const danger = "a risk of balsa's design";
 
 const bugs: readonly Mutant[] = [
   {
     id: 'sick-host',
-    title: 'a host whose nodes have failed leaves them down, and keeps the directory',
+    title:
+      "a shared store's host process does not restart its failed nodes, " +
+      'but keeps the data directory locked',
     seen: 'balsa 059256b; t4db/t4#124',
     edits: [{ file: healer, find: "this.#state !== 'watching' ||", replace: 'true ||' }],
   },
   {
     id: 'host-never-steps-down',
-    title: 'a host that cannot restart its nodes tries for ever',
+    title:
+      'a host process that cannot restart its nodes retries forever instead of letting ' +
+      'another process take over',
     seen: danger,
     edits: [{ file: healer, find: 'delayMs === urgentPauseMs.max', replace: 'false' }],
   },
   {
     id: 'waiters-poll',
-    title: 'processes that wait for the next host keep trying its socket',
+    title:
+      "during a host failover, client processes poll the new host's socket instead of " +
+      'sleeping until it is ready',
     seen: 'balsa 059256b',
     edits: [
       {
@@ -32,7 +38,9 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'relay-keeps-request-ids',
-    title: 'the relay passes on the ids of requests, so an answer goes to another process',
+    title:
+      'the host process relays requests without remapping their ids, ' +
+      'so a response goes to the wrong client process',
     seen: danger,
     edits: [
       {
@@ -44,7 +52,9 @@ const bugs: readonly Mutant[] = [
   },
   {
     id: 'takeover-frees-locks',
-    title: 'a new gateway takes the processes that have not come back yet for dead',
+    title:
+      'after a host failover, client processes that have not reconnected yet are ' +
+      'treated as dead and lose their locks',
     seen: danger,
     edits: [
       {

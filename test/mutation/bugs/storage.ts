@@ -1,4 +1,4 @@
-/** What is stored, what is found again, and what a snapshot leaves out. */
+/** Bugs in storing and restoring the log, and in taking, sending and installing snapshots. */
 import type { Mutant } from '../mutant.js';
 import {
   committedInOneMoment,
@@ -13,8 +13,10 @@ export const storage: readonly Mutant[] = [
   {
     id: 'conflict-kept',
     pitfall: 22,
-    title: 'a follower keeps its old entries after a conflict in the log',
-    seen: 'hashicorp/raft #697, for the tail of the log',
+    title:
+      'after a log conflict, a follower keeps its old entries beyond those that ' +
+      'the leader overwrote',
+    seen: 'hashicorp/raft #697 (adapted to the tail of the log)',
     scenario: replacedBeforeRestart,
     edits: [
       {
@@ -33,7 +35,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'base-term-lost',
     pitfall: 24,
-    title: 'the term before the first entry is not kept when the log is trimmed',
+    title: 'log compaction loses the term of the last discarded entry',
     seen: 'openraft 71a290cd; RedisLabs/raft #49',
     edits: [
       {
@@ -46,7 +48,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'snapshot-not-restored',
     pitfall: 23,
-    title: 'a node that restarts does not load its snapshot',
+    title: 'a restarting node does not load its snapshot',
     seen: 'RedisLabs/raft #49; camunda #15046',
     edits: [
       {
@@ -59,7 +61,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'sessions-not-in-snapshot',
     pitfall: 25,
-    title: 'sessions are missing from a snapshot',
+    title: 'a snapshot does not include the client sessions',
     seen: 'logcabin 445f383; nats-server 1fae6111c',
     edits: [
       {
@@ -74,7 +76,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'stale-snapshot-index',
     pitfall: 19,
-    title: 'a snapshot is labelled with the commit index instead of what was applied',
+    title: 'a snapshot is labeled with the commit index instead of the last applied index',
     seen: 'rabbitmq/ra #562; PySyncObj #197',
     scenario: committedInOneMoment,
     edits: [
@@ -88,7 +90,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'snapshot-keeps-conflict',
     pitfall: 22,
-    title: 'a snapshot leaves entries in conflict with it behind it',
+    title: 'after installing a snapshot, a node keeps log entries that conflict with the snapshot',
     seen: 'hashicorp/raft #697; openraft 674e78aa',
     scenario: tailBeyondSnapshot,
     edits: [
@@ -102,7 +104,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'older-snapshot-installed',
     pitfall: 23,
-    title: 'a snapshot that comes late takes the state back',
+    title: 'a follower installs a delayed, outdated snapshot, which rolls back its state',
     seen: 'RedisLabs/raft #49; NuRaft #407; openraft eed681d5; canonical/raft #191',
     scenario: { ...partsTwice, seed: 113 },
     edits: [
@@ -122,7 +124,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'snapshot-parts-mixed',
     pitfall: 23,
-    title: 'parts of two snapshots are put together',
+    title: 'a follower assembles a snapshot from chunks of two different snapshots',
     seen: 'camunda #15046',
     scenario: twoSnapshots,
     edits: [
@@ -138,7 +140,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'snapshot-state-left',
     pitfall: 25,
-    title: 'a snapshot that came is stored, and the old state goes on',
+    title: 'a follower stores a received snapshot but does not load it into its state machine',
     seen: 'openraft dba24036',
     edits: [
       {
@@ -156,7 +158,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'snapshot-part-lost',
     pitfall: 26,
-    title: 'a part of a snapshot that was lost is never sent again',
+    title: 'a leader never resends a lost snapshot chunk',
     seen: 'rabbitmq/ra #619, #641, e1256f81',
     scenario: partLost,
     edits: [
@@ -170,7 +172,7 @@ export const storage: readonly Mutant[] = [
   {
     id: 'uncommitted-applied',
     pitfall: 35,
-    title: 'entries are applied when they are stored, not when they are committed',
+    title: 'a node applies entries as soon as they are stored, before they are committed',
     seen: '@usex/raft; braft #91',
     edits: [
       {

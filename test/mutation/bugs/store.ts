@@ -1,4 +1,4 @@
-/** What the store promises beyond single keys: watches, leases, transactions, reads of memory. */
+/** Bugs in the store's watches, leases, transactions, and reads from shared memory. */
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import type { Mutant } from '../mutant.js';
 
@@ -6,8 +6,9 @@ export const store: readonly Mutant[] = [
   {
     id: 'watch-from-now',
     pitfall: 45,
-    title: 'a watch goes on from the present, and misses what came since the last answer',
-    seen: 'etcd3 for Node.js, when a connection breaks; every barrier that watches after its read',
+    title:
+      'a watch resumes at the current revision, and misses the changes since its last response',
+    seen: 'etcd3 for Node.js, when a connection breaks; any barrier that reads and then watches',
     edits: [
       {
         file: 'replica/watches/watch-feed.js',
@@ -19,7 +20,7 @@ export const store: readonly Mutant[] = [
   {
     id: 'lease-by-own-clock',
     pitfall: 46,
-    title: 'each leader ends keys by a clock of its own',
+    title: 'each leader expires keys by its own clock instead of a time base that all nodes share',
     seen: 'etcd-io/etcd #2660; Redis keys after a failover',
     edits: [
       {
@@ -32,8 +33,10 @@ export const store: readonly Mutant[] = [
   {
     id: 'address-kept',
     pitfall: 47,
-    title: 'a reader keeps the address of a value, and finds memory that is used again',
-    seen: 'readers without a sequence number or a second look',
+    title:
+      "a reader of shared memory caches a value's address, " +
+      'and reads from it after the memory is reused',
+    seen: 'any lock-free reader that does not validate what it read',
     edits: [
       {
         file: 'state-machine/reader.js',
@@ -47,8 +50,9 @@ export const store: readonly Mutant[] = [
   {
     id: 'transaction-in-halves',
     pitfall: 48,
-    title: 'each write of a transaction has a revision of its own, so readers can see half of it',
-    seen: 'the usual batch of writes without a transaction',
+    title:
+      'each write in a transaction gets its own revision, so readers can see a partial transaction',
+    seen: 'any batch of writes without a transaction',
     edits: [
       {
         file: 'state-machine/commands/commit.js',
@@ -67,8 +71,8 @@ export const store: readonly Mutant[] = [
   {
     id: 'memory-of-the-deposed',
     pitfall: 49,
-    title: 'a reader trusts the memory of a leader that others have replaced',
-    seen: 'every cache of a leader that asks nobody',
+    title: 'a reader of shared memory trusts the state of a deposed leader',
+    seen: 'any leader that serves cached state without confirming its leadership',
     edits: [
       {
         file: 'state-machine/reader.js',
@@ -85,7 +89,9 @@ export const store: readonly Mutant[] = [
   {
     id: 'list-of-two-revisions',
     pitfall: 48,
-    title: '`getMany` reads its first key at the chosen revision, and the others at the newest one',
+    title:
+      '`getMany` reads its first key at the chosen revision, ' +
+      'but the other keys at the latest revision',
     seen: 'slatedb/slatedb #1810; apache/kvrocks #519',
     edits: [
       {
@@ -98,7 +104,9 @@ export const store: readonly Mutant[] = [
   {
     id: 'past-is-present',
     pitfall: 47,
-    title: 'a reader of shared memory takes the newest version, whatever revision it reads',
+    title:
+      "a reader of shared memory returns a key's latest version regardless of " +
+      'the requested revision',
     seen: 'facebook/rocksdb #5147',
     edits: [
       {
@@ -117,7 +125,8 @@ export const store: readonly Mutant[] = [
   {
     id: 'range-of-the-deposed',
     pitfall: 49,
-    title: 'a range without heartbeats is believed, although its node is behind the present',
+    title:
+      'a linearizable range read that skips ReadIndex accepts a stale result from a lagging node',
     seen: 'etcd-io/etcd #741; deventlab/d-engine #381',
     scenario: { ...drawScenario(86), seed: 91 },
     edits: [
@@ -131,7 +140,9 @@ export const store: readonly Mutant[] = [
   {
     id: 'range-without-proof',
     pitfall: 49,
-    title: 'a range needs no heartbeats even if shared memory proves nothing',
+    title:
+      'a linearizable range read skips ReadIndex even when shared memory cannot prove ' +
+      'which revision is current',
     seen: 'etcd-io/etcd #7331',
     edits: [
       {
@@ -143,8 +154,8 @@ export const store: readonly Mutant[] = [
   },
   {
     id: 'replaced-keeps-lease',
-    title: 'the short way of a set forgets to take its key from a lease',
-    seen: 'every fast path that skips a rule of the slow one',
+    title: 'the fast path of `set` does not detach the overwritten key from its lease',
+    seen: 'any fast path that omits a rule of the slow path',
     edits: [
       {
         file: 'state-machine/keys/records.js',
@@ -155,8 +166,10 @@ export const store: readonly Mutant[] = [
   },
   {
     id: 'heads-not-moved',
-    title: 'a block of keys skips a beginning that its new key does not share',
-    seen: 'trees that leave out common prefixes',
+    title:
+      'a block of the sorted key index assumes a common prefix that a newly ' +
+      'added key does not share',
+    seen: 'trees with prefix compression',
     edits: [
       {
         file: 'state-machine/keys/key-block.js',
