@@ -37,13 +37,22 @@ function linksOf(page: Page): { link: string; path: string; anchor: string | und
     });
 }
 
+function exists(path: string, anchor: string | undefined): boolean {
+  if (anchor === undefined) return existsSync(new URL(path, root));
+  const target = pages.find((page) => page.path === path);
+  return target !== undefined && anchorsOf(target).has(anchor);
+}
+
 function brokenLinksOf(page: Page): string[] {
-  const broken = linksOf(page).filter(({ path, anchor }) => {
-    if (anchor === undefined) return !existsSync(new URL(path, root));
-    const target = pages.find((other) => other.path === path);
-    return target === undefined || !anchorsOf(target).has(anchor);
-  });
+  const broken = linksOf(page).filter(({ path, anchor }) => !exists(path, anchor));
   return broken.map(({ link }) => `${page.path}: ${link}`);
+}
+
+/** Finds broken paths such as `docs/errors.md#outcomes` in comments, messages and prose. */
+function missingPagesOf({ path, text }: Page): string[] {
+  return Array.from(text.matchAll(/(?<![\w/=])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g))
+    .filter(([, page = '', anchor]) => !exists(page, anchor))
+    .map(([named]) => `${path}: ${named}`);
 }
 
 /** A page may leave out the first folders of a path. A name with a capital is a placeholder. */
@@ -63,28 +72,27 @@ test('every source file and folder that a page names exists', (t) => {
   t.deepEqual(pages.flatMap(missingSourcesOf), []);
 });
 
-test('every page that a comment, a message or another page names exists', (t) => {
-  const missing = sources
-    .filter(({ path }) => !path.startsWith('test/'))
-    .flatMap(({ path, text }) =>
-      (text.match(/(?<![\w/=])docs\/[\w/-]+\.md/g) ?? [])
-        .filter((named) => !existsSync(new URL(named, root)))
-        .map((named) => `${path}: ${named}`),
-    );
+test('every page and heading that a comment, a message or another page names exists', (t) => {
+  const shipped = sources.filter(({ path }) => !path.startsWith('test/'));
 
-  t.deepEqual(missing, []);
+  t.deepEqual(shipped.flatMap(missingPagesOf), []);
 });
 
-test('links lead from the README to every page of the docs', (t) => {
-  const reached = new Set(['README.md']);
-  for (const path of reached) {
-    const page = pages.find((other) => other.path === path);
-    for (const link of page ? linksOf(page) : []) reached.add(link.path);
-  }
+/** The pages that a reader can open by following at most `clicks` links from `start`. */
+function pagesWithin(clicks: number, start: string): string[] {
+  if (clicks === 0) return [start];
+  const nearer = pagesWithin(clicks - 1, start);
+  const links = pages.filter(({ path }) => nearer.includes(path)).flatMap(linksOf);
+  return [...nearer, ...links.map(({ path }) => path)];
+}
+
+test('the README links to the index, and every page is within two clicks of the index', (t) => {
+  const reached = pagesWithin(2, 'docs/README.md');
 
   const paths = pages.map(({ path }) => path);
+  t.true(pagesWithin(1, 'README.md').includes('docs/README.md'));
   t.deepEqual(
-    paths.filter((path) => path.startsWith('docs/') && !reached.has(path)),
+    paths.filter((path) => path.startsWith('docs/') && !reached.includes(path)),
     [],
   );
 });
@@ -95,4 +103,9 @@ test('a link or a path that leads nowhere is found', (t) => {
 
   t.is(brokenLinksOf(page).length, 3);
   t.deepEqual(missingSourcesOf(page), ['docs/a.md: raft/no.ts', 'docs/a.md: src/no/']);
+  const text = 'See docs/errors.md#outcomes, docs/errors.md#no and docs/no.md.';
+  t.deepEqual(missingPagesOf({ path: 'a.ts', text }), [
+    'a.ts: docs/errors.md#no',
+    'a.ts: docs/no.md',
+  ]);
 });
