@@ -1,10 +1,10 @@
 /**
- * The examples of all pages, run as they stand there.
+ * Runs the code examples of every page exactly as they are printed.
  *
- * Each page has a process and a directory of its own. Its examples use one `cluster`, one after the
- * other, and need not import `createCluster`. What `console.log` prints has to be what the comment
- * behind it says; `, then` is between lines. An example whose first line names a file is that file:
- * others can load it, and `recipes.test.ts` runs it.
+ * Each page gets its own process and directory. Its examples run in order, share one global
+ * `cluster`, and don't need to import `createCluster`. The output of `console.log` must match the
+ * comment after the call, where `, then` separates lines. An example whose first line names a file
+ * is saved as that file: other examples can import it, and `recipes.both.test.ts` runs it.
  */
 import { execFile } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import { transform } from 'esbuild';
+import { transformSync } from 'esbuild';
 import { emptyProject, link, root } from '../package/project.js';
 import { hangMs } from '../support/hang.js';
 import { slow } from '../support/slow.js';
@@ -39,6 +39,7 @@ process.stdout.write(JSON.stringify(printed), () => process.exit());
 /** What the examples of the adapters import. */
 const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv', 'socket.io'];
 
+const toJavaScript = { loader: 'ts', target: 'node20.19' } as const;
 const timeout = hangMs;
 /** Without `STORE_URL`, no example finds an etcd. */
 const env = { TMPDIR: process.env['TMPDIR'] };
@@ -54,8 +55,8 @@ async function runAll(t: ExecutionContext, page: Page): Promise<void> {
   symlinkSync(root, join(cwd, 'node_modules/balsa'));
   for (const name of frameworks) link(cwd, name);
   const examples = examplesOf(page);
-  for (const { line, text, file = `line-${line}.js` } of examples) {
-    const { code } = await transform(text, { loader: 'ts', target: 'node20.19' });
+  for (const { line, text, isTypeScript, file = `line-${line}.js` } of examples) {
+    const code = isTypeScript ? transformSync(text, toJavaScript).code : text;
     writeFileSync(join(cwd, file.replace(/ts$/, 'js')), code);
   }
   const parts = examples.filter(({ file }) => file === undefined);
@@ -77,6 +78,17 @@ const withExamples = pages.filter(
     !page.path.startsWith('docs/reference/') &&
     examplesOf(page).some(({ file }) => file === undefined),
 );
+
+// Readers run JavaScript examples without a compiler. This also covers pages that only the soak runs.
+test('no JavaScript example needs the `using` syntax, which Node.js 20 lacks', (t) => {
+  const found = pages.flatMap((page) =>
+    examplesOf(page)
+      .filter(({ text, isTypeScript }) => !isTypeScript && /^\s*(?:await )?using \w+ =/m.test(text))
+      .map(({ line }) => `${page.path}:${line}`),
+  );
+
+  t.deepEqual(found, []);
+});
 
 test('examples are found in the README and in the folders of the docs', (t) => {
   const paths = withExamples.map(({ path }) => path);

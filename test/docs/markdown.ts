@@ -11,6 +11,7 @@ export interface Page {
 export interface Example {
   readonly line: number;
   readonly text: string;
+  readonly isTypeScript: boolean;
   /** The name in its first line, if the example is a whole file. */
   readonly file: string | undefined;
 }
@@ -18,9 +19,11 @@ export interface Example {
 export const pages: readonly Page[] = readSources(new URL('../../../', import.meta.url), /\.md$/);
 
 export function examplesOf({ text: page }: Page): Example[] {
-  return Array.from(page.matchAll(/^```[jt]s\n(.*?)^```$/gms), ({ index, 1: text = '' }) => ({
+  const blocks = page.matchAll(/^```([jt]s)\n(.*?)^```$/gms);
+  return Array.from(blocks, ({ index, 1: language, 2: text = '' }) => ({
     line: page.slice(0, index).split('\n').length + 1,
     text,
+    isTypeScript: language === 'ts',
     file: /^\/\/ ([\w.-]+\.m?[jt]s)\n/.exec(text)?.[1],
   }));
 }
