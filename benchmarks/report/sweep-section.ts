@@ -27,7 +27,7 @@ export const sweep: Section = {
     method:
       'One thread writes to three nodes, and every message between the nodes is delayed. ' +
       '`bound` is the theoretical minimum latency of a write, which is one round trip. ' +
-      'The two in-process optimizations described at the top of this page are not used. ' +
+      'The results do not rely on crash notifications or on reads from shared memory. ' +
       'The command measures each configuration three times and reports the median. See ' +
       'docs/guide/benchmark.md for how to sweep other options.',
     examples: { '3 nodes': '--delay-ms 0,1,5,40 --outstanding 1,64,1024' },
