@@ -25,8 +25,9 @@ const kinds = [
 
 /** Explains the table of bugs, including each label in `kinds`. */
 const legend = [
-  'In the table below, "Detected by" shows the first seed that detects the bug, and says "pinned" if a pinned scenario',
-  'detects it. A plain number is a seed of `balsa sim`. A label after the number names a different simulation:',
+  'In the table below, "Detected by" shows the first seed that detects the bug, and says "pinned" if a scripted sequence of',
+  'events (a pinned scenario) detects it. A plain number is a seed of `balsa sim`. A label after the number names a',
+  'different simulation:',
   '',
   '- changes: `balsa sim --changes`, which includes membership changes',
   '- coordinator: `balsa sim --coordinator`',
