@@ -23,10 +23,10 @@ const betweenMarks = /(?<=<!-- speed -->\n).*(?=<!-- end of speed -->)/s;
  */
 const subjects: Record<string, string> = {
   throughput: 'the table',
-  ratios: 'the state machine',
-  etcd: 'etcd',
+  ratios: 'the empty state machine',
+  etcd: 'the etcd comparison',
   idle: 'CPU use',
-  processes: 'Redis from other processes',
+  processes: 'the Redis comparison',
 };
 
 function textOf(cell: CellReader): string {
@@ -49,7 +49,7 @@ function textOf(cell: CellReader): string {
     `- **An empty state machine** handles ${cell('ratios', ['state machine'], 'result')} commands per second in memory, with 1,024 in flight.`,
     `- **etcd:** on disk, balsa writes ${etcd('64')} times as fast with 64 writes in flight, and ${etcd('1,024')} times as fast with 1,024.`,
     `- **At 5 writes per second,** balsa uses ${cpu('balsa', '3')} of one core (${cpu('balsa', '1')} with a single node), including the client. Redis uses ${cpu('Redis', '1')}.`,
-    `- **Redis is faster from another process:** for durable writes, balsa reaches ${redis('1')} times its throughput with one write in flight, and ${redis('64')} times with 64.`,
+    `- **Redis is faster when the client is in a separate process:** for durable writes, balsa reaches ${redis('1')} times the throughput of Redis with one write in flight, and ${redis('64')} times with 64.`,
   ].join('\n');
 }
 
@@ -73,7 +73,7 @@ export function withSpeeds(readme: string, page: string): string {
   if (!isComplete) return readme;
   const list = new Intl.ListFormat('en-GB');
   const sources = [...machines].map(([machine, measured]) =>
-    machines.size === 1 ? machine : `For ${list.format(measured)}: ${machine}`,
+    machines.size === 1 ? machine : `Hardware for ${list.format(measured)}: ${machine}`,
   );
   return readme.replace(betweenMarks, (before) => {
     const after = `\n${text}\n\n${sources.join('\n')}\n\n`;

@@ -56,7 +56,7 @@ test('the README gets the ratios of the page, which are not quotients of medians
   const readme = withSpeeds(emptyReadme, page);
 
   t.regex(readme, /^\| on disk, 64 in flight \| [\d,]+ \| [\d.]+ .s \| [\d.]+ ms \|$/m);
-  t.regex(readme, /balsa reaches 1\.50 times its throughput .* and 1\.50 times with 64/);
+  t.regex(readme, /balsa reaches 1\.50 times the throughput of Redis .* and 1\.50 times with 64/);
   t.regex(readme, /^a\n<!-- speed -->\n\n\|.* Node\.js v[\d.]+\n\n<!-- end of speed -->\nb\n$/s);
   t.true(readme.includes(`Node.js ${process.version}.`));
 });
@@ -71,7 +71,7 @@ test('the README says which figures come from which machine, if there are severa
   t.regex(withSpeeds(emptyReadme, page), /^A, Node/m);
   t.regex(
     withSpeeds(emptyReadme, mixed),
-    /^For the table, the state machine, CPU use and Redis from other processes: A, .*\nFor etcd: B, /m,
+    /^Hardware for the table, the empty state machine, CPU use and the Redis comparison: A, .*\nHardware for the etcd comparison: B, /m,
   );
 });
 
