@@ -36,6 +36,8 @@ export interface Facts {
   readonly endsMs: ReadonlyMap<string, number>;
   /** The handle of each lease, by its id. */
   readonly leases: ReadonlyMap<string, string>;
+  /** The acknowledged writes that have a `once` option. The model uses them only to save time. */
+  readonly keyedWrites?: readonly Made[];
 }
 
 export interface State extends Holding {
@@ -157,9 +159,26 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected')) return repeats;
   const firsts = choicesOf(call, around(facts, state, made)).flatMap((choices) => {
     const draft = new Draft(facts.revisions[state.at].keys, choices);
-    return afterFirstCall(facts, state, made, draft);
+    return afterFirstCall(facts, state, made, draft).filter((after) =>
+      fitsLaterRepeats(facts, after, onceName(once), moment),
+    );
   });
   return [...repeats, ...firsts, ...(outcome?.done === false ? [state] : [])];
+}
+
+/**
+ * Checks the result just recorded for an idempotency key against the retries that are sent later.
+ * If the first call timed out, only such a retry reveals when it took effect. Without this check,
+ * the search would notice a wrong guess rounds later, and run out of steps while backtracking.
+ */
+function fitsLaterRepeats(facts: Facts, state: State, name: string, { untilMs }: Moment): boolean {
+  const first = state.firsts[name];
+  if (!first) return true;
+  return (facts.keyedWrites ?? [])
+    .filter(({ call }) => onceName(call.options.once) === name)
+    .filter(({ sentMs, outcome }) => (outcome.beginMs ?? sentMs) > untilMs)
+    .filter(({ outcome }) => outcome.endMs < first.keptUntilMs)
+    .every((repeat) => afterRepeat(state, repeat, first).length > 0);
 }
 
 /** The observer hears of a revision a little after the caller may have read it. */

@@ -121,7 +121,12 @@ class StoreProgram implements Program {
     const calls = history.calls.filter((made) => made.sentMs < untilMs && !isRefused(made));
     const endsMs = new Map([...this.#ends].map(([handle, { roundMs }]) => [handle, roundMs]));
     const facts = { isEtcd, isMixed, revisions: this.#revisions, leases: this.#leases };
-    const deadEnd = deadEndOf(storeModel({ ...facts, endsMs }), operationsOf(calls, untilMs));
+    const operations = operationsOf(calls, untilMs);
+    const keyedWrites = operations
+      .filter(({ made, endMs }) => made.call.options?.once && endMs < Infinity)
+      .map(({ made }) => made)
+      .filter(({ call, outcome }) => isWrite(call.method) && outcome.kind === 'ok');
+    const deadEnd = deadEndOf(storeModel({ ...facts, endsMs, keyedWrites }), operations);
     if (deadEnd) {
       const [{ keys }, next] = this.#revisions.slice(deadEnd.state.at);
       const state = { ...deadEnd.state, keys: sorted(keys), next: next?.changes };
