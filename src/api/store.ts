@@ -48,7 +48,7 @@ export type { Consistency, Settled, Value };
  * A key in the store: a string, which is encoded as UTF-8, or raw bytes. Keys are sorted by their
  * bytes.
  *
- * A key can be 1 to 1,024 bytes long, and a string key must be well-formed Unicode. The store
+ * A key can be up to 1,024 bytes long, and a string key must be well-formed Unicode. The store
  * always returns keys as strings. Bytes that are not valid UTF-8 appear in such a string as lone
  * surrogates, and you can pass the returned string back to address the same key.
  */

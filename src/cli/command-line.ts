@@ -169,20 +169,6 @@ Examples:
   balsa get user/7 --data-dir data
   balsa help queue                     # the options and examples of a command
 
-Every command rejects these likely mistakes with exit code 2, before it does anything:
-  - a flag that is passed twice with different values (except --config)
-  - a flag in a place where a value is expected, or before its subcommand
-  - an integer with a dot as thousands separator: write 600000 or 600_000, not 600.000
-  - a typographic dash or curly quotes, except after -- or in --flag=VALUE
-  - a new directory whose name looks like a network address: write etcd://10.0.0.1
-    for etcd, or ./10.0.0.1 for a directory
-  - an empty name or path
-  - a JSON options file that contains the same property twice
-
-A command exits with 1 if it cannot write its output. If its output pipe closes early,
-as with "| head", it exits with 141, except that keys, watch, start, top, dashboard and
-explain treat a closed pipe as success.
-
 Exit codes:
   0    the command finished, and every check passed
   1    something failed, or a check did not pass

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { posix } from 'node:path';
 import test from 'ava';
+import { manifest } from '../package/project.js';
 import { readSources } from '../tidy/source.js';
 import { type Page, pages } from './markdown.js';
 
@@ -66,6 +67,18 @@ function missingSourcesOf(page: Page): string[] {
 
 test('every relative link leads to a file, and to a heading if it names one', (t) => {
   t.deepEqual(pages.flatMap(brokenLinksOf), []);
+});
+
+test('the pages in the package link only to files that are in the package', (t) => {
+  const isShipped = (path: string): boolean =>
+    ['README.md', 'LICENSE', ...manifest.files].some((name) => `${path}/`.startsWith(`${name}/`));
+
+  const outside = pages
+    .filter(({ path }) => isShipped(path))
+    .flatMap(linksOf)
+    .filter(({ path }) => !isShipped(path));
+
+  t.deepEqual(outside, []);
 });
 
 test('every source file and folder that a page names exists', (t) => {

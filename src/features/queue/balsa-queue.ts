@@ -124,7 +124,10 @@ export interface BalsaRemoveOptions extends JobChangeOptions {
 
 /** The concurrency and rate limits of a queue. They apply to all its workers combined. */
 export interface WorkLimits {
-  /** The maximum number of jobs that run concurrently, across all workers. Default: no limit. */
+  /**
+   * The maximum number of jobs that run concurrently, across all workers. A handler that keeps
+   * running after its job has timed out no longer counts. Default: no limit.
+   */
   readonly activeMax?: number | undefined;
   /**
    * The rate limit: the maximum number of job attempts that start within any `windowMs`. Applies

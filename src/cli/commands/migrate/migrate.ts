@@ -64,33 +64,38 @@ export const migrateCommand: CommandMaker = define({
     'are not re-encoded, so applications must keep using the same codec.',
   options,
   examples: `
-The source may be in use, or be opened, during the copy. The copy contains every write that was
-acknowledged before the command started, but possibly no later ones, so stop your application
-before you switch it to the target. If the application changes more data during the copy than its
-history holds (historyBytesMax), the command fails with RAFT_COMPACTED.
-
-A target directory must not be open, and no other client may write to the target during the copy.
-Without --replace, the command fails rather than overwrite or delete a key that another client has
-written. Use --replace to resume an interrupted copy.
-
-A target directory accepts values of up to 512 KiB, unless --to-options sets a higher
-valueBytesMax. --dry-run prints the size of the largest value. If the target is etcd and the source
-has a key that etcd cannot store (the empty key, or one that starts with the bytes ff ff ff), the
-command fails before it writes anything.
-
-A key with a TTL or a lease is copied with its remaining time as its TTL, which etcd rounds up. That
-time keeps running while the source is a closed directory or a backup file. The verification skips
-these keys, because they can expire at any moment.
-
-Idempotency records are copied, except those of commands to custom state machines. Locks and the
-state of custom state machines are not copied. Revisions are not copied either, so old fencing
-tokens and 'since' revisions are not valid in the target.
-
 Examples:
   balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379 --dry-run
   balsa migrate --from backup.balsa --to data
   balsa migrate --from data --to etcd://10.0.0.1 --to-options user.json
-    # user.json: { "username": "app", "password": "…", "prefix": "app/" }`,
+    # user.json: { "username": "app", "password": "…", "prefix": "app/" }
+
+The source may be in use, or be opened, during the copy. The copy contains every
+write that was acknowledged before the command started, but possibly no later
+ones, so stop your application before you switch it to the target. If the
+application changes more data during the copy than its history holds
+(historyBytesMax), the command fails with RAFT_COMPACTED.
+
+A target directory must not be open, and no other client may write to the target
+during the copy. Without --replace, the command fails rather than overwrite or
+delete a key that another client has written. Use --replace to resume an
+interrupted copy.
+
+A target directory accepts values of up to 512 KiB, unless --to-options sets a
+higher valueBytesMax. --dry-run prints the size of the largest value. If the
+target is etcd and the source has a key that etcd cannot store (the empty key,
+or one that starts with the bytes ff ff ff), the command fails before it writes
+anything.
+
+A key with a TTL or a lease is copied with its remaining time as its TTL, which
+etcd rounds up. That time keeps running while the source is a closed directory
+or a backup file. The verification skips these keys, because they can expire at
+any moment.
+
+Idempotency records are copied, except those of commands to custom state
+machines. Locks and the state of custom state machines are not copied. Revisions
+are not copied either, so old fencing tokens and 'since' revisions are not valid
+in the target.`,
   run,
 });
 
