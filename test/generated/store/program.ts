@@ -123,11 +123,14 @@ class StoreProgram implements Program {
     const facts = { isEtcd, isMixed, revisions: this.#revisions, leases: this.#leases };
     const operations = operationsOf(calls, untilMs);
     const keyedWrites = operations
-      .filter(({ made, endMs }) => made.call.options?.once && endMs < Infinity)
       .map(({ made }) => made)
-      .filter(({ call, outcome }) => isWrite(call.method) && outcome.kind === 'ok');
-    const deadEnd = deadEndOf(storeModel({ ...facts, endsMs, keyedWrites }), operations);
-    if (deadEnd) {
+      .filter(
+        ({ call, outcome }) => isWrite(call.method) && call.options?.once && outcome?.kind === 'ok',
+      );
+    const pruned = deadEndOf(storeModel({ ...facts, endsMs, keyedWrites }), operations);
+    if (pruned) {
+      // Pruning blames a wrong retry on the first call, so search without it for the report.
+      const deadEnd = deadEndOf(storeModel({ ...facts, endsMs }), operations) ?? pruned;
       const [{ keys }, next] = this.#revisions.slice(deadEnd.state.at);
       const state = { ...deadEnd.state, keys: sorted(keys), next: next?.changes };
       history.failAt('the store', { ...deadEnd, state });
