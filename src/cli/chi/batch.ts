@@ -70,6 +70,8 @@ Examples:
   balsa chi batch examples/chistributed --repeat 1000 --virtual-time
   balsa chi batch scripts --repeat 10 --parallel 4 --transcripts out --junit report.xml
 
+In a project that has balsa installed, examples/ is in node_modules/balsa/.
+
 Exit codes:
   0    every run passed: it finished, every line could be run, and its output was as expected
   1    a run failed

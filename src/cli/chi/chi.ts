@@ -44,6 +44,8 @@ Examples:
   balsa chi -c nodes="a b c"
   balsa chi batch examples/chistributed --repeat 10
 
+In a project that has balsa installed, examples/ is in node_modules/balsa/.
+
 Exit codes:
   0    the input ended, quit was run, or a node crashed on startup
   1    a Raft invariant was violated (checked only with --virtual-time)

@@ -39,6 +39,8 @@ Examples:
   balsa run -c nodes="a b c d e" script.chi
   echo 'start -n a' | balsa run -c nodes=a -
 
+In a project that has balsa installed, examples/ is in node_modules/balsa/.
+
 Exit codes:
   0    the script finished, and every line could be run
   1    a line could not be run, the script has no commands, or a node crashed on startup

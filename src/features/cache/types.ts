@@ -31,7 +31,7 @@ export interface CacheOptions {
   readonly storeWaitMs?: number | undefined;
   /**
    * How long `getOrLoad` waits for another caller that is loading the key, in milliseconds. After
-   * that, each waiting `Cache` object starts a load of its own, and the first result is cached. A
+   * that, each waiting `Cache` object starts its own load, and the first result is cached. A
    * call waits for at most two loads, unless a loading process dies. Default: 30,000.
    */
   readonly loadWaitMs?: number | undefined;
