@@ -10,6 +10,8 @@
  *
  * All clients in a thread share one budget. Waiting reads resume in FIFO order, one per microtask,
  * so that the time the application spends on a result is counted before the next read resumes.
+ * New reads queue behind those left over from an earlier iteration. Otherwise, the first loops to
+ * resume would use up the budget, and the others would wait for many iterations.
  */
 import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
 
@@ -70,6 +72,8 @@ export class ReadBudget {
    * Invariant: while any read is waiting, `#resumeWaiting` is either scheduled or resuming reads.
    */
   #state: 'free' | 'ordered' | 'spent' = 'free';
+  /** Whether `#resumeWaiting` has yet to resume reads from an earlier iteration. */
+  #hasBacklog = false;
   #sliceBeganMs = 0;
   #checkedMs = 0;
   /**
@@ -87,7 +91,12 @@ export class ReadBudget {
     this.#loop = loop;
   }
 
-  /** Counts a read, and returns true if the budget is spent and the read must wait. */
+  /** Counts the first read of a call, and returns true if the call must wait for its turn. */
+  mustWait(): boolean {
+    return this.#hasBacklog || this.isSpent();
+  }
+
+  /** Counts a further read of a call that has had its turn, and returns true if it must wait. */
   isSpent(): boolean {
     this.#reads += 1;
     return this.#reads >= this.#readsMax && (this.#state === 'spent' || this.#check());
@@ -98,8 +107,8 @@ export class ReadBudget {
   }
 
   /**
-   * Calls `resume` in a later event-loop iteration. Call this only after `isSpent` returned true.
-   * `resume` must not throw.
+   * Calls `resume` when it is this read's turn. Call this only after `mustWait` or `isSpent`
+   * returned true. `resume` must not throw.
    */
   defer(resume: () => void, owner?: object): void {
     this.#arriving.push({ owner, resume, result: undefined });
@@ -145,11 +154,13 @@ export class ReadBudget {
     this.#state = 'free';
     this.#reads = 0;
     this.#sliceBeganMs = this.#loop.nowMs(0);
-    while (this.waiting > 0 && !this.isSpent()) {
+    for (let backlog = this.waiting; this.waiting > 0 && !this.isSpent(); backlog -= 1) {
+      this.#hasBacklog = backlog > 1;
       if (this.#leaving.length === 0) this.#leaving = this.#arriving.splice(0).reverse();
       resume(this.#leaving.pop() as WaitingRead);
       await undefined;
     }
+    this.#hasBacklog = false;
   }
 }
 

@@ -217,7 +217,7 @@ class TransactionLoop<T> implements RunOwner {
     this.#deadline[Symbol.dispose]();
     this.locker.end();
     // A loop of transactions that send no requests must not starve the event loop.
-    return !this.#hasResponse && readBudget?.isSpent() ? readBudget.wait() : undefined;
+    return !this.#hasResponse && readBudget?.mustWait() ? readBudget.wait() : undefined;
   }
 
   #done(value: T): T {

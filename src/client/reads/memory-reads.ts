@@ -72,9 +72,13 @@ export class MemoryReads {
     this.#keyBuffer = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) };
   }
 
-  /** Whether the read budget is spent, so that the event loop must run before the next read. */
+  /** Whether a new read must wait for its turn in the read budget. */
   mustWait(): boolean {
-    return this.#budget.isSpent() && !this.#isClosed && this.#reader?.isOpen === true;
+    return this.#budget.mustWait() && this.#canPostpone();
+  }
+
+  #canPostpone(): boolean {
+    return !this.#isClosed && this.#reader?.isOpen === true;
   }
 
   /**
@@ -200,7 +204,7 @@ export class MemoryReads {
    * is spent.
    */
   noValues(): Promise<never[]> {
-    return this.#budget.isSpent() ? this.#budget.wait([]) : Promise.resolve([]);
+    return this.#budget.mustWait() ? this.#budget.wait([]) : Promise.resolve([]);
   }
 
   /**
@@ -231,7 +235,7 @@ export class MemoryReads {
       values.push(this.#decode(reader, key, length));
       if (values.length === keys.length) return values;
       // A read of revision 0 cannot be resumed later, because 0 means "current".
-    } while (revision === 0 || !this.mustWait());
+    } while (revision === 0 || !(this.#budget.isSpent() && this.#canPostpone()));
     return this.#postpone(call.signal, () => {
       const rest = (past: number): ReturnType<MemoryRead<unknown[]>> | undefined =>
         reader.begin(past) ? this.#fill(reader, list, values) : undefined;

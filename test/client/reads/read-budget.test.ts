@@ -79,3 +79,31 @@ test('a read that waits can be aborted', async (t) => {
   await t.throwsAsync(cluster.run(read), { message: 'enough' });
   await cluster.run(before);
 });
+
+const smallReads: Record<string, (store: Store) => Promise<unknown>> = {
+  get: (store) => store.get('a'),
+  has: (store) => store.has('a'),
+  getMany: (store) => store.getMany(['a', 'missing']),
+  'getMany without keys': (store) => store.getMany([]),
+  'an empty transaction': (store) => store.transaction(() => undefined),
+};
+
+for (const [name, read] of Object.entries(smallReads)) {
+  test(`loops of ${name} do not overtake the reads that are waiting`, async (t) => {
+    using cluster = await written();
+    // In the simulator, a spent budget is renewed after 1 ms.
+    const endMs = cluster.time.nowMs() + 6;
+    let longestMs = 0;
+    const loop = async (): Promise<void> => {
+      while (cluster.time.nowMs() < endMs) {
+        const beganMs = cluster.time.nowMs();
+        await read(cluster.reader);
+        longestMs = Math.max(longestMs, cluster.time.nowMs() - beganMs);
+      }
+    };
+
+    await cluster.run(Promise.all(Array.from({ length: 1_024 }, loop)));
+
+    t.true(longestMs < 2.5, `a read waited for ${longestMs} ms`);
+  });
+}
