@@ -77,7 +77,10 @@ export const testedBy = [
     `test/runner/${name}`,
     [''],
   ]),
-  ...['ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md'].map((path) => [path, ['docs/docs.']]),
+  ...['ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'].map((path) => [
+    path,
+    ['docs/docs.'],
+  ]),
   // The checks of every run read these.
   ...['biome.json', 'knip.config.js', '.git'].map((path) => [path, []]),
 ];
