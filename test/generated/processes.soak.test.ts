@@ -1,4 +1,4 @@
-/** The generated programs on real processes of one shared store. The release check mixes releases. */
+/** The generated programs on real processes of one shared store. The `mixed` jobs mix releases. */
 import test from 'ava';
 import { seedsOf } from '../support/seeds.js';
 import { raftPrograms } from './programs.js';

@@ -15,7 +15,7 @@ import { installed } from '../package/project.js';
 import { directoryOf, type Lifetime } from '../support/directory.js';
 import { platforms } from './platforms.js';
 
-/** The release check has no time limit, but a tour that hangs must end. */
+/** The deep run has no time limit for a step, but a tour that hangs must end. */
 const minutesMax = 30;
 
 const [name = '', ...steps] = process.argv.slice(2);

@@ -15,7 +15,7 @@ const { readParts } = require('./parts.js');
 
 const soakFiles = filesOf(testPaths(), { mode: '1' });
 
-/** `FAIL` and `HANG` are words in the calls that do so. */
+/** A call that contains `FAIL` fails, one with `HANG` hangs, and one with `EDIT` changes a file. */
 const tool = `#!/bin/bash
 case "\${0##*/} $1" in
   'node --version') echo "\${VERSION:-v20.20.0}"; exit ;;
@@ -29,6 +29,7 @@ esac
 call="\${0##*/} $* [\${BALSA_SOAK-} \${BALSA_ONLY-}]"
 echo "$call" >>"$CALLS"
 if [[ -n "$HANG" && "$call" == *"$HANG"* ]]; then echo $$ >"$CALLS.pid"; exec sleep 300; fi
+if [[ -n "$EDIT" && "$call" == *"$EDIT"* ]]; then echo >>package.json; fi
 if [[ -n "$FAIL" && "$call" == *"$FAIL"* ]]; then echo '  1 test failed'; exit 1; fi
 echo '  1 test passed'
 `;
@@ -108,7 +109,7 @@ test.serial('the turns together run each job once, and each runs the fixed ones'
   );
   t.deepEqual(others.sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
-    ...['run.js bun', 'run.js deno', 'run.js f8e6013', 'run.js node', 'run.js node'],
+    ...['run.js 00f78ef', 'run.js bun', 'run.js deno', 'run.js node', 'run.js node'],
   ]);
 });
 
@@ -125,7 +126,9 @@ test.serial(
 
     await refuses(['99'], /there is no job "99"/);
     await refuses(['--since', 'nowhere'], /git finds no commit "nowhere"/);
-    await refuses(['--resume'], /is for the release check/);
+    await refuses(['--resume'], /only with the deep run/);
+    await refuses(['--release', '2'], /takes no arguments/);
+    await refuses(['--release', '--full'], /takes no arguments/);
     write('.ci/turn', 'next');
     await refuses([], /\.ci\/turn has "next"/);
     write('test/new/a.soak.test.ts');
@@ -153,7 +156,41 @@ test.serial('--since sees both places of a moved file, and one that git lacks', 
   t.deepEqual(await foldersSince('HEAD'), ['features', 'host']);
 });
 
-test.serial('a resumed release check runs what has not passed on these files', async (t) => {
+test.serial('the release check runs every kind of check once, with fewer seeds', async (t) => {
+  const { run } = repositoryOf(t);
+
+  const { status, output, called, soaked } = await run(['--release']);
+
+  t.is(status, 0, output);
+  t.regex(output, /commit \w{40} has passed the release check\n\d+ passed, 0 failed\n$/);
+  t.deepEqual(soaked.sort(), soakFiles);
+  t.notRegex(called, /\[full/);
+  const kinds = /npm cit|test:slow|knip|npm start|--shard \S+|\w+\/run\.js \w+|\[short/g;
+  t.deepEqual(called.match(kinds).sort(), [
+    ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short', 'knip'],
+    ...['npm cit', 'npm start'],
+    ...['arm64', 'bun', 'deno', 'node', 'node', 'wine'].map((name) => `platforms/run.js ${name}`),
+    ...['releases/run.js 00f78ef', 'test:slow', 'tests/run.js 00f78ef'],
+  ]);
+});
+
+test.serial('the release check passes only one unchanged commit without failures', async (t) => {
+  const { run } = repositoryOf(t);
+
+  const failing = await run(['--release'], { FAIL: 'run.js wine' });
+  const editing = await run(['--release'], { EDIT: 'knip' });
+  const edited = await run(['--release']);
+
+  for (const { status, output } of [failing, editing, edited]) {
+    t.not(status, 0);
+    t.notRegex(output, /has passed/);
+  }
+  t.regex(editing.output, /the commit is unchanged:\n M package\.json/);
+  t.regex(edited.output, /M package\.json\n.*Commit or stash/);
+  t.is(edited.called, '');
+});
+
+test.serial('a resumed deep run runs what has not passed on these files', async (t) => {
   const { write, run } = repositoryOf(t);
   const resumed = () => run(['--full', '--resume']);
 
@@ -168,9 +205,10 @@ test.serial('a resumed release check runs what has not passed on these files', a
   t.regex(first.output, /\d+ jobs have not passed yet/);
   t.deepEqual([...first.soaked, ...second.soaked].sort(), soakFiles);
   t.like(second, { status: 1 });
+  t.is(second.called.match(/generated\/releases\/run\.js/g).length, 5);
   t.notRegex(second.called, /npm cit/);
   t.deepEqual(third.called.match(/run\.js \w+|ava|knip/g), ['run.js wine']);
-  t.regex(third.output, /every job of the release check has passed/);
+  t.regex(third.output, /every job of the deep run has passed/);
   t.deepEqual(fourth.called.match(/run\.js \w+|ava|knip/g), ['knip']);
   t.deepEqual(fifth.soaked.sort(), soakFiles);
 });

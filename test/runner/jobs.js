@@ -7,14 +7,18 @@ import { groupsOf } from './groups.js';
 
 export const everyRun = ['quick', 'slow', 'checks', 'programs', 'seeds', 'mutants'];
 
-/** The releases whose processes can share a store with ours: 0.2.0 to 0.5.0. */
-const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013'];
+/** These jobs of every run are samples of the long jobs, so the release check leaves them out. */
+export const samples = ['seeds', 'mutants'];
 
-/** They take minutes under an emulator, or build an earlier release from the history of git. */
-export const releaseOnly = [
-  ...['platforms:wine', 'platforms:arm64'],
-  ...sharingReleases.map((commit) => `mixed:${commit}`),
-];
+/** The releases whose processes can share a store with ours: 0.2.0 to 0.6.0. */
+const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013', '00f78ef'];
+const previousRelease = sharingReleases.at(-1);
+
+/** These jobs are in no part, because they use an emulator or build an earlier release. */
+export const releaseOnly = ['platforms:wine', 'platforms:arm64', `mixed:${previousRelease}`];
+
+/** Only the deep run mixes the current code with releases before the previous one. */
+export const deepOnly = sharingReleases.slice(0, -1).map((commit) => `mixed:${commit}`);
 
 /** Stored bytes must not depend on the version of V8, and virtual time uses private fields of timers. */
 export const newestFolders = [
@@ -40,7 +44,7 @@ export function rotatingJobs(paths) {
   const shards = Array.from({ length: mutationShards }, (_, at) => `${at + 1}/${mutationShards}`);
   return new Map([
     ['newest', newestFolders],
-    [`old-tests:${sharingReleases.at(-1)}`, publicFolders],
+    [`old-tests:${previousRelease}`, publicFolders],
     ...['oldest', 'newest', 'bun', 'deno'].map((name) => [`platforms:${name}`, ['platforms/']]),
     ...shards.map((shard) => [`mutation:${shard}`, ['mutation/']]),
     ...Array.from(groupsOf(paths, { mode: '1' }), ([group, files]) => [`soak:${group}`, files]),

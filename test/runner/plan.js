@@ -2,6 +2,7 @@
  * What .ci/run asks for:
  *
  *     steps [--full] [--resume STAMP] [--since COMMIT] [NAME...]   the jobs of each step, on a line
+ *     steps --release                                              those of the release check
  *     files JOB...                                                 their files, for BALSA_ONLY
  *     part                                                         the number of this turn's part
  */
@@ -11,7 +12,7 @@ import { parseArgs } from 'node:util';
 import { filesOf, testPaths } from './groups.js';
 import { filesOfSeedsJob, rotatingJobs } from './jobs.js';
 import { faultsOf, readParts, readTurn } from './parts.js';
-import { jobsOf, passedJobs, stepsOf } from './steps.js';
+import { jobsOf, passedJobs, releaseJobs, stepsOf } from './steps.js';
 import { changedSince, touchedTests } from './touched.js';
 
 const root = new URL('../../', import.meta.url);
@@ -35,9 +36,9 @@ function touchedJobs(commit) {
 const commands = {
   steps(args) {
     const [flag, word] = [{ type: 'boolean' }, { type: 'string' }];
-    const options = { full: flag, resume: word, since: word };
+    const options = { full: flag, release: flag, resume: word, since: word };
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
-    const { full: isFull = false, resume, since } = values;
+    const { full: isFull = false, release: isRelease = false, resume, since } = values;
     const parts = readParts();
     const faults = faultsOf(parts, [...rotating.keys()]);
     if (faults.length > 0) throw new RangeError(`${faults.join('; ')}. Edit .ci/parts.json.`);
@@ -45,8 +46,9 @@ const commands = {
     const isNamed = since === undefined || positionals.length > 0;
     const named = isNamed ? jobsOf(positionals, { parts, part: readTurn().part, isFull }) : [];
     const passed = passedJobs(textOf(new URL('.ci/passed.log', root)), resume);
-    const jobs = [...named, ...(since === undefined ? [] : touchedJobs(since))];
-    // The release check can be resumed after each part. Else one batch keeps the cores busy.
+    const touched = since === undefined ? [] : touchedJobs(since);
+    const jobs = isRelease ? releaseJobs(parts) : [...named, ...touched];
+    // The deep run can be resumed after each part. Otherwise, one batch keeps the cores busy.
     const batches = isFull ? parts : [[...rotating.keys()]];
     const left = jobs.filter((job) => !passed.has(job));
     for (const step of stepsOf(left, batches)) console.log(step.join(' '));

@@ -1,16 +1,17 @@
 /** What one run of .ci/run does. A step is one command: a job, or all groups of the soak in a part. */
-import { everyRun, releaseOnly } from './jobs.js';
+import { deepOnly, everyRun, releaseOnly, samples } from './jobs.js';
 
 /**
  * The jobs that names stand for. A name is a job, the number of a part, or a kind such as `soak`.
- * Without a name: all for a release, and else those of every run and the part of the turn.
+ * Without a name, these are all jobs in the deep run, and otherwise the jobs of every run and the
+ * current part.
  * @param {readonly string[]} names
  * @param {{ parts: readonly string[][], part: number, isFull: boolean }} run
  * @returns {string[]}
  */
 export function jobsOf(names, { parts, part, isFull }) {
   const usual = [...everyRun, ...parts.flat()];
-  const all = [...usual, ...releaseOnly];
+  const all = [...usual, ...releaseOnly, ...deepOnly];
   if (names.length === 0) return isFull ? all : [...everyRun, ...parts[part - 1]];
   return names.flatMap((name) => {
     if (all.includes(name)) return name;
@@ -27,6 +28,15 @@ export function jobsOf(names, { parts, part, isFull }) {
 }
 
 /**
+ * The jobs of the release check, which has every kind of check once.
+ * @param {readonly string[][]} parts
+ * @returns {string[]}
+ */
+export function releaseJobs(parts) {
+  return [...everyRun.filter((job) => !samples.includes(job)), ...parts.flat(), ...releaseOnly];
+}
+
+/**
  * The steps for some jobs. `quick` comes first, because it installs and builds for the others.
  * @param {readonly string[]} jobs
  * @param {readonly (readonly string[])[]} batches Groups of one batch run side by side.
@@ -38,7 +48,7 @@ export function stepsOf(jobs, batches) {
     ...batch.filter((job) => !isSoak(job)).map((job) => [job]),
     batch.filter(isSoak),
   ];
-  return [everyRun, ...batches, releaseOnly]
+  return [everyRun, releaseOnly, ...batches, deepOnly]
     .flatMap((batch) => ofBatch(batch.filter((job) => jobs.includes(job))))
     .filter((step) => step.length > 0);
 }

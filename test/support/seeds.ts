@@ -1,11 +1,12 @@
 /**
  * The seeds of the tests. One commit always gets the same ones.
  *
- *     npm test               a few fixed seeds
- *     npm run soak           a twentieth of the full count, chosen by the checksum of the source
- *     npm run release-check  the full count of fixed seeds
+ *     npm test          a few fixed seeds
+ *     npm run soak      a twentieth of the full count, chosen by the checksum of the source
+ *     npm run deep-run  the full count of fixed seeds
  *
- * The last two also run each seed that has ever failed. So does every run of CI, with
+ * The release check uses the seeds of the soak.
+ * The soak and the deep run add each seed that has ever failed. So does every run of CI, with
  * `BALSA_SOAK=failed`, and it adds a few fresh seeds of the generated programs.
  */
 import { createRequire } from 'node:module';
