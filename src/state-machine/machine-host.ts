@@ -289,20 +289,40 @@ export class MachineHost {
   }
 }
 
-/** Creates the third argument of `apply`. The seed is the command's position in the log. */
+/**
+ * The third argument of `apply`. `random` is an accessor, so that it can be destructured but is not
+ * part of `{ ...context }`. A state machine may store that copy, and a function cannot be encoded.
+ */
+export class ApplyContext implements MachineContext {
+  readonly nowMs: number;
+  readonly version: string | undefined;
+  #random: () => number;
+
+  constructor(nowMs: number, version: string | undefined, random: () => number) {
+    this.nowMs = nowMs;
+    this.version = version;
+    this.#random = random;
+  }
+
+  get random(): () => number {
+    return this.#random;
+  }
+
+  set random(random: () => number) {
+    this.#random = random;
+  }
+}
+
+/** Creates the context of a command. The seed is the command's position in the log. */
 function contextOf(
   { clientId, firstSerial }: BatchReader,
   { index, position, nowMs, version }: LoggedCommand,
 ): MachineContext {
   let prng: Prng | undefined;
-  return {
-    nowMs,
-    version: version || undefined,
-    random: () => {
-      prng ??= new Prng(`${index} ${clientId} ${firstSerial} ${position}`);
-      return prng.next();
-    },
-  };
+  return new ApplyContext(nowMs, version || undefined, () => {
+    prng ??= new Prng(`${index} ${clientId} ${firstSerial} ${position}`);
+    return prng.next();
+  });
 }
 
 /**

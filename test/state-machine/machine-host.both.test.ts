@@ -418,7 +418,7 @@ test('the stored outcome of an apply that returns a promise is that of earlier r
 
 test('the context can be destructured, and its random numbers are those of earlier releases', (t) => {
   const machine = withClient({
-    apply: (_command, _index, { nowMs, ...rest }) => [nowMs, ...[0, 1].map(rest.random)],
+    apply: (_command, _index, { nowMs, random }) => [nowMs, ...[0, 1].map(random)],
   });
 
   const [, second] = apply(machine, 2, { ...by(7, 'a', 'b'), timeMs: 50 });
@@ -426,4 +426,20 @@ test('the context can be destructured, and its random numbers are those of earli
   // The seed is the index, the client, the first serial number and the position in the batch.
   const prng = new Prng('2 1 7 1');
   t.deepEqual(second.result, [50, prng.next(), prng.next()]);
+});
+
+test('a copy of the context contains only data, so a state machine can store or return it', (t) => {
+  const machine = withClient({ apply: (_command, _index, context) => ({ ...context }) });
+
+  const [first] = apply(machine, 2, { ...by(1, 'a'), timeMs: 50 });
+
+  t.deepEqual(first.result, { nowMs: 50, version: undefined });
+});
+
+test('a state machine can replace the random function of its context', (t) => {
+  const machine = withClient({
+    apply: (_command, _index, context) => Object.assign(context, { random: () => 0.5 }).random(),
+  });
+
+  t.is(apply(machine, 2, by(1, 'a'))[0].result, 0.5);
 });

@@ -9,6 +9,7 @@ import { crc32 } from 'node:zlib';
 import { tryOrUndefined } from '../../../base/errors.js';
 import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
+import { ApplyContext } from '../../../state-machine/machine-host.js';
 import { piecesOf } from '../../../state-machine/machine-snapshot.js';
 import {
   areEquivalentEncodings,
@@ -82,7 +83,9 @@ export class MachineHistory {
         const random = (): number => draws[draws.push(context.random()) - 1] as number;
         let reply: Reply = 'throws';
         try {
-          const result = run(() => machine.apply(value, index, { nowMs, version, random }));
+          const result = run(() =>
+            machine.apply(value, index, new ApplyContext(nowMs, version, random)),
+          );
           reply = replyOf(() => result);
           return result;
         } finally {

@@ -9,7 +9,7 @@ import { Prng } from '../../../base/prng.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
 import { type MachineFunction, requireSynchronous } from '../../../protocol/synchronous.js';
-import { MachineHost } from '../../../state-machine/machine-host.js';
+import { ApplyContext, MachineHost } from '../../../state-machine/machine-host.js';
 import { piecesOf } from '../../../state-machine/machine-snapshot.js';
 import { messageOf } from '../simulation-error.js';
 import { decode, type Reply, replyOf } from './compare.js';
@@ -57,7 +57,7 @@ export class Instance {
       further ??= new Prng(index);
       return recorded.next().value ?? further.next();
     };
-    const context = { nowMs, version, random };
+    const context = new ApplyContext(nowMs, version, random);
     return this.#reply('apply', () => this.#machine.apply(decode(bytes), index, context), nowMs);
   }
 

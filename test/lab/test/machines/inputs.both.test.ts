@@ -128,6 +128,16 @@ test('a query that draws a random number for a log is still compared @slow', asy
   t.regex((await failureOf(options, reserve)).message, /snapshot\(\) omits part of the state/);
 });
 
+test('a copy of the context contains only data, on the nodes and in the replay @slow', async (t) => {
+  const apply = 'structuredClone({ ...arguments[2] });';
+  const { options } = seatsWith(t, { apply });
+  await t.notThrowsAsync(simulate({ ...options, seeds: 1 }, reserve));
+
+  // If the replay threw on both instances, it would miss this bug.
+  const buggy = seatsWith(t, { apply: `${apply} user += new Date().getFullYear();` });
+  t.regex((await failureOf(buggy.options, reserve)).message, /The clock is read/);
+});
+
 const open = 'open(Math.random());';
 const harmless = [
   { create: open, restore: open, apply: open, snapshot: open },
