@@ -40,8 +40,6 @@ export class Environment implements SimulationContext {
    * window would loop once for each interval that the clock has jumped.
    */
   clockOffsetMs: number;
-  /** Whether the latest call drew a random number. */
-  hasDrawnRandom = false;
   readonly unhandled: Map<object, unknown> = new Map();
   readonly #inputs: Inputs;
   readonly #timers = new Set<() => void>();
@@ -65,7 +63,6 @@ export class Environment implements SimulationContext {
     this.#latestLogTimeMs = Math.max(this.#latestLogTimeMs, logTimeMs);
     this.#logTimeMs = caller === 'query' ? logTimeMs : this.#latestLogTimeMs;
     this.#pinnedRandom = undefined;
-    this.hasDrawnRandom = false;
     return within(this, call);
   }
 
@@ -88,7 +85,6 @@ export class Environment implements SimulationContext {
   }
 
   random(): number {
-    this.hasDrawnRandom = true;
     // A query may return a random result, so all instances get the same numbers there.
     if (this.#caller !== 'query') {
       const isPinned = this.#inputs.isPinned('random', this.#caller);

@@ -57,16 +57,21 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
  * `createStateMachine` drew, such as an id for diagnostics.
  */
 export function withComparableQueries(script: Script, maker: InstanceFactory): Script {
-  const one = new Instance(maker);
-  if (!one.environment.hasDrawnRandom) return script;
-  const other = new Instance(maker);
+  let draws: number[] = [];
+  let repeated: number[] = [];
+  const record = (): number => draws[draws.push(maker.random()) - 1] as number;
+  const one = new Instance({ ...maker, random: record });
+  if (draws.length === 0) return script;
+  const other = new Instance({ ...maker, random: () => repeated.shift() ?? maker.random() });
   let { queries } = script;
   for (const round of script.rounds) {
     for (const command of round) {
+      // Both instances get the same numbers in `apply`, so that a bug there removes no query.
+      draws = [];
       one.apply(command);
-      // From here on, a difference could be a bug in `apply`.
-      if (one.environment.hasDrawnRandom) return { ...script, queries };
+      repeated = draws;
       other.apply(command);
+      repeated = [];
     }
     queries = queries.filter(
       (encodedQuery) =>

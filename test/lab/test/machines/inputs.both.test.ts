@@ -138,6 +138,13 @@ test('a copy of the context contains only data, on the nodes and in the replay @
   t.regex((await failureOf(buggy.options, reserve)).message, /The clock is read/);
 });
 
+test('a query may return an instance id, even if apply draws random numbers @slow', async (t) => {
+  const query = 'return holds[seat] && [id, holds[seat].user]';
+  const { options } = seatsWith(t, { create: 'const id = randomUUID();', query });
+
+  await t.notThrowsAsync(simulate({ ...options, seeds: 1 }, reserve));
+});
+
 const open = 'open(Math.random());';
 const harmless = [
   { create: open, restore: open, apply: open, snapshot: open },
