@@ -9,12 +9,14 @@
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
 import { warmupOf } from '../harness/settings.js';
 import { knownBytesOf, sendMs, worstRoundTripMs } from './latency-model.js';
-import { heartbeatOf, type Point } from './point.js';
+import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 
 /** The approximate size of a write apart from its value: the key and the command header. */
 const overheadBytes = 20;
 /** The approximate size of a heartbeat plus the empty AppendEntries that accompanies it. */
 const heartbeatBytes = 92;
+/** The longest queue of writes that a run waits for. A longer one would make it take minutes. */
+export const backlogMsMax = 30_000;
 
 /**
  * The fraction of a busy link's bandwidth that heartbeats use. It is below 1 for all valid flags.
@@ -53,4 +55,12 @@ export function backlogMs(point: Point): number {
   const excessMsPerSecond = Math.max(0, rate * (1 - readRatio) * writeMs - 1_000);
   const growthMs = excessMsPerSecond * Math.max(seconds, warmupOf(point));
   return Math.min(outstanding * writeMs, writeMs + growthMs);
+}
+
+/**
+ * Whether writes would queue for too long. A long election timeout raises the limit, because it
+ * shows that the user is prepared to wait longer.
+ */
+export function isCongested(point: Point): boolean {
+  return backlogMs(point) > Math.max(backlogMsMax, 5 * electionTimeoutOf(point));
 }

@@ -5,7 +5,7 @@
  * writes.
  */
 import type { ClusterOptions } from '../../src/cluster/public-options.js';
-import { backlogMs } from './backlog.js';
+import { backlogMs, isCongested } from './backlog.js';
 import { electionTimeoutOf, heartbeatOf, type Point, usualTimeoutMsMin } from './point.js';
 
 export function clusterOptionsOf(point: Point): ClusterOptions {
@@ -29,10 +29,12 @@ export function clusterOptionsOf(point: Point): ClusterOptions {
 }
 
 /**
- * The timeout of a call in milliseconds. It allows for two elections, and for a queue of writes.
+ * The timeout of a call in milliseconds. It allows for two elections, and for a queue of writes
+ * unless that is too long to wait for.
  */
 export function requestTimeoutOf(point: Point): number {
-  return Math.max(5_000, 5 * electionTimeoutOf(point), Math.ceil(3 * backlogMs(point)));
+  const queueMs = isCongested(point) ? 0 : Math.ceil(3 * backlogMs(point));
+  return Math.max(5_000, 5 * electionTimeoutOf(point), queueMs);
 }
 
 /**

@@ -4,11 +4,12 @@
  *
  * There are three such cases: the election timeout is too short for the delay or loss, heartbeats
  * use most of the bandwidth, or writes would queue for too long. Each error suggests flags that fix
- * it.
+ * it. A long queue, and a round trip just below the election timeout, are rejected only in virtual
+ * time. Release 0.6.0 accepted them on real threads, where they often give useful results.
  */
 import { count, ms } from '../../src/base/format/figures.js';
 import { optionError } from '../../src/base/options/options.js';
-import { backlogMs, heartbeatShareOf, writeCostMs } from './backlog.js';
+import { backlogMs, backlogMsMax, heartbeatShareOf, isCongested, writeCostMs } from './backlog.js';
 import { resendIntervalOf, tickOf } from './cluster-options.js';
 import {
   advisedTimeoutMs,
@@ -19,11 +20,6 @@ import {
 } from './latency-model.js';
 import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 
-/**
- * The longest accepted queue of writes. A run waits for its last write, so a longer queue would
- * make it take minutes.
- */
-const backlogMsMax = 30_000;
 /** The largest fraction of a link that heartbeats may use. Elections and writes need the rest. */
 const heartbeatShareMax = 0.75;
 /** Up to this loss rate, a cluster that loses its leader soon elects another. */
@@ -40,7 +36,7 @@ export function checkNetworks(points: readonly Point[]): void {
   const [worst] = unstable.sort((one, other) => advisedTimeoutMs(other) - advisedTimeoutMs(one));
   if (worst !== undefined) throw timeoutError(worst);
   for (const point of points) checkHeartbeats(point);
-  const congested = points.filter(isCongested);
+  const congested = points.filter((point) => point.virtualTime && isCongested(point));
   const [slowest] = congested.sort((one, other) => writeCostMs(other) - writeCostMs(one));
   if (slowest !== undefined) throw backlogError(slowest);
 }
@@ -49,8 +45,9 @@ export function checkNetworks(points: readonly Point[]): void {
 function timeoutProblemOf(point: Point): string | undefined {
   const { nodes, lossRate = 0 } = point;
   const timeoutMs = electionTimeoutOf(point);
-  if (worstRoundTripMs(point) > timeoutMs - tickOf(point)) {
-    return `a round trip to a majority takes up to ${ms(worstRoundTripMs(point))}`;
+  const tripMs = worstRoundTripMs(point);
+  if (tripMs >= timeoutMs || (point.virtualTime && tripMs > timeoutMs - tickOf(point))) {
+    return `a round trip to a majority takes up to ${ms(tripMs)}`;
   }
   if (worstCallMs(point) >= resendIntervalOf(point)) {
     return `responding to a client takes up to ${ms(worstCallMs(point))}`;
@@ -74,14 +71,6 @@ function timeoutError(point: Point): Error {
       `where ${timeoutProblemOf(point)}. To fix this, ` +
       `${alternative}${timeoutAdvice(point)}.`,
   );
-}
-
-/**
- * Whether writes would queue for too long. A long election timeout raises the limit, because it
- * shows that the user is prepared to wait longer.
- */
-function isCongested(point: Point): boolean {
-  return backlogMs(point) > Math.max(backlogMsMax, 5 * electionTimeoutOf(point));
 }
 
 function backlogError(point: Point): Error {

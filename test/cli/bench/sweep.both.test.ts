@@ -3,6 +3,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
+import { requestTimeoutOf } from '../../../benchmarks/cluster/cluster-options.js';
+import { pointOf } from '../../../benchmarks/cluster/point.js';
+import { checkPoints } from '../../../benchmarks/cluster/point-checks.js';
 import { measurePoint } from '../../../benchmarks/cluster/sweep.js';
 import { directoryOf } from '../../support/directory.js';
 import { hangMs } from '../../support/hang.js';
@@ -96,6 +99,15 @@ test.serial(
     t.notRegex(readFileSync(html, 'utf8'), /NaN|undefined|<script|href=|src=/);
   },
 );
+
+test('a network that 0.6.0 accepted is accepted on real threads', (t) => {
+  const jitter = pointOf({ delayMs: 40, jitterMs: 32 });
+  const largeValues = pointOf({ bytesPerSecond: 1e6, valueBytes: 32_768, keys: 100 });
+
+  t.notThrows(() => checkPoints([jitter]));
+  t.notThrows(() => checkPoints([largeValues]));
+  t.is(requestTimeoutOf(largeValues), 5_000);
+});
 
 soak('heal keeps the network delay, and a run with a permanent crash is verified', async (t) => {
   const fault = '--fault isolate-n3@0s,heal@0.1s,crash-leader@0.4s --election-timeout-ms 500';
