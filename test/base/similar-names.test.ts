@@ -107,6 +107,11 @@ test('an error does not repeat a password that is part of an invalid value', (t)
     'etcd://host?password=S3cret&user=ann',
     '{"password": "S3cret"}',
     { password: 'S3cret' },
+    'etcd://ann:base/S3cret@host',
+    `etcd://ann:${'S3cret'.repeat(30)}@host`,
+    '{"password": "a&S3cret"}',
+    { password: 'a&S3cret' },
+    { password: "it's S3cret" },
   ]) {
     const { message } = invalidValue('target', value, 'a directory');
 

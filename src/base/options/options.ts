@@ -307,8 +307,15 @@ export function unknownNode(id: string, known: Iterable<string>): RaftError {
 
 const textLengthMax = 100;
 
-/** Matches the password in a URL or its query, in JSON text, or in a printed object. */
-const passwords = /(?<=\/\/[^\s/:]*:)[^\s/]+(?=@)|(?<=password(?:=|": ?"|: '))[^'"&]+/gi;
+const passwordForms = [
+  // In a URL, even if the URL was shortened before its `@`.
+  /(?<=\/\/[^\s/:]*:)\S+(?=@|'\.\.\. \d+ more)/,
+  // In the query of a URL.
+  /(?<=password=)[^'"&]+/,
+  // In JSON text or a printed object.
+  /(?<=password"?: ?")[^"]+|(?<=password: ')[^']+/,
+];
+const passwords = new RegExp(passwordForms.map(({ source }) => source).join('|'), 'gi');
 
 /** Masks the passwords in text that an error message repeats. */
 export function withoutPasswords(text: string): string {
