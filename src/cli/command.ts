@@ -4,6 +4,7 @@
  */
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../base/errors.js';
+import { withoutPasswords } from '../base/options/options.js';
 import { printableLines } from '../base/runtime/printable.js';
 import { checkArguments } from './argument-check.js';
 import type { Terminal } from './terminal/terminal.js';
@@ -114,7 +115,9 @@ export function failureOf(error: unknown): Failure {
     return failureOf(error.cause);
   if (isRaftError(error)) {
     const code = badInputCodes.has(error.code) ? exitCode.badInput : exitCode.failed;
-    return { exitCode: code, text: `balsa: ${error.code}: ${printableLines(error.message)}` };
+    // Many errors repeat a path, which may be a URL with a password that was passed by mistake.
+    const message = printableLines(withoutPasswords(error.message));
+    return { exitCode: code, text: `balsa: ${error.code}: ${message}` };
   }
   // Any other error is a bug, so print its stack trace.
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

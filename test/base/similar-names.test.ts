@@ -119,4 +119,5 @@ test('an error does not repeat a password that is part of an invalid value', (t)
     t.notRegex(message, /S3cret/);
   }
   t.regex(invalidValue('key', 'password:7', 'bytes').message, /'password:7'/);
+  t.regex(invalidValue('module', 'file:///C:/@app/a.js', 'a URL').message, /C:\/@app/);
 });

@@ -3,7 +3,7 @@ import test from 'ava';
 import { benchmarks } from '../../benchmarks/catalogue.js';
 import { runCommandLine } from '../../src/cli/command-line.js';
 import { balsa, type Ended } from './balsa.js';
-import { inProcess } from './in-process.js';
+import { balsaHere, inProcess } from './in-process.js';
 
 const run = (args: readonly string[]): Promise<Ended> => inProcess(runCommandLine, args);
 
@@ -206,4 +206,13 @@ test('the process itself exits with the exit code, and prints the reason to stan
   t.is(ended.exitCode, 2);
   t.is(ended.stdout, '');
   t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --nodes is '0'; expected .*\n$/);
+});
+
+test('an error does not repeat the password of a URL that was given as a path', async (t) => {
+  for (const url of ['etcd://ann:S3cret@host', 'etcd://host?password=S3cret']) {
+    const { stderr } = await balsaHere(['get', 'x', '--data-dir', url]);
+
+    t.regex(stderr, /\*\*\*\S* does not exist/);
+    t.notRegex(stderr, /S3cret/);
+  }
 });

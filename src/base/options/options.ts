@@ -308,10 +308,10 @@ export function unknownNode(id: string, known: Iterable<string>): RaftError {
 const textLengthMax = 100;
 
 const passwordForms = [
-  // In a URL, even if the URL was shortened before its `@`.
-  /(?<=\/\/[^\s/:]*:)\S+(?=@|'\.\.\. \d+ more)/,
+  // In a URL, even if the URL was shortened before its `@`. `file:///C:/…` has none.
+  /(?<=(?<!\/)\/\/[^\s/:]*:)\S+(?=@|'\.\.\. \d+ more)/,
   // In the query of a URL.
-  /(?<=password=)[^'"&]+/,
+  /(?<=password=)[^\s'"&]+/,
   // In JSON text or a printed object.
   /(?<=password"?: ?")[^"]+|(?<=password: ')[^']+/,
 ];
