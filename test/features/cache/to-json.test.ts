@@ -130,6 +130,15 @@ test('cycles and shared references survive toJSON', (t) => {
   t.is(copy.one, copy.other);
 });
 
+test('a Buffer gets its JSON form only inside the result of toJSON, even if shared', (t) => {
+  const file = { bytes: Buffer.from('hi') };
+  const plain = { bytes: new Uint8Array(file.bytes) };
+  const converted = { id: { bytes: file.bytes.toJSON() }, friend: undefined };
+
+  t.deepEqual(copied([file, new User(file)]), [plain, converted]);
+  t.deepEqual(copied([new User(file), file]), [converted, plain]);
+});
+
 test('a toJSON that throws or recurses forever is rejected with the path of its object', (t) => {
   const cause = new Error('not loaded');
   const broken = withToJson({}, () => {

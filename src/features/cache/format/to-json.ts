@@ -63,8 +63,12 @@ export function customToJsonOf(object: object): ToJson | undefined {
 
 class Copier {
   readonly #options: ToJsonOptions;
-  /** The copy of each object, so that cycles and shared references are preserved. */
-  readonly #copies = new Map<object, unknown>();
+  /**
+   * The copy of each object, so that cycles and shared references are preserved. Buffers and errors
+   * are copied differently inside the result of a `toJSON`, so those copies are kept apart.
+   */
+  readonly #plainCopies = new Map<object, unknown>();
+  readonly #resultCopies = new Map<object, unknown>();
   /** The results of `toJSON`, by object and by the key that was passed to the method. */
   readonly #results = new Map<object, Map<string, unknown>>();
   /** The path to the part that is being copied, for error messages. */
@@ -83,6 +87,10 @@ class Copier {
     } catch (cause) {
       throw isRaftError(cause, 'RAFT_VALUE_TOO_LARGE') ? cause : notCloneable(cause, this.#path);
     }
+  }
+
+  get #copies(): Map<object, unknown> {
+    return this.#resultDepth > 0 ? this.#resultCopies : this.#plainCopies;
   }
 
   /**
