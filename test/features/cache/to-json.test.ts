@@ -139,6 +139,16 @@ test('a Buffer gets its JSON form only inside the result of toJSON, even if shar
   t.deepEqual(copied([new User(file), file]), [converted, plain]);
 });
 
+test('keys of a Map and members of a Set stay distinct if their toJSON results are equal', (t) => {
+  const [one, other] = [1, 2].map((secret) => withToJson({ secret }, () => 'same'));
+
+  const map = copied(new Map([one, other].map((key, at) => [key, at])));
+  const set = copied(new Set([one, other]));
+
+  t.is(JSON.stringify([...map]), '[["same",0],["same",1]]');
+  t.is(JSON.stringify([...set]), '["same","same"]');
+});
+
 test('a toJSON that throws or recurses forever is rejected with the path of its object', (t) => {
   const cause = new Error('not loaded');
   const broken = withToJson({}, () => {

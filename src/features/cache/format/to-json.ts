@@ -170,7 +170,8 @@ class Copier {
     const copy = new Map<unknown, unknown>();
     this.#copies.set(map, copy);
     for (const [key, value] of Map.prototype.entries.call(map)) {
-      copy.set(this.#convertChild(map, mapKey, key), this.#convertChild(map, key, value));
+      const newKey = distinctIn(copy, this.#convertChild(map, mapKey, key));
+      copy.set(newKey, this.#convertChild(map, key, value));
     }
     return copy;
   }
@@ -179,7 +180,7 @@ class Copier {
     const copy = new Set<unknown>();
     this.#copies.set(set, copy);
     for (const member of Set.prototype.values.call(set)) {
-      copy.add(this.#convertChild(set, undefined, member));
+      copy.add(distinctIn(copy, this.#convertChild(set, undefined, member)));
     }
     return copy;
   }
@@ -212,6 +213,14 @@ class Copier {
 }
 
 const ordinaryProperty = { enumerable: true, writable: true, configurable: true } as const;
+
+/**
+ * Two objects can have the same `toJSON` result, such as two dates for one instant. Wrapping the
+ * second result in an object keeps it from replacing the first in a `Map` or `Set`.
+ */
+function distinctIn(collection: Map<unknown, unknown> | Set<unknown>, key: unknown): unknown {
+  return collection.has(key) ? Object(key) : key;
+}
 
 function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null;
