@@ -116,7 +116,7 @@ test('an option that throws when read is rejected, with the thrown value as the 
   const error = refusalOf(() => checkOptions(boat, given));
 
   t.is(error.cause, boom);
-  t.regex(error.message, /^Cannot read the options: a getter threw Error: boom\.$/);
+  t.regex(error.message, /^Reading the options threw Error: boom\.$/);
 });
 
 const { proxy: revoked, revoke } = Proxy.revocable({}, {});

@@ -77,9 +77,9 @@ export function checkOption<T>(option: Option<T>, name: string, value: unknown):
     accepted = option.accept(value, name);
   } catch (error) {
     if (error instanceof RaftError) throw error;
-    // One of the caller's getters or proxies threw.
+    // One of the caller's getters, proxies or generators threw.
     const subject = name === '' ? 'the options' : `'${name}'`;
-    throw optionError(name, `Cannot read ${subject}: a getter threw ${describe(error)}.`, error);
+    throw optionError(name, `Reading ${subject} threw ${describe(error)}.`, error);
   }
   if (accepted === undefined) throw invalidValue(name, value, option.expected);
   return accepted;
