@@ -28,7 +28,7 @@ export const failedSeeds = {
     2, 42, 43, 62, 219, 270, 376, 432, 457, 462, 496, 597, 644, 762, 786, 1_300, 2_019, 573_900_006,
     2_093_200_030,
   ],
-  'generated cache': [29, 75, 84, 105, 136, 137, 151, 153, 199],
+  'generated cache': [29, 75, 84, 105, 136, 137, 151, 153, 199, 2_475_800_005],
   'generated machine': [],
   'generated processes': [],
   'generated in other hosts': [],

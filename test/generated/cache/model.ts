@@ -40,6 +40,17 @@ export function verifyCalls(facts: Facts): void {
   }
 }
 
+/** For how long at least one of the loads has run between these times. */
+function loadingMsOf(loads: readonly Source[], sinceMs: number, untilMs: number): number {
+  let [totalMs, countedUntilMs] = [0, sinceMs];
+  for (const load of loads.toSorted((one, other) => one.beginMs - other.beginMs)) {
+    const endMs = Math.min(load.endMs, untilMs);
+    totalMs += Math.max(0, endMs - Math.max(load.beginMs, countedUntilMs));
+    countedUntilMs = Math.max(countedUntilMs, endMs);
+  }
+  return totalMs;
+}
+
 class Model {
   readonly #facts: Facts;
   readonly #sources: Sources;
@@ -247,9 +258,13 @@ class Model {
     return (result.ticks - 1) * tickMs > boundMs && `it has taken longer than ${boundMs} ms`;
   }
 
-  /** On a healthy store, a call lasts no longer than two of the loads that it meets. */
+  /**
+   * On a healthy store, a call lasts no longer than two of the loads that it meets. In a crowded
+   * cache, its writes also wait for eviction, which `#delay` bounds. There, only the time in which a
+   * load of its key runs counts.
+   */
   #thirdLoad(read: Made): string | undefined {
-    const { clients } = this.#facts;
+    const { clients, crowdedMs } = this.#facts;
     const { beginMs, endMs } = read.outcome;
     const loads = this.#sources.loadsDuring(read.call.args[0], beginMs, endMs);
     const sinceMs = Math.min(beginMs, ...loads.map(({ made }) => made.sentMs));
@@ -259,7 +274,8 @@ class Model {
       Math.max(0, Math.min(one.endMs, endMs) - Math.max(one.beginMs, beginMs)),
     );
     const [first = 0, second = 0] = times.sort((one, other) => other - one);
-    return endMs - beginMs > first + second + overheadMs && 'it has taken longer than two loads';
+    const waitedMs = endMs < crowdedMs ? endMs - beginMs : loadingMsOf(loads, beginMs, endMs);
+    return waitedMs > first + second + overheadMs && 'it has taken longer than two loads';
   }
 
   #flawOfSet(made: Made): string | undefined {
