@@ -20,7 +20,7 @@ import {
 import type { SnapshotName } from './storage.js';
 import type { RecoveredRow } from './wal/wal-record.js';
 import { type RecoveredWal, recoverWal } from './wal/wal-recovery.js';
-import { missingFileError, segmentPath } from './wal/wal-segment.js';
+import { corruptionError, missingFileError, segmentPath } from './wal/wal-segment.js';
 
 export interface RecoveredState {
   readonly wal: RecoveredWal;
@@ -132,7 +132,9 @@ export class RowReader implements Disposable {
       this.#sequence = sequence;
     }
     const payload = Buffer.allocUnsafe(byteLength);
-    this.#file.read(payload, start);
+    if (this.#file.read(payload, start) < byteLength) {
+      throw corruptionError(this.#file.path, start, 'the file ends in the middle of an entry');
+    }
     return payload;
   }
 

@@ -3,7 +3,9 @@ import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { openFileStorage, type Storage, saveSnapshot } from '../../src/storage/index.js';
+import { RowReader, recoverState } from '../../src/storage/recovery.js';
 import { verifyLog } from '../../src/storage/wal/log-inspection.js';
+import { segmentPath } from '../../src/storage/wal/wal-segment.js';
 
 const directory = '/node';
 
@@ -115,4 +117,23 @@ test('verify fails if the disk takes no write', (t) => {
   fileSystem.faults = { fullChance: 1 };
 
   t.throws(() => [...storage.verify()], { code: 'RAFT_STORAGE_FAILED' });
+});
+
+test('an entry cannot be read from a segment that was cut short after its recovery', (t) => {
+  const { disk, storage } = filled();
+  storage.close();
+  const { wal } = recoverState(disk, directory);
+  const [row] = wal.rows;
+  const read = (): Buffer => {
+    using reader = new RowReader(disk, directory, wal);
+    return reader.read(row);
+  };
+  t.deepEqual(read(), Buffer.alloc(300, row.index));
+
+  const path = segmentPath(directory, row.sequence);
+  disk.remove(path);
+  using file = disk.open(path, 'create');
+  file.write(Buffer.alloc(row.start + 1), 0);
+
+  t.throws(read, { code: 'RAFT_STORAGE_CORRUPT' });
 });
