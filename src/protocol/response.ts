@@ -211,7 +211,9 @@ export class ResponseWriter {
       const message = `The response exceeds the size limit of ${this.#bytesMax} bytes. Read fewer keys at a time.`;
       throw new RaftError('RAFT_VALUE_TOO_LARGE', message);
     }
-    const bytes = Buffer.alloc(2 ** Math.ceil(Math.log2(end)));
+    // Only growing checks the limit, so the buffer must not have space beyond it.
+    const length = Math.min(2 ** Math.ceil(Math.log2(end)), responseStart + this.#bytesMax);
+    const bytes = Buffer.alloc(length);
     this.#bytes.copy(bytes, 0, 0, this.#at);
     this.#bytes = bytes;
     this.#view = viewOf(bytes);

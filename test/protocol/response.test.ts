@@ -85,6 +85,15 @@ test('the numbers in a response are read by position', (t) => {
   t.deepEqual([reader.number(), reader.number(1)], [7, 2 ** 40]);
 });
 
+test('a response of exactly the maximum length does not lift the limit', (t) => {
+  const writer = new ResponseWriter(2 ** 13);
+  writer.begin();
+  writer.push(outcome.ok, Buffer.alloc(2 ** 13 - 32));
+  t.is(writer.byteLength, 2 ** 13);
+
+  t.throws(() => writer.push(outcome.done), { code: 'RAFT_VALUE_TOO_LARGE' });
+});
+
 test('a response that exceeds its maximum length is rejected', (t) => {
   const writer = new ResponseWriter(2 ** 13);
 
