@@ -117,8 +117,12 @@ export class Relay {
     const hasMore =
       kind === clientFrame.partOfReply &&
       bytes.readUInt32LE(start) + partBytes < bytes.readUInt32LE(start + 4);
-    if (hasMore || kind === clientFrame.writePending) pending.sinceMs = this.#clock.nowMs();
-    else this.#forget(correlationId, pending);
+    if (hasMore || kind === clientFrame.writePending) {
+      pending.sinceMs = this.#clock.nowMs();
+      // Move it to the end, to keep the requests ordered by `sinceMs`.
+      this.#pending.delete(correlationId);
+      this.#pending.set(correlationId, pending);
+    } else this.#forget(correlationId, pending);
   }
 
   /** Routes a node's `watch` frame to the connection that owns its topic. */

@@ -1,0 +1,23 @@
+/** How the gateway keeps track of the requests that it has forwarded. */
+import test from 'ava';
+import { clientFrame } from '../../../src/protocol/frames.js';
+import { Relay } from '../../../src/sharing/gateway/relay.js';
+
+test('a write that is still pending does not keep a later, lost request from expiring', (t) => {
+  let nowMs = 0;
+  const link = { begin: () => true, end() {}, bytes: Buffer.alloc(8), offset: 0 };
+  const limits = { relayedMax: 10, relayedReadsMax: 10 };
+  const relay = new Relay({ link: () => link }, { nowMs: () => nowMs }, limits);
+  const connection = { reads: 0, send() {} };
+  const frame = { actor: 1, incarnation: 1, bytes: Buffer.alloc(8), start: 0, end: 8 };
+  relay.forward(connection, { ...frame, kind: clientFrame.write, correlationId: 1 });
+  relay.forward(connection, { ...frame, kind: clientFrame.read, correlationId: 2 });
+
+  nowMs = 5_000;
+  relay.routeResponse({ ...frame, kind: clientFrame.writePending, correlationId: 1 });
+
+  t.is(relay.oldestPendingMs, 5_000);
+  relay.expire(nowMs);
+  t.is(connection.reads, 0);
+  t.is(relay.oldestPendingMs, 0);
+});
