@@ -131,6 +131,22 @@ soak('a first start, an export and a restore reject if a sync fails', async (t) 
   await t.throwsAsync(createCluster({ dataDir: `${folder}/restored`, restoreFrom }), failed);
 });
 
+test.serial("a sync that fails during close is reported with the node's directory", async (t) => {
+  const dataDir = directoryOf(t);
+  const cluster = await createCluster({ size: 1, threads: 0, dataDir });
+  const messages: string[] = [];
+  cluster.on('storage-failed', ({ message }) => messages.push(message));
+  const fdatasync = (_: number, done: (error: Error) => void): unknown =>
+    setImmediate(done, new Error('EIO'));
+  await cluster.set('k', 1);
+  replaceInFs(t, { fdatasync });
+
+  await cluster.close();
+
+  t.is(messages.length, 1);
+  t.true(messages[0]?.includes(dataDir), messages[0]);
+});
+
 for (const [sync, when, status, files] of [
   ['fdatasync', 'before', 'rejected', []],
   ['fsync', 'after', 'fulfilled', ['backup']],

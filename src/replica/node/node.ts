@@ -322,7 +322,9 @@ class Node implements Behavior {
       if (this.#isAbandoned) return;
       // Files may have been removed since the last write. Report the failure so that it is not
       // lost.
-      const failure = storageFailure(error, 'closing the log', this.#context.data.self.id);
+      const { storage, self } = this.#context.data;
+      const place = storage.kind === 'file' ? storage.options.directory : self.id;
+      const failure = storageFailure(error, 'closing the log', place);
       this.#failed = new FailedNode(this.#context, packFailure(failure));
     }
   }
