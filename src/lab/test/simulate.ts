@@ -28,7 +28,6 @@ import {
   errorWithoutFaults,
   failureText,
   isAvaFailure,
-  printIfHidden,
   type SimulationError,
   simulationError,
 } from './simulation-error.js';
@@ -150,7 +149,6 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
         warnOfFailure(seed, result);
         throw reason;
       });
-      printIfHidden(error);
       throw error;
     }
     if (isRepeated) compareRuns(seed, result, await run());

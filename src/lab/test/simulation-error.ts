@@ -139,14 +139,6 @@ export function isAvaFailure(thrown: unknown): boolean {
 }
 
 /**
- * Prints the error if ava would hide it. After a failed `t.is`, ava shows only that assertion, and
- * not the error with which the test rejects.
- */
-export function printIfHidden(error: SimulationError): void {
-  if (isAvaFailure(error.cause)) console.error(`\n${error.message}\n`);
-}
-
-/**
  * Returns the frames of an error's stack that are outside Node.js, each preceded by a line break.
  */
 function framesOf(thrown: unknown): string {

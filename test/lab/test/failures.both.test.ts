@@ -202,3 +202,16 @@ soak('a long but finite wait is not reported as a hang', async (t) => {
     { seeds: 1 },
   );
 });
+
+test.serial('a failed assertion of ava, which would hide the error, prints it once', async (t) => {
+  const printed: string[] = [];
+  const { error: print } = console;
+  console.error = (text) => printed.push(text);
+  t.teardown(() => Object.assign(console, { error: print }));
+
+  const { message } = await failureOf({ faults: 'none' }, async () => {
+    throw Object.assign(new Error('by design'), { name: 'TestFailure' });
+  });
+
+  t.deepEqual(printed, [message]);
+});
