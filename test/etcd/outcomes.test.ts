@@ -1,7 +1,9 @@
 /** What a write says when it fails. A proxy before a real etcd loses, delays and forges answers. */
+
 import type { ExecutionContext } from 'ava';
 import { RaftError } from '../../src/base/errors.js';
 import { type EtcdOptions, openStore } from '../../src/index.js';
+import { refusingAddress } from '../support/refusing-address.js';
 import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 import { type Exchange, Relay } from './relay.js';
 
@@ -98,9 +100,10 @@ withEtcd(
 );
 
 withEtcd('a write to a member that cannot be reached is rejected', async (t) => {
-  await using store = await openStore(`${urlOf(await etcd())},127.0.0.1:1`);
+  const node = await refusingAddress(t);
+  await using store = await openStore(`${urlOf(await etcd())},${node}`);
 
-  const error = await t.throwsAsync(store.set('a', 1, { node: '127.0.0.1:1', timeoutMs: 200 }));
+  const error = await t.throwsAsync(store.set('a', 1, { node, timeoutMs: 200 }));
 
   t.like(error, { code: 'RAFT_TIMEOUT', ...rejected });
 });

@@ -1,4 +1,5 @@
 /** A store behind proxies and load balancers, and beside members that cannot serve. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
@@ -9,6 +10,7 @@ import { openEtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';
 import { until } from '../api/suite/stage.js';
 import { directoryOf } from '../support/directory.js';
+import { refusingAddress } from '../support/refusing-address.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 import { Balancer, listen, Relay } from './relay.js';
 
@@ -149,11 +151,12 @@ withEtcd(
     await (await openStore(url, { httpProxy: true })).close();
     t.true(tunnels > 0);
 
+    const nowhere = `etcd://${await refusingAddress(t)}`;
     for (const [httpProxy, message] of [
       [false, /proxy in the environment variable http_proxy is ignored unless 'httpProxy' is true/],
       [true, /proxy in the environment variable http_proxy is used/],
     ] as const) {
-      const opening = openStore('etcd://127.0.0.1:1', { httpProxy, requestTimeoutMs: 1_000 });
+      const opening = openStore(nowhere, { httpProxy, requestTimeoutMs: 1_000 });
       t.notRegex((await t.throwsAsync(opening, { message })).message, /hidden/);
     }
   },

@@ -1,4 +1,5 @@
 /** A watch gives every change or ends with an error, whatever happens to the history of etcd. */
+
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
 import type { RevisionChanges, Store } from '../../src/api/store.js';
@@ -8,6 +9,7 @@ import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';
 import { inShort } from '../api/suite/stage.js';
+import { refusingAddress } from '../support/refusing-address.js';
 import { ask, base64, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
 import { Balancer, Relay } from './relay.js';
 
@@ -145,8 +147,9 @@ async function backedUp(t: ExecutionContext) {
   const store: Store = await openStore(balancer.url, { ...patient, exactlyOnce: true });
   t.teardown(() => store.close());
   for (let at = 0; at < 10; at += 1) await store.set('counter', at);
+  const nowhere = await refusingAddress(t);
   const restore = async (writes: number): Promise<void> => {
-    balancer.choose = () => '127.0.0.1:1';
+    balancer.choose = () => nowhere;
     await members.kill(port);
     rmSync(directory, { recursive: true });
     renameSync(`${directory}.backup`, directory);

@@ -1,4 +1,5 @@
 /** What `openStore` says when a URL leads to no usable etcd. Each answer comes within its time. */
+
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createServer as createHttp2Server } from 'node:http2';
@@ -16,6 +17,7 @@ import { encode } from '../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { type EtcdOptions, openStore } from '../../src/index.js';
 import { directoryOf } from '../support/directory.js';
+import { refusingAddress } from '../support/refusing-address.js';
 import { soak, test } from '../support/soak.js';
 
 /** For servers that never answer. All others are refused at once, and need no limit. */
@@ -73,8 +75,7 @@ async function fakeEtcd(
 type Reply = (error: null, answer: Buffer) => void;
 
 soak('an address where nobody listens is named', async (t) => {
-  // A port that was free a moment ago may be given to another test. This one never is.
-  const told = await refusal(t, 'etcd://127.0.0.1:1', soon);
+  const told = await refusal(t, `etcd://${await refusingAddress(t)}`, soon);
 
   t.regex(
     told,
@@ -201,22 +202,15 @@ async function certificateIn(directory: string, address: string) {
 }
 
 test.serial('an invalid URL or option is rejected before anything is sent', async (t) => {
-  const url = 'etcd://127.0.0.1';
+  const address = await refusingAddress(t);
+  const url = `etcd://${address}`;
+  const notUrls = ['', ' ', address, `ann@${address}`, `etcd:/${address}`, 'undefined'];
+  const badPorts = ['etcd://127.0.0.1:0', 'etcd://127.0.0.1:65536'];
   const wrong: readonly (() => Promise<unknown>)[] = [
-    ...[
-      '',
-      ' ',
-      'localhost',
-      'a.example:2379',
-      '10.0.0.1',
-      '[::1]:2379',
-      'etcd:/a',
-      'undefined',
-    ].map((target) => () => openStore(target)),
-    () => openStore(url, { retry: true, exactlyOnce: false }),
-    ...['http://a:2379', 'etcd://', 'etcd://a:0', 'etcd://a:65536', 'etcd://a,'].map(
+    ...[...notUrls, ...badPorts, `http://${address}`, 'etcd://', `${url},`].map(
       (target) => () => openStore(target),
     ),
+    () => openStore(url, { retry: true, exactlyOnce: false }),
     () => openStore(url, { pasword: 'x' } as EtcdOptions),
     () => openStore(url, { password: 'x' }),
     () => openStore(url, { username: 'x' }),

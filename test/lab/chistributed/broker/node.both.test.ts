@@ -1,6 +1,7 @@
 /** The executable as the broker of chistributed sees it: processes, sockets, time. */
 import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.js';
 import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
+import { refusingAddress } from '../../../support/refusing-address.js';
 import { soak, test } from '../../../support/soak.js';
 import { type Answer, Broker, runNode } from './broker.js';
 
@@ -189,9 +190,10 @@ soak('a node that loses its broker reports it and exits with 1', async (t) => {
 });
 
 soak('a node that finds no broker reports it and exits with 1', async (t) => {
+  const endpoint = `tcp://${await refusingAddress(t)}`;
   const { exitCode, stderr } = await runNode([
-    ...['--node-name', 'a', '--pub-endpoint', 'tcp://127.0.0.1:1'],
-    ...['--router-endpoint', 'tcp://127.0.0.1:1'],
+    ...['--node-name', 'a', '--pub-endpoint', endpoint],
+    ...['--router-endpoint', endpoint],
   ]);
 
   t.is(exitCode, 1);
@@ -221,7 +223,8 @@ for (const [what, words, expected] of unusable) {
 }
 
 soak('an invalid endpoint is rejected with a one-line message and exit code 2', async (t) => {
-  const words = ['--node-name', 'a', '--pub-endpoint', 'here', ...router];
+  const endpoint = `tcp://${await refusingAddress(t)}`;
+  const words = ['--node-name', 'a', '--pub-endpoint', 'here', '--router-endpoint', endpoint];
   const { exitCode, stdout, stderr } = await runNode(words);
 
   t.is(exitCode, 2);
