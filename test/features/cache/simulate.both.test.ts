@@ -124,3 +124,23 @@ test('the page of a failed seed has the calls of a cache, and none of its keys',
   // The log of a node shows the prefix that `clear` has deleted.
   t.notRegex(data, /balsa-cache\/v1\/pages\/\w/);
 });
+
+test('callers in many processes wait for at most two loads, even if each load throws', async (t) => {
+  const loadMs = 5_000;
+  const load = async (): Promise<never> => {
+    await sleep(loadMs);
+    throw new Error('by design');
+  };
+  const loadsWaitedFor = async (store): Promise<number> => {
+    const beganMs = Date.now();
+    await assert.rejects(pagesOf(store).getOrLoad('/', load), { message: 'by design' });
+    return Math.floor((Date.now() - beganMs) / loadMs);
+  };
+  let counts: number[];
+
+  await simulate(quickly, async (sim) => {
+    counts = await Promise.all([...'abcde'].map((name) => sim.run(name, loadsWaitedFor)));
+  });
+
+  t.deepEqual(counts.toSorted(), [1, 2, 2, 2, 2]);
+});
