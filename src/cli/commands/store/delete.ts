@@ -53,7 +53,7 @@ are deleted. An empty prefix or bound is rejected.`,
       );
     }
     const keys = flags.onceRecords ? onceRange : named;
-    // Reject an empty prefix or bound, so that an unset shell variable cannot delete the whole store.
+    // Reject an empty prefix or bound, so that an unset shell variable cannot delete all keys.
     if (keys === undefined || (typeof keys === 'object' && Object.values(keys).includes(''))) {
       throw optionError(
         'the key',
