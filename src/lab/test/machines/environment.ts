@@ -40,6 +40,8 @@ export class Environment implements SimulationContext {
    * window would loop once for each interval that the clock has jumped.
    */
   clockOffsetMs: number;
+  /** Whether the clock stands still instead of following the log. */
+  isClockStopped = false;
   readonly unhandled: Map<object, unknown> = new Map();
   readonly #inputs: Inputs;
   readonly #timers = new Set<() => void>();
@@ -60,7 +62,7 @@ export class Environment implements SimulationContext {
    */
   run<T>(caller: MachineFunction, call: () => T, logTimeMs: number = firstWallClockMs): T {
     this.#caller = caller;
-    this.#latestLogTimeMs = Math.max(this.#latestLogTimeMs, logTimeMs);
+    if (!this.isClockStopped) this.#latestLogTimeMs = Math.max(this.#latestLogTimeMs, logTimeMs);
     this.#logTimeMs = caller === 'query' ? logTimeMs : this.#latestLogTimeMs;
     this.#pinnedRandom = undefined;
     return within(this, call);

@@ -35,6 +35,8 @@ export class Instance {
   hasPieces = false;
   /** The latest error that `apply` or `query` threw. */
   thrown: unknown;
+  /** Whether the latest call of the state machine threw. */
+  hasThrown = false;
   readonly #maker: InstanceFactory;
   readonly #machine: Machine;
   /** Whether no method has run since the state was created or restored. */
@@ -103,6 +105,7 @@ export class Instance {
         result = call();
       } catch (thrown) {
         this.thrown = thrown;
+        this.hasThrown = true;
         return 'throws';
       }
       requireSynchronous(method, result);
@@ -115,6 +118,7 @@ export class Instance {
     try {
       return this.#call(method, call);
     } catch (cause) {
+      this.hasThrown = true;
       throw new RaftError(
         'RAFT_MACHINE_FAILED',
         `${method}() threw an error: ${messageOf(cause)}`,
@@ -127,6 +131,7 @@ export class Instance {
 
   #call<T>(method: MachineFunction, call: () => T, logTimeMs?: number): T {
     this.#isUnused = method === 'createStateMachine' || method === 'restore';
+    this.hasThrown = false;
     const result = this.environment.run(method, call, logTimeMs);
     this.#maker.spend(1 + (Buffer.isBuffer(result) ? result.length / 1024 : 0));
     return result;

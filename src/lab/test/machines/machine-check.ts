@@ -214,7 +214,8 @@ export class MachineCheck {
   ): Promise<RaftError | undefined> {
     let reordering: string | undefined;
     const sharing: Trial = { ...sharedState, run: (replay) => this.#findSharing(replay) };
-    for (const trial of [sharing, ...trials]) {
+    const pending = [sharing, ...trials];
+    for (let trial = pending.shift(); trial !== undefined; trial = pending.shift()) {
       if (trial.varies && !this.#usedInputs.has(trial.varies)) continue;
       const draws: number[] = [];
       const random = (): number => draws[draws.push(maker.random()) - 1] as number;
@@ -223,6 +224,10 @@ export class MachineCheck {
         replay = new Replay({ ...maker, random }, script, trial.clockOffsetMs?.(script));
         await trial.run(replay);
       } catch (error) {
+        if (trial.ifSubjectThrows && replay?.subject.hasThrown) {
+          pending.unshift(trial.ifSubjectThrows);
+          continue;
+        }
         if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) {
           // The shared-state trial modifies that state, so repeating it to find the line would
           // prove nothing.

@@ -11,6 +11,7 @@
  * commands that are applied again at the end. `replay.event` is the sentence that an error message
  * uses to say what was done to the subject.
  */
+import { firstWallClockMs } from '../../sim/process-host.js';
 import { untilSettled } from '../../sim/virtual-time.js';
 import { framesText, userFramesOf } from '../calls/call-site.js';
 import { compareReplies, compareSnapshots } from './compare.js';
@@ -33,6 +34,8 @@ export interface Trial extends Diagnosis {
   readonly varies?: Input;
   /** Returns the initial offset of the subject's clock from the time in the log. */
   clockOffsetMs?(script: Script): number;
+  /** If present, an error thrown by the subject proves nothing, and this trial decides instead. */
+  readonly ifSubjectThrows?: Trial;
   run(replay: Replay): void | Promise<void>;
 }
 
@@ -81,6 +84,14 @@ const readsClock: Trial = {
   run: driftClock,
 };
 
+/**
+ * A trial that shifts the subject's clock by some years, to a random day and hour. The simulated
+ * clock starts in 2027.
+ */
+function shiftedBy(years: number): Trial {
+  return { ...readsClock, clockOffsetMs: ({ jitter }) => Math.round((years + jitter) * yearMs) };
+}
+
 const lateChange: Diagnosis = {
   mistake: 'a callback changes the state after the method that scheduled it has returned',
   advice: 'Change the state only synchronously, never in a timer or promise callback.',
@@ -93,12 +104,11 @@ const lateChange: Diagnosis = {
 export const trials: readonly Trial[] = [
   plainReplay,
   { ...readsClock, clockOffsetMs: () => 0 },
-  // These offsets put the subject after and before the deadlines, on a random day and hour. The
-  // simulated clock starts in 2027, so they reach from 1970 to beyond 2100.
-  ...[0, -57, 75].map((years) => ({
-    ...readsClock,
-    clockOffsetMs: ({ jitter }: Script) => Math.round((years + jitter) * yearMs),
-  })),
+  // These offsets put the subject after and before the deadlines, from 1970 to beyond 2100.
+  shiftedBy(0),
+  // A metric such as `Date.now() - context.nowMs` may refuse a negative value.
+  { ...shiftedBy(-57), ifSubjectThrows: { ...shiftedBy(-57), run: backdateLog } },
+  shiftedBy(75),
   {
     mistake: 'query() changes the state',
     advice:
@@ -181,6 +191,22 @@ function driftClock(replay: Replay): void {
     replay.event = `${event}.`;
     replay.apply(round);
     replay.event = `${event}, and was checked ${replay.position}.`;
+    replay.expectSnapshot(control.snapshot());
+  }
+}
+
+/**
+ * Gives all commands the time of the subject's clock, which is in the past. No deadline passes on
+ * the subject, and yet neither clock is behind the log.
+ */
+function backdateLog(replay: Replay): void {
+  const { script, subject, control } = replay;
+  const nowMs = firstWallClockMs + subject.environment.clockOffsetMs;
+  replay.event =
+    `Both instances applied the commands with context.nowMs set to ${nowMs}. ` +
+    'The clock of the second showed that time, and the clock of the first a later one.';
+  for (const round of [...script.rounds, script.repeats]) {
+    replay.apply(round.map((command) => ({ ...command, nowMs })));
     replay.expectSnapshot(control.snapshot());
   }
 }
@@ -296,6 +322,7 @@ function restart(replay: Replay): void {
  * `parity` selects the even (0) or the odd (1) rounds.
  */
 function lag(replay: Replay, parity: number): void {
+  stopClocks(replay);
   for (const [at, round] of replay.script.rounds.entries()) {
     if (at % 2 === parity) {
       for (const command of round) replay.applyToControl(command);
@@ -316,6 +343,7 @@ function restoreOlderSnapshot(replay: Replay): void {
   const commands = replay.script.rounds.flat();
   const last = commands.at(-1);
   if (last === undefined) return;
+  stopClocks(replay);
   for (const command of commands) replay.subject.apply(command);
   restore(
     replay,
@@ -323,6 +351,15 @@ function restoreOlderSnapshot(replay: Replay): void {
   );
   replay.apply(commands);
   replay.compareStates();
+}
+
+/**
+ * Lets `restore` see the same time as the factory, because a query may report when the state was
+ * loaded. `restart` needs no such help: its new instance has not seen a command yet.
+ */
+function stopClocks({ control, subject }: Replay): void {
+  control.environment.isClockStopped = true;
+  subject.environment.isClockStopped = true;
 }
 
 function restore(replay: Replay, opening: string): void {

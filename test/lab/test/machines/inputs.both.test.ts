@@ -193,3 +193,55 @@ sized('a method that returns a promise fails, even if the test ignores errors @s
     t.regex(cause.message, new RegExp(`${name}\\(\\) must be synchronous`));
   }
 });
+
+/** Like `histogram.record`, this throws if a value is not positive. */
+const record = 'const record = (ms) => { if (ms < 1) throw new RangeError(); };';
+const recordLag = 'record(Date.now() - nowMs + 1_000);';
+
+test('a metric may throw if the clock is far behind the log @slow', async (t) => {
+  const inSnapshot = {
+    create: `${record} let nowMs = 0, note = (ms) => { nowMs = ms; };`,
+    apply: 'note(nowMs);',
+    snapshot: recordLag,
+  };
+  for (const code of [{ create: record, apply: recordLag }, inSnapshot]) {
+    await t.notThrowsAsync(simulate({ ...seatsWith(t, code).options, seeds: 2 }, reserve));
+  }
+});
+
+test('a bug that shows only with an earlier clock is found, even if it throws @slow', async (t) => {
+  const variants = [
+    { apply: "if (user === 'bob' && Date.now() < holds.at) throw 0; holds.at ??= nowMs + 9e5;" },
+    { apply: "if (new Date() < new Date('2000-01-01')) throw new RangeError();" },
+    { apply: `${recordLag}\nif (new Date() < new Date('2000-01-01')) user = '';`, create: record },
+  ];
+  for (const code of variants) {
+    const { options, at } = seatsWith(t, code);
+
+    const { message } = await failureOf({ ...options, seeds: 1 }, (sim) => reserve(sim, 1_000_000));
+
+    t.regex(message, new RegExp(`The clock is read ${at}`), code.apply);
+  }
+});
+
+test('a query may return the time at which the state was loaded @slow', async (t) => {
+  const { options } = seatsWith(t, {
+    create: 'let loadedAt = Date.now();',
+    restore: 'loadedAt = Date.now();',
+    query: 'return [loadedAt, holds[seat]?.user]',
+  });
+
+  await t.notThrowsAsync(simulate({ ...options, seeds: 2 }, (sim) => reserve(sim, 1_000)));
+});
+
+test('a time that apply stores for queries must be in the snapshot @slow', async (t) => {
+  const { options } = seatsWith(t, {
+    create: 'let changedAt = Date.now();',
+    apply: 'changedAt = Date.now();',
+    query: 'return changedAt',
+  });
+
+  const { message } = await failureOf({ ...options, seeds: 1 }, (sim) => reserve(sim, 1_000));
+
+  t.regex(message, /snapshot\(\) omits part of the state/);
+});
