@@ -104,11 +104,12 @@ const lateChange: Diagnosis = {
 export const trials: readonly Trial[] = [
   plainReplay,
   { ...readsClock, clockOffsetMs: () => 0 },
-  // These offsets put the subject after and before the deadlines, from 1970 to beyond 2100.
+  // These offsets put the subject after and before the deadlines, from 1970 to beyond 2030.
   shiftedBy(0),
   // A metric such as `Date.now() - context.nowMs` may refuse a negative value.
   { ...shiftedBy(-57), ifSubjectThrows: { ...shiftedBy(-57), run: backdateLog } },
-  shiftedBy(75),
+  // A metric with time buckets may loop once per second of this jump, so it must not be decades.
+  shiftedBy(3),
   {
     mistake: 'query() changes the state',
     advice:

@@ -55,7 +55,7 @@ const mistakes = {
     { apply: 'user += new Date().getFullYear();' },
     { apply: 'if (new Date().getDay() === 0) return false;' },
     { apply: 'if (new Date().getHours() === 13) return false;' },
-    { apply: "if (new Date() > new Date('2099-12-31')) return false;" },
+    { apply: "if (new Date() > new Date('2029-12-31')) return false;" },
     { apply: "if (new Date() < new Date('2000-01-01')) return false;" },
     { apply: 'if (Math.abs(Date.now() - nowMs - 5e6) < 4e6) return false;' },
     { apply: 'if (process.uptime() > 86_400) return false;' },
@@ -244,4 +244,11 @@ test('a time that apply stores for queries must be in the snapshot @slow', async
   const { message } = await failureOf({ ...options, seeds: 1 }, (sim) => reserve(sim, 1_000));
 
   t.regex(message, /snapshot\(\) omits part of the state/);
+});
+
+test('a metric that steps through time need not cover decades @slow', async (t) => {
+  const step = 'for (let days = 0; end < Date.now(); end += 864e5) if (++days > 5 * 365) throw 0;';
+  const { options } = seatsWith(t, { create: "let end = Date.parse('2027-01-01');", apply: step });
+
+  await t.notThrowsAsync(simulate({ ...options, seeds: 2 }, reserve));
 });
