@@ -204,6 +204,35 @@ for (const [plain, priority] of [
   }
 }
 
+for (const [priority, grouped] of [
+  [-1, 0],
+  [-2, -1],
+]) {
+  soak(
+    `a job of negative priority ${priority} waits for a group that the watch has not reported`,
+    staged(async (t, { queue, store, drained }) => {
+      const [held, ran] = [gate(), []];
+      const watch = store.watch.bind(store);
+      store.watch = async function* (...args) {
+        for await (const commit of watch(...args)) {
+          if (commit.changes.some(({ key }) => key.includes('/notice/'))) await sleep(300);
+          yield commit;
+        }
+      };
+      await queue.add('first');
+      await queue.add('low', { priority });
+      queue.work(({ data, attempt }) => ran.push(`${data} ${attempt}`) && held);
+      await settle();
+
+      await queue.add('grouped', { group, priority: grouped });
+      held.open();
+      await drained();
+
+      t.deepEqual(ran, ['first 1', 'grouped 1', 'low 1']);
+    }),
+  );
+}
+
 soak(
   'the job behind a cancelled one lets one other job go first',
   staged(async (t, { queue, work, ran, drained }) => {

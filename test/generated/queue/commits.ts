@@ -22,8 +22,9 @@ const prefix = prefixOf(queueName);
 const range = { prefix: 'balsa-queue/' };
 
 export class Commits {
-  /** The first thing that was wrong. */
-  fault: string | undefined;
+  #fault: string | undefined;
+  /** By rank: the claims that are wrong if their job starts, instead of being put back. */
+  readonly #tentative = new Map();
   readonly #run: Run;
   readonly #records: RecordCodec;
   readonly #entries = new Map();
@@ -39,6 +40,18 @@ export class Commits {
     this.#run = run;
     this.#records = new RecordCodec(traitsOf(run.clients.store));
     void this.#follow();
+  }
+
+  /** The first thing that was wrong. */
+  get fault(): string | undefined {
+    const { events } = this.#run.history;
+    const started = [...this.#tentative.values()].find(({ job }) =>
+      events.some(
+        ({ type, token, attempt }) =>
+          type === 'start' && token === job.token && attempt > job.attempts,
+      ),
+    );
+    return this.#fault ?? started?.fault;
   }
 
   close(): void {
@@ -57,13 +70,13 @@ export class Commits {
     for (const { signal } = this.#ended; !signal.aborted; await sleep(100)) {
       try {
         const { revision } = await store.atomic().commit();
-        for (const map of [this.#entries, this.#claimedAt]) map.clear();
+        for (const map of [this.#entries, this.#claimedAt, this.#tentative]) map.clear();
         this.#row = [];
         for await (const one of store.entries(range, { revision })) this.#entries.set(one.key, one);
         for await (const commit of store.watch(range, { since: revision, signal }))
           this.#apply(commit);
       } catch (error) {
-        if (!signal.aborted && !/^RAFT_/.test(error.code)) this.fault ??= error.stack;
+        if (!signal.aborted && !/^RAFT_/.test(error.code)) this.#fault ??= error.stack;
       }
     }
   }
@@ -78,10 +91,24 @@ export class Commits {
     const claimed = this.#jobsIn('active/').filter((job) => job.revision === revision);
     for (const job of claimed) {
       this.#row = [...this.#row.slice(-2), job];
-      const fault = this.#ofRules() || this.#ofOrder(job) || this.#ofUrgency(job);
-      if (fault) this.fault ??= `${job.token} was claimed at ${nowMs()} ${fault}`;
+      const certain = this.#ofRules() || this.#ofOrder(job);
+      const reason = certain || this.#ofUrgency(job);
+      if (!reason) continue;
+      const fault = `${job.token} was claimed at ${nowMs()} ${reason}`;
+      if (certain || job.priority >= 0) this.#fault ??= fault;
+      else this.#tentative.set(job.rank, { job, fault });
     }
+    if (this.#tentative.size > 0) this.#forgetPutBack();
     if (claimed.length > 0) this.#claimedAt.set(claimed[0].section, revision);
+  }
+
+  /** A job that has run comes back with another attempt or another snooze. */
+  #forgetPutBack(): void {
+    for (const back of [...this.#jobsIn('waiting/'), ...this.#jobsIn('blocked/')]) {
+      const { job } = this.#tentative.get(back.rank) ?? {};
+      if (job?.attempts === back.attempts && job.snoozes === back.snoozes)
+        this.#tentative.delete(back.rank);
+    }
   }
 
   #ofRules() {
@@ -153,8 +180,11 @@ export class Commits {
     const isLate = record.dueAt !== undefined;
     return {
       token,
+      rank,
       section,
       revision,
+      attempts: record.attempts ?? 0,
+      snoozes: record.snoozes,
       isLate,
       group: groupIn(rank),
       priority: priorityIn(rank),

@@ -15,6 +15,9 @@
  * which list the groups that may have a job to admit. A job's priority and group are both encoded
  * in its _rank_, the sort key at the end of its key.
  *
+ * A worker learns of jobs with a negative priority only by claiming one, so that queues without
+ * them need no reads. `recordClaim` checks that claim afterwards.
+ *
  * The two other checks keep the jobs of a group in order and from overlapping:
  *
  * - `displacedAmong` finds claimed jobs that must be put back, because another job has joined their
@@ -74,6 +77,8 @@ export class PriorityGate {
    * is urgent, although no hint records that.
    */
   #hasNegativePriority = false;
+  /** Whether `#awaitAdmissions` reached its limit, so that the next claim may overtake a group. */
+  #hasGivenUp = false;
   /** The ids of this worker's jobs that finished since the last claim and have a successor. */
   readonly #replacedIds = new Set<string>();
   /** The groups that are waiting for a cancelled handler on this worker. */
@@ -146,9 +151,35 @@ export class PriorityGate {
     return await Promise.all(reads);
   }
 
-  recordClaim(jobs: readonly StoredJob[]): void {
+  /**
+   * Records a claim. If it unexpectedly reached jobs with a negative priority, it may have overtaken
+   * a group whose marker the watch has not reported yet. The result then says for each job whether
+   * it must be put back. Otherwise the result is `undefined`, to avoid a promise.
+   */
+  recordClaim(jobs: readonly StoredJob[]): Promise<boolean[]> | undefined {
+    const wasExpected = this.#hasNegativePriority || this.#hasGivenUp;
     const last = jobs.at(-1);
+    this.#hasGivenUp = false;
     if (last) this.#hasNegativePriority = priorityIn(last.rank) < 0;
+    return this.#hasNegativePriority && !wasExpected ? this.#outrankedAmong(jobs) : undefined;
+  }
+
+  /**
+   * For each claimed job, whether it has a negative priority that is lower than that of a free
+   * group's next job, or of a job that has been admitted since the claim.
+   */
+  async #outrankedAmong(jobs: readonly StoredJob[]): Promise<boolean[]> {
+    const { jobStore } = this.#parts;
+    const { groups } = await readMarkers(jobStore, 'newest');
+    const free = await freeGroupsAmong(jobStore, [...groups]);
+    const heads = await Promise.all(free.map((group) => firstBlockedPathOf(jobStore, group)));
+    // Read the waiting jobs last, so that a job that is admitted in the meantime is not missed.
+    const waiting = await jobStore.paths({ prefix: 'waiting/', limit: 1 });
+    const priorities = [...heads, ...waiting].flatMap((path) =>
+      path === undefined ? [] : priorityIn(locationOf(path).rank),
+    );
+    const top = Math.min(0, Math.max(...priorities));
+    return jobs.map(({ rank }) => priorityIn(rank) < top);
   }
 
   /** Records that one of this worker's jobs is no longer active. */
@@ -222,6 +253,7 @@ export class PriorityGate {
       if (areMany && round === waitsBeforeReading) groups = await this.#urgentAmong(groups);
       if (groups.length > 0) await pause(admissionWait.ms, this.#waiting.signal);
     }
+    this.#hasGivenUp = groups.length > 0;
   }
 
   /** Whether any of these groups is urgent. */

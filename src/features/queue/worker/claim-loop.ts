@@ -388,7 +388,8 @@ export class ClaimLoop {
    */
   async #startClaimed(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
     const { listeners, closing } = this.#parts;
-    this.#parts.priorityGate.recordClaim(jobs);
+    const checking = this.#parts.priorityGate.recordClaim(jobs);
+    const isOutrankedAt = checking ? await checking : [];
     const hasCapacity =
       !isUncounted || jobs.length === 0 || (await this.#limiter.mayStartUncounted());
     const isDisplacedAt = jobs.some(isNewlyAdmitted)
@@ -397,7 +398,8 @@ export class ClaimLoop {
     if (listeners.reacting) await listeners.reacting;
     let count = 0;
     for (const [at, job] of jobs.entries()) {
-      if (isDisplacedAt[at] || !hasCapacity || closing.aborted || this.#presence.signal.aborted) {
+      const mustYield = isDisplacedAt[at] || isOutrankedAt[at];
+      if (mustYield || !hasCapacity || closing.aborted || this.#presence.signal.aborted) {
         this.#outcomes.pending.push(moved(job, isDisplacedAt[at] ? 'blocked' : 'waiting'));
         continue;
       }
