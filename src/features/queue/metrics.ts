@@ -10,8 +10,17 @@ import { nowMs } from '../shared/ambient.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
+import { isFollower } from './groups/fairness.js';
 import { JobStore, type StoredJob } from './job-store.js';
-import { isSuccessor, locationOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
+import {
+  isSuccessor,
+  type JobLocation,
+  locationOf,
+  priorityIn,
+  priorityPart,
+  rootPrefix,
+  timeIn,
+} from './keys.js';
 import { queueLimits } from './limits.js';
 
 /** Limits on the requests and bytes that the search for the oldest due job spends on each state. */
@@ -101,12 +110,33 @@ export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: strin
 async function oldestDueAt(jobStore: JobStore): Promise<number> {
   const [[delayed], ...times] = await Promise.all([
     jobStore.paths({ prefix: 'delayed/', limit: 1 }),
-    jobStore.store
-      .count({ prefix: `${jobStore.prefix}busy/` })
-      .then((groups) => oldestIn(jobStore, 'waiting/', 2 * groups)),
-    oldestIn(jobStore, 'blocked/', 0),
+    lastFollowersIn(jobStore).then((followers) => oldestIn(jobStore, 'waiting/', followers)),
+    oldestIn(jobStore, 'blocked/', new Map()),
   ]);
   return Math.min(delayed === undefined ? Infinity : timeIn(locationOf(delayed)), ...times);
+}
+
+/**
+ * Returns the path of the last _follower_ in each section of the waiting jobs. A follower is a job
+ * of a group that was queued behind newer jobs (`groups/fairness.ts`). It holds its group, so
+ * `busy/GROUP` contains its id, and `id/ID` contains its path.
+ */
+async function lastFollowersIn(jobStore: JobStore): Promise<Map<string, string>> {
+  const { store, prefix, records, limits } = jobStore;
+  const paths: string[] = [];
+  let gt: string | undefined;
+  for (let requests = 0; requests < requestsMax; requests += 2) {
+    const keys: string[] = [];
+    for await (const entry of jobStore.entries({ prefix: 'busy/', gt, limit: limits.pageJobs })) {
+      keys.push(`${prefix}id/${records.fromValue<string>(entry.value)}`);
+      gt = jobStore.pathOf(entry.key);
+    }
+    const values = keys.length > 0 ? await store.getMany(keys) : [];
+    for (const value of values) if (value) paths.push(records.fromValue<string>(value));
+    if (keys.length < limits.pageJobs) break;
+  }
+  const followers = paths.filter(isFollower).sort();
+  return new Map(followers.map((path) => [sectionPrefixOf(locationOf(path)), path]));
 }
 
 /**
@@ -118,31 +148,29 @@ async function oldestDueAt(jobStore: JobStore): Promise<number> {
  * first job, because only delayed and retried jobs have a place in the order that is older than
  * their due time.
  *
- * A job of a group may be queued behind newer jobs, but is always among the first `depth` jobs of
- * its priority, so at least that many are read.
+ * Followers are out of this order, so each section is read at least up to its last follower.
  */
-async function oldestIn(jobStore: JobStore, prefix: string, depth: number): Promise<number> {
-  const counts = new Map<string, number>();
+async function oldestIn(
+  jobStore: JobStore,
+  prefix: string,
+  lastFollowers: ReadonlyMap<string, string>,
+): Promise<number> {
   let [oldest, bytes, limit] = [Infinity, 0, 1];
   let gt: string | undefined;
   for (let requests = 0; requests < requestsMax && bytes < scannedBytesMax; requests += 1) {
     const jobs = await jobStore.jobs({ prefix, gt, limit });
-    for (const job of jobs) {
-      const { record } = job;
-      const section = sectionPrefixOf(job);
-      counts.set(section, (counts.get(section) ?? 0) + 1);
+    for (const { record } of jobs) {
       oldest = Math.min(oldest, record.dueAt ?? record.addedAt);
       bytes += record.data?.length ?? 0;
     }
     const last = jobs[limit - 1];
     if (last === undefined) break;
-    const isDone =
-      last.record.addedAt >= oldest && (counts.get(sectionPrefixOf(last)) ?? 0) > depth;
-    gt = isDone ? sectionPrefixOf(last) + afterRanks : jobStore.pathOf(last.key);
+    const [section, path] = [sectionPrefixOf(last), jobStore.pathOf(last.key)];
+    const isDone = last.record.addedAt >= oldest && path >= (lastFollowers.get(section) ?? '');
+    gt = isDone ? section + afterRanks : path;
     // If the page lay within one long section, most of it was wasted, so go back to single jobs.
     // Short sections and unfinished ones need larger pages.
-    const wasWasted =
-      isDone && limit > 1 && sectionPrefixOf(jobs[0] as StoredJob) === sectionPrefixOf(last);
+    const wasWasted = isDone && limit > 1 && sectionPrefixOf(jobs[0] as StoredJob) === section;
     limit = wasWasted ? 1 : Math.min(2 * limit, jobStore.limits.pageJobs);
   }
   return oldest;
@@ -152,7 +180,7 @@ async function oldestIn(jobStore: JobStore, prefix: string, depth: number): Prom
  * The path prefix shared by all waiting jobs with this job's priority, or by all blocked jobs of
  * its group.
  */
-function sectionPrefixOf(job: StoredJob): string {
+function sectionPrefixOf(job: JobLocation): string {
   const priority = priorityPart(priorityIn(job.rank));
   if (job.state === 'waiting') return `waiting/${priority}`;
   return `blocked/${job.section}/${isSuccessor(job) ? priority : ''}`;

@@ -44,6 +44,32 @@ soak('oldestDueMs finds the oldest job behind newer ones, in any priority or gro
   }),
 );
 
+for (const how of ['delayed jobs have become due', 'other groups have been emptied']) {
+  soak(`oldestDueMs finds a group's job that let newer jobs go first, after ${how}`, (t) =>
+    virtually(async ({ queue }) => {
+      const hasDelays = how.startsWith('delayed');
+      const groups = hasDelays ? ['g'] : [...'abcdefg'];
+      const addedAt = Date.now();
+      const firstIds = [];
+      for (const group of groups) firstIds.push((await queue.addMany([1, 2], { group }))[0]);
+      queue.work(untilAbort, { concurrency: groups.length + 1 });
+      await sleep(1_000);
+      await queue.pause();
+      if (hasDelays) await queue.addMany(Array(2).fill('due later'), { delayMs: 10_000 });
+      await queue.addMany(Array(8).fill('new'));
+      for (const id of firstIds) await queue.cancel(id).then(() => sleep(1_000));
+      await sleep(10_000);
+      const grouped = (await queue.jobs('waiting')).jobs.filter(({ group }) => group);
+      for (const { id, group } of grouped) if (group !== 'g') await queue.cancel(id);
+
+      const { oldestDueMs, delayed } = await queue.metrics();
+
+      t.is(delayed, 0);
+      t.true(oldestDueMs > Date.now() - addedAt - 500, `${oldestDueMs}`);
+    }),
+  );
+}
+
 soak('a due schedule reads no other one', (t) =>
   virtually(async ({ store, queue }) => {
     await Promise.all([1, 2, 3].map((name) => queue.schedule(`${name}`, '@yearly')));

@@ -110,6 +110,6 @@ export class Fairness {
 }
 
 /** Whether the waiting job at `path` was placed by `Fairness`. Only such a path contains `~`. */
-function isFollower(path = ''): boolean {
+export function isFollower(path = ''): boolean {
   return path.includes('~');
 }
