@@ -22,6 +22,8 @@ import { Upgrade } from './upgrade.js';
 const failedBytes = 4_000;
 /** Without a fault, a handler begins so soon after its claim. */
 const momentMs = 150;
+/** The default, which `methods.ts` leaves in place for a call with `tx`. */
+const transactionTimeoutMs = 5_000;
 
 export const queueProgram = (run: Run): Program => new QueueProgram(run);
 
@@ -146,6 +148,9 @@ class QueueProgram implements Program {
     if (code === 'RAFT_OLD_WORKER') return this.#upgrade.mayRefuse(made);
     if (method === 'queue.result')
       return code === 'RAFT_TIMEOUT' && endMs + roundingMs >= beginMs + options.timeoutMs;
+    // With tiny limits, one read can take seconds. `awaitProgress` judges whether the call was stuck.
+    if (code === 'RAFT_TIMEOUT' && options?.tx && this.#run.clients.hasSmallLimits)
+      return endMs + roundingMs >= beginMs + transactionTimeoutMs;
     return code === 'thrown' && options.tx === 'throws';
   }
 
