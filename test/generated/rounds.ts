@@ -192,7 +192,7 @@ async function playGiven(run: Run, program: Program, calls, restMs = 0): Promise
 
 async function awaitProgress({ clients, history }: Run, program: Program): Promise<void> {
   const beginMs = nowMs();
-  let graceEndMs: number | undefined;
+  let [graceEndMs, wasCrowded] = [0, true];
   for (let since = new Map<string, number>(); ; await sleep(clients.isRealTime ? 10 : 100)) {
     const pending = history.pending.filter((made) => !program.mayWait(made));
     const lookMs = nowMs();
@@ -208,9 +208,9 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));
     const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);
     // With tiny limits, the reads of calls and workers wait in one line. If anything is late, measure
-    // that line once, and extend the deadline accordingly.
+    // that line and extend the deadline accordingly. Measure it again only if it was crowded.
     const late = clients.hasSmallLimits && lasting.length > 0 ? history.pending : [];
-    if (late.length > 0 && graceEndMs === undefined) {
+    if (late.length > 0 && wasCrowded && lookMs >= graceEndMs) {
       const askedMs = nowMs();
       const reads = late.map(({ name }) =>
         clients.perform(name, { method: 'has', args: ['line'] }),
@@ -221,8 +221,9 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
       );
       if (silence) history.fail(`no progress: ${lasting.join('; ')}`);
       graceEndMs = askedMs + looksMax * (nowMs() - askedMs);
+      wasCrowded = graceEndMs - askedMs > progressMsMax;
     }
-    if (lasting.length > 0 && !(lookMs < graceEndMs))
+    if (lasting.length > 0 && lookMs >= graceEndMs)
       history.fail(`no progress: ${lasting.join('; ')}`);
     if (nowMs() > beginMs + 2 * hangMs) history.fail(`no rest: ${stalls.join('; ')}`);
   }

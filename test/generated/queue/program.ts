@@ -148,9 +148,11 @@ class QueueProgram implements Program {
     if (code === 'RAFT_OLD_WORKER') return this.#upgrade.mayRefuse(made);
     if (method === 'queue.result')
       return code === 'RAFT_TIMEOUT' && endMs + roundingMs >= beginMs + options.timeoutMs;
-    // With tiny limits, one read can take seconds. `awaitProgress` judges whether the call was stuck.
-    if (code === 'RAFT_TIMEOUT' && options?.tx && this.#run.clients.hasSmallLimits)
-      return endMs + roundingMs >= beginMs + transactionTimeoutMs;
+    // With tiny limits, a call can take seconds. `awaitProgress` decides whether it was stuck.
+    if (code === 'RAFT_TIMEOUT' && this.#run.clients.hasSmallLimits) {
+      const limitMs = options?.tx ? transactionTimeoutMs : options?.callTimeoutMs;
+      return endMs + roundingMs >= beginMs + limitMs;
+    }
     return code === 'thrown' && options.tx === 'throws';
   }
 
