@@ -3,16 +3,19 @@
  * the promise excludes is a reason (docs/compatibility.md). Empty the lists after each release.
  */
 export const exceptions: Record<string, string[]> = {
-  'the way back: a later release may write a later format': [
-    'the queue writes the keys and records of version 2 (balsa)',
+  'a wrong result: a cache ignored `toJSON` and warned about it, and now stores its result': [
+    'a toJSON that belongs to no class is named when it is lost',
   ],
-  'a wrong result: lost data was resent only after a heartbeat response, which proves no loss': [
+  'a wrong result: a follower that woke up started an election before its timeout had passed': [
+    'the sleep of a follower counts as a tick less than a heartbeat interval of its timeout',
+  ],
+  'a wrong result: a heartbeat response proves no loss, so resending on it saturated slow links': [
     'an answered heartbeat with a full window lets one empty probe through (etcd)',
     'pitfall 26: a part that was lost is sent again, and not before its time',
   ],
-  'text for people: these transcripts list each message, and retries now leave with a heartbeat': [
+  'the same correction: these transcripts list each message, and retries leave with a heartbeat': [
     'transcript: deposed leader rejoins',
-    'transcript: figure 8 old entry committed',
+    'transcript: figure 8',
     'transcript: leader removes itself',
     'transcript: snapshot after compaction',
     'transcript: snapshot carries members',
@@ -21,15 +24,6 @@ export const exceptions: Record<string, string[]> = {
     'transcript: voter replaced',
     'transcript: window full',
   ],
-  'text for people: these compare the labels of the calls on a page, which now have parentheses': [
-    'the page of a failed seed has the calls of a cache, and none of its keys',
-    'the page has the calls and the jobs of a queue, and none of its keys',
-  ],
-  'two releases differ, and the later one stands: since 0.6.0, an entry just read may outlast a burst':
-    ['keys of version 1 keep their meaning (balsa)'],
-  'a wrong result: a command has run, and its result of 4,097 bytes was lost': [
-    'what a machine throws fails its own call, and all nodes go on alike',
-  ],
 };
 
 /**
@@ -37,13 +31,44 @@ export const exceptions: Record<string, string[]> = {
  * old test searches for them itself. The keys are test files. Empty this after each release, too.
  */
 export const searchedTexts: Record<string, Record<string, string>> = {
+  'actor/crash-warnings': {
+    'the actor a has crashed': 'Actor a crashed',
+    'the actor b has crashed': 'Actor b crashed',
+  },
+  'cache/simulate.both': {
+    "getOrLoad '/', { tags: [ 'price' ] }": "getOrLoad('/', { tags: [ 'price' ] })",
+    "get 'price'": "get('price')",
+    "invalidate 'price', { tx: '…' }": "invalidate('price', { tx: '…' })",
+    "transaction [set 'price', 2]": "transaction() [set('price', 2)]",
+    "pages.get '/'": "pages.get('/')",
+    "'pages.stats'": "'pages.stats()'",
+    "'pages.clear'": "'pages.clear()'",
+  },
+  'cli/directories/snapshot.both': {
+    'other has the state of .*backup: \\d+ bytes, 5 nodes':
+      'Restored .*backup to .*other \\(\\d+ bytes, 5 nodes\\)\\.',
+  },
+  // In the list of transcripts, a description now follows each name.
+  'cli/explain': { ".stdout.trim().split('\\n')": '.stdout.match(/^\\S+/gm)' },
   'cli/start.both': {
     "told('writes')": "told('resumed')",
     "'back', 'cut off', 'healed', 'agreed'": "'restarted', 'isolated', 'healed', 'converged'",
     'all are there': 'all present',
   },
+  'cli/store/closed.both': {
+    'holds no cluster': 'does not contain a cluster',
+    '}, which $': '} $',
+  },
   'cli/store/queue.both': { '1 to 256 bytes': 'limit is 256', '1 to 128 bytes': 'limit is 128' },
   'cluster/faults/named-clients.both': { 'cut this client off': 'disconnected this client' },
+  'lab/check/alike-keys': {
+    ': U+0065 and U+00E9, in two forms of Unicode':
+      ' (U+0065 vs. U+00E9) because they use different Unicode normalization forms.',
+    ': U+0430 and U+0061': ' (U+0430 vs. U+0061).',
+    ': U+200B and the end': ' (U+200B vs. end of text).',
+    ': U+0032 and U+0031': ' (U+0032 vs. U+0031).',
+    "'(line 1)'": `"on line 1. Both events must have the same 'op' and 'key'."`,
+  },
   'lab/check/history-page': {
     'there is no place for it; in the order that the dots show':
       'cannot be linearized: after the operations marked with dots,',
@@ -62,7 +87,25 @@ export const searchedTexts: Record<string, Record<string, string>> = {
     "increment 'n': ": "increment('n'): ",
     "get 'n': ": "get('n'): ",
   },
+  'lab/test/features.both': {
+    "schedule 'digest', '0 3 1 1 *'": "schedule('digest', '0 3 1 1 *')",
+    "mails.add { to: 'ann' }": "mails.add({ to: 'ann' }",
+    'attemptsMax: 1 }"': 'attemptsMax: 1 })"',
+    "transaction [set 'order', 7]": "transaction() [set('order', 7)]",
+    "mails.retry 'm'": "mails.retry('m')",
+    "job.finish [set 'sent', 1]": "job.finish() [set('sent', 1)]",
+    'attempt 1 of 1 ends': 'attempt 1 of 1 completes',
+    "'worker.close'": "'worker.close()'",
+    "'listQueues'": "'listQueues()'",
+  },
+  'lab/test/machines/machines.both': {
+    "split('\\n  ').slice(1, 3)": "split('\\n  ').slice(2, 4)",
+    'A new instance restores the snapshot from':
+      'The second instance was recreated and restored a snapshot that the first took',
+    'Then a further apply': 'Then, on the second instance, an additional apply',
+    'returns 1; otherwise it returns 2': 'returned 1, but should have returned 2',
+  },
   'lab/test/noted-repeats': { 'repeat, nothing changed': 'duplicate, nothing changed' },
-  'raft/membership/recovery': { 'must have a configuration': "must have a 'configuration'" },
   'queue/attempts.both': { 'this worker no longer has the job': 'This worker no longer owns job' },
+  'raft/membership/recovery': { 'must have a configuration': "must have a 'configuration'" },
 };

@@ -13,7 +13,9 @@ const tools = [
   ...['platform', 'platformOf', 'jobErrorOf', 'methodTable', 'traitsOf', 'poolOptions'],
   ...['markedName', 'encode', 'decode', 'lanesOf', 'unfaked', 'commandsMaxOf', 'resultBytesMax'],
   ...['sayOutcome', 'keyOfWord', 'wordOfKey', 'storedOfInput', 'jsonOfStored', 'ageText', 'tell'],
-  ...['changeJobs', 'changeFailedJobs', 'mainProcess'],
+  ...['changeJobs', 'changeFailedJobs', 'mainProcess', 'withVersion', 'refusalEvents'],
+  ...['drawBounds', 'withoutBound', 'drawLimits', 'queueLimits', 'recordKeyOf', 'lockDirectory'],
+  ...['lockDirectories', 'EmbeddedClient'],
 ];
 
 /** As the compiler writes them: each on one line. */
