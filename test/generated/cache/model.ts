@@ -112,7 +112,7 @@ class Model {
       return beginMs > source.endMs || (isNext && source.made.outcome?.kind === 'ok');
     };
     // Release 0.5.0 does not compare the tags of a call with those of the entry.
-    const asked = this.#facts.clients.knows ? [] : (read.call.options?.tags ?? []);
+    const asked = this.#facts.clients.hasPre060 ? [] : (read.call.options?.tags ?? []);
     const later = this.#sources
       .changesOf({ ...source, tags: [...source.tags, ...asked] })
       .find((one) => one.made.outcome?.kind === 'ok' && one.endMs < beginOf(read) && follows(one));

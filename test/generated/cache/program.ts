@@ -374,10 +374,10 @@ class CacheProgram implements Program {
   #mayEvict(): boolean {
     const { clients, history } = this.#run;
     const limits = [...this.#handles.values()].map(({ bytesMax }) => bytesMax);
-    // Another release or a full store lowers the limit.
+    // 0.6.0 evicts too early. Sharing with 0.5.0, or a full store, lowers the limit.
     const isStoreTight =
       this.#filledMs < Infinity || 2 * Math.max(...limits) > clients.storeBytesMax;
-    if (this.#isMixed || isStoreTight) return true;
+    if (clients.isMixed || isStoreTight) return true;
     const limit = Math.min(...limits);
     const entryBytes = Math.max(...history.calls.filter(isWrite).map(costOf));
     const writeBytes = Math.max(

@@ -7,11 +7,11 @@ export const valueBytesMax = 2 ** 15;
 export interface MachineContext {
   readonly nodes: readonly string[];
   /** Then it draws only what releases before 0.6.0 get right. */
-  readonly isMixed?: boolean;
+  readonly hasPre060?: boolean;
 }
 
-function argumentOf(dice: Dice, { isMixed }: MachineContext) {
-  const long = isMixed ? [3_000] : [5_000, valueBytesMax - 200, valueBytesMax];
+function argumentOf(dice: Dice, { hasPre060 }: MachineContext) {
+  const long = hasPre060 ? [3_000] : [5_000, valueBytesMax - 200, valueBytesMax];
   return {
     id: dice.serial(),
     chars: 0,
@@ -20,11 +20,11 @@ function argumentOf(dice: Dice, { isMixed }: MachineContext) {
   };
 }
 
-function onceOf(dice: Dice, id: number, machine: string, { isMixed }: MachineContext) {
+function onceOf(dice: Dice, id: number, machine: string, { hasPre060 }: MachineContext) {
   // Keys come again for a while, and a few of them for ever.
   const number = dice.pick([1, 2 + (id >> 3), 2 + (id >> 2), 2 + (id >> 4)]);
   if (dice.chance(0.15)) return { session: machine, serial: number };
-  if (isMixed) return `${machine}/${number}`;
+  if (hasPre060) return `${machine}/${number}`;
   const key = `order/${number}`;
   const options = dice.some({
     ttlMs: () => dice.pick([50, 2_000, 600_000]),

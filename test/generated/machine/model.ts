@@ -28,7 +28,7 @@ export function verifyMachine(
   history: History,
   name: string,
   rows: Applied['row'][],
-  isMixed = false,
+  hasPre060 = false,
 ): void {
   const calls = history.calls.filter(({ call }) => call.handle === name && call.options);
   const byId = new Map(calls.filter(isSubmit).map((made) => [argumentOf(made).id, made]));
@@ -39,19 +39,19 @@ export function verifyMachine(
   for (const [at, { row, made }] of applied.entries()) {
     if (!made) history.fail(`nobody has submitted ${row.id} to ${name}`);
     for (const before of applied.slice(0, at))
-      check(made, problemOfOrder(before.made, made, isMixed));
+      check(made, problemOfOrder(before.made, made, hasPre060));
   }
   for (const made of calls) {
     check(
       made,
       isSubmit(made)
-        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied, isMixed))
+        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied, hasPre060))
         : problemOfQuery(made, applied, calls),
     );
   }
 }
 
-function problemOfOrder(before: Made, made: Made, isMixed: boolean): string | undefined {
+function problemOfOrder(before: Made, made: Made, hasPre060: boolean): string | undefined {
   if (before === made) return 'applied twice';
   const apartMs = timesOf(made).endMs - timesOf(before).beginMs;
   if (apartMs < 0) return 'applied after a later call';
@@ -60,14 +60,14 @@ function problemOfOrder(before: Made, made: Made, isMixed: boolean): string | un
     if (Math.min(apartMs, 3_600_000) + slackMs < ttlOf(before)) return 'applied under a used key';
   }
   const isOrdered = (one: Made) =>
-    !one.call.options.node && !(isMixed ? onceOf(one) : onceOf(one)?.session);
+    !one.call.options.node && !(hasPre060 ? onceOf(one) : onceOf(one)?.session);
   const isOvertaken = before.name === made.name && argumentOf(before).id > argumentOf(made).id;
   return isOvertaken && made.outcome.kind === 'ok' && [before, made].every(isOrdered)
     ? 'overtaken'
     : undefined;
 }
 
-function problemOfSubmit(made: Made, applied: Applied[], isMixed: boolean): string | undefined {
+function problemOfSubmit(made: Made, applied: Applied[], hasPre060: boolean): string | undefined {
   const { kind, result, done, message, isRepeat = false } = made.outcome;
   const own = applied.find((one) => one.made === made);
   const firsts = applied.filter((one) => mayRepeat(made, one.made));
@@ -83,7 +83,7 @@ function problemOfSubmit(made: Made, applied: Applied[], isMixed: boolean): stri
   const source = sources.find(({ row }) => isDeepStrictEqual(row, result.row));
   if (!source || result.chars !== argumentOf(source.made).chars) return 'a wrong result';
   // An old client takes the index from the answer to its own batch.
-  if (result.index !== source.row.index && (own || !isMixed)) return 'a wrong index';
+  if (result.index !== source.row.index && (own || !hasPre060)) return 'a wrong index';
   return onceOf(made)?.onRepeat && isRepeat !== !own ? 'onRepeat is wrong' : undefined;
 }
 

@@ -228,7 +228,7 @@ class QueueProgram implements Program {
     this.#learnFromCalls();
     for (const run of this.#runs.values()) run.claimMs = this.#earliestClaimOf(run);
     for (const made of history.calls)
-      made.isOld = clients.isMixed && this.#upgrade.isOld(made.name);
+      made.isOld = clients.hasPre060 && this.#upgrade.isOld(made.name);
     const model = jobModel({
       mayLose: (moment) => history.roundsAt(moment).some(({ hasFaults }) => hasFaults),
       mayTrim: (moment, failedMs) => this.#mayTrim(moment, failedMs),
@@ -243,9 +243,9 @@ class QueueProgram implements Program {
         if (deadEnd) history.failAt(key, deadEnd);
       }
     }
-    const { isRealTime, isMixed } = clients;
-    const past = { history, runs: this.#runs, sights: this.#sights, isRealTime, isMixed };
-    const fault = faultOfRules(past) ?? (isMixed ? undefined : faultOfGroups(past));
+    const { isRealTime, hasPre060 } = clients;
+    const past = { history, runs: this.#runs, sights: this.#sights, isRealTime, hasPre060 };
+    const fault = faultOfRules(past) ?? (hasPre060 ? undefined : faultOfGroups(past));
     if (fault) history.fail(fault.text, fault.atMs);
   }
 

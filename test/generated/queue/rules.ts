@@ -14,7 +14,7 @@ export interface Past {
   readonly sights: readonly Sight[];
   readonly isRealTime: boolean;
   /** Workers of 0.5.0 let a replacement or a retried job be overtaken. */
-  readonly isMixed: boolean;
+  readonly hasPre060: boolean;
 }
 
 /** A run whose worker has surely had the job from `startMs` to `heldMs`. */
@@ -163,7 +163,7 @@ export function linesOf({ group, overlap } = {}, origin: string): string[] {
  */
 function faultOfTurns(
   holds: readonly Hold[],
-  { history, sights, runs, isMixed }: Past,
+  { history, sights, runs, hasPre060 }: Past,
 ): Fault | undefined {
   const { isEarlier, replaces } = orderOf(history);
   const retries = history.calls.filter(
@@ -201,9 +201,9 @@ function faultOfTurns(
         if (!linesOf(job.options, job.origin).includes(line)) return false;
         if (job.startMs <= hold.startMs) return true;
         if (retriesOf(job.id, job.untilMs).length > 0)
-          return !isMixed && line.startsWith('the group') && isRetriedBefore(job, hold);
+          return !hasPre060 && line.startsWith('the group') && isRetriedBefore(job, hold);
         const hasBegun = held.some((one) => one.token === job.token && one.startMs < hold.startMs);
-        if (isMixed && replaces(job.token)) return hasBegun;
+        if (hasPre060 && replaces(job.token)) return hasBegun;
         const isRetried = retriesOf(hold.start.id, hold.startMs).length > 0;
         return hasBegun || (!job.options.delayMs && !isRetried && isEarlier(job.token, token));
       };

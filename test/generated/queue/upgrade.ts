@@ -35,7 +35,7 @@ export class Upgrade {
   /** Little is promised once an old worker starts after a rule, so that never happens here. */
   allows(name: string, call: Call): boolean {
     const { clients, dice, history } = this.#run;
-    if (!clients.isMixed) return true;
+    if (!clients.hasPre060) return true;
     // Any worker may get the job that adds such a job.
     const endings = [...call.args.flat(), call.options?.data].map((data) => data?.ending ?? data);
     if (endings.some((ending) => hasRule(ending?.finish?.next?.options))) return false;

@@ -11,7 +11,7 @@ import { type Clients, type Listeners, observer } from '../clients.js';
 import type { Call } from '../dice.js';
 import { messages } from '../messages.js';
 import type { StoreSetup } from '../rounds.js';
-import { offersOf } from './surface.js';
+import { isPre060, offersOf } from './surface.js';
 
 export interface Fleet {
   readonly seed: number;
@@ -70,6 +70,7 @@ function messageIn(line: string): object {
 export class Processes implements Clients, AsyncDisposable {
   readonly isRealTime = true;
   readonly isMixed: boolean;
+  readonly hasPre060: boolean;
   readonly storeBytesMax: number | undefined;
   /** The checkouts that have hosted, in their order. */
   readonly hosts: string[] = [];
@@ -87,6 +88,7 @@ export class Processes implements Clients, AsyncDisposable {
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
     this.isMixed = new Set(Object.values(fleet.checkouts)).size > 1;
+    this.hasPre060 = Object.values(fleet.checkouts).some(isPre060);
     this.storeBytesMax = fleet.store?.storeBytesMax;
     this.#prng = new Prng(fleet.seed).fork('processes');
     for (const [name, checkout] of Object.entries(fleet.checkouts)) {
@@ -103,16 +105,17 @@ export class Processes implements Clients, AsyncDisposable {
   readonly knows = (name: string, call: Call): boolean => this.#offers.get(name)(call);
 
   /**
-   * An old host rejects some calls (docs/compatibility.md), an old client some arguments. A client
-   * of 0.3.0 has two forms of one write, and a serial number knows only the first.
+   * Before 0.6.0, a host rejects some calls (docs/compatibility.md), and a client some arguments. A
+   * client of 0.3.0 has two forms of one write, and a serial number knows only the first.
    */
   readonly mayRefuse = (name: string, { code, message }: Outcome): boolean => {
+    if (!this.hasPre060) return false;
     const { checkouts } = this.#fleet;
     if (code === 'RAFT_INVALID_OPTION')
       return (
         checkouts[name] !== checkouts[observer] ||
-        (this.isMixed &&
-          (messages.sessionMustRead.test(message) || messages.serialReused.test(message)))
+        messages.sessionMustRead.test(message) ||
+        messages.serialReused.test(message)
       );
     return checkouts.a !== checkouts[observer] && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
   };
@@ -122,7 +125,7 @@ export class Processes implements Clients, AsyncDisposable {
     const { checkouts } = this.#fleet;
     // A client of 0.5.0 adds an outcome to the timeout of a job (docs/compatibility.md).
     const isJobTimeout = call.method === 'queue.result' && outcome.result?.error === 'RAFT_TIMEOUT';
-    if (isJobTimeout && checkouts[name] !== checkouts[observer])
+    if (isJobTimeout && this.hasPre060 && checkouts[name] !== checkouts[observer])
       return { ...outcome, result: { error: 'RAFT_TIMEOUT' } };
     // Up to 0.4.0, a client rejects a write whose failed condition may be recorded under its `once`.
     const mayBeRecorded =

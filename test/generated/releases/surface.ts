@@ -9,9 +9,18 @@ import { atomicSteps, storeCalls, transactionSteps } from '../store/calls.js';
 
 const calls = { ...cacheCalls, ...storeCalls, ...queueCalls, ...openCalls, ...machineCalls };
 
-export function offersOf(checkout: string): (call: Call) => boolean {
+function namesOf(checkout: string): Set<string> {
   const lines = readFileSync(join(checkout, 'test/releases/surface.txt'), 'utf8').split('\n');
-  const names = new Set(lines.map((line) => line.split(' ')[2]));
+  return new Set(lines.map((line) => line.split(' ')[2]));
+}
+
+/** The type `MachineSource` was new in 0.6.0. */
+export function isPre060(checkout: string): boolean {
+  return !namesOf(checkout).has('MachineSource');
+}
+
+export function offersOf(checkout: string): (call: Call) => boolean {
+  const names = namesOf(checkout);
   // Before `BalsaStore`, a method was one of `Store`.
   const has = (name: string) => names.has(name) || names.has(name.replace(/^Balsa/, ''));
 

@@ -30,7 +30,7 @@ export interface Revision {
 /** All that the program has seen, beside the calls. */
 export interface Facts {
   readonly isEtcd?: boolean;
-  readonly isMixed?: boolean;
+  readonly hasPre060?: boolean;
   readonly revisions: readonly Revision[];
   /** For each lock and lease: the beginning of the round in which it has ended. */
   readonly endsMs: ReadonlyMap<string, number>;
@@ -59,7 +59,7 @@ interface First {
 
 const dayMs = 86_400_000;
 /** The times of the log are whole milliseconds. Up to 0.3.0 they were ticks of 10 ms. */
-const roundingMs = ({ isMixed }: Facts) => (isMixed ? 22 : 2);
+const roundingMs = ({ hasPre060 }: Facts) => (hasPre060 ? 22 : 2);
 
 export function storeModel(facts: Facts): Model<State> {
   const initial = { at: 0, deadlines: {}, firsts: {}, ended: [], holders: {} };
@@ -85,7 +85,7 @@ export function storeModel(facts: Facts): Model<State> {
 
 /** An embedded store shows no key after its time, except to `peek`, or with a host before 0.4.0. */
 function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
-  const mayBeLate = call.method === 'peek' || facts.isMixed;
+  const mayBeLate = call.method === 'peek' || facts.hasPre060;
   const latestMs = state.deadlines[key]?.[1] + (mayBeLate ? 500 : 0);
   return !facts.isEtcd && outcome.beginMs > latestMs;
 }
@@ -182,8 +182,8 @@ function fitsLaterRepeats(facts: Facts, state: State, name: string, { untilMs }:
 }
 
 /** The observer hears of a revision a little after the caller may have read it. */
-function around({ isMixed, revisions }: Facts, { at }: State, made: Made): Around | undefined {
-  if (!isMixed) return undefined;
+function around({ hasPre060, revisions }: Facts, { at }: State, made: Made): Around | undefined {
+  if (!hasPre060) return undefined;
   const first = revisions.findLast(({ atMs }) => atMs < made.sentMs) ?? revisions[0];
   const later = revisions.slice(at + 1).filter(({ atMs }) => atMs <= made.outcome?.endMs + 500);
   return {
@@ -247,7 +247,7 @@ function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): S
     const { revision = now.revision } = Object(outcome.result);
     // Locks and the records of `once` take revisions that no watch shows.
     // An old client may give a failed condition the revision of its record.
-    const isLate = revision >= next?.revision && !(facts.isMixed && call.options?.once);
+    const isLate = revision >= next?.revision && !(facts.hasPre060 && call.options?.once);
     const isOfNow = revision >= now.revision && !isLate;
     if (!(isChange ? revision === now.revision : isOfNow)) return [];
     if (!fitsResult(expected, outcome)) return [];

@@ -16,9 +16,9 @@ function revisionsOf(rows) {
 }
 
 /** The move lasts from 100 to 200 ms, and commits after the revision `at`. */
-function allows({ rows, at, moved, hasMore }, isMixed) {
+function allows({ rows, at, moved, hasMore }, hasPre060) {
   const revisions = revisionsOf(rows);
-  const model = storeModel({ isMixed, revisions, endsMs: new Map(), leases: new Map() });
+  const model = storeModel({ hasPre060, revisions, endsMs: new Map(), leases: new Map() });
   const { revision, keys } = revisions[moved.length > 0 ? at + 1 : at];
   const result = { succeeded: true, revision, moved: moved.map((key) => keys.get(key)), hasMore };
   const steps = [{ method: 'move', args: [{ prefix: 'a/', limit: 2 }, 'b/'] }];
