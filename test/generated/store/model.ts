@@ -156,14 +156,16 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
   const first = state.firsts[onceName(once)];
   const repeats = first ? afterRepeat(state, made, first) : [];
   if (first?.keptUntilMs > moment.untilMs) return repeats;
-  if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected')) return repeats;
+  const notDone = outcome?.done === false ? [state] : [];
+  if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected'))
+    return [...repeats, ...notDone];
   const firsts = choicesOf(call, around(facts, state, made)).flatMap((choices) => {
     const draft = new Draft(facts.revisions[state.at].keys, choices);
     return afterFirstCall(facts, state, made, draft).filter((after) =>
       fitsLaterRepeats(facts, after, onceName(once), moment),
     );
   });
-  return [...repeats, ...firsts, ...(outcome?.done === false ? [state] : [])];
+  return [...repeats, ...firsts, ...notDone];
 }
 
 /**

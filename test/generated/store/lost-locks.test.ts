@@ -1,0 +1,16 @@
+import test from 'ava';
+import { storeModel } from './model.js';
+
+/** Whether the model explains a `set` that timed out inside a `withLock` whose lock was lost. */
+function allows(done: boolean): boolean {
+  const revisions = [{ revision: 1, changes: [], keys: new Map(), atMs: 0 }];
+  const model = storeModel({ revisions, endsMs: new Map(), leases: new Map() });
+  const call = { method: 'set', args: ['k', 1], options: {}, handle: 'withLock-1' };
+  const made = { call, sentMs: 1, outcome: { kind: 'unknown', code: 'RAFT_TIMEOUT', done } };
+  const state = { ...model.initial, ended: [call.handle] };
+  return model.step(state, { made }, { sinceMs: 1, untilMs: 2 }).length > 0;
+}
+
+test('a write under a lost lock may settle as not done, but never as done', (t) => {
+  t.deepEqual([allows(false), allows(true)], [true, false]);
+});
