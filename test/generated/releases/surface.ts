@@ -21,6 +21,11 @@ export function isPre060(checkout: string): boolean {
 
 export function offersOf(checkout: string): (call: Call) => boolean {
   const names = namesOf(checkout);
+  // The list leaves out the fields of a transaction's `once`. Earlier releases are not sent any.
+  if (!isPre060(checkout)) {
+    for (const field of ['key', 'ttlMs', 'fingerprint', 'onRepeat'])
+      names.add(`TransactionOptions.once.${field}`);
+  }
   // Before `BalsaStore`, a method was one of `Store`.
   const has = (name: string) => names.has(name) || names.has(name.replace(/^Balsa/, ''));
 

@@ -176,6 +176,7 @@ export const atomicSteps: Table<Context> = {
 
 const rangeStep = (method: string): Row<Context> => ({
   member: `BalsaTransaction.${method}`,
+  types: ['TransactionRangeOptions'],
   weight: 0.5,
   draw: (dice) => ({ args: [rangeOf(dice)], options: pageOptions(dice) }),
 });
