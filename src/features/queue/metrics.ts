@@ -12,16 +12,9 @@ import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
 import { isFollower } from './groups/fairness.js';
 import { JobStore, type StoredJob } from './job-store.js';
-import {
-  isSuccessor,
-  type JobLocation,
-  locationOf,
-  priorityIn,
-  priorityPart,
-  rootPrefix,
-  timeIn,
-} from './keys.js';
+import { isSuccessor, locationOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
 import { queueLimits } from './limits.js';
+import type { JobRecord } from './records.js';
 
 /** Limits on the requests and bytes that the search for the oldest due job spends on each state. */
 const requestsMax = 200;
@@ -110,33 +103,41 @@ export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: strin
 async function oldestDueAt(jobStore: JobStore): Promise<number> {
   const [[delayed], ...times] = await Promise.all([
     jobStore.paths({ prefix: 'delayed/', limit: 1 }),
-    lastFollowersIn(jobStore).then((followers) => oldestIn(jobStore, 'waiting/', followers)),
-    oldestIn(jobStore, 'blocked/', new Map()),
+    oldestIn(jobStore, 'waiting/'),
+    oldestIn(jobStore, 'blocked/'),
+    oldestFollowerIn(jobStore),
   ]);
   return Math.min(delayed === undefined ? Infinity : timeIn(locationOf(delayed)), ...times);
 }
 
 /**
- * Returns the path of the last _follower_ in each section of the waiting jobs. A follower is a job
- * of a group that was queued behind newer jobs (`groups/fairness.ts`). It holds its group, so
- * `busy/GROUP` contains its id, and `id/ID` contains its path.
+ * Finds the earliest due time among the _followers_, which are the jobs of groups that were queued
+ * behind newer jobs (`groups/fairness.ts`).
  */
-async function lastFollowersIn(jobStore: JobStore): Promise<Map<string, string>> {
+async function oldestFollowerIn(jobStore: JobStore): Promise<number> {
   const { store, prefix, records, limits } = jobStore;
-  const paths: string[] = [];
+  const valuesOf = async <T>(paths: string[]): Promise<T[]> => {
+    const values = paths.length > 0 ? await store.getMany(paths.map((path) => prefix + path)) : [];
+    return values.flatMap((value) => (value ? [records.fromValue<T>(value)] : []));
+  };
+  let [oldest, bytes, limit] = [Infinity, 0, 1];
   let gt: string | undefined;
-  for (let requests = 0; requests < requestsMax; requests += 2) {
-    const keys: string[] = [];
-    for await (const entry of jobStore.entries({ prefix: 'busy/', gt, limit: limits.pageJobs })) {
-      keys.push(`${prefix}id/${records.fromValue<string>(entry.value)}`);
-      gt = jobStore.pathOf(entry.key);
+  for (let requests = 0; requests < requestsMax && bytes < scannedBytesMax; requests += 3) {
+    // A follower holds its group, so `busy/GROUP` contains its id, and `id/ID` contains its path.
+    const idPaths: string[] = [];
+    for await (const { key, value } of jobStore.entries({ prefix: 'busy/', gt, limit })) {
+      idPaths.push(`id/${records.fromValue<string>(value)}`);
+      gt = jobStore.pathOf(key);
     }
-    const values = keys.length > 0 ? await store.getMany(keys) : [];
-    for (const value of values) if (value) paths.push(records.fromValue<string>(value));
-    if (keys.length < limits.pageJobs) break;
+    const paths = await valuesOf<string>(idPaths);
+    for (const record of await valuesOf<JobRecord>(paths.filter(isFollower))) {
+      oldest = Math.min(oldest, record.dueAt ?? record.addedAt);
+      bytes += record.data?.length ?? 0;
+    }
+    if (idPaths.length < limit) break;
+    limit = Math.min(2 * limit, limits.pageJobs);
   }
-  const followers = paths.filter(isFollower).sort();
-  return new Map(followers.map((path) => [sectionPrefixOf(locationOf(path)), path]));
+  return oldest;
 }
 
 /**
@@ -148,13 +149,9 @@ async function lastFollowersIn(jobStore: JobStore): Promise<Map<string, string>>
  * first job, because only delayed and retried jobs have a place in the order that is older than
  * their due time.
  *
- * Followers are out of this order, so each section is read at least up to its last follower.
+ * Followers are out of this order, so `oldestFollowerIn` reads them separately.
  */
-async function oldestIn(
-  jobStore: JobStore,
-  prefix: string,
-  lastFollowers: ReadonlyMap<string, string>,
-): Promise<number> {
+async function oldestIn(jobStore: JobStore, prefix: string): Promise<number> {
   let [oldest, bytes, limit] = [Infinity, 0, 1];
   let gt: string | undefined;
   for (let requests = 0; requests < requestsMax && bytes < scannedBytesMax; requests += 1) {
@@ -166,7 +163,7 @@ async function oldestIn(
     const last = jobs[limit - 1];
     if (last === undefined) break;
     const [section, path] = [sectionPrefixOf(last), jobStore.pathOf(last.key)];
-    const isDone = last.record.addedAt >= oldest && path >= (lastFollowers.get(section) ?? '');
+    const isDone = last.record.addedAt >= oldest;
     gt = isDone ? section + afterRanks : path;
     // If the page lay within one long section, most of it was wasted, so go back to single jobs.
     // Short sections and unfinished ones need larger pages.
@@ -180,7 +177,7 @@ async function oldestIn(
  * The path prefix shared by all waiting jobs with this job's priority, or by all blocked jobs of
  * its group.
  */
-function sectionPrefixOf(job: JobLocation): string {
+function sectionPrefixOf(job: StoredJob): string {
   const priority = priorityPart(priorityIn(job.rank));
   if (job.state === 'waiting') return `waiting/${priority}`;
   return `blocked/${job.section}/${isSuccessor(job) ? priority : ''}`;

@@ -70,6 +70,32 @@ for (const how of ['delayed jobs have become due', 'other groups have been empti
   );
 }
 
+soak("oldestDueMs does not read the backlog that is ahead of a group's job", (t) =>
+  virtually(async ({ store, queue }) => {
+    const firstId = (await queue.add('first', { group: 'g' })).id;
+    queue.work(untilAbort);
+    await sleep(1_000);
+    await queue.pause();
+    await queue.addMany(Array(200).fill('backlog'));
+    await queue.add('second', { group: 'g' });
+    await queue.cancel(firstId);
+    await sleep(2_000);
+    let readCount = 0;
+    const entries = store.entries.bind(store);
+    store.entries = async function* (...args) {
+      for await (const entry of entries(...args)) {
+        readCount += 1;
+        yield entry;
+      }
+    };
+
+    const { oldestDueMs } = await queue.metrics();
+
+    t.true(oldestDueMs >= 2_000);
+    t.true(readCount > 0 && readCount < 20, `${readCount}`);
+  }),
+);
+
 soak('a due schedule reads no other one', (t) =>
   virtually(async ({ store, queue }) => {
     await Promise.all([1, 2, 3].map((name) => queue.schedule(`${name}`, '@yearly')));
