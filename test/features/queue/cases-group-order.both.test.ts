@@ -204,12 +204,13 @@ for (const [plain, priority] of [
   }
 }
 
-for (const [priority, grouped] of [
+for (const [priority, grouped, when = ''] of [
   [-1, 0],
   [-2, -1],
+  [-1, 0, ', even if a read fails'],
 ]) {
   soak(
-    `a job of negative priority ${priority} waits for a group that the watch has not reported`,
+    `a job of priority ${priority} waits for a group that the watch has not reported${when}`,
     staged(async (t, { queue, store, drained }) => {
       const [held, ran] = [gate(), []];
       const watch = store.watch.bind(store);
@@ -221,10 +222,19 @@ for (const [priority, grouped] of [
       };
       await queue.add('first');
       await queue.add('low', { priority });
-      queue.work(({ data, attempt }) => ran.push(`${data} ${attempt}`) && held);
+      const worker = queue.work(({ data, attempt }) => ran.push(`${data} ${attempt}`) && held);
       await settle();
 
       await queue.add('grouped', { group, priority: grouped });
+      if (when) {
+        const entries = store.entries.bind(store);
+        worker.on('error', () => {});
+        store.entries = (range, ...rest) => {
+          if (!range.prefix?.includes('/notice/')) return entries(range, ...rest);
+          store.entries = entries;
+          throw new Error('injected');
+        };
+      }
       held.open();
       await drained();
 

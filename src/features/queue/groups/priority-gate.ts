@@ -161,7 +161,12 @@ export class PriorityGate {
     const last = jobs.at(-1);
     this.#hasGivenUp = false;
     if (last) this.#hasNegativePriority = priorityIn(last.rank) < 0;
-    return this.#hasNegativePriority && !wasExpected ? this.#outrankedAmong(jobs) : undefined;
+    if (!this.#hasNegativePriority || wasExpected) return undefined;
+    return this.#outrankedAmong(jobs).catch((error: unknown) => {
+      // The worker finds these jobs again when it resynchronizes, and must then repeat the check.
+      this.#hasNegativePriority = false;
+      throw error;
+    });
   }
 
   /**
