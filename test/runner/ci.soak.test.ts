@@ -27,7 +27,7 @@ case "\${0##*/} $1" in
     chmod +x "$5/node_modules/node/bin/node" ;;
 esac
 call="\${0##*/} $* [\${BALSA_SOAK-} \${BALSA_ONLY-}]"
-echo "$call" >>"$CALLS"
+echo "$call\${BALSA_SEED:+ pinned}\${BALSA_QUICK:+ pinned}" >>"$CALLS"
 if [[ -n "$HANG" && "$call" == *"$HANG"* ]]; then echo $$ >"$CALLS.pid"; exec sleep 300; fi
 if [[ -n "$EDIT" && "$call" == *"$EDIT"* ]]; then echo >>package.json; fi
 if [[ -n "$FAIL" && "$call" == *"$FAIL"* ]]; then echo '  1 test failed'; exit 1; fi
@@ -159,12 +159,13 @@ test.serial('--since sees both places of a moved file, and one that git lacks', 
 test.serial('the release check runs every kind of check once, with fewer seeds', async (t) => {
   const { run } = repositoryOf(t);
 
-  const { status, output, called, soaked } = await run(['--release']);
+  const inherited = { BALSA_SEED: '7', BALSA_QUICK: '1' };
+  const { status, output, called, soaked } = await run(['--release'], inherited);
 
   t.is(status, 0, output);
   t.regex(output, /commit \w{40} has passed the release check\n\d+ passed, 0 failed\n$/);
   t.deepEqual(soaked.sort(), soakFiles);
-  t.notRegex(called, /\[full/);
+  t.notRegex(called, /\[full|pinned/);
   const kinds = /npm cit|test:slow|knip|npm start|--shard \S+|\w+\/run\.js \w+|\[short/g;
   t.deepEqual(called.match(kinds).sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short', 'knip'],
@@ -175,13 +176,17 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
 });
 
 test.serial('the release check passes only one unchanged commit without failures', async (t) => {
-  const { run } = repositoryOf(t);
+  const { git, write, run } = repositoryOf(t);
 
   const failing = await run(['--release'], { FAIL: 'run.js wine' });
   const editing = await run(['--release'], { EDIT: 'knip' });
   const edited = await run(['--release']);
+  git('checkout', '--quiet', '.');
+  git('config', 'status.showUntrackedFiles', 'no');
+  write('src/untracked.ts');
+  const untracked = await run(['--release']);
 
-  for (const { status, output } of [failing, editing, edited]) {
+  for (const { status, output } of [failing, editing, edited, untracked]) {
     t.not(status, 0);
     t.notRegex(output, /has passed/);
   }
