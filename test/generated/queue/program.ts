@@ -150,7 +150,9 @@ class QueueProgram implements Program {
       return code === 'RAFT_TIMEOUT' && endMs + roundingMs >= beginMs + options.timeoutMs;
     // With tiny limits, a call can take seconds. `awaitProgress` decides whether it was stuck.
     if (code === 'RAFT_TIMEOUT' && this.#run.clients.hasSmallLimits) {
-      const limitMs = options?.tx ? transactionTimeoutMs : options?.callTimeoutMs;
+      const limitMs = options?.tx
+        ? transactionTimeoutMs
+        : (options?.callTimeoutMs ?? options?.timeoutMs);
       return endMs + roundingMs >= beginMs + limitMs;
     }
     return code === 'thrown' && options.tx === 'throws';
