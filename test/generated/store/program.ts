@@ -300,6 +300,7 @@ function operationsOf(calls: readonly Made[], untilMs: number) {
 /** The search takes such a write like a read, and need not try it at each place of a burst. */
 function hasChangedNothing({ call: { method, options, steps }, outcome }: Made): boolean {
   if (outcome?.kind === 'rejected') return !options?.once?.session;
+  if (outcome?.done === false) return !options?.once;
   if (outcome?.kind !== 'ok' || options?.once) return false;
   if (method === 'transaction') return steps.every((step) => isRead(step.method));
   const { result } = outcome;
