@@ -5,9 +5,9 @@
  *     npm run soak      a twentieth of the full count, chosen by the checksum of the source
  *     npm run deep-run  the full count of fixed seeds
  *
- * The release check uses the seeds of the soak.
- * The soak and the deep run add each seed that has ever failed. So does every run of CI, with
- * `BALSA_SOAK=failed`, and it adds a few fresh seeds of the generated programs.
+ * The release check uses the same seeds as the soak tests. Both of them, and the deep run, also run
+ * every seed that has ever failed. In addition, each CI run sets `BALSA_SOAK=failed` to run those
+ * failed seeds and a few new seeds of the generated programs.
  */
 import { createRequire } from 'node:module';
 import { failedSeeds, type Program } from './failed-seeds.js';
