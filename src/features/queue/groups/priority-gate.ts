@@ -161,12 +161,12 @@ export class PriorityGate {
     const last = jobs.at(-1);
     this.#hasGivenUp = false;
     if (last) this.#hasNegativePriority = priorityIn(last.rank) < 0;
-    if (!this.#hasNegativePriority || wasExpected) return undefined;
-    return this.#outrankedAmong(jobs).catch((error: unknown) => {
-      // The worker finds these jobs again when it resynchronizes, and must then repeat the check.
-      this.#hasNegativePriority = false;
-      throw error;
-    });
+    return this.#hasNegativePriority && !wasExpected ? this.#outrankedAmong(jobs) : undefined;
+  }
+
+  /** Makes `recordClaim` check the next claim, because an error may have interrupted the last. */
+  forgetLastClaim(): void {
+    this.#hasNegativePriority = false;
   }
 
   /**

@@ -373,6 +373,7 @@ export class ClaimLoop {
     await Promise.all(missing.map((attempt) => attempt.handleMissingKey()));
     await this.#outcomes.keepOnly(owned, dropReplaced);
     await this.#parts.priorityGate.readStopping();
+    this.#parts.priorityGate.forgetLastClaim();
     await this.#startClaimed(
       jobs.filter(({ key }) => !known.has(key)),
       this.#committer.wasUncounted,
