@@ -150,9 +150,10 @@ class QueueProgram implements Program {
       return code === 'RAFT_TIMEOUT' && endMs + roundingMs >= beginMs + options.timeoutMs;
     // With tiny limits, a call can take seconds. `awaitProgress` decides whether it was stuck.
     if (code === 'RAFT_TIMEOUT' && this.#run.clients.hasSmallLimits) {
-      const limitMs = options?.tx
-        ? transactionTimeoutMs
-        : (options?.callTimeoutMs ?? options?.timeoutMs);
+      // In the methods that create jobs, `timeoutMs` limits the handler and not the call.
+      const createsJobs = /^queue\.(?:add|addMany|schedule)$/.test(method);
+      const ownLimitMs = createsJobs ? options?.callTimeoutMs : options?.timeoutMs;
+      const limitMs = options?.tx ? transactionTimeoutMs : ownLimitMs;
       return endMs + roundingMs >= beginMs + limitMs;
     }
     return code === 'thrown' && options.tx === 'throws';

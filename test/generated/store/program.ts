@@ -297,7 +297,7 @@ function operationsOf(calls: readonly Made[], untilMs: number) {
   return operations;
 }
 
-/** The search takes such a write like a read, and need not try it at each place of a burst. */
+/** The search treats a write that changed nothing like a read, which saves many steps. */
 function hasChangedNothing({ call: { method, options, steps }, outcome }: Made): boolean {
   if (outcome?.kind === 'rejected') return !options?.once?.session;
   if (outcome?.done === false) return !options?.once;
