@@ -348,7 +348,8 @@ export interface QueueMetrics extends JobCounts {
    *
    * To stay cheap, the search reads only the first jobs of each priority and each group, and stops
    * after 200 requests or 32 MiB. It covers at least 200 priorities and groups, or 48,000 small
-   * jobs. In a queue with more than that, it can miss an older job.
+   * jobs. In a queue with more than that, it can miss an older job. A group's next job can be
+   * queued behind newer jobs, so those are read separately, for up to about 15,000 groups.
    */
   readonly oldestDueMs: number;
 }
