@@ -107,3 +107,13 @@ for (const [name, read] of Object.entries(smallReads)) {
     t.true(longestMs < 2.5, `a read waited for ${longestMs} ms`);
   });
 }
+
+test('a read does not wait once all waiting reads have resumed', async (t) => {
+  using cluster = await written();
+  await cluster.run(Promise.all(Array.from({ length: 40 }, () => cluster.reader.get('large'))));
+  await cluster.run(cluster.reader.set('a', 2));
+
+  const read = cluster.reader.get('a');
+
+  t.is(await Promise.race([read, Promise.resolve('still waiting')]), 2);
+});
