@@ -126,7 +126,7 @@ function pageOpening(): string {
     '- Each run uses a fresh process, without the bytecode cache of `balsa compile`.',
     '- Each result is the median of the runs. Parentheses show the minimum and maximum.',
     '- Each ratio is computed within a single run, so it may differ from the quotient of two medians.',
-    '- The tables were measured separately on noisy machines, so compare results only within a table.',
+    '- Each table is measured separately and timings vary over time, so compare results only within a table.',
     '- `balsa bench` reads back what it wrote, and fails if a write was lost. So do these subcommands:',
     `  ${names.join(', ')}.`,
     '',
