@@ -49,8 +49,8 @@ const manyCalls = excerptOf(throughput, {
   method:
     'One thread keeps 64 or 1,024 calls in flight. On disk, a majority syncs each write ' +
     'before it is acknowledged. `ratio` is the throughput divided by that of the same ' +
-    'store without consensus. The gets run one after another on that thread, so their latency ' +
-    'is mostly the wait for the other 1,023.',
+    'store without consensus. The gets share that thread and run in time slices. Most return ' +
+    'quickly, and the p99 shows those that wait for a later slice.',
   examples: Object.fromEntries(
     Object.entries(loads).map(([label, words]) => [label, `${words} --seconds 3`]),
   ),

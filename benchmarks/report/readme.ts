@@ -49,7 +49,7 @@ function textOf(cell: CellReader): string {
     `- **An empty state machine** handles ${cell('ratios', ['state machine'], 'result')} commands per second in memory, with 1,024 in flight.`,
     `- **etcd:** on disk, balsa writes ${etcd('64')} times as fast with 64 writes in flight, and ${etcd('1,024')} times as fast with 1,024.`,
     `- **At 5 writes per second,** balsa uses ${cpu('balsa', '3')} of one core (${cpu('balsa', '1')} with a single node), including the client. Redis uses ${cpu('Redis', '1')}.`,
-    `- **Redis is faster when the client is in a separate process:** for durable writes, balsa reaches ${redis('1')} times the throughput of Redis with one write in flight, and ${redis('64')} times with 64.`,
+    `- **Redis is faster for a client in a separate process with few calls in flight:** for durable writes, balsa reaches ${redis('1')} times the throughput of Redis with one write in flight, and ${redis('64')} times with 64.`,
   ].join('\n');
 }
 
