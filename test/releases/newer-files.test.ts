@@ -3,16 +3,17 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
+import { dataFormat } from '../../src/storage/format.js';
 import { withVersion } from '../../src/storage/wal/wal-segment.js';
 import { balsaHere } from '../cli/in-process.js';
 import { bytesIn, unpack } from './fixtures/stored.js';
 
 /** Each changes one file, whose name has this end. */
 const newerFiles: Readonly<Record<string, (bytes: Buffer) => Uint8Array | string>> = {
-  '.json': () => JSON.stringify({ format: 8, layout: 'unknown' }),
-  '.wal': (bytes) => Buffer.concat([withVersion(bytes, 8), bytes.subarray(32)]),
+  '.json': () => JSON.stringify({ format: dataFormat + 1, layout: 'unknown' }),
+  '.wal': (bytes) => Buffer.concat([withVersion(bytes, dataFormat + 1), bytes.subarray(32)]),
   // No flipped bit makes this number, so it counts without a checksum.
-  '.snapshot': (bytes) => bytes.fill(10, 8, 9),
+  '.snapshot': (bytes) => bytes.fill(30, 8, 9),
 };
 
 for (const [end, change] of Object.entries(newerFiles)) {
@@ -50,7 +51,7 @@ for (const [end, change] of Object.entries(newerFiles)) {
 
 test('a newer export is rejected, and no directory is created', async (t) => {
   const { folder, dataDir, exported } = unpack(t, '015d181-closed');
-  writeFileSync(exported, readFileSync(exported).fill(8, 8, 9));
+  writeFileSync(exported, readFileSync(exported).fill(dataFormat + 1, 8, 9));
   const before = bytesIn(folder);
 
   const restoring = createCluster({ dataDir: join(folder, 'new'), restoreFrom: exported });

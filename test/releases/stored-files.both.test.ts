@@ -23,6 +23,7 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   '30e91bd-refused': {},
   '93bf763-replayed': {},
   'f8e6013-deferred': {},
+  'f4595cf-closed': {},
 };
 
 /** Threads do not change how a file is read, so one directory and one export stand for all. */
@@ -43,8 +44,8 @@ for (const [name, options] of Object.entries(directories)) {
 
       // Earlier releases refuse any identity and any segment that says this.
       for (const [file, bytes] of bytesIn(dataDir)) {
-        if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 7, file);
-        else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 7, file);
+        if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 8, file);
+        else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 8, file);
         else t.regex(file, /\.snapshot$|\bballast$/);
       }
     },
@@ -110,6 +111,7 @@ for (const name of [
   '30e91bd-closed',
   '93bf763-replayed',
   'f8e6013-deferred',
+  'f4595cf-closed',
 ]) {
   test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {
     const { exported, expected } = unpack(t, name);

@@ -45,7 +45,7 @@ test('settings of later rules stop the node, and malformed ones change nothing',
   apply(machine, 1, settings({ sessionsMax: -1 }), settings({ machines: [1] }));
 
   t.is(machine.settings.sessionsMax, 7);
-  t.throws(() => apply(machine, 2, settings({ rules: 8 })), { code: 'RAFT_STORAGE_NEWER' });
+  t.throws(() => apply(machine, 2, settings({ rules: 9 })), { code: 'RAFT_STORAGE_NEWER' });
 });
 
 test('the log decides whether a command has a machine, and of which version', (t) => {

@@ -58,6 +58,8 @@ const storedChecksums = {
   '8a61e6b-json': '0667c400eb035dc1',
   '8a61e6b-rewritten': '2ce205a9d166f7d5',
   '93bf763-replayed': '792d87ca0a0efc34',
+  'f4595cf-buffers': '86554a1e51ace938',
+  'f4595cf-closed': '3b14314e3d3f54e4',
   'f8e6013-deferred': '6e9e577944b42cf7',
   'f8e6013-submitted': '5eb254cb3dd5795b',
 };

@@ -30,7 +30,7 @@ import type { HostRun, ProcessRun } from './presence.js';
  * that the previous release would misread. Clients ignore unknown notices and fields from the
  * gateway.
  */
-export const protocolVersion = 4;
+export const protocolVersion = 5;
 /**
  * The protocol version of releases 0.2.0 and 0.3.0. Their nodes do not evaluate `once`, and support
  * only one commit per batch.
@@ -197,8 +197,8 @@ export function protocolFor({ protocol, newestProtocol = protocol }: Hello): num
  */
 export function formatOfHost({ protocol, pid }: Welcome): number {
   if (protocol === oldestProtocol) return pid === undefined ? 3 : 4;
-  if (protocol === 2) return 5;
-  return protocol === 3 ? 6 : 7;
+  // From protocol version 2 and format 5 on, the two numbers have increased together.
+  return protocol + 3;
 }
 
 /**

@@ -135,17 +135,18 @@ test('a notice must be an object with a kind, and another version or cluster is 
     message: /version 1, .* version 2/,
   });
   t.notThrows(meet({ newestProtocol: 2 }));
-  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }, { newestProtocol: 5 }];
+  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }, { newestProtocol: 6 }];
   t.deepEqual(
     spoken.map((hello) => protocolFor({ protocol: 1, ...hello })),
-    [1, 2, 3, 4],
+    [1, 2, 3, 5],
   );
   const hosts = [{ protocol: 1 }, { protocol: 1, pid: 7 }, { protocol: 2 }, { protocol: 3 }];
-  t.deepEqual([...hosts, { protocol: protocolVersion }].map(formatOfHost), [
+  t.deepEqual([...hosts, { protocol: 4 }, { protocol: protocolVersion }].map(formatOfHost), [
     3,
     4,
     5,
     6,
+    7,
     dataFormat,
   ]);
   t.throws(meet({ clusterId: 'b' }), { code: 'RAFT_STORAGE_LOST' });
