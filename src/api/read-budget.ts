@@ -10,8 +10,7 @@
  *
  * All clients in a thread share one budget. Waiting reads resume in FIFO order, one per microtask,
  * so that the time the application spends on a result is counted before the next read resumes.
- * New reads queue behind those left over from an earlier iteration. Otherwise, the first loops to
- * resume would use up the budget, and the others would wait for many iterations.
+ * While reads from an earlier iteration are waiting, only a few new reads may overtake each of them.
  */
 import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
 
@@ -74,6 +73,8 @@ export class ReadBudget {
   #state: 'free' | 'ordered' | 'spent' = 'free';
   /** Whether `#resumeWaiting` has yet to resume reads from an earlier iteration. */
   #hasBacklog = false;
+  /** How many more new reads may overtake the backlog before its next read resumes. */
+  #overtaking = 0;
   #sliceBeganMs = 0;
   #checkedMs = 0;
   /**
@@ -93,17 +94,19 @@ export class ReadBudget {
 
   /** Counts the first read of a call, and returns true if the call must wait for its turn. */
   mustWait(): boolean {
-    return this.#hasBacklog || this.isSpent();
+    return (this.#hasBacklog && this.#overtaking <= 0) || this.isSpent();
   }
 
   /** Counts a further read of a call that has had its turn, and returns true if it must wait. */
   isSpent(): boolean {
     this.#reads += 1;
+    if (this.#hasBacklog) this.#overtaking -= 1;
     return this.#reads >= this.#readsMax && (this.#state === 'spent' || this.#check());
   }
 
   countBytes(byteLength: number): void {
     this.#reads += byteLength >> readBits;
+    if (this.#hasBacklog) this.#overtaking -= byteLength >> readBits;
   }
 
   /**
@@ -156,12 +159,23 @@ export class ReadBudget {
     this.#sliceBeganMs = this.#loop.nowMs(0);
     for (let backlog = this.waiting; this.waiting > 0 && !this.isSpent(); backlog -= 1) {
       this.#hasBacklog = backlog > 1;
+      this.#overtaking = overtakingReads(this.waiting);
       if (this.#leaving.length === 0) this.#leaving = this.#arriving.splice(0).reverse();
       resume(this.#leaving.pop() as WaitingRead);
       await undefined;
     }
     this.#hasBacklog = false;
   }
+}
+
+/**
+ * How many new reads may run for each waiting read that resumes: 2 while 1,024 are waiting, and 19
+ * while 10,000 are. Without a limit, the first loops to resume would use up the budget, and the
+ * others would wait for many iterations. The limit grows with the queue, because a long queue never
+ * empties, and a read that goes through it costs several times as much as one that does not.
+ */
+function overtakingReads(waiting: number): number {
+  return waiting >> 9;
 }
 
 function resume(read: WaitingRead): void {

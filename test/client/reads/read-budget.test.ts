@@ -1,4 +1,5 @@
 /** Reads from memory wait when their budget is spent. Here it is 6,000 reads, and not a time. */
+import { inspect } from 'node:util';
 import test from 'ava';
 import type { Store } from '../../../src/api/store.js';
 import { Simulated } from '../simulated.js';
@@ -89,7 +90,7 @@ const smallReads: Record<string, (store: Store) => Promise<unknown>> = {
 };
 
 for (const [name, read] of Object.entries(smallReads)) {
-  test(`loops of ${name} do not overtake the reads that are waiting`, async (t) => {
+  test(`loops of ${name} do not starve the reads that are waiting`, async (t) => {
     using cluster = await written();
     // In the simulator, a spent budget is renewed after 1 ms.
     const endMs = cluster.time.nowMs() + 6;
@@ -116,4 +117,21 @@ test('a read does not wait once all waiting reads have resumed', async (t) => {
   const read = cluster.reader.get('a');
 
   t.is(await Promise.race([read, Promise.resolve('still waiting')]), 2);
+});
+
+test('most reads skip the queue even if more loops wait than one iteration can resume', async (t) => {
+  using cluster = await written();
+  const endMs = cluster.time.nowMs() + 12;
+  const counts = { all: 0, queued: 0 };
+  const loop = async (): Promise<void> => {
+    for (; cluster.time.nowMs() < endMs; counts.all += 1) {
+      const read = cluster.reader.get('a');
+      if (inspect(read).includes('pending')) counts.queued += 1;
+      await read;
+    }
+  };
+
+  await cluster.run(Promise.all(Array.from({ length: 7_000 }, loop)));
+
+  t.true(counts.queued < counts.all / 3, inspect(counts));
 });
