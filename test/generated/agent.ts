@@ -32,6 +32,8 @@ export interface Client {
   /** What `balsa/queue` and `balsa/cache` export. */
   readonly queues: unknown;
   readonly caches: unknown;
+  /** Whether the client is known to run this release rather than an earlier one. */
+  readonly isCurrent?: boolean;
   emit(type: string, handle: string, fields?: object): void;
   /** The locks, leases, watches, workers, jobs and caches of this client. */
   readonly handles: Map<string, unknown>;
@@ -49,9 +51,9 @@ export function ownError(code: 'aborted' | 'thrown'): Error {
   return Object.assign(new Error(code), { code, stack: code + '\n    at a call'.repeat(30) });
 }
 
-export function clientOf(store, { queues, caches }, onEvent: (event: Event) => void): Client {
+export function clientOf(store, features, onEvent: (event: Event) => void): Client {
   const emit = (type, handle, fields) => onEvent({ type, handle, atMs: nowMs(), ...fields });
-  return { store, queues, caches, emit, handles: new Map() };
+  return { store, ...features, emit, handles: new Map() };
 }
 
 export function perform(client: Client, methods: Methods, call: Call): Promise<Outcome> {

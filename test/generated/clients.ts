@@ -40,7 +40,7 @@ export function clientsOn(stage: Stage, { onEvent, onCrash }: Listeners): Client
   const performOn = (name: string, call: Call, store) => {
     const emit = (event: Event) => onEvent(name, event);
     const openQueue = stage.openQueue ?? queues.openQueue;
-    const features = { queues: { ...queues, openQueue }, caches };
+    const features = { queues: { ...queues, openQueue }, caches, isCurrent: true };
     if (!known.has(name)) known.set(name, clientOf(store, features, emit));
     return perform(known.get(name), methods, call);
   };

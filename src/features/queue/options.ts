@@ -86,7 +86,7 @@ export const timeZoneOption: Option<string> = {
 };
 
 export const queueOptions: OptionTable<Required<QueueOptions>> = {
-  failedMax: integer({ min: 0, default: 10_000 }),
+  failedMax: optional(integer({ min: 0 })),
   failedBytesMax: optional(integer({ min: 0 })),
   failedKeepMs: optional(delayOption),
   callTimeoutMs: callTimeout,

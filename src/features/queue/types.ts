@@ -11,9 +11,9 @@ import type { PassedOn } from './passed-on.js';
 export interface QueueOptions {
   /**
    * The maximum number of failed jobs to keep. Workers remove the oldest ones above this limit.
-   * Default: 10,000.
+   * Default: no limit.
    */
-  readonly failedMax?: number;
+  readonly failedMax?: number | undefined;
   /**
    * The maximum total size of the failed jobs, in bytes. Workers remove the oldest ones above this
    * limit. Default: no limit.
@@ -257,8 +257,10 @@ export interface Job<T = Value> {
    *
    * If this worker no longer owns the job, `finish` rejects with the reason of `job.signal`:
    * `RAFT_LEASE_ENDED` if the worker lost its lease, `RAFT_JOB_CANCELLED` if the job was cancelled,
-   * or `RAFT_TIMEOUT` if the attempt exceeded the job's `timeoutMs`. Don't swallow errors from
-   * `finish`: a handler that catches one and returns completes the job without your writes.
+   * or `RAFT_TIMEOUT` if the attempt exceeded the job's `timeoutMs`.
+   *
+   * If `finish` rejects, the attempt fails with that error even if the handler catches it, unless
+   * the handler then snoozes the job or calls `finish` again with success.
    *
    * Use `tx.increment` to update counters in `code`, because it causes no conflicts between jobs
    * that finish at the same time.

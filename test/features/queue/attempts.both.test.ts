@@ -1,7 +1,7 @@
 /** What becomes of an attempt, under virtual time. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../../src/features/queue/index.js';
+import { openQueue, PermanentError } from '../../../src/features/queue/index.js';
 import { test } from '../../support/soak.js';
 import { codeOf, drainedSoon, gate, none, untilAbort, virtually } from './helpers.js';
 
@@ -290,4 +290,54 @@ test('an old failed job stays if a newer one is removed before the trimming comm
       (await queue.jobs('failed')).jobs.map(({ data }) => data),
       [1, 2],
     );
+  }));
+
+test('a handler that ignores a failed finish does not complete its job', (t) =>
+  virtually(async ({ queue, store }) => {
+    const tooLarge = (job) => job.finish((tx) => tx.set('report', 'x'.repeat(600_000)));
+    const invalid = () => Promise.reject(new PermanentError('invalid'));
+    const ways = {
+      caught: (job) => tooLarge(job).catch(ignore),
+      forgotten: (job) => {
+        tooLarge(job).catch(ignore);
+        return sleep(100);
+      },
+      misspelled: (job) => job.finish(ignore, { timeout: 5 }).catch(ignore),
+      permanent: (job) => job.finish(invalid).catch(ignore),
+      repeated: (job) => tooLarge(job).catch(() => job.finish((tx) => tx.set('report', 'short'))),
+      snoozed: (job) => tooLarge(job).catch(() => job.snooze(9e6)),
+    };
+    for (const id of Object.keys(ways)) await queue.add(id, { id, attemptsMax: 2, backoffMs: 1 });
+    const completed = [];
+    const worker = queue.work((job) => ways[job.id](job));
+    worker.on('completed', ({ id }) => completed.push(id));
+    await sleep(2_000);
+    await worker.close();
+
+    const { jobs } = await queue.jobs('failed');
+    const failed = jobs.map(({ id, attempts, error }) => [
+      id,
+      attempts,
+      error.code ?? error.message,
+    ]);
+    t.deepEqual(failed.sort(), [
+      ['caught', 2, 'RAFT_VALUE_TOO_LARGE'],
+      ['forgotten', 2, 'RAFT_VALUE_TOO_LARGE'],
+      ['misspelled', 2, 'RAFT_INVALID_OPTION'],
+      ['permanent', 1, 'invalid'],
+    ]);
+    t.deepEqual(completed, ['repeated']);
+    t.is(await store.get('report'), 'short');
+    t.like(await queue.job('snoozed'), { state: 'delayed', attempts: 0 });
+  }));
+
+test('a queue without limits keeps more than 10,000 failed jobs @slow', (t) =>
+  virtually(async ({ queue }) => {
+    await queue.addMany(Array(10_100).fill(0), { attemptsMax: 1 });
+    const worker = queue.work(() => Promise.reject('outage'), { concurrency: 500 });
+    await drainedSoon(queue);
+    await sleep(2_000);
+    await worker.close();
+
+    t.deepEqual(await queue.counts(), { ...none, failed: 10_100 });
   }));

@@ -46,7 +46,7 @@ async function finish(client: Client, job, run: string, { options, throws, next 
   client.emit('finishing', run, { options, next });
   const outcome = await outcomeOf(client, options, (real) => job.finish(code, real));
   client.emit('finished', run, { outcome, added });
-  return outcome.kind === 'ok';
+  return outcome;
 }
 
 /** Returns a function that calls `job.progress` so often in a row. The values count up from 1. */
@@ -121,13 +121,16 @@ async function act(client: Client, job, run: string, stop: object): Promise<unkn
   // A handler that has lost its job calls `progress` and `finish` all the same.
   const reported = progress(ending.progress ?? 0);
   if (ending.progress === 2) await reported;
-  const isFinished = !ending.finish || (await finish(client, job, run, ending.finish));
+  const finished = ending.finish && (await finish(client, job, run, ending.finish));
+  const isFinished = !finished || finished.kind === 'ok';
   if (ending.finish && ending.lingerMs)
     await new Promise((end) => setTimeout(end, ending.lingerMs));
   const how = howOf(client, job, ending, isFinished);
   const { returns, snoozeMs } = ending;
   const result = how !== 'returned' ? undefined : returns ? results[returns] : run;
   Object.assign(stop, { how, result: nameOf(result), snoozeMs });
+  // The attempt must fail in the same way if the handler ignores the error of `finish`.
+  if (finished?.code === 'thrown' && !ending.throws && client.isCurrent) return run;
   if (how === 'thrown') throw ownError('thrown');
   if (how === 'permanent') throw Object.assign(new queues.PermanentError(how), { code: how });
   return how === 'snoozed' ? job.snooze(snoozeMs) : result;

@@ -217,8 +217,8 @@ const bugs: readonly Mutant[] = [
     seen: 'balsa 0.4.0',
     edits: [
       attempt(
-        'this.#outcomeOf(change, onCommit, { error }), hasGrace);',
-        'this.#outcomeOf(change, ignore, { error }), hasGrace); onCommit();',
+        'this.#outcomeOf(change, onCommit, exit), hasGrace);',
+        'this.#outcomeOf(change, ignore, exit), hasGrace); onCommit();',
       ),
     ],
   },

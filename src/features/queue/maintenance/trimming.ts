@@ -2,7 +2,8 @@
  * The job queue's maintenance task that enforces the retention limits on failed jobs. Permanently
  * failed jobs stay in the store for inspection. This task removes the oldest ones when they exceed
  * the limit on their number (`failedMax`), total size (`failedBytesMax`) or age (`failedKeepMs`).
- * Every worker runs it, after each failure and when the oldest job expires.
+ * No limit is set by default. Every worker with a limit runs the task, after each failure and when
+ * the oldest job expires.
  */
 
 import { nowMs } from '../../shared/ambient.js';
@@ -12,7 +13,7 @@ import { Task } from '../worker/task.js';
 import type { MaintenanceScope } from './scope.js';
 
 export interface FailedJobLimits {
-  readonly failedMax: number;
+  readonly failedMax?: number | undefined;
   readonly failedBytesMax?: number | undefined;
   readonly failedKeepMs?: number | undefined;
 }
@@ -53,6 +54,7 @@ export class Trimming {
    */
   async #step(): Promise<void> {
     const { jobStore, presence, rotation } = this.#scope;
+    if (Object.values(this.#failedLimits).every((limit) => limit === undefined)) return;
     const limit = Math.min(await this.#excess(), jobStore.limits.pageJobs);
     if (limit <= 0) return;
     const [oldest, departures] = await Promise.all([
@@ -74,7 +76,7 @@ export class Trimming {
       this.#tooOld(),
       this.#tooLarge(),
     ]);
-    return Math.max(0, failed - this.#failedLimits.failedMax, ...others);
+    return Math.max(0, failed - (this.#failedLimits.failedMax ?? Infinity), ...others);
   }
 
   /**

@@ -18,10 +18,9 @@
 
 import type { Value } from '../../../api/store.js';
 import { RaftError } from '../../../base/errors.js';
-import { callback, checkOption, optionError } from '../../../base/options/options.js';
+import { checkOption, optionError } from '../../../base/options/options.js';
 import { assert } from '../../../raft/assert.js';
 import { type Cancel, startRealTimer, startTimer } from '../../shared/ambient.js';
-import { checkCallOptions } from '../../shared/arguments.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { afterFailure, afterSnooze, backoffOf, moved, movedAsIs, reserve } from '../changes.js';
 import { groupGraceMs } from '../groups/grace.js';
@@ -72,6 +71,15 @@ export interface AttemptParts {
 
 /** How a handler exited: by returning a value or by throwing. */
 type Exit = { readonly value: unknown } | { readonly error: unknown };
+
+interface FailureOptions {
+  /** Overrides the backoff before the next attempt. */
+  readonly pauseMs?: number;
+  /** Whether a job in a group keeps its slot until the handler exits or the grace period is over. */
+  readonly hasGrace?: boolean;
+  /** How the handler exited, if it did not throw the error itself. */
+  readonly exit?: Exit;
+}
 
 const ignore = (): void => {};
 
@@ -206,9 +214,6 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
   }
 
   async finish<R>(code: FinishCode<R>, options: unknown): Promise<R> {
-    checkOption(callback, 'finish', code);
-    const { timeoutMs, signal } = checkCallOptions(options);
-    const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
     if (this.#finish?.running || this.#finish?.isDone) {
       throw optionError(
         'finish',
@@ -220,7 +225,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
     if (this.#snoozeMs !== undefined) throw finishAndSnoozeError('finish');
     this.#finish ??= new FinishTransaction(this.#parts, this);
     try {
-      return await this.#finish.run(code, bounds);
+      return await this.#finish.run(code, options);
     } catch (error) {
       if (this.#isKeyMissing) await this.handleMissingKey().catch(ignore);
       throw error;
@@ -296,7 +301,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
       if (this.#finish?.running) await this.#finish.running;
     } catch (error) {
       if (this.#finish?.running) await this.#finish.running.catch(ignore);
-      return this.#fail(error, isPermanent(error) ? { pauseMs: Infinity } : {});
+      return this.#fail(error);
     } finally {
       this.#endGrace?.();
     }
@@ -333,6 +338,9 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
     else if (this.#snoozeMs !== undefined) {
       const change = afterSnooze(job, record, this.#snoozeMs);
       this.#end('snoozed', this.#outcomeOf(change, ignore, { value }));
+    } else if (this.#finish?.failure) {
+      // The handler ignored the error, but the job is not done without the writes of `finish`.
+      this.#fail(this.#finish.failure.error, { exit: { value } });
     } else {
       const kept = record.keepMs ? withResult(jobStore, record, value) : undefined;
       const to = kept && moved(job, 'completed', kept.record).to;
@@ -344,11 +352,7 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
     }
   }
 
-  /**
-   * Fails the attempt. `pauseMs` overrides the backoff before the next attempt. With `hasGrace`, a
-   * job in a group keeps its slot until the handler exits or the grace period is over.
-   */
-  #fail(error: unknown, { pauseMs, hasGrace }: { pauseMs?: number; hasGrace?: boolean }): void {
+  #fail(error: unknown, { pauseMs, hasGrace, exit = { error } }: FailureOptions = {}): void {
     if (this.#isOver) return;
     const { emit, report } = this.#parts;
     if (this.#finish?.isDone) {
@@ -362,10 +366,11 @@ export class Attempt implements IsolatedAttempt, JobControls, FinishOwner {
       return;
     }
     const { stored, record } = this;
-    const change = afterFailure(stored, record, jobErrorOf(error), pauseMs ?? backoffOf(record));
+    const delayMs = pauseMs ?? (isPermanent(error) ? Infinity : backoffOf(record));
+    const change = afterFailure(stored, record, jobErrorOf(error), delayMs);
     const state = change.to && (stateOf(change.to) as WorkerEvents['failed'][2]);
     const onCommit = (): void => emit('failed', this.#job, error, state);
-    this.#end('failed', this.#outcomeOf(change, onCommit, { error }), hasGrace);
+    this.#end('failed', this.#outcomeOf(change, onCommit, exit), hasGrace);
   }
 
   #endWithdrawn(exit: Exit): void {

@@ -15,10 +15,11 @@
  */
 
 import type { BalsaTransaction } from '../../../api/balsa-store.js';
-import type { CallLimitOptions } from '../../../api/bounds/call-limit.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
+import { callback, checkOption } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.js';
+import { checkCallOptions } from '../../shared/arguments.js';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { timeIn } from '../keys.js';
@@ -82,6 +83,8 @@ export class FinishTransaction {
   /** The transaction in progress, if any. */
   running: Promise<unknown> | undefined;
   isDone = false;
+  /** The error of the latest call that failed. It is irrelevant once `isDone` is true. */
+  failure: { readonly error: unknown } | undefined;
   /** The return value of the transaction's code. */
   value: unknown;
   readonly #jobStore: JobStore;
@@ -113,13 +116,14 @@ export class FinishTransaction {
     return this.isDone || this.#isCommitting || this.#isInDoubt;
   }
 
-  async run<R>(code: FinishCode<R>, bounds: CallLimitOptions): Promise<R> {
-    const running = observedCall('job.finish', () => this.#transact(code, bounds)).then(
+  async run<R>(code: FinishCode<R>, options: unknown): Promise<R> {
+    const running = observedCall('job.finish', () => this.#transact(code, options)).then(
       (result) => {
         this.isDone = true;
         return result;
       },
       (error: unknown) => {
+        this.failure = { error };
         this.#isInDoubt ||= this.#isCommitting && outcomeClaimedBy(error) !== 'rejected';
         throw error;
       },
@@ -151,7 +155,10 @@ export class FinishTransaction {
    * Runs the transaction. If the store rejects it, retries it with fewer of the queue's own writes
    * or after waiting for space.
    */
-  async #transact<R>(code: FinishCode<R>, bounds: CallLimitOptions): Promise<R> {
+  async #transact<R>(code: FinishCode<R>, given: unknown): Promise<R> {
+    checkOption(callback, 'finish', code);
+    const { timeoutMs, signal } = checkCallOptions(given);
+    const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
     const { record } = this.#owner.stored;
     const deadline = new FinishDeadline(bounds, this.#callTimeoutMs);
     let limits = deadline.initialLimits();
@@ -181,7 +188,7 @@ export class FinishTransaction {
             this.#detail = 'short';
             break;
           case 'after-waiting':
-            await this.#waitForSpace(error, deadline.waitEndMs, bounds.signal);
+            await this.#waitForSpace(error, deadline.waitEndMs, signal);
             deadline.restartAfterWait();
             this.#detail = 'whole';
             break;
