@@ -9,7 +9,7 @@
 import { openStore } from 'balsa';
 import { reserve } from './seats.js';
 
-const store = await openStore(process.env['STORE_URL']);
+const store = await openStore(process.env['STORE_URL'] ?? ':memory:');
 
 try {
   for (const guest of process.argv.slice(2)) {

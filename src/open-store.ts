@@ -8,9 +8,10 @@
 import type { BalsaStore } from './api/balsa-store.js';
 import type { Value } from './api/store.js';
 import { isAddress } from './base/options/address.js';
-import { checkOption, flag, optionError } from './base/options/options.js';
+import { checkOption, flag, optionError, undefinedValue } from './base/options/options.js';
 import { simulatedStore } from './base/runtime/simulated.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
+import { memoryAdvice } from './cluster/in-memory.js';
 import type { ClusterOptions } from './cluster/public-options.js';
 import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
 import { openShared } from './cluster/shared/shared-store.js';
@@ -48,7 +49,7 @@ export interface OpenOptions extends ClusterOptions {
  *   member did
  *
  * @example
- * await using store = await openStore(process.env.STORE_URL); // etcd if set, otherwise embedded
+ * await using store = await openStore({ dataDir: './data' });
  * await store.set('answer', 42);
  */
 export function openStore<V = Value>(
@@ -96,34 +97,43 @@ export function openStore<V = Value>(
 /**
  * Opens an embedded store in a directory, or connects to etcd at `etcd://HOST:PORT`.
  *
- * To list several etcd members, write `etcd://HOST:PORT,HOST:PORT`. The port is 2379 by default. If
- * `target` is `undefined`, this opens an in-memory cluster. Pass `EtcdOptions` with a URL, and
- * `OpenOptions` otherwise.
+ * To list several etcd members, write `etcd://HOST:PORT,HOST:PORT`. The port is 2379 by default. The
+ * target `':memory:'` opens an in-memory store, and `undefined` rejects with `RAFT_INVALID_OPTION`.
+ * Pass `EtcdOptions` with a URL, and `OpenOptions` otherwise.
  *
  * @example
  * await using store = await openStore(process.env.STORE_URL ?? './data');
  */
 export function openStore<V = Value>(
-  target: string | undefined,
+  target: string,
   options?: EtcdOptions | OpenOptions,
 ): Promise<BalsaStore<V>>;
 export async function openStore(
-  target?: string | OpenOptions,
-  options?: EtcdOptions | OpenOptions,
+  ...args: [
+    target?: string | OpenOptions | undefined,
+    options?: EtcdOptions | OpenOptions | undefined,
+  ]
 ): Promise<BalsaStore> {
+  const [target, options] = args;
   const simulated = simulatedStore<BalsaStore>(options ?? target, target);
   if (simulated !== undefined) return simulated;
+  if (args.length > 0 && target === undefined) throw undefinedValue('target', targetAdvice);
   if (typeof target === 'string' && isAddress(target)) {
     return await openEtcdStore(target, options as EtcdOptions | undefined);
   }
-  const { shared, ...own } = clusterOptionsOf(target, options as OpenOptions | undefined);
+  const { shared, ...own } = clusterOptionsOf(
+    target === undefined ? {} : target,
+    options as OpenOptions | undefined,
+  );
   const isShared = checkOption(flag(false), 'shared', shared ?? undefined);
   return isShared ? await openShared(own) : await createCluster(own);
 }
 
+const targetAdvice = `openStore() needs to know where the store is. ${memoryAdvice}`;
+
 /** Combines the arguments of the non-etcd overloads of `openStore` into one options object. */
 function clusterOptionsOf(
-  target: string | OpenOptions | undefined,
+  target: string | OpenOptions,
   options: OpenOptions | undefined,
 ): OpenOptions {
   if (target instanceof URL) {
@@ -133,8 +143,7 @@ function clusterOptionsOf(
         'path of a directory.',
     );
   }
-  const isPath = typeof target === 'string';
-  if (!isPath && target !== undefined) {
+  if (typeof target !== 'string') {
     if (options === undefined) return copyClusterOptions(target);
     throw optionError(
       'options',
@@ -143,7 +152,6 @@ function clusterOptionsOf(
     );
   }
   const given = copyClusterOptions<OpenOptions>(options === undefined ? {} : options);
-  if (!isPath) return given;
   if (given.dataDir != null) {
     throw optionError(
       'dataDir',

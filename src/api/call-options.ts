@@ -21,6 +21,7 @@ import {
   oneOf,
   optional,
   optionError,
+  protective,
   text,
 } from '../base/options/options.js';
 import type { Clock } from '../base/time/clock.js';
@@ -173,6 +174,17 @@ const timeLimit = { min: 1, max: 86_400_000 };
 const node: Option<NodeId | undefined> = optional(text('a node id'));
 const revision: Option<number | undefined> = optional(integer({ min: 0 }));
 
+const ifRevision = protective(
+  revision,
+  'To require that the key does not exist, pass 0, as in entry?.revision ?? 0. For an ' +
+    'unconditional write, omit the option.',
+);
+const condition = protective(flag(false), 'Pass true or false, or omit the option.');
+const token = protective(
+  optional(integer({ min: 1 })),
+  "Pass the holder's fencing token. To break the lock whoever holds it, omit the option.",
+);
+
 const leaseId: Option<LeaseId | undefined> = {
   expected: 'a lease id (a string of up to 16 lowercase hexadecimal digits)',
   default: undefined,
@@ -214,7 +226,10 @@ export const idempotencyKey: Option<Omit<OnceKey, 'name' | 'key'> & { readonly k
   group({
     key: keyName,
     ttlMs: { ...timeToLive, default: onceTtlMs },
-    fingerprint,
+    fingerprint: protective(
+      fingerprint,
+      'Pass a value that describes the request, or null if the request has no contents.',
+    ),
     onRepeat: optional(callback as Option<() => void>),
   });
 
@@ -250,13 +265,27 @@ const lock: Option<readonly Lock[] | undefined> = {
   },
 };
 
+const onceAdvice =
+  'Pass an idempotency key. For a write that may be applied again when it is retried, omit the ' +
+  'option, as in { ...(key && { once: key }) }.';
+const heldLocks = protective(
+  lock,
+  'Pass a lock returned by lock(). To write without a lock, pass [] or omit the option.',
+);
+const attachedLease = protective(
+  leaseId,
+  "Pass the 'id' of a lease. To keep the key's current lease, use 'keepTtl'. For a key without a " +
+    'lease, omit the option.',
+);
+
 const reserve = { reserveBytes: optional(integer({ min: 0, max: 2 ** 20 })) };
 
 const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = { ttlMs: optional(timeToLive) };
 
 const expiry: OptionTable<Expiry> = {
   ...ttl,
-  leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : mustBeAbsentWith('ttlMs', undefined)),
+  leaseId: ({ ttlMs }) =>
+    ttlMs === undefined ? attachedLease : mustBeAbsentWith('ttlMs', undefined),
   keepTtl: ({ ttlMs, leaseId: id }) => {
     if ((ttlMs ?? id) === undefined) return flag(false);
     return mustBeFalseWith(ttlMs === undefined ? 'leaseId' : 'ttlMs');
@@ -303,8 +332,8 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   };
   const write: OptionTable<WriteCall> = {
     ...call,
-    once: hasSessions ? onceOrSession : onceKey,
-    lock,
+    once: protective(hasSessions ? onceOrSession : onceKey, onceAdvice),
+    lock: heldLocks,
   };
   const present: OptionTable<ReadCall> = {
     ...call,
@@ -325,12 +354,10 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   const set: OptionTable<CheckedSet> = {
     ...write,
     ...expiry,
-    ifAbsent: flag(false),
-    ifRevision: ({ ifAbsent }) => (ifAbsent ? mustBeAbsentWith('ifAbsent', 0) : revision),
+    ifAbsent: condition,
+    ifRevision: ({ ifAbsent }) => (ifAbsent ? mustBeAbsentWith('ifAbsent', 0) : ifRevision),
     ifPresent: ({ ifAbsent, ifRevision }) =>
-      ifRevision === undefined
-        ? flag(false)
-        : mustBeFalseWith(ifAbsent ? 'ifAbsent' : 'ifRevision'),
+      ifRevision === undefined ? condition : mustBeFalseWith(ifAbsent ? 'ifAbsent' : 'ifRevision'),
   };
   const lease: OptionTable<CheckedLease> = {
     ...call,
@@ -341,18 +368,22 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
     call: withDefaults(call),
     write: withDefaults(write),
     commit: withDefaults<WriteCall & Reserve>({ ...write, ...reserve }),
-    transaction: withDefaults<CheckedTransaction>({ ...call, once: onceKey, lock, ...reserve }),
+    transaction: withDefaults<CheckedTransaction>({
+      ...write,
+      once: protective(onceKey, onceAdvice),
+      ...reserve,
+    }),
     expiring: withDefaults<WriteCall & Expiry>({ ...write, ...expiry }),
     present: withDefaults(present),
     read: withFastPath(withDefaults(read), (given) => fastReadOptions(given, requestTimeoutMs)),
     range: withDefaults(range),
     expiry: withDefaults(expiry),
     set: withFastPath(withDefaults(set), (given) => fastSetOptions(given, requestTimeoutMs)),
-    delete: withDefaults<CheckedDelete>({ ...write, ifRevision: revision }),
+    delete: withDefaults<CheckedDelete>({ ...write, ifRevision }),
     increment: withDefaults<CheckedIncrement>({ ...write, ...ttl }),
     ttl: withDefaults(ttl),
     lease: withDefaults(lease),
-    breakLock: group<CheckedBreak>({ ...call, token: optional(integer({ min: 1 })) }, {}),
+    breakLock: group<CheckedBreak>({ ...call, token }, {}),
     watch: group<CheckedWatch>({ since: revision, node, signal: optional(abortSignal) }, {}),
   };
 }
@@ -406,9 +437,10 @@ function fastReadOptions(given: object, defaultTimeoutMs: number): CheckedRead |
 
 function fastSetOptions(given: object, defaultTimeoutMs: number): CheckedSet | undefined {
   for (const key in given) {
-    const isOfCall = key === 'timeoutMs' || key === 'signal' || key === 'once';
-    const isOfKey = key === 'ttlMs' || key === 'leaseId' || key === 'ifAbsent';
-    if (!isOfCall && !isOfKey && key !== 'ifRevision') return undefined;
+    if (key === 'timeoutMs' || key === 'signal' || key === 'ttlMs') continue;
+    const isProtective =
+      key === 'once' || key === 'leaseId' || key === 'ifAbsent' || key === 'ifRevision';
+    if (!isProtective || (given as SetOptions)[key] === undefined) return undefined;
   }
   const options: SetOptions = given;
   const { timeoutMs, signal, node, once: name, ttlMs, leaseId: id } = options;

@@ -27,7 +27,6 @@ import {
   type Option,
   optionError,
 } from '../base/options/options.js';
-import { mainProcess } from '../base/time/clock.js';
 import { keyText } from '../protocol/key-text.js';
 import { afterPrefix } from '../protocol/prefix.js';
 import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
@@ -181,28 +180,16 @@ export function spanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpa
   return spanOfKey(keyBytes(target, options));
 }
 
-/**
- * Marks the process once the warning has been emitted. The flag is global because ES modules and
- * CommonJS each load their own copy of this package.
- */
-const hasWarned = Symbol.for('balsa has warned of delete({})');
-
-/**
- * Like `spanOf`, for `delete`. Emits a deprecation warning, once, for `{}`, which may be a filter
- * that was left empty by accident.
- */
+/** Like `spanOf`, for `delete`. Throws for `{}`, which may be a filter that was left empty. */
 export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
   if (!isRange(target)) return spanOf(target, options);
   const fields = fieldsOfRange(target);
-  const flags = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
-  if (Object.keys(fields).length === 0 && !flags[hasWarned]) {
-    flags[hasWarned] = true;
-    process.emitWarning(
-      "delete({}) deletes all keys and is deprecated. To delete all keys, use delete({ prefix: '' }).",
-      { type: 'DeprecationWarning', code: 'BALSA_DELETE_ALL' },
-    );
-  }
-  return spanOfFields(fields, options);
+  if (Object.keys(fields).length > 0) return spanOfFields(fields, options);
+  throw optionError(
+    'range',
+    'The range passed to delete() has no prefix and no bounds. To delete all keys, including ' +
+      "those of queues, caches and adapters, pass { prefix: '' }.",
+  );
 }
 
 /** Like `spanOf`, for `watch`. Throws for an empty span, because the watch would wait forever. */

@@ -359,8 +359,7 @@ export interface Store<V = Value> extends AsyncDisposable {
 
   /**
    * Deletes a key, or all keys in a range. It is not an error if there is nothing to delete.
-   * Passing `{}` to delete everything is deprecated, and emits the warning `BALSA_DELETE_ALL`: use
-   * `{ prefix: '' }`.
+   * The range `{}` rejects with `RAFT_INVALID_OPTION`. To delete all keys, pass `{ prefix: '' }`.
    */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 

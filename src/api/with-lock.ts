@@ -83,7 +83,7 @@ function lockedStoreOf(scope: Scope, pendingWrites: Set<Promise<unknown>>): Lock
     given: unknown,
   ): Promise<unknown> => {
     const options = copyOptions<WriteOptions>(given ?? {}, writeOptionNames);
-    const lock = [options.lock ?? [], locks].flat();
+    const lock = ['lock' in options ? options.lock : [], locks].flat() as Lock[];
     const result = write({ ...options, lock }) as Promise<unknown>;
     pendingWrites.add(result);
     return await result.finally(() => pendingWrites.delete(result));

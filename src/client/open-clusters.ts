@@ -21,6 +21,7 @@ import {
   type Option,
   optional,
   optionError,
+  protective,
   text,
 } from '../base/options/options.js';
 import { openBroadcastChannel } from '../base/runtime/engine.js';
@@ -121,11 +122,15 @@ type ConnectRequest = WaitLimit & {
   readonly retry: boolean | undefined;
 };
 
+const clusterName = protective(
+  optional(text('a cluster name')),
+  'Pass the name of the cluster. To connect to the only cluster in this process, omit the option.',
+);
 const own = { id: clientIdOption, retry: optional(flag(false)) };
 const ownOption = group<Pick<ConnectRequest, 'id' | 'retry'>>(own, {});
 
 export const connectRequestOption: Option<ConnectRequest> = group<ConnectRequest>(
-  { ...waitOptions, name: optional(text('a cluster name')), ...own },
+  { ...waitOptions, name: clusterName, ...own },
   {},
 );
 

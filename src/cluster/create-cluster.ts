@@ -6,9 +6,10 @@
  * instead.
  */
 
-import { copyOptions } from '../base/options/options.js';
+import { copyOptions, undefinedValue } from '../base/options/options.js';
 import { simulatedStore } from '../base/runtime/simulated.js';
 import { Cluster } from './cluster.js';
+import { withoutMemoryName } from './in-memory.js';
 import { openWith } from './opening.js';
 import { clusterOptions } from './options.js';
 import { openAfterCommands, rejectSharedOption, warnInClusterWorker } from './other-processes.js';
@@ -29,10 +30,15 @@ import type { ClusterOptions } from './public-options.js';
  * await using cluster = await createCluster({ size: 3 });
  * await cluster.set('answer', 42);
  */
-export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
+export function createCluster(options?: ClusterOptions): Promise<Cluster>;
+export async function createCluster(...args: [options?: ClusterOptions]): Promise<Cluster> {
+  const [options = {}] = args;
   const simulated = simulatedStore<Cluster>(options);
   if (simulated !== undefined) return simulated;
-  const given = copyClusterOptions(options);
+  if (args.length > 0 && args[0] === undefined) {
+    throw undefinedValue('options', "Pass the cluster's options, or {} for a cluster in memory.");
+  }
+  const given = withoutMemoryName(copyClusterOptions(options));
   rejectSharedOption(given);
   warnInClusterWorker();
   return openWith(given, (own) => openAfterCommands(own, () => Cluster.open(own)));

@@ -24,6 +24,7 @@ import {
   oneOf,
   optional,
   optionError,
+  protective,
   text,
 } from '../base/options/options.js';
 import { randomHex } from '../base/runtime/builtins.js';
@@ -33,6 +34,7 @@ import type { SyncPolicy } from '../storage/index.js';
 import { fitToProcess } from './default-limits.js';
 import { checkCase } from './directories/case-check.js';
 import type { Layout } from './directories/layout.js';
+import { memoryAdvice, rejectMemoryName } from './in-memory.js';
 import { inflightBytesMax, inflightEntriesMax } from './inflight-window.js';
 import { votersMax } from './membership/plan.js';
 import type { MemoryLimit } from './memory-limit.js';
@@ -187,8 +189,11 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   historyBytes: integer({ min: 0, max: 256 * mebibyte, default: history.historyBytes }),
   historyBytesMax: ({ historyBytes: min }) =>
     integer({ min, max: 512 * mebibyte, default: Math.max(min, history.historyBytesMax) }),
-  dataDir: (above) => optional(directories(nodesOf(above))),
-  restoreFrom: optional(text('the path of a backup file exported by balsa')),
+  dataDir: (above) => protective(optional(directories(nodesOf(above))), memoryAdvice),
+  restoreFrom: protective(
+    optional(text('the path of a backup file exported by balsa')),
+    'Pass the path of a backup file. To open the store without restoring a backup, omit the option.',
+  ),
   syncPolicy: { ...oneOf<SyncPolicy>(['always', 'interval', 'none']), default: 'always' },
   syncIntervalMs: integer({ min: 1, max: 60_000, default: 100 }),
   seed: () => ({ ...clusterSeed, default: randomSeed(), defaultInWords: 'a random one' }),
@@ -351,6 +356,7 @@ function directories(nodes: readonly string[]): Option<Readonly<Record<string, s
       const own = (dataDir ?? {}) as Readonly<Record<string, unknown>>;
       const paths = nodes.map((node) => (isOne ? join(dataDir, node) : own[node]));
       if (!paths.every((path) => typeof path === 'string' && path !== '')) return undefined;
+      for (const path of [dataDir, ...paths]) rejectMemoryName(path);
       const entries = nodes.map((node, at) => [node, resolve(paths[at] as string)] as const);
       const isApart = new Set(entries.map(([, path]) => path)).size === nodes.length;
       if (isApart) checkCase(entries);

@@ -180,8 +180,8 @@ export interface ClusterOptions {
    * are created. A relative path is resolved against the current working directory, and is not
    * affected if the process changes that later.
    *
-   * Default: none. Without it, the nodes keep their data in memory, and lose it when the process
-   * exits. See `docs/operations/durability.md`.
+   * Default: none. Without it, or with `':memory:'`, the nodes keep their data in memory, and lose
+   * it when the process exits. See `docs/operations/durability.md`.
    */
   readonly dataDir?: string | Readonly<Record<string, string>>;
   /**

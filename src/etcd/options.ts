@@ -14,6 +14,7 @@ import {
   type OptionTable,
   optional,
   optionError,
+  protective,
   text,
 } from '../base/options/options.js';
 
@@ -163,8 +164,14 @@ function together<T>(other: unknown, name: string, option: Option<T>): Option<T 
 }
 
 const credentials = group<Certificates>({
-  rootCertificate: pem,
-  certChain: pem,
+  rootCertificate: protective(
+    pem,
+    'Pass the CA certificate. To accept all the CAs that Node.js trusts, omit the option.',
+  ),
+  certChain: protective(
+    pem,
+    "Pass the client certificate. To connect without one, omit 'certChain' and 'privateKey'.",
+  ),
   privateKey: ({ certChain }) => together(certChain, 'certChain', pem),
 });
 
@@ -181,21 +188,34 @@ const onWithRetry: Option<boolean> = {
   },
 };
 
+const loginAdvice =
+  "Pass both 'username' and 'password'. To connect without logging in, omit both options.";
+
 export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> = {
-  credentials: optional(secret(credentials)),
-  username: optional(text('a non-empty string')),
-  password: ({ username }) => together(username, 'username', text('a non-empty string')),
-  prefix: {
-    expected: 'a string',
-    default: '',
-    accept: (prefix) => (typeof prefix === 'string' ? prefix : undefined),
-  },
+  credentials: protective(
+    optional(secret(credentials)),
+    'Pass the TLS settings. To connect without encryption, omit the option.',
+  ),
+  username: protective(optional(text('a non-empty string')), loginAdvice),
+  password: ({ username }) =>
+    protective(together(username, 'username', text('a non-empty string')), loginAdvice),
+  prefix: protective(
+    {
+      expected: 'a string',
+      default: '',
+      accept: (prefix) => (typeof prefix === 'string' ? prefix : undefined),
+    },
+    "Pass the prefix of this application's keys, or '' to use all the keys in etcd.",
+  ),
   codec: codecOption,
   requestTimeoutMs: integer({ min: 1, max: 86_400_000, default: 5_000 }),
   valueBytesMax: integer({ min: 64, max: 2 ** 28, default: 10 * 2 ** 20 }),
   ...clientLimits,
   exactlyOnce: ({ retry }) => (retry ? onWithRetry : flag(false)),
-  separateLocks: flag(false),
+  separateLocks: protective(
+    flag(false),
+    'Pass true or false, as the other applications that share the locks do.',
+  ),
   httpProxy: flag(false),
 };
 

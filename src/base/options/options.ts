@@ -31,6 +31,11 @@ export interface Option<T> {
    * If true, `null` does not select the default, because the caller may mean something else by it.
    */
   readonly rejectsNull?: boolean;
+  /**
+   * If set, the option may be omitted but not be `undefined`, and this text says what to do
+   * instead. See `protective`.
+   */
+  readonly undefinedAdvice?: string;
   /** The nested options, if this is a `group`. The reference docs list them. */
   readonly table?: object | undefined;
   /** The nested options for each kind, if this option was created by `variants`. */
@@ -138,6 +143,9 @@ export function group<T>(table: OptionTable<T>, defaultValue?: object): Option<T
         const entry: OptionEntry<T, T[typeof key]> = table[key];
         const option = typeof entry === 'function' ? entry(checked) : entry;
         const value = (given as Partial<T>)[key];
+        if (value === undefined && option.undefinedAdvice && key in given) {
+          throw undefinedValue(prefix + key, option.undefinedAdvice);
+        }
         const isDefault = value === null && nullIsDefault(option);
         checked[key] = checkOption(option, prefix + key, isDefault ? undefined : value);
       }
@@ -261,6 +269,23 @@ export const abortSignal: Option<AbortSignal> = {
 /** Makes an option optional, with `undefined` as its default. */
 export function optional<T>({ expected, accept, table }: Option<T>): Option<T | undefined> {
   return { expected, accept, table, default: undefined };
+}
+
+/**
+ * Marks an option that selects where data lives, or that guards a write or a connection. The caller
+ * may omit such an option, but `undefined` and `null` do not select its default: they usually come
+ * from an unset variable or a failed lookup, and would switch the protection off unnoticed.
+ * `advice` says in full sentences what to pass instead.
+ *
+ * Code that forwards options must therefore neither add nor drop a key whose value is `undefined`.
+ */
+export function protective<T>(option: Option<T>, advice: string): Option<T> {
+  return { ...option, rejectsNull: true, undefinedAdvice: advice };
+}
+
+/** Creates the `RAFT_INVALID_OPTION` error for an option or argument that must not be `undefined`. */
+export function undefinedValue(name: string, advice: string): RaftError {
+  return optionError(name, `'${name}' is undefined. ${advice}`);
 }
 
 /**

@@ -16,7 +16,7 @@ import type { CodecName } from '../../api/codec.js';
 import type { Key, ReadOptions, SetOptions, Store, Value } from '../../api/store.js';
 import { type SizeLimits, sizeLimitsOf } from '../../api/write-limits.js';
 import { isRaftError } from '../../base/errors.js';
-import { invalidValue, type Option } from '../../base/options/options.js';
+import { invalidValue, type Option, protective } from '../../base/options/options.js';
 import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
 import { valueTooLarge } from '../../protocol/encoding/value-errors.js';
 import { shortText } from '../shared/arguments.js';
@@ -60,10 +60,10 @@ const jsonBytesPerByteMax = 6;
 
 const loneSurrogate = /\p{Surrogate}/u;
 
-export const namespaceOption: Option<string> = {
-  ...shortText(namespaceBytesMax, 'a namespace'),
-  default: 'default',
-};
+export const namespaceOption: Option<string> = protective(
+  { ...shortText(namespaceBytesMax, 'a namespace'), default: 'default' },
+  "Pass the name that keeps this adapter's data apart from that of others, or omit the option.",
+);
 
 export function prefixOf(adapter: string, namespace: string): string {
   return `${adapter}/${namespace.replace(/[%/]/g, encodeURIComponent)}/`;

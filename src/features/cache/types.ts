@@ -82,7 +82,7 @@ export interface CacheChangeOptions extends CacheCallOptions {
    * An open transaction on the cache's store. The change takes effect if and when that transaction
    * commits. Default: none.
    */
-  readonly tx?: Transaction | undefined;
+  readonly tx?: Transaction;
 }
 
 /**

@@ -19,6 +19,7 @@ import {
   oneOf,
   optional,
   optionError,
+  protective,
   text,
 } from '../../base/options/options.js';
 import {
@@ -26,7 +27,7 @@ import {
   callOptions,
   changeOptions,
   shortText,
-  transaction,
+  txOption,
 } from '../shared/arguments.js';
 import type { WorkLimits } from './balsa-queue.js';
 import { priorityMax } from './keys.js';
@@ -129,14 +130,17 @@ export const jobOptions: OptionTable<CheckedJob> = {
 };
 
 export const addManyOptions: OptionTable<CheckedAddMany> = {
-  tx: optional(transaction),
+  tx: txOption,
   delayMs: { ...delayOption, default: 0 },
   ...jobOptions,
   ...addCallOptions,
 };
 
 export const addOptions: OptionTable<CheckedAdd> = {
-  id: optional(idOption),
+  id: protective(
+    optional(idOption),
+    'Pass the id by which duplicates are recognized. To add the job unconditionally, omit the option.',
+  ),
   replace: flag(false),
   ...addManyOptions,
 };
@@ -169,6 +173,9 @@ export const pageOptions: OptionTable<
 export const removeOptions: OptionTable<
   { state: JobState | 'completed' | undefined } & CheckedChange
 > = {
-  state: optional(anyStateOption),
+  state: protective(
+    optional(anyStateOption),
+    'Pass the state that the job must be in. To remove it in any state, omit the option.',
+  ),
   ...changeOptions,
 };

@@ -16,6 +16,7 @@ import {
   type OptionTable,
   optional,
   optionError,
+  protective,
 } from '../../base/options/options.js';
 import { type StoreTraits, traitsOf } from './traits.js';
 
@@ -66,13 +67,19 @@ export function escapedName(name: string): string {
   return name.replace(/[%/]/g, encodeURIComponent);
 }
 
-export const transaction: Option<BalsaTransaction> = {
+const transaction: Option<BalsaTransaction> = {
   expected: 'the transaction that store.transaction() or job.finish() passes to its callback',
   accept: (tx) =>
     hasMethod(tx, 'get') && hasMethod(tx, 'increment') && !hasMethod(tx, 'atomic')
       ? (tx as BalsaTransaction)
       : undefined,
 };
+
+export const txOption: Option<BalsaTransaction | undefined> = protective(
+  optional(transaction),
+  'Pass the transaction. To make the change immediately, outside any transaction, omit the ' +
+    'option, as in { ...(tx && { tx }) }.',
+);
 
 export const callOptions: OptionTable<Required<CallLimitOptions>> = {
   timeoutMs: callTimeout,
@@ -90,7 +97,7 @@ export function checkCallOptions(options: unknown): CallLimitOptions {
 }
 
 export const changeOptions: OptionTable<CheckedChange> = {
-  tx: optional(transaction),
+  tx: txOption,
   ...callOptions,
 };
 

@@ -7,15 +7,15 @@
  * - `control` allows everything, including fault injection and membership changes.
  */
 import { RaftError } from '../../base/errors.js';
-import { type Option, oneOf } from '../../base/options/options.js';
+import { type Option, oneOf, protective } from '../../base/options/options.js';
 import type { Order, StoreOrder } from '../recording/live.js';
 import type { Access } from '../recording/store-view.js';
 import { isWrite } from './console.js';
 
-export const accessOption: Option<Access> = {
-  ...oneOf(['read', 'write', 'control']),
-  default: 'control',
-};
+export const accessOption: Option<Access> = protective<Access>(
+  { ...oneOf(['read', 'write', 'control']), default: 'control' },
+  "Pass 'read', 'write' or 'control'.",
+);
 
 const storeOrders: Readonly<Record<StoreOrder['order'], true>> = {
   'retry-job': true,

@@ -1,6 +1,5 @@
 /** An argument is understood or refused. It never counts as empty because it cannot be read. */
 import { runInNewContext } from 'node:vm';
-import { mainProcess } from '../../../src/base/time/clock.js';
 import { impostors, withGetters } from '../../support/odd-objects.js';
 import { all, codeOf, type Fact } from './stage.js';
 
@@ -57,18 +56,73 @@ export function testArguments(fact: Fact): void {
     t.is(await store.get('a'), 1);
   });
 
-  fact('delete({}) deletes all keys, and warns once', async (t, { store }) => {
-    const { emitWarning } = process;
-    const codes: string[] = [];
-    Reflect.deleteProperty(mainProcess, Symbol.for('balsa has warned of delete({})'));
-    process.emitWarning = (_, options) => void codes.push(options.code);
-    t.teardown(() => void Object.assign(process, { emitWarning }));
+  fact("delete({}) is refused, and { prefix: '' } deletes all keys", async (t, { store }) => {
+    await store.set('a', 1);
 
-    for (const [at, range] of [{ prefix: '' }, {}, runInNewContext('({})')].entries()) {
-      await store.set('a', 1);
-
-      t.like(await store.delete(range), { deleted: 1 });
-      t.deepEqual(codes, at === 0 ? [] : ['BALSA_DELETE_ALL']);
+    for (const range of [{}, Object.create(null), runInNewContext('({})')]) {
+      await t.throwsAsync(store.delete(range), { code: refused, message: /\{ prefix: '' \}/ });
+      t.is(await codeOf(() => store.withLock('l', (locked) => locked.delete(range))), refused);
     }
+
+    t.like(await store.delete({ prefix: '' }), { deleted: 1 });
+  });
+
+  fact('a write whose guard is undefined or null changes nothing', async (t, { store }) => {
+    await store.set('a', 1);
+    const [guards, expiring] = [
+      ['once', 'lock'],
+      ['once', 'lock', 'leaseId'],
+    ];
+    const writes = [
+      [(own, it) => own.set('a', 2, it), [...expiring, 'ifRevision', 'ifAbsent', 'ifPresent']],
+      [(own, it) => own.delete('a', it), [...guards, 'ifRevision']],
+      [(own, it) => own.deleteMany(['a'], it), guards],
+      [(own, it) => own.setMany([['a', 2]], it), expiring],
+      [(own, it) => own.cas('a', 1, 2, it), expiring],
+      [(own, it) => own.increment('a', 1, it), guards],
+      [(own, it) => own.expire('a', 1, it), guards],
+      [(own, it) => own.persist('a', it), guards],
+      [(own, it) => own.atomic().delete('a').commit(it), guards],
+      [(own, it) => own.atomic().set('a', 2, it).commit(), ['leaseId']],
+      [(own, it) => own.transaction((tx) => tx.delete('a'), it), guards],
+      [(own, it) => own.transaction((tx) => tx.set('a', 2, it)), ['leaseId']],
+    ];
+    const tryAll = async (own) => {
+      for (const [write, names] of writes) {
+        for (const name of names) {
+          const missing = { [name]: undefined };
+          for (const options of [missing, withGetters(missing), { [name]: null }]) {
+            const error = await t.throwsAsync(async () => write(own, options), { code: refused });
+            t.is(error.details.option, name, `${write}`);
+          }
+        }
+      }
+    };
+
+    await tryAll(store);
+    await store.withLock('l', tryAll);
+
+    const once = { key: 'k', fingerprint: undefined };
+    t.is(await codeOf(() => store.transaction((tx) => tx.delete('a'), { once })), refused);
+    t.like(await store.entry('a'), { value: 1, version: 1 });
+  });
+
+  fact('breakLock with an undefined token leaves the lock to its holder', async (t, { store }) => {
+    await using lock = await store.lock('l');
+
+    t.is(await codeOf(() => store.breakLock('l', { token: undefined })), refused);
+
+    t.true((await store.set('a', 1, { lock })).succeeded);
+  });
+
+  fact('an undefined option that protects nothing gets its default', async (t, { store }) => {
+    const limits = { timeoutMs: undefined, signal: undefined };
+
+    await store.set('a', 1, { ...limits, ttlMs: undefined, keepTtl: undefined, lock: [] });
+    const second = await store.set('a', 2, { ifAbsent: true, ifRevision: undefined });
+    await store.set('b', 1, { ttlMs: 60_000, leaseId: undefined, ifAbsent: false });
+
+    t.false(second.succeeded);
+    t.deepEqual(await all(store.keys({}, { ...limits, limit: undefined })), ['a', 'b']);
   });
 }

@@ -4,35 +4,32 @@ import { all, codeOf, type Fact, inShort, until } from './stage.js';
 
 /** Each makes a write of the keys `a` and `b`, which are 1 and 2 before it. */
 const writes = {
-  set: (store, once) => store.set('a', 5, { once }),
-  'set if absent': (store, once) => store.set('a', 5, { once, ifAbsent: true }),
-  'set with its end': (store, once) => store.set('a', 5, { once, keepTtl: true }),
-  delete: (store, once) => store.delete('a', { once }),
-  'delete of no key': (store, once) => store.delete('c', { once }),
-  'delete of a range': (store, once) => store.delete({ prefix: '' }, { once }),
-  'delete of an empty range': (store, once) => store.delete({ prefix: 'x' }, { once }),
-  deleteMany: (store, once) => store.deleteMany(['a', 'b', 'c'], { once }),
-  increment: (store, once) => store.increment('a', 3, { once }),
-  cas: (store, once) => store.cas('a', 1, 5, { once }),
-  'cas that fails': (store, once) => store.cas('a', 9, 5, { once }),
-  setMany: (store, once) => store.setMany(Object.entries({ a: 5, b: 6 }), { once }),
-  expire: (store, once) => store.expire('a', 60_000, { once }),
-  persist: (store, once) => store.persist('a', { once }),
-  atomic: (store, once) => store.atomic().increment('a').delete('b').commit({ once }),
-  'set if present': (store, once) => store.set('a', 5, { once, ifPresent: true }),
-  'set if present, which fails': (store, once) => store.set('c', 5, { once, ifPresent: true }),
-  'delete that fails': (store, once) => store.delete('a', { once, ifRevision: 1 }),
-  'cas with a TTL': (store, once) => store.cas('a', 1, 5, { once, ttlMs: 60_000 }),
-  'cas of no key': (store, once) => store.cas('c', 9, 5, { once }),
-  'expire of no key': (store, once) => store.expire('c', 60_000, { once }),
-  transaction: (store, once) =>
-    store.transaction(
-      async (tx) => {
-        tx.set('a', (await tx.get('a')) + 1);
-        return { at: new Date(5), was: await tx.get('b') };
-      },
-      { once },
-    ),
+  set: (store, own) => store.set('a', 5, own),
+  'set if absent': (store, own) => store.set('a', 5, { ...own, ifAbsent: true }),
+  'set with its end': (store, own) => store.set('a', 5, { ...own, keepTtl: true }),
+  delete: (store, own) => store.delete('a', own),
+  'delete of no key': (store, own) => store.delete('c', own),
+  'delete of a range': (store, own) => store.delete({ prefix: '' }, own),
+  'delete of an empty range': (store, own) => store.delete({ prefix: 'x' }, own),
+  deleteMany: (store, own) => store.deleteMany(['a', 'b', 'c'], own),
+  increment: (store, own) => store.increment('a', 3, own),
+  cas: (store, own) => store.cas('a', 1, 5, own),
+  'cas that fails': (store, own) => store.cas('a', 9, 5, own),
+  setMany: (store, own) => store.setMany(Object.entries({ a: 5, b: 6 }), own),
+  expire: (store, own) => store.expire('a', 60_000, own),
+  persist: (store, own) => store.persist('a', own),
+  atomic: (store, own) => store.atomic().increment('a').delete('b').commit(own),
+  'set if present': (store, own) => store.set('a', 5, { ...own, ifPresent: true }),
+  'set if present, which fails': (store, own) => store.set('c', 5, { ...own, ifPresent: true }),
+  'delete that fails': (store, own) => store.delete('a', { ...own, ifRevision: 1 }),
+  'cas with a TTL': (store, own) => store.cas('a', 1, 5, { ...own, ttlMs: 60_000 }),
+  'cas of no key': (store, own) => store.cas('c', 9, 5, own),
+  'expire of no key': (store, own) => store.expire('c', 60_000, own),
+  transaction: (store, own) =>
+    store.transaction(async (tx) => {
+      tx.set('a', (await tx.get('a')) + 1);
+      return { at: new Date(5), was: await tx.get('b') };
+    }, own),
 };
 
 const withoutRevisions = (result) =>
@@ -48,13 +45,13 @@ export function testOnce(fact: Fact): void {
     };
     for (const [name, write] of Object.entries(writes)) {
       await begin();
-      const usual = await write(store, undefined);
+      const usual = await write(store, {});
       const state = await store.getMany(['a', 'b']);
       await begin();
 
       let repeats = 0;
       const once = { key: name, onRepeat: () => (repeats += 1) };
-      const first = await write(store, once);
+      const first = await write(store, { once });
       t.is(repeats, 0, name);
       t.deepEqual(withoutRevisions(first), withoutRevisions(usual), name);
       t.deepEqual(await store.getMany(['a', 'b']), state, name);
@@ -62,8 +59,8 @@ export function testOnce(fact: Fact): void {
       await store.atomic().delete('a').set('b', 'x').set('c', 9).set('x', 0).commit();
       const before = await all(store.entries());
 
-      t.deepEqual(await write(other, name), first, name);
-      t.deepEqual(await write(other, once), first, name);
+      t.deepEqual(await write(other, { once: name }), first, name);
+      t.deepEqual(await write(other, { once }), first, name);
       t.is(repeats, 1, name);
       t.deepEqual(await all(store.entries()), before, name);
     }
@@ -93,7 +90,7 @@ export function testOnce(fact: Fact): void {
       () => store.set('a', 2, { once }),
       () => store.set('b', 1, { once }),
       () => store.set('a', 1, { once, ifAbsent: true }),
-      ...Object.values(writes).map((write) => () => write(store, once)),
+      ...Object.values(writes).map((write) => () => write(store, { once })),
     ];
 
     for (const other of others) t.is(await codeOf(other), 'RAFT_INVALID_OPTION', `${other}`);

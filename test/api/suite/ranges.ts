@@ -139,7 +139,7 @@ export function testRanges(fact: Fact, longFact: Fact): void {
     for (const { range, has } of parts.filter((_, at) => at % 5 === 0)) {
       await store.setMany(keys.map((key, at) => [key, at] as const));
 
-      const { deleted } = await store.delete(range);
+      const { deleted } = await store.delete(Object.keys(range).length ? range : { prefix: '' });
 
       const left = (await all(store.entries())).map(({ value }) => value);
       const expected = keys.flatMap((key, at) => (has(key) ? [] : [at]));

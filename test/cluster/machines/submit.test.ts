@@ -20,7 +20,7 @@ test('keyed commands keep their order, and each state machine has its own keys',
   await cluster.set('key', 1, { once: 'b' });
 
   const firsts = await Promise.all(
-    ['a', undefined, 'b', 'a'].map((once) => cluster.submit(0, { once })),
+    ['a', undefined, 'b', 'a'].map((once) => cluster.submit(0, once && { once })),
   );
 
   t.deepEqual(firsts.map(numberOf), [1, 2, 3, 1]);

@@ -16,7 +16,7 @@ import {
 } from './stores.js';
 
 function limiterOn(store: Store, windowMs = hourMs, namespace?: string): RateLimitStore {
-  const limiter = new RateLimitStore(store, { namespace });
+  const limiter = new RateLimitStore(store, { ...(namespace && { namespace }) });
   limiter.init({ windowMs });
   return limiter;
 }

@@ -188,7 +188,7 @@ for (const [plain, priority] of [
       `no job passes one of priority ${priority} that was just added to an idle group ${how}`,
       staged(async (t, { queue, store, work, ran, drained }) => {
         const options = { group, priority, ...(how === 'as a replacement' && replacing) };
-        const add = (tx?) => queue.add('U', { ...options, tx });
+        const add = (tx?) => queue.add('U', { ...options, ...(tx && { tx }) });
         await queue.addMany([...'+..+..'], { priority: plain });
 
         await work(

@@ -95,7 +95,11 @@ async function run(
   await using target = await openTarget(flags, 'write', signal);
   const value = await valueFor(target);
   const { ttlMs, ifRevision, ifAbsent } = flags;
-  const conditions = { ttlMs, ifRevision, ...(ifAbsent && { ifAbsent }) } as SetOptions;
+  const conditions = {
+    ttlMs,
+    ifAbsent,
+    ...(ifRevision !== undefined && { ifRevision }),
+  } as SetOptions;
   const writing = target.store.set(key, value, { ...conditions, signal });
   const { succeeded, revision, entry } = await warnIfOutcomeUnknown(writing, { stderr, signal });
   if (succeeded) {

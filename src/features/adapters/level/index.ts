@@ -90,8 +90,10 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     checkFramework('abstract-level');
     if (!hasSnapshots) throw unsupportedVersionError('abstract-level', '2 or earlier');
     const names = [...Object.keys(levelOptions), 'keyEncoding', 'valueEncoding'];
-    const { namespace, splitBatches, timeoutMs, ...others } = copyOptions(options ?? {}, names);
-    const checked = checkOptions(levelOptions, { namespace, splitBatches, timeoutMs });
+    const given = copyOptions(options ?? {}, names);
+    const { namespace, splitBatches, timeoutMs, ...others } = given;
+    const own = { ...('namespace' in given && { namespace }), splitBatches, timeoutMs };
+    const checked = checkOptions(levelOptions, own);
     const opening = whenOpen(store);
     super(manifest, others);
     this.#options = checked;

@@ -56,7 +56,8 @@ export class Connection {
     this.#open = async () => {
       // Unref the store so that the process can exit. Nitro never disposes of a server's storage,
       // even after prerendering pages.
-      const own = (await openStore(dataDir, { shared: true, ...storeOptions })).unref();
+      const shared = dataDir !== ':memory:';
+      const own = (await openStore(dataDir, { shared, ...storeOptions })).unref();
       return new Placement(await whenOpen(own), options);
     };
   }

@@ -1,0 +1,146 @@
+/**
+ * An option that selects where data lives or guards a connection may be omitted, but not be
+ * `undefined`. `suite/arguments.ts` tests the guards of writes, on both engines.
+ */
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { resolveEtcdOptions } from '../../src/etcd/options.js';
+import { RateLimitStore } from '../../src/features/adapters/express-rate-limit.js';
+import { SessionStore } from '../../src/features/adapters/express-session.js';
+import { BalsaLevel } from '../../src/features/adapters/level/index.js';
+import { createAdapter } from '../../src/features/adapters/socket-io/index.js';
+import { balsaDriver } from '../../src/features/adapters/unstorage/index.js';
+import { openCache } from '../../src/features/cache/index.js';
+import { openQueue } from '../../src/features/queue/index.js';
+import { connect, createCluster, openStore } from '../../src/index.js';
+import { dashboard } from '../../src/lab/live/index.js';
+import { withGetters } from '../support/odd-objects.js';
+
+const small = { size: 1, threads: 0 };
+const code = 'RAFT_INVALID_OPTION';
+
+/** Checks that `call` names the option in its error, however the value is missing. */
+async function rejectsMissing(t: ExecutionContext, name: string, call: (options) => unknown) {
+  const missing = { [name]: undefined };
+  for (const options of [missing, withGetters(missing), { [name]: null }]) {
+    const error = await t.throwsAsync(async () => call(options), { code }, `${call}`);
+    t.is(error.details.option.split('.').at(-1), name, `${call}`);
+  }
+}
+
+function enterEmptyDirectory(t: ExecutionContext): void {
+  const [before, own] = [process.cwd(), mkdtempSync(join(tmpdir(), 'balsa-'))];
+  process.chdir(own);
+  t.teardown(() => {
+    process.chdir(before);
+    rmSync(own, { recursive: true });
+  });
+}
+
+test.serial('a store whose location is undefined does not open in memory', async (t) => {
+  for (const open of [openStore, createCluster]) {
+    await rejectsMissing(t, 'dataDir', open);
+    await rejectsMissing(t, 'restoreFrom', open);
+    await t.throwsAsync(open(undefined), { code, message: /is undefined/ });
+  }
+  for (const args of [[undefined, small], [{ dataDir: undefined, shared: true }]]) {
+    await t.throwsAsync(openStore(...args), { code, message: /':memory:'/ });
+  }
+});
+
+test.serial("':memory:' opens an empty store and creates no file", async (t) => {
+  enterEmptyDirectory(t);
+  const openers = [
+    () => openStore(':memory:', small),
+    () => openStore({ ...small, dataDir: ':memory:' }),
+    () => createCluster({ ...small, dataDir: ':memory:' }),
+  ];
+
+  for (const open of openers) {
+    await using store = await open();
+    t.is(await store.increment('opened'), 1);
+  }
+  const driver = balsaDriver({ dataDir: ':memory:', storeOptions: small });
+  await driver.setItem('a', '1', {});
+  t.is(await driver.getItem('a', {}), '1');
+  await driver.dispose();
+
+  t.deepEqual(readdirSync('.'), []);
+});
+
+test.serial("':memory:' is refused where only a directory can work", async (t) => {
+  enterEmptyDirectory(t);
+  const refusal = { code, message: /':memory:' cannot be used here/ };
+  await using cluster = await createCluster({ ...small, dataDir: 'data' });
+
+  await t.throwsAsync(openStore(':memory:', { shared: true }), refusal);
+  await t.throwsAsync(openStore({ ...small, dataDir: { n1: ':memory:' } }), refusal);
+  await t.throwsAsync(cluster.addNode('n2', { dataDir: ':memory:' }), refusal);
+
+  t.false(existsSync(':memory:'));
+});
+
+// Windows does not allow a colon in a file name.
+if (process.platform !== 'win32') {
+  test.serial("a store in a directory named ':memory:' is not ignored", async (t) => {
+    enterEmptyDirectory(t);
+    {
+      await using store = await openStore('./:memory:', small);
+      await store.set('a', 1);
+    }
+
+    await t.throwsAsync(openStore(':memory:', small), { code, message: /pass '\.\/:memory:'/ });
+
+    await using store = await openStore('./:memory:', small);
+    t.is(await store.get('a'), 1);
+  });
+}
+
+test.serial('missing TLS settings, a missing login or prefix of etcd are refused', async (t) => {
+  for (const name of ['credentials', 'username', 'password', 'prefix', 'separateLocks']) {
+    await rejectsMissing(t, name, resolveEtcdOptions);
+  }
+  for (const name of ['rootCertificate', 'certChain']) {
+    await rejectsMissing(t, name, (credentials) => resolveEtcdOptions({ credentials }));
+  }
+});
+
+test.serial('a queue or cache changes nothing if its transaction or id is missing', async (t) => {
+  await using store = await openStore(small);
+  const [queue, cache] = [openQueue(store, 'q'), openCache(store, 'c', { bytesMax: 2 ** 20 })];
+  const { id } = await queue.add(1);
+  await cache.set('a', 1, { tags: ['t'] });
+  const changes = [
+    (options) => queue.add(2, options),
+    (options) => queue.addMany([2], options),
+    (options) => queue.retry(id, options),
+    (options) => queue.remove(id, options),
+    (options) => queue.cancel(id, options),
+    (options) => cache.delete('a', options),
+    (options) => cache.invalidate('t', options),
+  ];
+
+  for (const change of changes) await rejectsMissing(t, 'tx', change);
+  await rejectsMissing(t, 'id', (options) => queue.add(2, options));
+  await rejectsMissing(t, 'state', (options) => queue.remove(id, options));
+
+  t.like(await queue.counts(), { waiting: 1 });
+  t.is(await cache.get('a'), 1);
+});
+
+test.serial('a missing namespace, cluster name or access level is refused', async (t) => {
+  await using cluster = await createCluster(small);
+  const adapters = [
+    (options) => new SessionStore(cluster, options),
+    (options) => new RateLimitStore(cluster, options),
+    (options) => new BalsaLevel(cluster, options),
+    (options) => createAdapter(cluster, options),
+    (options) => balsaDriver({ store: cluster, namespace: options.namespace }),
+  ];
+
+  for (const adapter of adapters) await rejectsMissing(t, 'namespace', adapter);
+  await rejectsMissing(t, 'name', connect);
+  await rejectsMissing(t, 'access', (options) => dashboard(cluster, options));
+});
