@@ -11,7 +11,7 @@ import { isAddress } from './base/options/address.js';
 import { checkOption, flag, optionError, undefinedValue } from './base/options/options.js';
 import { simulatedStore } from './base/runtime/simulated.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
-import { memoryAdvice } from './cluster/in-memory.js';
+import { memoryAdvice } from './cluster/data-dir-names.js';
 import type { ClusterOptions } from './cluster/public-options.js';
 import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
 import { openShared } from './cluster/shared/shared-store.js';

@@ -118,7 +118,9 @@ const options: PageOutline = {
   summary: 'Cluster, etcd and per-call options, with their ranges and defaults',
   introduction:
     'The options for opening a store and for individual calls. balsa rejects an unknown option ' +
-    'or an out-of-range value with `RAFT_INVALID_OPTION`. The options for fault injection are ' +
+    'or an out-of-range value with `RAFT_INVALID_OPTION`. An option that is `undefined` gets its ' +
+    'default, except where a table says that `undefined` is rejected: those options select where ' +
+    'data lives or guard a write or a connection, so omit them instead. The options for fault injection are ' +
     'listed under [Faults](faults.md).',
   entry: 'balsa',
   sections: [

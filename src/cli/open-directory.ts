@@ -22,6 +22,7 @@ import { isAddress } from '../base/options/address.js';
 import { optionError, withoutPasswords } from '../base/options/options.js';
 import { sleep, systemClock } from '../base/time/clock.js';
 import { Cluster } from '../cluster/cluster.js';
+import { checkDirectoryName } from '../cluster/data-dir-names.js';
 import { homeOf } from '../cluster/directories/layout.js';
 import {
   clusterIn,
@@ -141,11 +142,14 @@ export function openRaw(options: ClusterOptions): Promise<Cluster> {
 }
 
 /**
- * Throws `RAFT_INVALID_OPTION` if `dataDir` does not exist and looks like a network address, so
- * that a command does not create a directory with that name by mistake.
+ * Throws `RAFT_INVALID_OPTION` if `dataDir` does not exist and looks like a network address, or
+ * is `:memory:`, so that a command does not create a directory with that name by mistake.
  */
 export function rejectAddress(dataDir: string): void {
-  if (!isAddress(dataDir) || existsSync(dataDir)) return;
+  if (!isAddress(dataDir) || existsSync(dataDir)) {
+    checkDirectoryName(dataDir);
+    return;
+  }
   const shown = withoutPasswords(dataDir);
   const message =
     `--data-dir must be a directory, but ${shown} looks like a network address. To use a ` +

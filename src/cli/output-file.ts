@@ -56,10 +56,15 @@ export async function writeFor(option: string, write: () => Promise<unknown>): P
   }
 }
 
-/** Writes a whole file. Rejects as `checkOutputFile` does. */
-export async function writeOutput(option: Output, file: string, text: string): Promise<void> {
+/** Writes a whole file. `mode` applies if the file is new. Rejects as `checkOutputFile` does. */
+export async function writeOutput(
+  option: Output,
+  file: string,
+  text: string,
+  { mode = 0o666 }: { readonly mode?: number } = {},
+): Promise<void> {
   await checkOutputFile(option, file);
-  await writeFor(option, () => writeFile(file, text));
+  await writeFor(option, () => writeFile(file, text, { mode }));
 }
 
 /**

@@ -9,7 +9,7 @@
 import { copyOptions, undefinedValue } from '../base/options/options.js';
 import { simulatedStore } from '../base/runtime/simulated.js';
 import { Cluster } from './cluster.js';
-import { withoutMemoryName } from './in-memory.js';
+import { withoutMemoryName } from './data-dir-names.js';
 import { openWith } from './opening.js';
 import { clusterOptions } from './options.js';
 import { openAfterCommands, rejectSharedOption, warnInClusterWorker } from './other-processes.js';

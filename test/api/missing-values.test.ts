@@ -2,7 +2,7 @@
  * An option that selects where data lives or guards a connection may be omitted, but not be
  * `undefined`. `suite/arguments.ts` tests the guards of writes, on both engines.
  */
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -82,6 +82,20 @@ test.serial("':memory:' is refused where only a directory can work", async (t) =
   t.false(existsSync(':memory:'));
 });
 
+test.serial('no directory is created for an etcd URL or an unset variable', async (t) => {
+  enterEmptyDirectory(t);
+
+  for (const dataDir of ['undefined', 'undefined/data', './a/undefined', { n1: 'undefined/n1' }]) {
+    await t.throwsAsync(openStore({ ...small, dataDir }), { code, message: /is not set/ });
+  }
+  await t.throwsAsync(openStore({ dataDir: 'etcd://etcd.invalid' }), { code, message: /etcd URL/ });
+  t.deepEqual(readdirSync('.'), []);
+
+  mkdirSync('undefined');
+  for (const path of ['undefined/data', 'undefined-2'])
+    await (await openStore(path, small)).close();
+});
+
 // Windows does not allow a colon in a file name.
 if (process.platform !== 'win32') {
   test.serial("a store in a directory named ':memory:' is not ignored", async (t) => {
@@ -125,6 +139,8 @@ test.serial('a queue or cache changes nothing if its transaction or id is missin
   for (const change of changes) await rejectsMissing(t, 'tx', change);
   await rejectsMissing(t, 'id', (options) => queue.add(2, options));
   await rejectsMissing(t, 'state', (options) => queue.remove(id, options));
+
+  await t.throwsAsync(queue.clear('failed'), { code, message: /deletes all jobs/ });
 
   t.like(await queue.counts(), { waiting: 1 });
   t.is(await cache.get('a'), 1);

@@ -1,4 +1,7 @@
 /** The page of a live cluster, with its server. The page controls real nodes. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import type { Locator, Page } from 'playwright-core';
 import { type Cluster, createCluster } from '../../src/index.js';
@@ -368,4 +371,24 @@ withBrowser('the help, which fills a phone, has a button that closes it', async 
   await page.locator('#words').getByRole('button', { name: 'Close' }).click();
 
   t.false(await page.locator('#words').isVisible());
+});
+
+withBrowser('the file that --open passes to the browser leads to the dashboard', async (t) => {
+  const folder = directoryOf(t);
+  const record = join(folder, 'record');
+  for (const opener of ['xdg-open', 'open']) {
+    writeFileSync(join(folder, opener), `#!/bin/sh\necho "$@" > '${record}'\n`, { mode: 0o755 });
+  }
+  const running = start(['dashboard', '--open'], { env: { PATH: folder } });
+  t.teardown(async () => {
+    running.process.kill('SIGINT');
+    await running.ended;
+  });
+  const file = await until(() => existsSync(record) && readFileSync(record, 'utf8').trim());
+  const page = await open(t);
+
+  await page.goto(pathToFileURL(file).href, { waitUntil: 'commit' });
+
+  await page.getByRole('heading', { name: /^n\d is the leader in term \d+\.$/ }).waitFor();
+  t.regex(page.url(), /^http:.*token=/);
 });

@@ -7,6 +7,8 @@ export interface Limits {
   /** `undefined` if there is none, or if it only stands for "not given", as revision 0 does. */
   readonly standard: unknown;
   readonly standardInWords?: string | undefined;
+  /** Whether `undefined` is refused, although the option may be omitted. */
+  readonly isProtective?: boolean;
   /** The options above it that its range or its default depends on. */
   readonly dependsOn: readonly string[];
   /** The limits of its parts, if it is a group. */
@@ -43,6 +45,7 @@ export function limitsOf(table: object | undefined, samples: object = {}): Limit
       expected: option.expected.replace(`${anyNumber}`, `\`${dependsOn[0]}\``),
       standard: hasDefault ? standardOf(option, values[name]) : undefined,
       standardInWords: option.defaultInWords,
+      isProtective: option.undefinedAdvice !== undefined,
       dependsOn,
       parts: option.table && dependent(limitsOf(option.table), dependsOn),
     });

@@ -45,7 +45,13 @@ export function optionRow(option: Member, limits: Limits | undefined): OptionRow
   // Only a number that can move is worth a note.
   const isOpen = isNumber && (limits?.standard !== undefined || !option.isOptional);
   const note = isOpen && others && !range?.includes('`') ? ` (depends on ${others})` : '';
-  return { range: range && range + note, standard, description: description.trim(), problems };
+  const shown = limits?.isProtective ? `${standard} (\`undefined\` is rejected)` : standard;
+  return {
+    range: range && range + note,
+    standard: shown,
+    description: description.trim(),
+    problems,
+  };
 }
 
 function rangeOf({ name, type }: Member, { expected }: Limits): string | undefined {

@@ -63,7 +63,7 @@ export interface Platform {
   readonly hasSignals: boolean;
   /** The shell whose quoting rules apply to commands shown in messages. */
   readonly shell: 'sh' | 'cmd';
-  /** The command that opens a URL in a browser. */
+  /** The command that opens an HTML file in a browser. */
   readonly opener: readonly [string, ...string[]];
 }
 

@@ -2,7 +2,7 @@
  * Serves the live web dashboard for a CLI command's cluster: starts the server, prints its URL,
  * optionally opens a browser, and waits for Ctrl-C.
  */
-import { type Dashboard, type PageOptions, servePage } from '../../lab/live/dashboard.js';
+import { type PageOptions, servePage } from '../../lab/live/dashboard.js';
 import type { LiveCluster } from '../../lab/live/live-cluster.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { openBrowser } from './browser.js';
@@ -30,19 +30,23 @@ export async function showLivePage(
   cluster: LiveCluster,
   { port, open, hasClients = false, access = 'control', ...rest }: LivePageOptions,
   { stdout }: Pick<Terminal, 'stdout'>,
-): Promise<Dashboard> {
+): Promise<AsyncDisposable> {
   const options = { ...rest, port, hasClients, access, isAlwaysRecording: true };
   const page = await servePage(cluster, {
     ...options,
     isDemonstration: rest.handover === undefined,
   });
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
-  if (open) {
-    void openBrowser(page.url).then((isOpen) => {
-      if (!isOpen) stdout.write('Could not start a browser. Open the URL above manually.\n');
-    });
-  }
-  return page;
+  if (!open) return page;
+  const redirect = openBrowser(page.url, () => {
+    stdout.write('Could not start a browser. Open the URL above manually.\n');
+  });
+  return {
+    [Symbol.asyncDispose]: async () => {
+      using _redirect = redirect;
+      await page.close();
+    },
+  };
 }
 
 /** Prints a hint about Ctrl-C, and resolves when the command is interrupted. */

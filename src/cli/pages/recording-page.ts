@@ -16,9 +16,12 @@ export const pageSetting: Setting<string | undefined> = setting(
   optional(text('a file')),
 );
 
-/** Writes the page to `file`. Rejects with `RAFT_INVALID_OPTION` if it cannot be written. */
+/**
+ * Writes the page to `file`. Only the owner can read a new file, because a recording names the keys
+ * that were written. Rejects with `RAFT_INVALID_OPTION` if the file cannot be written.
+ */
 export async function writeRecording(file: string, recording: Recording): Promise<void> {
   const data: PageData = { recording, isLive: false };
   const content = { title: recording.title, data: data as unknown as Json };
-  await writeOutput('--html', file, webPage('dashboard', content));
+  await writeOutput('--html', file, webPage('dashboard', content), { mode: 0o600 });
 }

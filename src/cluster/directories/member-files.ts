@@ -30,7 +30,7 @@ import { ballastName } from '../../storage/disk-space.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
-import { rejectMemoryName } from '../in-memory.js';
+import { checkDirectoryName } from '../data-dir-names.js';
 import { checkFolderName } from '../options.js';
 import { type Directories, homeOf, isSignpostName, type Layout } from './layout.js';
 
@@ -66,7 +66,7 @@ export function newDirectoryOf(
   // Check the name even if a path is given, because the directory may later be moved into the
   // `dataDir`.
   if (!isPerNode) checkFolderName('name', nodeId);
-  rejectMemoryName(dataDir);
+  checkDirectoryName(dataDir);
   const directory = resolve(checkOption(text('a path'), 'dataDir', dataDir ?? join(home, nodeId)));
   const taken = Object.entries({ ...initialMembers, ...nodes });
   const [owner] = taken.find(([, path]) => isSameDirectory(path, directory)) ?? [];

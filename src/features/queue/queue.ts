@@ -270,6 +270,13 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async clear(options?: api.QueueCallOptions): Promise<void> {
+    if (typeof options === 'string') {
+      throw optionError(
+        'options',
+        `clear() deletes all jobs and schedules, so it does not accept ${describe(options)}. To ` +
+          'delete only some jobs, list them with jobs(), and call remove() for each.',
+      );
+    }
     await this.#run(checkCallOptions(options), ({ store, prefix }) => store.delete({ prefix }));
   }
 

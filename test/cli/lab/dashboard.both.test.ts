@@ -1,10 +1,11 @@
 import { once } from 'node:events';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { ask } from '../../lab/live/request.js';
 import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { balsa, lineWith, start } from '../balsa.js';
 
 for (const words of [
@@ -27,6 +28,50 @@ for (const words of [
     await t.throwsAsync(ask(url), { code: 'ECONNREFUSED' });
   });
 }
+
+// Windows has neither file modes nor an opener that a shell script could replace.
+for (const hasSnaps of process.platform === 'win32' ? [] : [false, true]) {
+  const place = hasSnaps ? 'home' : 'temporary';
+  test.serial(
+    `--open hides the URL in a private file in the ${place} directory @slow`,
+    async (t) => {
+      const root = await mkdtemp(join(tmpdir(), 'balsa-open-'));
+      t.teardown(() => rm(root, { recursive: true }));
+      const [HOME, TMPDIR, record] = ['home', 'temporary', 'record'].map((name) =>
+        join(root, name),
+      );
+      await mkdir(join(HOME, hasSnaps ? 'snap' : ''), { recursive: true });
+      await mkdir(TMPDIR);
+      for (const opener of ['xdg-open', 'open']) {
+        await writeFile(join(root, opener), `#!/bin/sh\necho "$@" > '${record}'\n`, {
+          mode: 0o755,
+        });
+      }
+      const words = ['dashboard', '--nodes', '1', '--open'];
+      const running = start(words, { env: { PATH: root, HOME, TMPDIR } });
+      t.teardown(() => running.process.kill('SIGKILL'));
+
+      const [, url = ''] = /(http:\S+)/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
+      const recorded = () => readFile(record, 'utf8').catch(() => '');
+      await until(async () => (await recorded()).endsWith('\n'));
+      const file = (await recorded()).trim();
+
+      t.is(dirname(dirname(file)), join(root, place));
+      t.true((await readFile(file, 'utf8')).includes(`content="0;url=${url}"`));
+      for (const path of [file, dirname(file)]) t.is((await stat(path)).mode & 0o077, 0);
+      running.process.kill('SIGINT');
+      await running.ended;
+      await t.throwsAsync(stat(dirname(file)), { code: 'ENOENT' });
+    },
+  );
+}
+
+test.serial('balsa dashboard refuses --data-dir :memory: @slow', async (t) => {
+  const { exitCode, stderr } = await balsa(['dashboard', '--data-dir', ':memory:']);
+
+  t.is(exitCode, 2);
+  t.regex(stderr, /':memory:' cannot be used here/);
+});
 
 soak('balsa dashboard exits with code 2 if its port cannot be used', async (t) => {
   const { exitCode, stderr } = await balsa(['dashboard', '--port', '70000']);
