@@ -16,7 +16,7 @@ export function compacted(revision: number, oldest: number): RaftError {
     oldest > revision
       ? `The oldest available revision is ${oldest}. Use that or a later one.`
       : 'Use a later revision.';
-  const message = `Revision ${revision} has been compacted. ${advice}`;
+  const message = `Revision ${revision} has been compacted, or the store was wiped or restored. ${advice}`;
   return new RaftError('RAFT_COMPACTED', message, {
     details: { outcome: 'rejected', revision: oldest },
   });

@@ -140,7 +140,8 @@ export const op = {
   /**
    * The first command of a new leader. The key identifies this run (start) of the cluster. Since
    * data format 4, the value holds the settings (`state-machine/settings.ts`). Arguments: the
-   * monotonic time, and the wall clock minus that time. Its batch has no timestamp.
+   * monotonic time, the wall clock minus that time, and, since data format 8, the revision to which
+   * a store skips if nothing was ever written to it. Its batch has no timestamp.
    */
   clock: 21,
   /** Records that the wall clock has jumped. Arguments: the wall clock minus the monotonic time. */

@@ -1,5 +1,6 @@
 /** Records of `once` are the same bytes as in release 0.3.0, so each release finds its repeats. */
 import { readFileSync } from 'node:fs';
+import { mock } from 'node:test';
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
 import { recordKeyOf } from '../../src/protocol/once-keys.js';
@@ -23,7 +24,10 @@ const calls = {
   transaction: (store, once) => store.transaction(() => 'paid', { once }),
 };
 
-test('each write leaves the record that release 0.3.0 leaves', async (t) => {
+test.serial('each write leaves the record that release 0.3.0 leaves', async (t) => {
+  // The records contain revisions. With a clock before 2025, a new store counts them from 1.
+  const now = mock.method(Date, 'now', () => 0);
+  t.teardown(() => now.mock.restore());
   await using store = await createCluster({ threads: 0 });
   await store.setMany(Object.entries({ a: 1, b: 2 }));
 

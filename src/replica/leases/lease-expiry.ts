@@ -22,6 +22,7 @@ import { op } from '../../protocol/command.js';
 import { overdueMs } from '../../protocol/entry.js';
 import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
 import { valueByteLength } from '../../protocol/value.js';
+import { revisionAt } from '../../state-machine/commands/revision-skip.js';
 import type { StoreSettings } from '../../state-machine/settings.js';
 import type { StateMachine } from '../../state-machine/state-machine.js';
 import type { NodeBounds } from '../bounds.js';
@@ -126,7 +127,9 @@ export class LeaseExpiry {
     const { run, calendarOffsetMs: wallClockOffsetMs = 0 } = this.#options;
     const bytes = Buffer.alloc(commandBytes + Buffer.byteLength(run) + valueByteLength(settings));
     this.#writer.reset(bytes);
-    this.#writer.add(op.clock, run, settings, [this.timeMs, wallClockOffsetMs]);
+    const { timeMs } = this;
+    const revision = revisionAt(timeMs + wallClockOffsetMs);
+    this.#writer.add(op.clock, run, settings, [timeMs, wallClockOffsetMs, revision]);
     return this.#finish(bytes);
   }
 

@@ -212,7 +212,7 @@ export class WatchFeed {
 
   /**
    * Marks a watch as having missed changes if it starts in a history gap. Its client has then seen
-   * changes that the store lost in a restore.
+   * changes that were lost in a restore, or that belong to a store that was wiped.
    */
   #checkStart({ id, since }: WatchRow, history: History): void {
     const after = history.pastGap(since);

@@ -4,7 +4,8 @@
  * `op.clock` is every leader's first command. It carries the leader's settings and the id of the
  * current _run_, the period from the cluster's start to its stop. A new run id means that the
  * cluster has restarted, so the store's clock is rebased and the leases and sessions of the old
- * run's threads are cleaned up. `op.calendar` reports that the wall clock has jumped.
+ * run's threads are cleaned up. A new store also takes its range of revisions from this command
+ * (`revision-skip.ts`). `op.calendar` reports that the wall clock has jumped.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';
@@ -18,6 +19,7 @@ import { publishShift } from '../memory/published.js';
 import { settingsIn } from '../settings.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
+import { beginRevisions } from './revision-skip.js';
 
 /**
  * Applies an `op.clock` or `op.calendar` command, as work that may pause. The key of `op.clock` is
@@ -33,6 +35,7 @@ export function* setClock(state: State, command: BatchReader, response: Response
   // The size limit belonged to the previous leader. The new one logs its own (`quota.ts`).
   contents.quota = noQuota;
   if (command.key() !== time.run) yield* beginRun(state, command);
+  beginRevisions(contents.records, command.argument(2));
   const settings = settingsIn(command);
   if (settings === undefined) return;
   state.settings = settings;

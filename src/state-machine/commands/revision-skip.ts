@@ -1,10 +1,12 @@
 /**
- * Skips ahead in the store's revisions after a restore from a backup or a disaster recovery.
+ * Skips ahead in the store's revisions when a store is created, restored from a backup, or
+ * recovered after a disaster.
  *
- * Both lose writes, but applications still remember the revisions and fencing tokens of those
- * writes, so the numbers must not be reused. The new cluster's log therefore begins with an
- * `op.skip` command that jumps past them. No client of the old cluster can reach the new one, so
- * the command also removes all anonymous client sessions.
+ * In each case the store may replace one whose writes are lost. Applications still remember the
+ * revisions and fencing tokens of those writes, so the numbers must not be reused. A new store
+ * jumps past them when it applies its first `op.clock` command. The log of a restored or recovered
+ * cluster begins with an `op.skip` command. No client of the old cluster can reach the new one, so
+ * that command also removes all anonymous client sessions.
  *
  *     … history of the backup │ gap: cannot be read or watched │ new writes …
  *
@@ -15,7 +17,7 @@
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, op } from '../../protocol/command.js';
 import type { Entry } from '../../raft/index.js';
-import type { Records } from '../keys/records.js';
+import { firstRevision, type Records } from '../keys/records.js';
 
 const epochMs = Date.UTC(2025, 0, 1);
 const revisionsPerMs = 4_000;
@@ -26,6 +28,11 @@ const targetMax = 2 ** 53 - 2 ** 50;
 /** The jump to use if the wall clock is implausible. Logs depend on it, so it must never change. */
 const step = 2 ** 40;
 
+/** Returns the revision to which a store skips if it is created or restored at `wallClockMs`. */
+export function revisionAt(wallClockMs: number): number {
+  return Math.floor(wallClockMs - epochMs) * revisionsPerMs;
+}
+
 /**
  * Builds the `op.skip` entry that follows `last` in the log of a cluster created at `wallClockMs`.
  */
@@ -33,7 +40,7 @@ export function skipEntry(last: Pick<Entry, 'index' | 'term'>, wallClockMs: numb
   const bytes = Buffer.alloc(batchHeaderBytes + 32);
   const writer = new BatchWriter();
   writer.reset(bytes);
-  writer.add(op.skip, '', undefined, [Math.floor(wallClockMs - epochMs) * revisionsPerMs, 1]);
+  writer.add(op.skip, '', undefined, [revisionAt(wallClockMs), 1]);
   const payload = bytes.subarray(
     0,
     writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }),
@@ -44,7 +51,18 @@ export function skipEntry(last: Pick<Entry, 'index' | 'term'>, wallClockMs: numb
 
 /** Applies `op.skip`: jumps to the `target` revision, or by `step` if the target is implausible. */
 export function skipRevisions(records: Records, target: number): void {
-  const { revision } = records;
-  const isPlausible = target > Math.max(revision, step) && target < targetMax;
-  records.skipTo(isPlausible ? Math.floor(target) : revision + step);
+  records.skipTo(isPlausible(records, target) ? Math.floor(target) : records.revision + step);
+}
+
+/**
+ * Jumps to the `target` revision if nothing was ever written to the store. An implausible target is
+ * ignored, because a fixed jump would be the same for every new store.
+ */
+export function beginRevisions(records: Records, target: number): void {
+  if (records.revision === firstRevision && isPlausible(records, target))
+    records.skipTo(Math.floor(target));
+}
+
+function isPlausible({ revision }: Records, target: number): boolean {
+  return target > Math.max(revision, step) && target < targetMax;
 }

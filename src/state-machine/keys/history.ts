@@ -69,8 +69,8 @@ export type RowVisitor = (words: Int32Array, start: number, end: number) => void
 export type ChangeNumber = number;
 
 /**
- * A range of revisions, exclusive at both ends, that was skipped after a restore or recovery.
- * Another cluster may have used those revisions.
+ * A range of revisions, exclusive at both ends, that was skipped when the store was created,
+ * restored or recovered. Another cluster may have used those revisions.
  */
 export type Gap = readonly [before: number, after: number];
 
@@ -86,7 +86,7 @@ export class History {
   first: ChangeNumber = 0;
   /** The number that the next change will get. */
   end: ChangeNumber = 0;
-  /** One gap for each restore, in order. All replicas have the same gaps, and never discard one. */
+  /** One gap for each skip, in order. All replicas have the same gaps, and never discard one. */
   gaps: readonly Gap[] = [];
   readonly #blocks: Block[] = [];
   /** The change in the first row of the first block. */

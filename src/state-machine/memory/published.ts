@@ -235,11 +235,14 @@ export function newestRevision({ floats }: MemoryView): number {
   return floats[revisionFloat] ?? 0;
 }
 
-/** Returns the newest revision that may be read, with its high bits restored. */
+/**
+ * Returns the newest revision that may be read, with its high bits restored. If the node skips
+ * ahead during the call, the result is some revision before the node's newest one.
+ */
 export function readableRevision(memory: MemoryView): number {
   const word = Atomics.load(memory.words, revisionWord);
   const near = newestRevision(memory);
-  return near + ((word - near) | 0);
+  return near - ((near - word) >>> 0);
 }
 
 /**

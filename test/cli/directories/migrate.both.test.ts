@@ -26,7 +26,7 @@ soak('all keys of a closed cluster go into a new one, and are verified', async (
   const { exitCode, stdout, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
 
   t.is(exitCode, 0, stderr);
-  t.regex(stdout, /3 keys at revision 2 \(1 with a lease\), /);
+  t.regex(stdout, /3 keys at revision \d{15,} \(1 with a lease\), /);
   t.regex(stdout, /3 keys set, 0 deleted, 0 unchanged\n/);
   t.regex(stdout, /old fencing tokens and 'since' revisions are not valid/);
   t.regex(stdout, /Verified: .* \(digest 2-\w{16}\)\.\n$/);

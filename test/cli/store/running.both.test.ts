@@ -13,17 +13,17 @@ import { closedPlace, newPlace } from './stores.js';
 test.serial('get, set, keys, watch and delete work while the program runs', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
-  await cluster.set('a', new Map([[1, 2n]]));
+  const { revision } = await cluster.set('a', new Map([[1, 2n]]));
 
   const map = '{"$balsa":"Map","value":[[1,{"$balsa":"BigInt","value":"2"}]]}';
   t.deepEqual(await place.run('get', 'a'), { exitCode: 0, stdout: `${map}\n`, stderr: '' });
-  t.is((await place.run('set', '--', '-b', '-x')).stdout, '3\n');
+  t.is((await place.run('set', '--', '-b', '-x')).stdout, `${revision + 1}\n`);
   t.is(await cluster.get('-b'), '-x');
   t.is((await place.run('keys')).stdout, '-b\na\n');
   t.is((await place.run('delete', 'a')).stdout, '1\n');
   t.like(await place.run('get', 'a'), { exitCode: 4, stdout: '' });
-  const watched = await place.run('watch', 'a', '--since', '2', '--limit', '1');
-  t.is(watched.stdout, '{"type":"delete","key":"a","revision":4}\n');
+  const watched = await place.run('watch', 'a', '--since', `${revision}`, '--limit', '1');
+  t.is(watched.stdout, `{"type":"delete","key":"a","revision":${revision + 2}}\n`);
 });
 
 test.serial(
@@ -74,14 +74,16 @@ test.serial('a write that fails says so if it may have been done', async (t) => 
 soak('range bounds narrow the prefix for keys, delete and watch', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
-  await cluster.setMany(['a', 'b/1', 'b/2', 'b/3', 'c'].map((key) => [key, 1]));
+  const { revision } = await cluster.setMany(
+    ['a', 'b/1', 'b/2', 'b/3', 'c'].map((key) => [key, 1]),
+  );
   const printed = async (line: string) => (await place.run(...line.split(' '))).stdout;
 
   t.is(await printed('keys b/ --gt b/1'), 'b/2\nb/3\n');
   t.is(await printed('keys --gte b/3'), 'b/3\nc\n');
   t.is(await printed('delete --prefix b/ --lt b/3'), '2\n');
-  const watched = await printed('watch --prefix b/ --lte b/1 --since 2 --limit 1');
-  t.is(watched, '{"type":"delete","key":"b/1","revision":3}\n');
+  const watched = await printed(`watch --prefix b/ --lte b/1 --since ${revision} --limit 1`);
+  t.is(watched, `{"type":"delete","key":"b/1","revision":${revision + 1}}\n`);
 });
 
 soak('status names the records that fill a store, and its advice frees them', async (t) => {
@@ -107,22 +109,28 @@ soak('status names the records that fill a store, and its advice frees them', as
 soak('conditions, deadlines, ranges and the past do what their options do', async (t) => {
   const place = newPlace(t);
   await using cluster = await place.open();
-  await cluster.setMany(['a/1', 'a/2', 'b'].map((key) => [key, 'old']));
+  const { revision: first } = await cluster.setMany(['a/1', 'a/2', 'b'].map((key) => [key, 'old']));
 
   t.like(await place.run('set', 'b', '1', '--if-absent'), { exitCode: 4, stdout: '' });
   t.like(await place.run('set', 'b', '1', '--if-revision', '7'), { exitCode: 4, stdout: '' });
   t.like(await place.run('delete', 'b', '--if-revision', '7'), { exitCode: 4, stdout: '' });
-  t.is((await place.run('set', 'b', '-5', '--if-revision', '2')).stdout, '3\n');
-  t.is((await place.run('get', 'b', '--revision', '2', '--raw')).stdout, 'old');
+  t.is((await place.run('set', 'b', '-5', '--if-revision', `${first}`)).stdout, `${first + 1}\n`);
+  t.is((await place.run('get', 'b', '--revision', `${first}`, '--raw')).stdout, 'old');
   const entry = JSON.parse((await place.run('get', 'b', '--entry')).stdout);
-  t.deepEqual(entry, { key: 'b', value: -5, version: 2, createRevision: 2, revision: 3 });
+  t.deepEqual(entry, {
+    key: 'b',
+    value: -5,
+    version: 2,
+    createRevision: first,
+    revision: first + 1,
+  });
   t.is((await place.run('keys', 'a/', '--reverse', '--limit', '1')).stdout, 'a/2\n');
   t.is((await place.run('delete', '--prefix', 'a/')).stdout, '2\n');
   t.like(await place.run('delete', 'a/1'), { exitCode: 0, stdout: '0\n' });
   await place.run('set', 'c', '1', '--ttl-ms', '1');
-  const watched = await place.run('watch', '--since', '4', '--limit', '2');
+  const watched = await place.run('watch', '--since', `${first + 2}`, '--limit', '2');
   t.regex(watched.stdout, /^{"type":"set","key":"c".*"value":1}\n{"type":"delete","key":"c"/);
-  await cluster.compact(6);
+  await cluster.compact(first + 4);
   const late = await place.run('watch', '--since', '1');
   t.is(late.exitCode, 1);
   t.regex(late.stderr, /RAFT_COMPACTED/);

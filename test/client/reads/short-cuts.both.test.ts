@@ -5,7 +5,7 @@ import { listOf } from '../../../src/lab/sim/programs/program.js';
 import { soak, test } from '../../support/soak.js';
 import { mebi, Simulated } from '../simulated.js';
 
-/** `a` and `b` were 1 at revision 2, and are 2 at revision 3. All nodes know that. */
+/** `a` and `b` were 1 after the first write, and are 2 after the second. All nodes know that. */
 async function written(...options: ConstructorParameters<typeof Simulated>): Promise<Simulated> {
   const cluster = new Simulated(...options);
   for (const value of [1, 2]) {
@@ -30,12 +30,13 @@ test('no option but `node` makes a read of single keys send a message', async (t
   using cluster = await written();
   const { reader, leaderId } = cluster;
   const { signal } = new AbortController();
+  const { createRevision } = await cluster.run(reader.entry('a'));
   const cases: [ReadOptions, value: number, requests: number][] = [
     [{}, 2, 0],
     [{ timeoutMs: 10, signal }, 2, 0],
     [{ consistency: 'lease' }, 2, 0],
     [{ consistency: 'stale' }, 2, 0],
-    [{ revision: 2 }, 1, 0],
+    [{ revision: createRevision }, 1, 0],
     [{ node: leaderId }, 2, 1],
   ];
 
@@ -105,11 +106,12 @@ test('a range needs no heartbeats if shared memory proves the present', async (t
   );
   const { reader, writer } = cluster;
   const options = { timeoutMs: 50 };
+  const revision = (await cluster.run(reader.entry('a'))).createRevision - 1;
 
   cluster.link({ between: { from: cluster.leaderId, to: followersOf(cluster) }, lossRate: 1 });
 
   t.deepEqual(await cluster.run(listOf(reader.keys({}, options))), ['a', 'b']);
-  t.is(await cluster.run(reader.count({}, { ...options, revision: 1 })), 0);
+  t.is(await cluster.run(reader.count({}, { ...options, revision })), 0);
   await t.throwsAsync(cluster.run(writer.count({}, options)), { code: 'RAFT_TIMEOUT' });
 });
 

@@ -32,8 +32,8 @@ test('calls of setMany in one tick keep their own entries, and their order', asy
   );
 
   t.deepEqual(
-    results.map(({ revision }) => revision),
-    [2, 3, 4],
+    results.map(({ revision }) => revision - results[0].revision),
+    [0, 1, 2],
   );
   t.deepEqual(await cluster.run(writer.getMany(['a', 'b', 'c'])), [1, 2, 3]);
 });

@@ -50,7 +50,8 @@ test('setMany accepts as many keys as fit in a log entry, and rejects a larger c
 
   await t.throwsAsync(cluster.setMany(pairs(60_000)), { code: 'RAFT_VALUE_TOO_LARGE' });
   t.is(await cluster.count(), 0);
-  t.like(await cluster.setMany(pairs(50_000)), { succeeded: true, revision: 2 });
+  const { revision } = await cluster.delete('none');
+  t.like(await cluster.setMany(pairs(50_000)), { succeeded: true, revision: revision + 1 });
 
   t.is(await cluster.count(), 50_000);
 });

@@ -99,6 +99,53 @@ for (const [at, [way, restore]] of Object.entries(ways).entries()) {
   );
 }
 
+for (const place of ['memory', 'a data directory']) {
+  test.serial(
+    `a new store in ${place} accepts no revision of the one that was wiped`,
+    async (t) => {
+      const dataDir = join(directoryOf(t), 'data');
+      const open = () =>
+        createCluster({ ...options, size: 1, ...(place !== 'memory' && { dataDir }) });
+      const old = await open();
+      const { revision } = await old.set('a', 'old');
+      const token = await tokenOf(old);
+      await old.close();
+      rmSync(dataDir, { recursive: true, force: true });
+
+      await using cluster = await open();
+      const early = cluster.watch('a', { since: revision });
+      await cluster.set('a', 'new');
+
+      t.false((await cluster.set('a', 'stale', { ifRevision: revision })).succeeded);
+      t.true((await tokenOf(cluster)) > token);
+      await cluster.set('a', 'newer');
+      const gap = { code: 'RAFT_COMPACTED' };
+      await t.throwsAsync(early.next(), gap);
+      await t.throwsAsync(cluster.watch('a', { since: revision }).next(), gap);
+      await t.throwsAsync(cluster.get('a', { revision }), gap);
+    },
+  );
+}
+
+test.serial('watches and reads from before the first write survive a snapshot', async (t) => {
+  const restoreFrom = join(directoryOf(t), 'backup');
+  const first = await createCluster({ ...options, size: 1 });
+  const early = first.watch('a');
+  await first.transaction(async (tx) => tx.set('a', await tx.count({})));
+  t.like((await early.next()).value.changes, [{ value: 0 }]);
+  await first.exportSnapshot(restoreFrom);
+  await first.close();
+
+  await using cluster = await createCluster({ ...options, size: 1, restoreFrom });
+  const { createRevision } = await cluster.entry('a');
+
+  t.is(await cluster.count({}, { revision: 1 }), 0);
+  for (const since of [0, 1, createRevision - 1]) {
+    await using watch = cluster.watch('a', { since });
+    t.like((await watch.next()).value, { revision: createRevision });
+  }
+});
+
 soak('each restore goes on above the one before, and gaps outlast snapshots', async (t) => {
   const { backup, lost, first } = await lose(t);
   const again = join(directoryOf(t), 'again');
@@ -146,16 +193,17 @@ test('a revision skip follows the wall clock, or takes a fixed step if the clock
 });
 
 test.serial(
-  'a watch on a wiped store fails, even if writes immediately pass its revision',
+  'a watch from a future revision fails, even if writes immediately pass that revision',
   async (t) => {
     await using cluster = await createCluster(options);
 
-    const watch = cluster.watch({}, { since: 20 });
+    const { revision } = await cluster.set('a', 1);
+    const watch = cluster.watch({}, { since: revision + 20 });
     await Promise.all(Array.from({ length: 30 }, (_, at) => cluster.set(`${at}`, at)));
 
     await t.throwsAsync(watch.next(), {
       code: 'RAFT_INVALID_OPTION',
-      message: /latest revision is 1\./,
+      message: new RegExp(`latest revision is ${revision}\\.`),
     });
   },
 );

@@ -5,10 +5,11 @@ import { Console } from '../../../src/lab/live/console.js';
 test.serial('a console line makes a call at a node, and returns the result as text', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   using terminal = new Console(cluster, () => {});
+  const { revision } = await cluster.delete('none');
   const lines = [
-    ['set x {"a": [1, 2]}', 'OK (revision 2)'],
+    ['set x {"a": [1, 2]}', `OK (revision ${revision + 1})`],
     ['get x', '{"a":[1,2]}'],
-    ['set "two words" it is text', 'OK (revision 3)'],
+    ['set "two words" it is text', `OK (revision ${revision + 2})`],
     ['get "two words"', '"it is text"'],
     ['get nobody', 'Key nobody does not exist.'],
     ['increment n', '1'],

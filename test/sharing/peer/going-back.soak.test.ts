@@ -12,7 +12,7 @@ async function frozenWatcher(t: ExecutionContext) {
   const machine = machineOf(t, { size: 1 });
   const [copy, backup] = [join(directoryOf(t), 'copy'), join(directoryOf(t), 'backup')];
   const cluster = await createCluster({ dataDir: machine.dataDir, size: 1, threads: 0 });
-  await cluster.set('a', 0);
+  const { revision } = await cluster.set('a', 0);
   await cluster.exportSnapshot(backup);
   await cluster.close();
   cpSync(join(machine.dataDir, 'n1'), copy, { recursive: true });
@@ -31,25 +31,25 @@ async function frozenWatcher(t: ExecutionContext) {
     guest.child.kill('SIGCONT');
     return guest.run(async (_, kept) => (await kept.watch.next()).value);
   };
-  return { machine, guest, copy, backup, next };
+  return { machine, guest, copy, backup, next, revision };
 }
 
 for (const host of ['another process', 'the watcher']) {
   test.serial(`a watch fails when ${host} opens an older copy, and a new one works`, async (t) => {
-    const { machine, guest, copy, next } = await frozenWatcher(t);
+    const { machine, guest, copy, next, revision } = await frozenWatcher(t);
     rmSync(join(machine.dataDir, 'n1'), { recursive: true });
     cpSync(copy, join(machine.dataDir, 'n1'), { recursive: true });
     if (host === 'another process') await machine.open();
 
     const error = await t.throwsAsync(next);
 
-    t.like(error, { code: 'RAFT_COMPACTED', details: { isRestored: true, revision: 2 } });
+    t.like(error, { code: 'RAFT_COMPACTED', details: { isRestored: true, revision } });
     const seen = await guest.run(async (store) => {
       const watch = store.watch('a');
       await store.set('a', 'new');
       return (await watch.next()).value;
     });
-    t.like(seen, { revision: 3 });
+    t.like(seen, { revision: revision + 1 });
   });
 }
 
