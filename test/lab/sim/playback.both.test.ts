@@ -1,5 +1,5 @@
 /** Needs threads: what is played back was recorded on them. */
-import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -100,6 +100,8 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   const { exitCode, stdout } = await balsa(['sim', 'playback', directory, '--html', page]);
   t.is(exitCode, 0);
   t.regex(await readFile(page, 'utf8'), /^<!doctype html>/);
+  // The page names the keys in the input logs, which are private too.
+  if (process.platform !== 'win32') t.is((await stat(page)).mode & 0o077, 0);
   t.regex(stdout, /^4 input logs, 1 of them truncated when a node's thread exited\n/);
   t.regex(stdout, /Every step had the same result as in the recorded run/);
 
