@@ -54,7 +54,7 @@ test('a promise or thenable from apply or query fails that call', async (t) => {
     await using cluster = await open(sumWith(`apply: ${code}, query: ${code}`));
 
     for (const once of [undefined, 'key', 'key']) {
-      const { details } = await t.throwsAsync(cluster.submit(1, { once }), naming('apply'));
+      const { details } = await t.throwsAsync(cluster.submit(1, once && { once }), naming('apply'));
       t.is(details.outcome, 'unknown');
     }
     await t.throwsAsync(cluster.query(1), naming('query'));

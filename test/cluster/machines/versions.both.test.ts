@@ -100,19 +100,19 @@ soak('a node that has missed the close of the old version can be replaced', asyn
 
 test.serial('an export tells the next state machine version which version wrote it', async (t) => {
   const file = join(directoryOf(t), 'export');
-  await using first = await open(undefined, 'version=1');
+  await using first = await open(':memory:', 'version=1');
   await first.submit(5);
   await first.exportSnapshot(file);
 
-  await using restored = await open(undefined, 'version=2', { restoreFrom: file });
-  await using imported = await open(undefined, 'version=2');
+  await using restored = await open(':memory:', 'version=2', { restoreFrom: file });
+  await using imported = await open(':memory:', 'version=2');
   await imported.importSnapshot(file);
 
   for (const cluster of [restored, imported]) t.is(await cluster.query('restored from'), '1');
 });
 
 test.serial('names and versions too long for a log entry are rejected at startup', async (t) => {
-  const opening = open(undefined, `version=${'1'.repeat(4_000)}`, { entryBytesMax: 4_096 });
+  const opening = open(':memory:', `version=${'1'.repeat(4_000)}`, { entryBytesMax: 4_096 });
 
   await t.throwsAsync(opening, { code: 'RAFT_INVALID_OPTION', message: /entryBytesMax/ });
 });
