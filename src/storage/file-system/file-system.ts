@@ -208,7 +208,14 @@ export function makeDirectory(disk: FileSystem, directory: string): void {
     if (above === dirname(above)) break;
   }
   for (const made of missing.toReversed()) {
-    fs.mkdirSync(made, { mode: 0o700 });
+    try {
+      fs.mkdirSync(made, { mode: 0o700 });
+    } catch (error) {
+      // Another process may be creating the same directory, as the parent of its own store.
+      if (codeOf(error) === 'EEXIST' && tryOrUndefined(() => fs.statSync(made).isDirectory()))
+        continue;
+      throw error;
+    }
     const owner = ownerToInherit(made);
     if (owner) tryOrUndefined(() => fs.lchownSync(made, owner.uid, owner.gid));
   }
