@@ -20,6 +20,7 @@ import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { dataFormat } from '../storage/format.js';
 import { Assembly } from './assembly.js';
 import { warnOfBuildOutput } from './directories/build-output.js';
+import { checkNewStore } from './directories/new-store.js';
 import { onCopy, resolveStored } from './directories/stored-nodes.js';
 import { LiveHost } from './membership/live-host.js';
 import { MemberChanges } from './membership/member-changes.js';
@@ -51,6 +52,7 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   open: (options: ResolvedOptions) => Promise<T>,
 ): Promise<T> {
   const options = resolveStored(given);
+  await checkNewStore(options);
   if (needsTrial(options)) await tryOnCopy(options);
   let cluster: T;
   try {

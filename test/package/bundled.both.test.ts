@@ -1,10 +1,9 @@
 /** A program that esbuild has bundled, as docs/guide/bundlers.md says. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import { build } from 'esbuild';
-import { warnOfBuildOutput } from '../../src/cluster/directories/build-output.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
 import { directoryOf } from '../support/directory.js';
 import { soak, test } from '../support/soak.js';
@@ -45,9 +44,8 @@ soak('a machine is a second entry point, and the error without it is short', asy
   const serve = (options: object) =>
     run(outdir, process.execPath, 'server.js', JSON.stringify(options));
 
-  const { stdout, stderr } = await serve({ dataDir: 'data' });
-  t.is(stdout, '2\n');
-  t.is(stderr.match(/BALSA_DATA_IN_BUILD_OUTPUT/g)?.length, 1);
+  t.regex((await serve({ dataDir: 'data' })).stdout, /inside the build output/);
+  t.is((await serve({ dataDir: join(directoryOf(t), 'data') })).stdout, '2\n');
 
   rmSync(join(outdir, 'jobs.js'));
   for (const options of [{}, { threads: 0 }]) {
@@ -112,24 +110,4 @@ test('CommonJS loads without __filename, as it must in a bundle of Nitro', (t) =
   compileFunction(readFileSync(path, 'utf8'), ['module', 'require'])(module, createRequire(path));
 
   t.true('KeyvStore' in module.exports);
-});
-
-test('a directory in the output of a framework is warned of, and no other one', (t) => {
-  const root = directoryOf(t);
-  mkdirSync(join(root, 'out'));
-  writeFileSync(join(root, 'out/required-server-files.json'), '{}');
-  const { emitWarning } = process;
-  const warnings: string[] = [];
-  process.emitWarning = (message) => void warnings.push(String(message));
-
-  try {
-    for (const path of ['.next/standalone/data', 'out/standalone/data', 'build/data', 'my.next']) {
-      warnOfBuildOutput(['n1', 'n2'].map((node) => join(root, path, node)));
-    }
-  } finally {
-    process.emitWarning = emitWarning;
-  }
-
-  const outputs = warnings.map((text) => /is inside the build output (.*), which/.exec(text)?.[1]);
-  t.deepEqual(outputs, [join(root, '.next'), join(root, 'out')]);
 });

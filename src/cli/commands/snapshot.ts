@@ -25,6 +25,7 @@ import {
 import { inSteps } from '../../cluster/directories/in-steps.js';
 import type { Layout } from '../../cluster/directories/layout.js';
 import { assertUnchanged, surveyAt } from '../../cluster/directories/lookup.js';
+import { checkNewStore } from '../../cluster/directories/new-store.js';
 import {
   clusterIn,
   type StoredCluster,
@@ -298,11 +299,9 @@ async function replaceIn(dataDir: string, file: string, stored: StoredCluster): 
  */
 async function importInto(dataDir: string, file: string, size: number): Promise<string> {
   using backup = await openBackup(file);
-  const { dataDir: directories = {}, newClusterId } = resolveStored({
-    dataDir,
-    size,
-    restoreFrom: file,
-  });
+  const options = resolveStored({ dataDir, size, restoreFrom: file });
+  const { dataDir: directories = {}, newClusterId } = options;
+  await checkNewStore(options);
   await bootstrapFromBackup(backup, { clusterId: newClusterId, directories });
   return `Restored ${file} to ${dataDir} (${backup.byteLength} bytes, ${counted(size, 'node')}).`;
 }

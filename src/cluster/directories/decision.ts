@@ -376,7 +376,8 @@ export function nodeMismatchError(
     'RAFT_INVALID_OPTION',
     `The options specify the nodes ${named.join(', ')}, but the existing cluster in ${where} ` +
       `has ${formatNodeList(present)}. Omit 'size' and 'nodes' to open it. You can then call ` +
-      `cluster.resize(${named.length}) to change its size, or replaceNode() to replace a node.`,
+      `cluster.resize(${named.length}) to change its size, or replaceNode() to replace a node. ` +
+      'For another store, use another directory.',
     { details: { option: 'nodes' } },
   );
 }

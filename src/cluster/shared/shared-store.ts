@@ -13,6 +13,7 @@ import { optionError } from '../../base/options/options.js';
 import type { Hosted } from '../../sharing/peer/hosted.js';
 import { Peer } from '../../sharing/peer/peer.js';
 import { Cluster } from '../cluster.js';
+import { checkNewStore } from '../directories/new-store.js';
 import { resolveStored } from '../directories/stored-nodes.js';
 import { settingsOf } from '../gateway-thread.js';
 import { openWith } from '../opening.js';
@@ -35,6 +36,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     );
   }
   checkSharedOptions(options);
+  await checkNewStore(options);
   // Pin the paths and the initial members now, because the working directory and the membership may
   // have changed by the time this process takes over.
   const paths = { ...layout.founders, ...dataDir };

@@ -1,13 +1,14 @@
 /** Every command that only reads, on every kind of directory, as an ordinary user. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { chmodSync, cpSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { openStore } from '../../../src/index.js';
 import { ask, pathOf } from '../../lab/live/request.js';
 import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
+import { directoryOf } from '../../support/directory.js';
 import { until } from '../../support/until.js';
 import { balsa, type Ended, lineWith, type Running, start, type User } from '../balsa.js';
 import { ann, bob, commonFolder, hasUsers, ordinary, programOf } from '../users.js';
@@ -158,8 +159,12 @@ asUser('a dry run and a dashboard leave a directory to its earlier release', asy
 test.serial('of several clusters, a dashboard opens the one with the default names', async (t) => {
   const place = { ...placeOf(t), user: {} };
   for (const nodes of [['n1', 'n2', 'n3'], ['other']]) {
-    await using store = await openStore({ dataDir: place.dataDir, nodes });
+    // Only an earlier release creates a cluster next to another one.
+    const dataDir = directoryOf(t);
+    const store = await openStore({ dataDir, nodes });
     await store.set('first', nodes[0]);
+    await store.close();
+    cpSync(dataDir, place.dataDir, { recursive: true });
   }
 
   const page = await pageOf(t, place);

@@ -195,6 +195,10 @@ soak('a directory that cannot be made adds no node', async (t) => {
 soak('two clusters in one directory change apart', async (t) => {
   const dataDir = directoryOf(t);
   for (const nodes of [['a'], ['n1']]) {
+    // Only an earlier release creates a cluster next to another one.
+    const apart = directoryOf(t);
+    await withCluster({ dataDir: apart, nodes }, async () => {});
+    cpSync(apart, dataDir, { recursive: true });
     await withCluster({ dataDir, nodes }, async (cluster) => {
       await cluster.set('k', nodes[0]);
       await cluster.replaceNode(nodes[0], { name: `${nodes[0]}-2` });
