@@ -246,8 +246,8 @@ export function noSpace(
 export function storeFull(usage: Buffer, note = ''): RaftError {
   const advice =
     usage.length < 32
-      ? "Delete some keys, or raise 'storeBytesMax' (its default is lower in a container with a " +
-        'memory limit). Raising it does not help if the disk is full or the store has the ' +
+      ? "Delete some keys, or raise 'storeBytesMax' (its default follows the computer's memory " +
+        'or the memory limit of a container). Raising it does not help if the disk is full or the store has the ' +
         'maximum number of keys.'
       : adviceOnRecords(usage);
   return new RaftError('RAFT_OVERLOADED', `The store is full. ${note && `${note} `}${advice}`, {

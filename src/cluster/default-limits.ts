@@ -2,11 +2,11 @@
  * Lowers a cluster's default size limits until the cluster fits within the limits of its process.
  *
  * Two process limits apply: the address space (`ulimit -v`, modelled in `address-space.ts`) and the
- * memory limit of a container (modelled in `memory-limit.ts`). The limits on the store, the log,
- * the history and the calls in flight may be lowered. Options that the application set explicitly
- * are never changed.
+ * memory of the container or computer (modelled in `memory-limit.ts`). The limits on the store, the
+ * log, the history and the calls in flight may be lowered. Options that the application set
+ * explicitly are never changed.
  */
-import { memoryLimitBytes } from '../base/memory/process-limit.js';
+import { usableMemoryBytes } from '../base/memory/process-limit.js';
 import { fitToAddressSpace } from './address-space.js';
 import { callBytesOf, type Limits, logBudgetOf, type Sizes, storeBytesOf } from './memory-limit.js';
 
@@ -29,7 +29,7 @@ export function fitToProcess<Options extends Sizes>(
   const reserved = fitToAddressSpace(defaults, (bytes) =>
     applyCeilings(defaults, given, { storeBytes: bytes, logBytes: bytes, historyBytes: bytes }),
   );
-  const bytes = memoryLimitBytes();
+  const bytes = usableMemoryBytes();
   if (bytes === undefined) return reserved;
   const partBytes = logBudgetOf(reserved, bytes);
   const logBytes = reserved.dataDir ? Number.POSITIVE_INFINITY : partBytes;

@@ -1,8 +1,9 @@
 /**
  * A model of how much memory a cluster uses, for sizing it under a process memory limit.
  *
- * In a container, the kernel kills a process that exceeds its limit, so the store must report that
- * it is full before that happens. `default-limits.ts` uses these functions to lower the default
+ * The kernel kills a process that exceeds the memory of its container or computer, so the store
+ * must report that it is full before that happens.
+ * `default-limits.ts` uses these functions to lower the default
  * limits on the store, the log, the history of recent changes, and the clients' calls in flight.
  * The budget is:
  *
@@ -16,6 +17,7 @@ import { RaftError } from '../base/errors.js';
 import { collector } from '../base/memory/collection.js';
 import { callBytesFor, memoryLeft } from '../base/memory/process-limit.js';
 import type { ReplicaLimits } from '../replica/replica-options.js';
+import { keyMemoryBytes } from '../state-machine/capacity.js';
 import { slotsMax } from '../state-machine/memory/published.js';
 
 const mebi = 2 ** 20;
@@ -42,6 +44,8 @@ const fileBytes = 8 * mebi;
 const copies = { onDisk: 1.3, inMemory: 2.3 } as const;
 /** The same multiples for the least favourable keys, and a node's worst-case fixed overhead. */
 const worstCase = { onDisk: 4, inMemory: 6, nodeBytes: 36 * mebi, cacheBytes: 4 * mebi } as const;
+/** The memory that the maximum number of keys takes beyond their counted size. */
+const overheadBytesMax = 2 ** 23 * keyMemoryBytes;
 /** The minimum store size. A cluster starts with at least this much, however small the limit is. */
 export const storeBytesMin: number = 4 * mebi;
 
@@ -138,7 +142,12 @@ export function limitsBySize(
     );
   return {
     storeBytesBySize: bySize(storeBytesOf),
-    leastBytesBySize: bySize(guaranteedStoreBytesOf),
+    leastBytesBySize: bySize((...model) => {
+      // With enough memory for the overhead of the most keys, the whole limit is guaranteed.
+      const bytes = storeBytesOf(...model);
+      const isAmple = bytes >= memoryLimit.storeBytesMax + overheadBytesMax;
+      return isAmple ? bytes : guaranteedStoreBytesOf(...model);
+    }),
   };
 }
 
@@ -161,8 +170,8 @@ export function assertMemoryForNodes(
   throw new RaftError(
     'RAFT_OVERLOADED',
     `Adding the nodes needs ${Math.ceil(byteLength / mebi)} MiB of memory, but only ` +
-      `${Math.floor(memoryLeft() / mebi)} MiB is left under the process's memory limit. Raise ` +
-      "that limit, or create the cluster with an explicit 'storeBytesMax', which skips this check.",
+      `${Math.floor(memoryLeft() / mebi)} MiB is left under the process's memory limit. Give ` +
+      "it more memory, or create the cluster with an explicit 'storeBytesMax', which skips this check.",
     { details: { outcome: 'rejected', resource: 'memory', byteLength } },
   );
 }

@@ -153,8 +153,8 @@ export interface ClusterOptions {
    * count towards it, and each key adds 32 bytes. 4 KiB to 2 GiB. Whatever the limit, keys and
    * values can use at most 1.75 GiB. The store uses memory only as it grows.
    *
-   * The default is 1.75 GiB, but a container's memory limit or `ulimit -v` can lower it. If a
-   * container lowers the default, each key is counted at its actual size in memory.
+   * The default is 1.75 GiB, but the computer's memory, a container's memory limit or `ulimit -v`
+   * can lower it. If memory lowers the default, each key is counted at its actual size in memory.
    *
    * When the store is full, writes that add data reject with `RAFT_OVERLOADED`. All other calls
    * still work. You can change the limit when you reopen the store, even to less than the store's

@@ -17,8 +17,8 @@ export function onceSizingAdvice(records: Pick<OnceUsage, 'count' | 'byteLength'
   return (
     'The space for idempotency records is calls per second × TTL in seconds × bytes per record ' +
     `(currently about ${recordBytes}, plus ${recordOverheadOf(keyMemoryBytes, 1)} if 'storeBytesMax' is derived ` +
-    "from a container's memory limit). The default TTL is one day. Set a shorter one with " +
-    "once: { key, ttlMs }, or raise 'storeBytesMax' or the container's memory limit. Each record " +
+    'from a tight memory limit). The default TTL is one day. Set a shorter one with ' +
+    "once: { key, ttlMs }, or raise 'storeBytesMax' or the process's memory limit. Each record " +
     'also counts toward the limit on keys, which cannot be raised.'
   );
 }

@@ -5,6 +5,8 @@
  * The limit comes from `process.constrainedMemory`. On Node.js, that value is corrected by reading
  * the cgroup files directly.
  */
+import { totalmem } from 'node:os';
+import { tryOrUndefined } from '../errors.js';
 import { isNodeJs } from '../runtime/engine.js';
 import { systemClock } from '../time/clock.js';
 import { type CgroupLimits, cgroupLimits } from './cgroup.js';
@@ -26,6 +28,13 @@ export function memoryLimitBytes(): number | undefined {
   const given = process.constrainedMemory?.() ?? 0;
   const reported = Number.isSafeInteger(given) && given > 0 ? given : Infinity;
   const bytes = isFromLibuv() ? corrected(reported, recentLimits()) : reported;
+  return bytes === Infinity ? undefined : bytes;
+}
+
+/** Returns the most memory that the process can have: its limit, or else the computer's memory. */
+export function usableMemoryBytes(): number | undefined {
+  // Deno throws without the `sys` permission, and libuv returns 0 if it cannot tell.
+  const bytes = Math.min(memoryLimitBytes() ?? Infinity, tryOrUndefined(totalmem) || Infinity);
   return bytes === Infinity ? undefined : bytes;
 }
 
@@ -59,11 +68,11 @@ function recentLimits(): CgroupLimits {
 }
 
 /**
- * Returns the memory limit minus the resident set size, in bytes. `process.availableMemory` is
+ * Returns the usable memory minus the resident set size, in bytes. `process.availableMemory` is
  * unsuitable because it inherits the flaws of libuv's limit and counts the page cache as used.
  */
 export function memoryLeft(): number {
-  return Math.max(0, (memoryLimitBytes() ?? Number.POSITIVE_INFINITY) - process.memoryUsage.rss());
+  return Math.max(0, (usableMemoryBytes() ?? Number.POSITIVE_INFINITY) - process.memoryUsage.rss());
 }
 
 /**

@@ -7,7 +7,9 @@
  */
 import type { ActorContext } from '../../actor/behavior.js';
 import { RaftError } from '../../base/errors.js';
+import { MemberTable } from '../../base/memory/member-table.js';
 import { systemClock, type Timer } from '../../base/time/clock.js';
+import { storeBytesDefault } from '../../state-machine/capacity.js';
 import type { ReplicaRecord } from '../boot.js';
 import { notRecordable } from '../input-log/logged-boot.js';
 import type { Replica } from '../replica.js';
@@ -20,7 +22,7 @@ const exportsMax = 2;
 /** An export is cancelled if no part has been requested for this long. */
 const idleMsMax = 60_000;
 /**
- * Under a memory limit there is no space to buffer the state, so writes wait for the export's
+ * Under a tight memory limit there is no space to buffer the state, so writes wait for the export's
  * reader instead. This is the longest that they wait for each part.
  */
 const waitMsMax = 1_000;
@@ -90,7 +92,9 @@ export class NodeExports {
   #startIdleTimers(stream: ExportStream): Timer {
     const later = (ms: number, work: () => void): Timer =>
       systemClock.setTimer(ms, work, { keepsAlive: false });
-    stream.setsPace = this.#context.data.limits.storeBytesBySize !== undefined;
+    const { limits, members } = this.#context.data;
+    const leastBytes = limits.leastBytesBySize?.[new MemberTable(members).ids.length - 1];
+    stream.setsPace = leastBytes !== undefined && leastBytes < storeBytesDefault;
     const timers = [
       later(waitMsMax, () => Object.assign(stream, { setsPace: false })),
       later(idleMsMax, () => this.end(stream.options.id)),

@@ -1,4 +1,6 @@
 /** The defaults under the memory limit of a container. The limit is mocked: nothing enforces it. */
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { storedClusterIn } from '../../../src/cluster/directories/stored-cluster.js';
@@ -17,11 +19,18 @@ const value = new Uint8Array(131_000);
 const { constrainedMemory } = process;
 const { rss } = process.memoryUsage;
 
-function limitTo(t: ExecutionContext, mebibytes: number | undefined): void {
+const { totalmem } = os;
+
+/** Mocks the container's limit and the computer's memory, which is ample by default. */
+function limitTo(t: ExecutionContext, mebibytes: number | undefined, physical = 2 ** 17): void {
+  os.totalmem = () => physical * mebi;
+  syncBuiltinESMExports();
   process.constrainedMemory = () => mebibytes && mebibytes * mebi;
   t.teardown(() => {
     process.constrainedMemory = constrainedMemory;
     process.memoryUsage.rss = rss;
+    os.totalmem = totalmem;
+    syncBuiltinESMExports();
   });
 }
 
@@ -42,6 +51,35 @@ test.serial('without a memory limit, or with a huge one, the defaults stay', (t)
   }
   process.constrainedMemory = undefined;
   t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
+});
+
+test.serial("the computer's memory lowers the defaults as a container's limit does", (t) => {
+  for (const container of [undefined, 512, 4_096]) {
+    limitTo(t, container, 512);
+    t.deepEqual(limitsOf({}), [26, 16, 8, 9]);
+  }
+});
+
+test.serial('with ample memory, keys are not charged for their overhead', (t) => {
+  limitTo(t, undefined, 24_576);
+  const { storeBytesBySize = [], leastBytesBySize = [] } = limitsBySize(resolveOptions({}));
+
+  t.deepEqual([storeBytesBySize[2], leastBytesBySize[2]], [1_792 * mebi, 1_792 * mebi]);
+  t.true(storeBytesBySize[8] < 1_792 * mebi, 'the limit still follows a resize to nine nodes');
+});
+
+test.serial('a store that is too large for a smaller computer opens complete @slow', async (t) => {
+  const options = { ...quick, dataDir: directoryOf(t) };
+  {
+    await using large = await createCluster(options);
+    await write(large, 'a', 6);
+  }
+  limitTo(t, undefined, 64);
+
+  await using small = await createCluster(options);
+
+  t.deepEqual([await small.count(), await small.get('a/47')], [48, value]);
+  await t.throwsAsync(small.set('b', value), full);
 });
 
 test.serial('the defaults follow the memory limit, the nodes and the disk', (t) => {
