@@ -29,6 +29,7 @@ import { shareBudget } from '../client/batches/call-board.js';
 import { type ClientPort, type PortOptions, portOptions } from '../client/port.js';
 import { wallClockOffset } from '../client/wall-clock.js';
 import type { NodeId } from '../raft/index.js';
+import type { Gauges } from '../replica/gauges.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
 import type { NodeNotice } from '../replica/node/node-notices.js';
 import type { Access } from '../sharing/gateway/startup-record.js';
@@ -51,7 +52,13 @@ import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
 import { NodeFailures } from './node-failures.js';
 import { inheritanceOf } from './node-preloads.js';
-import { type SharedParts, serialWindowOf, specOf, startsEmpty } from './node-spec.js';
+import {
+  runsMachines,
+  type SharedParts,
+  serialWindowOf,
+  specOf,
+  startsEmpty,
+} from './node-spec.js';
 import { createHostThreads, nodeScriptUrlOf, startNodes } from './node-threads.js';
 import { OnceWarning } from './once-warning.js';
 import type { ResolvedOptions } from './options.js';
@@ -278,7 +285,13 @@ export class Assembly implements AsyncDisposable {
     if (startsEmpty(this.options)) return;
     const terms = nodes.map((node) => node.gauges().currentTerm);
     this.elections.triggerElection(Math.max(...terms));
-    await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
+    const readProgress = (): Gauges[] => nodes.map((node) => node.gauges());
+    if (dataDir === undefined || !runsMachines(this.options)) {
+      return await waitForReplay(readProgress, systemClock);
+    }
+    // Only the replay shows whether the state machines' code reproduces the acknowledged state.
+    await waitForReplay(readProgress, systemClock, () => this.failures.hasMajority);
+    await this.failures.assertMajorityCanServe();
   }
 
   /** Marks the start as failed, so that `close` rolls back what the start wrote to disk. */

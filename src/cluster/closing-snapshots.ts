@@ -5,7 +5,7 @@
  * first, so that all nodes can save concurrently. Paused nodes are skipped, and count as not having
  * responded.
  *
- * 1. Nodes with a versioned custom state machine are sealed: they stop accepting writes and report
+ * 1. Nodes with a custom state machine are sealed: they stop accepting writes and report
  *    where their log ends.
  * 2. Each node saves a snapshot, if that is worthwhile.
  * 3. If all nodes responded, each is told the index that all of them have committed, so that it can

@@ -68,6 +68,11 @@ export class NodeFailures {
     this.diskFaults.delete(nodeId);
   }
 
+  /** Whether the nodes that are not known to have failed are a majority. */
+  get hasMajority(): boolean {
+    return hasQuorum(this.#assembly.members.table.configuration, (id) => !this.has(id));
+  }
+
   /** Throws unless a majority of the nodes can serve. */
   async assertMajorityCanServe(): Promise<void> {
     const { ids, configuration } = this.#assembly.members.table;

@@ -158,6 +158,12 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
   };
 }
 
+/** Whether the nodes run the code of custom state machines, as opposed to none or placeholders. */
+export function runsMachines({ machines }: ResolvedOptions): boolean {
+  const urls = Object.values(machines);
+  return urls.length > 0 && !urls.some(isAbsentMachine);
+}
+
 function sessionLimitsOf(options: ResolvedOptions): InitialLimits {
   const { sessionsMax, sessionTtlMs } = options;
   return { sessionsMax, serialWindowMax: serialWindowOf(options), sessionTtlMs };
@@ -187,6 +193,10 @@ function storageOf(
   return {
     kind: 'file',
     claimFile: data?.claimFileOf(id),
+    receipts:
+      data && own && runsMachines(options)
+        ? { clusterId: data.clusterId, own: own.directory, all: Object.values(data.directories) }
+        : undefined,
     recorded: {
       limits: limitsToRecord(options),
       initialLimits: data && initialLimitsIn(data, options),

@@ -23,19 +23,25 @@ const stallMsMax = 3_000;
 /**
  * Polls the nodes' progress through `readProgress`. Resolves when a leader has applied the log that
  * it started with, or when all nodes have stalled.
+ *
+ * Pass `canServe` if the replay can fail. The wait then covers a short log too, and also ends when
+ * that function returns false.
  */
 export async function waitForReplay(
   readProgress: () => readonly Progress[],
   clock: Clock,
+  canServe?: () => boolean,
 ): Promise<void> {
   const first = readProgress();
-  if (first.every(({ logBytes }) => logBytes < longLogBytes)) return;
+  const isNeeded = ({ logBytes, lastApplied, lastLogIndex }: Progress): boolean =>
+    logBytes >= longLogBytes || (canServe !== undefined && lastApplied < lastLogIndex);
+  if (!first.some(isNeeded)) return;
   const isDone = ({ role, lastApplied }: Progress, at: number): boolean =>
     role === 'leader' && lastApplied >= (first[at]?.lastLogIndex ?? 0);
   let applied = 0;
   for (let stalledMs = 0; stalledMs < stallMsMax; ) {
     const nodes = readProgress();
-    if (nodes.some(isDone)) return;
+    if (nodes.some(isDone) || canServe?.() === false) return;
     const sum = nodes.reduce((total, { lastApplied }) => total + lastApplied, 0);
     stalledMs = sum === applied ? stalledMs + pollIntervalMs : 0;
     applied = sum;

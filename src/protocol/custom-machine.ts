@@ -45,17 +45,18 @@ export interface Machine {
   /**
    * The version of the state machine's code. Change it whenever a command could produce a different
    * result. The version is recorded in the log as a string. If a node would have to replay commands
-   * that were logged under another version, it fails with `RAFT_WRONG_MACHINE`. If a version is
-   * set, closing the cluster saves a snapshot of the state machine. The next version then starts
-   * from that snapshot instead of replaying old commands. Default: none, and code changes are not
-   * detected.
+   * that were logged under another version, it fails with `RAFT_WRONG_MACHINE`. Without a new
+   * version, changed code fails in the same way if its replay does not reproduce the acknowledged
+   * results and state. Closing the cluster saves a snapshot, so new code has commands to replay only
+   * after a crash. Default: none.
    */
   readonly version?: string | number;
   /**
    * The other versions of this state machine that the current code is compatible with. A node may
    * replay commands that were logged under these versions. Each such command must give the same
    * result as it gave originally. In `apply`, `context.version` tells you which version a command
-   * was logged under. Default: none.
+   * was logged under. An empty string stands for commands without a version, and turns off the
+   * check of their replay. Default: none.
    */
   readonly replays?: readonly (string | number)[];
   /**

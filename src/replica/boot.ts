@@ -28,7 +28,12 @@ import { StateMachine, type StateMachineOptions } from '../state-machine/state-m
 import type { Storage } from '../storage/storage.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
-import { checkReplay, leaderSettings, trimEarlierVersions } from './leader-settings.js';
+import {
+  checkReplay,
+  lastUncheckedIndex,
+  leaderSettings,
+  trimEarlierVersions,
+} from './leader-settings.js';
 import { Replica } from './replica.js';
 import type { ReplicaLimits, ReplicaOptions } from './replica-options.js';
 import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.js';
@@ -100,7 +105,7 @@ export interface Incarnation
   readonly onWarning?: UsageOptions['onWarning'];
   /**
    * Called for each versioned custom state machine that will replay commands logged without a
-   * version. `slot` is the key under which the application registered that state machine.
+   * version, and has no receipts to check them against. `slot` is the key under which the application registered that state machine.
    */
   readonly onUnversioned?: (slot: string) => void;
   /** Counts the starts of this node within the run, from 1. */
@@ -120,6 +125,8 @@ export interface Incarnation
   readonly clients: Iterable<readonly [actor: ActorId, incarnation: number]>;
   /** The custom state machines. Default: none. */
   readonly machines?: StateMachineOptions['machines'];
+  /** The receipts of the custom state machines. Default: none are stored or checked. */
+  readonly receipts?: StateMachineOptions['receipts'];
   /**
    * The shared memory for the store's keys, which other threads read directly. Default: new memory.
    */
@@ -140,22 +147,23 @@ export interface BootedReplica {
 export function bootReplica(record: ReplicaRecord, resources: Incarnation): BootedReplica {
   const { self, limits, gateway, initialLimits, replayFormat, bounds = nodeBounds } = record;
   const { members, storage, exchange, onLeadership, onDurable } = resources;
-  const { machines = new Map(), memory } = resources;
+  const { machines = new Map(), memory, receipts } = resources;
   // A partial snapshot refers to the keys that the previous incarnation left in memory. Complete it
   // first, because the new state machine overwrites that memory.
   completeSnapshot(storage, memory);
   const history = historyLimitsOf(record.store);
-  const parts = { memory, machines, history, replayFormat, bounds };
+  const parts = { memory, machines, receipts, history, replayFormat, bounds };
   const machine = new StateMachine(initialLimits, parts);
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine, bounds.restoreBytes);
-  for (const slot of checkReplay(storage.log, machine)) resources.onUnversioned?.(slot);
-  // If a custom state machine is versioned, drop the entries that the snapshot covers. They may be
-  // meant for another version, so a lagging follower must get the snapshot instead.
+  for (const slot of checkReplay(storage.log, machine)) {
+    if (!receipts?.has(slot)) resources.onUnversioned?.(slot);
+  }
   if (resources.incarnation === 1) trimEarlierVersions(storage, machines);
   // Publish the newest term in which this node may have voted. Clients that read a leader's memory
   // directly use it to detect that the leader may have been deposed.
   machine.promisedTerm = storage.log.hardState.currentTerm;
   const raft = createCore(record, resources, machine.membership);
+  if (receipts) receipts.isLeader = () => raft.role === 'leader';
   const startedAtMs = resources.nowMs?.() ?? record.startedAtMs;
   const replica = new Replica({
     self,
@@ -166,6 +174,7 @@ export function bootReplica(record: ReplicaRecord, resources: Incarnation): Boot
     exchange,
     limits,
     bounds,
+    uncheckedIndex: lastUncheckedIndex(storage.log, receipts),
     settings: leaderSettings(record.store, machines, limits.entryBytesMax),
     gateway: gateway?.actor,
     clock: { ...record, startedAtMs },

@@ -11,6 +11,7 @@ import { op } from '../protocol/command.js';
 import { valueByteLength } from '../protocol/value.js';
 import { loggedMachine } from '../state-machine/commands/logged-machine.js';
 import type { Machines } from '../state-machine/machine-host.js';
+import type { Receipts } from '../state-machine/receipts.js';
 import {
   currentRules,
   type MachineStamp,
@@ -93,11 +94,22 @@ function hasVersionsOf({ machines: stamps = [] }: StoreSettings, machines: Machi
 }
 
 /**
- * Trims the entries that the snapshot covers if any custom state machine is versioned, because they
- * may be meant for another version. A node that lags or joins then receives the snapshot instead.
+ * Returns the index up to which the node has to replay its log before receipts have confirmed its
+ * state, or 0 if there is nothing to check.
+ */
+export function lastUncheckedIndex(log: StoredLog, receipts: Receipts | undefined): number {
+  // A receipt of another term is for an entry that a power failure has undone.
+  const indexes = (receipts?.lastToCheck ?? [])
+    .filter(({ index, term }) => (log.termAt(index) ?? term) === term)
+    .map(({ index }) => Math.min(index, log.lastIndex));
+  return Math.max(0, ...indexes);
+}
+
+/**
+ * Trims the entries that the snapshot covers if there are custom state machines, because they may
+ * be meant for earlier code. A node that lags or joins then receives the snapshot instead.
  */
 export function trimEarlierVersions(storage: Storage, machines: Machines): void {
-  const hasVersions = [...machines.values()].some((host) => host.version || host.restoredVersion);
   const { snapshotIndex, firstIndex } = storage.log;
-  if (hasVersions && snapshotIndex >= firstIndex) storage.trim(snapshotIndex);
+  if (machines.size > 0 && snapshotIndex >= firstIndex) storage.trim(snapshotIndex);
 }

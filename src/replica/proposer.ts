@@ -47,6 +47,8 @@ export class Proposer {
    * them at the next host process.
    */
   isSealed = false;
+  /** True until the node has applied `uncheckedIndex`. Writes are rejected, and clients retry. */
+  isChecking: boolean;
   readonly #parts: ProposerParts;
   readonly #order: WriteOrder;
   /**
@@ -57,6 +59,7 @@ export class Proposer {
 
   constructor(parts: ProposerParts) {
     this.#parts = parts;
+    this.isChecking = (parts.uncheckedIndex ?? 0) > 0;
     this.#order = new WriteOrder(parts.bounds.orderedClientsMax);
   }
 
@@ -83,7 +86,8 @@ export class Proposer {
       replies.reject(origin, 'malformed');
       return;
     }
-    const admitted = this.isSealed ? 'no-leader' : admission.admit(batch, proposals.unstoredBytes);
+    const isClosed = this.isSealed || this.isChecking;
+    const admitted = isClosed ? 'no-leader' : admission.admit(batch, proposals.unstoredBytes);
     if (typeof admitted === 'string') {
       replies.reject(origin, admitted);
       return;

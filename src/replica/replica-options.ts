@@ -76,6 +76,11 @@ export interface ReplicaParts {
   readonly machine: StateMachine;
   readonly limits: ReplicaLimits;
   readonly bounds: NodeBounds;
+  /**
+   * The index up to which the replay may still fail its check (`state-machine/receipts.ts`). Until
+   * then, the node saves no snapshot and proposes no client's write. Default: 0.
+   */
+  readonly uncheckedIndex?: number;
 }
 
 export interface ReplicaOptions extends ReplicaParts {

@@ -250,6 +250,7 @@ export class Replica {
     this.#proposals.release();
     this.#space.recordStored();
     const hasEntries = this.#applier.apply();
+    this.#proposer.isChecking &&= this.lastApplied < (this.#options.uncheckedIndex ?? 0);
     const { isBusy } = machine;
     const hasStateWork =
       !isBusy && this.#serveFromState(needsMaintenance || this.#needsMaintenance);
@@ -343,7 +344,7 @@ export class Replica {
    * needed.
    */
   get closingProgress(): number | undefined {
-    return this.#checkpoint.closingProgress;
+    return this.#proposer.isChecking ? undefined : this.#checkpoint.closingProgress;
   }
 
   /**

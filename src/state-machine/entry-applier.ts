@@ -246,6 +246,7 @@ export class EntryApplier {
     const batch = this.#reader;
     const { firstSerial, count } = batch;
     const { session, meter } = entry;
+    this.#state.receipts?.endBatch(this.#state, entry);
     meter?.dropExcess();
     const applied = meter ? this.#response.count : count;
     if (meter && applied === 0) this.#response.push(outcome.deferred);

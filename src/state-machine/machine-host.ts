@@ -45,6 +45,7 @@ const queryResultBytesMax = 2 ** 24;
  * length fits into a result.
  */
 const messageMax = 1000;
+const fnv = { basis: 0x811c9dc5 | 0, prime: 0x01000193 } as const;
 const shortResult = Buffer.allocUnsafeSlow(resultBytesMax);
 
 /**
@@ -93,10 +94,10 @@ export class MachineHost {
   readonly name: string;
   readonly version: string;
   readonly isPlaceholder: boolean;
-  /** The version of the state machine that wrote the most recently restored snapshot. */
-  restoredVersion = '';
-  /** The versions whose commands this code may apply. `undefined` means all versions. */
-  readonly #replays: readonly string[] | undefined;
+  /** The other versions that the state machine lists in `replays`. */
+  readonly #replays: readonly string[];
+  /** The checksum of the results since `takeResultsChecksum`, if there were any. */
+  #resultsChecksum: number | undefined;
   /** The number of snapshots that are being read for a checkpoint or an export. */
   #openSnapshots = 0;
   /** The snapshot that `checksum` is reading, if any. */
@@ -118,7 +119,7 @@ export class MachineHost {
     // A state machine written for an earlier release may use these properties for something else.
     this.version = ['string', 'number'].includes(typeof version) ? String(version) : '';
     const others = Array.isArray(replays) ? replays.map(String) : [];
-    this.#replays = isPlaceholder ? undefined : [this.version, '', ...others];
+    this.#replays = others.filter((other) => other !== this.version);
   }
 
   /**
@@ -126,11 +127,35 @@ export class MachineHost {
    * without a version are always accepted, so that a state machine can adopt its first version.
    */
   canReplay(version: string): boolean {
-    return this.#replays?.includes(version) ?? true;
+    return version === this.version || version === '' || this.vouchesFor(version);
+  }
+
+  /** Returns whether the code declares that it applies another version's commands correctly. */
+  vouchesFor(version: string): boolean {
+    return this.isPlaceholder || this.#replays.includes(version);
   }
 
   /** Applies the command at the reader's position. Throws only if the command cannot be decoded. */
   apply(command: BatchReader, logged: LoggedCommand): CommandResult {
+    const result = this.#apply(command, logged);
+    const { code, bytes, byteLength } = result;
+    // FNV-1a. Error messages are left out, because they may differ between Node.js versions.
+    let sum = Math.imul((this.#resultsChecksum ?? fnv.basis) ^ code, fnv.prime);
+    if (bytes !== undefined && code === outcome.done) {
+      for (let at = 0; at < byteLength; at += 1) sum = Math.imul(sum ^ (bytes[at] ?? 0), fnv.prime);
+    }
+    this.#resultsChecksum = sum;
+    return result;
+  }
+
+  /** Returns a checksum of the results since the last call, or `undefined` if there were none. */
+  takeResultsChecksum(): number | undefined {
+    const sum = this.#resultsChecksum;
+    this.#resultsChecksum = undefined;
+    return sum === undefined ? undefined : sum >>> 0;
+  }
+
+  #apply(command: BatchReader, logged: LoggedCommand): CommandResult {
     const { index, valueBytesMax } = logged;
     const value = commandAt(command, index);
     this.unmeasuredBytes += 1 + command.valueEnd - command.keyEnd;
@@ -218,6 +243,7 @@ export class MachineHost {
     if (this.#openSnapshots > 0) return undefined;
     const pieces = this.#uncopiedPieces();
     this.#checksumPieces = pieces;
+    let isComplete: boolean;
     let sum = 0;
     try {
       for (const piece of pieces) {
@@ -227,8 +253,27 @@ export class MachineHost {
     } catch {
       // The next checkpoint will report this error. Until then, replicas still compare their keys.
       return 0;
+    } finally {
+      isComplete = this.#checksumPieces === pieces;
+      if (isComplete) this.#checksumPieces = undefined;
     }
-    return this.#checksumPieces === pieces ? sum : undefined;
+    return isComplete ? sum : undefined;
+  }
+
+  /**
+   * Computes a checksum of the state in one step. Returns 0 if another snapshot is in progress, or
+   * if the snapshot fails.
+   */
+  checksumAtOnce(): number {
+    if (this.#openSnapshots > 0 || this.#checksumPieces !== undefined) return 0;
+    let sum = 1;
+    try {
+      for (const piece of this.#uncopiedPieces()) if (piece.length > 0) sum = crc32(piece, sum);
+    } catch {
+      // The next checkpoint will report this error.
+      return 0;
+    }
+    return sum;
   }
 
   #cancelChecksum(): void {
@@ -250,7 +295,6 @@ export class MachineHost {
     try {
       const bytes = bufferOf(unpooled(snapshot));
       requireSynchronous('restore', this.#machine.restore(bytes, version || undefined));
-      this.restoredVersion = version;
       this.measuredBytes = snapshot.length;
     } catch (cause) {
       throw machineFailed("The state machine's restore() failed", cause);

@@ -51,6 +51,7 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
+import type { Receipts } from './receipts.js';
 import { DeferralMarkers } from './sessions/deferral-markers.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
@@ -68,6 +69,8 @@ export interface StateMachineOptions {
   readonly memory?: SharedArrayBuffer | undefined;
   /** The custom state machines, by name. Default: none. */
   readonly machines?: Machines;
+  /** Checks the replay of their commands. Default: it is not checked. */
+  readonly receipts?: Receipts | undefined;
   /** Limits how far back this node can serve reads. No command's result depends on it. */
   readonly history?: Partial<HistoryLimits>;
   /** See `Identity.replayFormat`. Default: no earlier release has applied this log. */
@@ -125,6 +128,7 @@ export class StateMachine {
       term: 0,
       contents,
       machines,
+      receipts: parts.receipts,
       budget,
       bounds,
       deferrals: this.deferrals,

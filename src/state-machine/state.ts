@@ -7,6 +7,7 @@ import type { RaftMembership } from '../raft/index.js';
 import type { StoreBounds } from './bounds.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
+import type { Receipts } from './receipts.js';
 import type { DeferralMarkers } from './sessions/deferral-markers.js';
 import type { SessionTable } from './sessions/session-table.js';
 import type { StoreSettings } from './settings.js';
@@ -33,6 +34,8 @@ export interface State {
   /** The newest membership that was applied, or `undefined` if the members have never changed. */
   membership?: RaftMembership | undefined;
   readonly machines: Machines;
+  /** Absent without a disk or without custom state machines. Not replicated. */
+  readonly receipts?: Receipts | undefined;
   readonly deferrals: DeferralMarkers;
   readonly bounds: StoreBounds;
   /** The work budget that remains in this iteration of the node's loop. Not replicated. */

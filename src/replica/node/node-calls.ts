@@ -64,7 +64,7 @@ export interface NodeCalls {
   readExport(id: string): Promise<ExportPart>;
   endExport(id: string): void;
   /**
-   * If any custom state machine is versioned, stops accepting writes and returns the last log
+   * If the node runs a custom state machine, stops accepting writes and returns the last log
    * index. Otherwise does nothing.
    */
   seal(): number | undefined;

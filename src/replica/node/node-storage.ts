@@ -24,6 +24,7 @@ import {
   type Storage,
 } from '../../storage/index.js';
 import { Fence } from '../../storage/owner/fence.js';
+import { ReceiptFile, type ReceiptPlaces } from './receipt-file.js';
 
 /** Describes which storage to open. Structured-cloneable. */
 export type NodeStorage =
@@ -38,6 +39,8 @@ export type NodeStorage =
       readonly claimFile?: string | undefined;
       /** The settings of this start, which are saved in the directory. */
       readonly recorded?: RecordedStart;
+      /** Present if the node runs custom state machines. */
+      readonly receipts?: ReceiptPlaces | undefined;
     }
   /** The node's data is already known to be unusable, so opening it throws `error`. */
   | { readonly kind: 'refused'; readonly error: ErrorRecord };
@@ -57,6 +60,7 @@ export interface OpenedStorage {
   readonly disk: FaultyFileSystem | undefined;
   /** The queue of pending disk operations, if the thread does not wait for them. */
   readonly queue?: QueuedFileSystem | undefined;
+  readonly receipts?: ReceiptFile | undefined;
 }
 
 /**
@@ -90,7 +94,9 @@ export function openNodeStorage(
           else queue.whenDone((error) => scheduleInTurn(() => done(error ?? fence?.loss)));
         },
       });
-      return { storage: opened, disk, queue };
+      const snapshotIndex = (): number => opened.log.snapshotIndex;
+      const receipts = storage.receipts && new ReceiptFile(storage.receipts, snapshotIndex);
+      return { storage: opened, disk, queue, receipts };
     }
     case 'refused':
       throw unpackError(storage.error);

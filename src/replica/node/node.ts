@@ -127,7 +127,7 @@ class Node implements Behavior {
     this.#opened = opened;
     try {
       const onSpaceFreed = (): void => void this.#publishGauges();
-      this.#booted = bootNode(context, opened.storage, members, machines, onSpaceFreed);
+      this.#booted = bootNode(context, opened, members, machines, onSpaceFreed);
     } catch (error) {
       // A shared thread outlives this node, so the files would otherwise stay open.
       opened.storage.abandon?.();
@@ -260,7 +260,7 @@ class Node implements Behavior {
     checkStorage: () => this.#checkStorage(),
     seal: () => {
       const { machine, replica, raft } = this.#booted;
-      if (![...machine.machines.values()].some(({ version }) => version)) return undefined;
+      if (![...machine.machines.values()].some((host) => !host.isPlaceholder)) return undefined;
       replica.seal();
       return raft.lastLogIndex;
     },
@@ -310,6 +310,7 @@ class Node implements Behavior {
   async close(): Promise<void> {
     this.#meter?.close();
     this.#exports.close();
+    using _receipts = this.#opened.receipts;
     if (this.#failed !== undefined) return;
     if (this.#opened.disk !== undefined) await this.#save({ limitMs: stoppingMsMax });
     if (this.#isAbandoned) return;
@@ -334,6 +335,7 @@ class Node implements Behavior {
     this.#meter?.close();
     this.#exports.close();
     this.#isAbandoned = true;
+    this.#opened.receipts?.[Symbol.dispose]();
     this.#opened.queue?.drop();
     this.#opened.storage.abandon?.();
     await this.#opened.queue?.settled();

@@ -154,8 +154,8 @@ export function wouldFreeSpace({
 
 /**
  * Whether a node that is shutting down should save a snapshot, to make its next start fast and its
- * files small. With `isSealed`, any unsaved data is reason enough, because the next start may run a
- * state machine version that cannot replay the log.
+ * files small. With `isSealed`, any unsaved data is reason enough, because the next start may run
+ * state machine code that cannot replay the log.
  */
 export function isWorthSavingAtClose(facts: CheckpointInputs, isSealed: boolean): boolean {
   const { unsaved, nextBytes, disk, failure } = facts;

@@ -193,7 +193,9 @@ export class Checkpoint {
    * background work (`Pace`) allows. Returns true if more work is ready immediately.
    */
   step(lastApplied: number): boolean {
-    const { raft, storage, pace, space, limits } = this.#parts;
+    const { raft, storage, pace, space, limits, uncheckedIndex = 0 } = this.#parts;
+    // A snapshot of a replay that is about to fail its check would make the wrong state permanent.
+    if (lastApplied < uncheckedIndex) return false;
     // Keep the snapshot that is being sent to a follower, even if newer ones are taken. If each new
     // one restarted the transfer, the follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);

@@ -1,5 +1,6 @@
 /** The commands of a custom machine are never replayed by another version in silence. */
 import { once } from 'node:events';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
@@ -71,9 +72,10 @@ test.serial(
   },
 );
 
-test.serial('a first version replays the commands before it, with a warning @slow', async (t) => {
+test.serial('a first version warns of older commands that have no receipts @slow', async (t) => {
   const dataDir = directoryOf(t);
   await killed(dataDir, '');
+  for (const id of ['n1', 'n2', 'n3']) rmSync(join(dataDir, id, 'machines.receipts'));
   const warned = once(process, 'warning');
 
   await using cluster = await open(dataDir, 'version=2');

@@ -1,0 +1,166 @@
+/**
+ * Checks that replaying the log reproduces what the custom state machines acknowledged, even if
+ * their code has changed without a new `version`.
+ *
+ * Before a node responds to a batch, it stores a _receipt_ for each state machine that had commands
+ * in it: checksums of the source code, of the results and, if it is small, of the state. A node
+ * that replays the batch with other code compares its own results and state with the receipt, and
+ * throws if they differ. Receipts are not replicated, and never affect the state.
+ */
+import { RaftError } from '../base/errors.js';
+import { describe } from '../base/options/options.js';
+import { crc32 } from '../base/runtime/builtins.js';
+import type { Receipt } from '../protocol/receipt.js';
+import type { MachineHost, Machines } from './machine-host.js';
+import type { StoreSettings } from './settings.js';
+
+/** Identifies the code of a state machine. See `replica/node/machine-source.ts`. */
+export interface MachineSource {
+  readonly checksum: number;
+  /** Whether the behaviour may depend on something that `checksum` does not cover. */
+  readonly isPartial: boolean;
+}
+
+export interface ReceiptParts {
+  /** The receipts of all nodes for the entries that this node has yet to apply. */
+  readonly stored: readonly Receipt[];
+  /** The source of each state machine, by the key under which it is registered. */
+  readonly sources: ReadonlyMap<string, MachineSource>;
+  readonly store: (receipt: Receipt) => void;
+  readonly nowMs: () => number;
+}
+
+/** The position of a batch in the log. */
+type BatchPosition = Pick<Receipt, 'index' | 'term' | 'commands'>;
+
+/**
+ * A state checksum needs a snapshot and delays the response, so it is taken only for a state of up
+ * to `bytes`, and only for this `share` of the node's time, averaged over `windowMs`.
+ */
+const stateBudget = { bytes: 2 ** 18, share: 1 / 20, windowMs: 4_000 } as const;
+
+export class Receipts {
+  /** Whether this node is the leader. Only the leader takes checksums of the state. */
+  isLeader: () => boolean = () => false;
+  readonly #parts: ReceiptParts;
+  /** The stored receipts that have not been reached yet, by `nameOf`. */
+  readonly #ahead = new Map<string, Receipt>();
+  /** The newest stored receipt of each state machine, by `Receipt.machine`. */
+  readonly #newest = new Map<number, Receipt>();
+  readonly #ids: ReadonlyMap<string, number>;
+  /** The time before which the budget allows no state checksum. */
+  #nextStateAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ReceiptParts) {
+    this.#parts = parts;
+    this.#ids = new Map(Array.from(parts.sources.keys(), (slot) => [slot, crc32(slot)]));
+    // Several nodes have a receipt for the same batch. The one with a state checksum sorts last.
+    const order = (a: Receipt, b: Receipt): number =>
+      a.index - b.index || a.term - b.term || a.commands - b.commands || a.state - b.state;
+    for (const receipt of parts.stored.toSorted(order)) {
+      this.#ahead.set(nameOf(receipt, receipt.machine), receipt);
+      this.#newest.set(receipt.machine, receipt);
+    }
+  }
+
+  /** Whether a replay of this state machine's commands can be checked. */
+  has(slot: string): boolean {
+    return this.#newest.has(crc32(slot));
+  }
+
+  /** The newest receipt of each state machine whose replay will be checked. */
+  get lastToCheck(): Receipt[] {
+    return [...this.#parts.sources].flatMap(([slot, source]) => {
+      const newest = this.#newest.get(crc32(slot));
+      return newest && mayDiffer(source, newest) ? [newest] : [];
+    });
+  }
+
+  /**
+   * Stores or checks the receipts of the batch that has just been applied. Throws
+   * `RAFT_WRONG_MACHINE` if the batch had another effect when it was first applied.
+   */
+  endBatch(
+    { machines, settings }: { machines: Machines; settings: StoreSettings },
+    batch: BatchPosition,
+  ): void {
+    for (const [slot, host] of machines) {
+      const results = host.takeResultsChecksum();
+      if (results === undefined) continue;
+      const source = this.#parts.sources.get(slot) as MachineSource;
+      const machine = this.#ids.get(slot) as number;
+      const stored = this.#ahead.size > 0 ? this.#take(nameOf(batch, machine)) : undefined;
+      if (stored === undefined) {
+        const { index, term, commands } = batch;
+        const state = this.#stateChecksumIfCheap(host);
+        this.#parts.store({
+          index,
+          term,
+          commands,
+          machine,
+          source: source.checksum,
+          results,
+          state,
+        });
+        continue;
+      }
+      const version = settings.machines?.find(([name]) => name === slot)?.[2] ?? '';
+      if (!mayDiffer(source, stored) || host.vouchesFor(version)) continue;
+      const problem = this.#problemWith(stored, { host, source, results });
+      if (problem !== undefined) throw changedCode({ slot, version, index: batch.index }, problem);
+    }
+  }
+
+  #take(name: string): Receipt | undefined {
+    const receipt = this.#ahead.get(name);
+    this.#ahead.delete(name);
+    return receipt;
+  }
+
+  #problemWith(
+    stored: Receipt,
+    { host, source, results }: { host: MachineHost; source: MachineSource; results: number },
+  ): string | undefined {
+    if (results !== stored.results) return 'gives a different result than it originally did';
+    const state = stored.state && host.checksumAtOnce();
+    if (state && state !== stored.state) return 'gives a different snapshot than it originally did';
+    // An unchanged version declares that the commands have the same effect. Without a version, only
+    // the final state can show that.
+    const isLast = stored === this.#newest.get(stored.machine);
+    if (state || !isLast || host.version !== '' || source.checksum === stored.source) return;
+    return 'may give a different state, which was too large or too busy to be checked';
+  }
+
+  #stateChecksumIfCheap(host: MachineHost): number {
+    if (host.measuredBytes > stateBudget.bytes || !this.isLeader()) return 0;
+    const beganMs = this.#parts.nowMs();
+    if (beganMs < this.#nextStateAtMs) return 0;
+    const checksum = host.checksumAtOnce();
+    const costMs = (this.#parts.nowMs() - beganMs) / stateBudget.share;
+    this.#nextStateAtMs = Math.max(this.#nextStateAtMs, beganMs - stateBudget.windowMs) + costMs;
+    return checksum;
+  }
+}
+
+/** Whether the loaded code may behave differently from the code that a receipt was stored for. */
+function mayDiffer(source: MachineSource, receipt: Receipt): boolean {
+  return source.isPartial || source.checksum !== receipt.source;
+}
+
+function nameOf({ index, term, commands }: BatchPosition, machine: number): string {
+  return `${index} ${term} ${commands} ${machine}`;
+}
+
+function changedCode(
+  { slot, version, index }: { slot: string; version: string; index: number },
+  problem: string,
+): RaftError {
+  const which = slot === '' ? "the 'stateMachine'" : `the state machine ${describe(slot)}`;
+  const message =
+    `The store was not closed, and the code of ${which} or its configuration has changed since: ` +
+    `replaying log entry ${index} ${problem}. To keep the acknowledged state, open the store once ` +
+    'with the previous code, call close(), and then start the new code. To apply the old commands ' +
+    `with the new code instead, give it a new 'version' and add ${describe(version)} to its ` +
+    "'replays' list. If the other nodes are running, replace this node instead.";
+  return new RaftError('RAFT_WRONG_MACHINE', message, { details: { index, machine: slot } });
+}

@@ -1,0 +1,212 @@
+/**
+ * A state machine whose code changes without a new `version` keeps the acknowledged state. After a
+ * close it starts from a snapshot, and after a crash its replay is checked against the receipts.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import test, { type ExecutionContext } from 'ava';
+import { createCluster, openStore } from '../../../src/index.js';
+import { balsaHere } from '../../cli/in-process.js';
+import { directoryOf } from '../../support/directory.js';
+import { hangMs } from '../../support/hang.js';
+
+/** The parts of a release's source code. `imported` is a separate module that exports the fee. */
+interface Code {
+  readonly imported?: string;
+  readonly result?: string;
+  readonly padding?: string;
+  readonly members?: string;
+}
+
+const fee = { imported: 'export const fee = 5;' };
+const refusal = { code: 'RAFT_WRONG_MACHINE', message: /open the store once with the previous/ };
+
+/** Writes a release of a till into a new folder, and returns the options that open it. */
+function deploy(t: ExecutionContext, dataDir: string, code: Code) {
+  const {
+    imported = 'export const fee = 0;',
+    result = 'total',
+    padding = "''",
+    members = '',
+  } = code;
+  const folder = directoryOf(t);
+  writeFileSync(join(folder, 'fee.mjs'), imported);
+  writeFileSync(
+    join(folder, 'till.mjs'),
+    `import { fee } from './fee.mjs';
+    export const createStateMachine = () => {
+      let total = 0;
+      return {
+        apply: (cents) => ((total += cents - fee), ${result}),
+        query: () => total,
+        snapshot: () => Buffer.from(total + ' ' + ${padding}),
+        restore: (bytes) => void (total = parseInt(Buffer.from(bytes).toString())),
+        ${members}
+      };
+    };`,
+  );
+  return { dataDir, stateMachine: pathToFileURL(join(folder, 'till.mjs')), threads: 0 };
+}
+
+type Release = ReturnType<typeof deploy>;
+
+/** Deposits 300 and stops the nodes without a snapshot. */
+async function crash(release: Release): Promise<void> {
+  await using cluster = await createCluster(release);
+  for (let count = 0; count < 3; count += 1) await cluster.submit(100);
+  await Promise.all(cluster.nodes.map((id) => cluster.crash(id, { restart: false })));
+}
+
+async function totalOf(release: Release): Promise<unknown> {
+  await using cluster = await createCluster(release);
+  return await cluster.query(null);
+}
+
+test.serial('after a close, changed code keeps the state, also on a new node', async (t) => {
+  const dataDir = directoryOf(t);
+  {
+    await using first = await createCluster({ ...deploy(t, dataDir, {}), size: 1 });
+    await first.submit(300);
+  }
+
+  await using second = await createCluster(deploy(t, dataDir, fee));
+  await second.submit(100);
+  await second.addNode();
+
+  for (const node of second.nodes) t.is(await second.query(null, { node }), 395);
+});
+
+const changes: Record<string, readonly [before: Code, after: Code]> = {
+  'an imported module': [{}, fee],
+  'only the state @slow': [{ result: 'null' }, { result: 'null', ...fee }],
+  'only the results @slow': [{}, { result: '-total' }],
+  'code with a forgotten version @slow': [
+    { result: 'null', members: 'version: 1' },
+    { result: 'null', members: 'version: 1', ...fee },
+  ],
+  'code that gets its first version @slow': [{}, { members: 'version: 1', ...fee }],
+  'a state that is too large for checksums @slow': [
+    { result: 'null', padding: "'x'.repeat(2 ** 19)" },
+    { result: 'null', padding: "'x'.repeat(2 ** 19)", imported: 'export const fee = 0; // Free.' },
+  ],
+};
+for (const [title, [before, after]] of Object.entries(changes)) {
+  test.serial(
+    `after a crash, the old code has to close the store for a change of ${title}`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      await crash(deploy(t, dataDir, before));
+
+      await t.throwsAsync(totalOf(deploy(t, dataDir, after)), refusal);
+      t.is((await balsaHere(['set', 'key', 'value', '--data-dir', dataDir])).stderr, '');
+      await t.throwsAsync(totalOf(deploy(t, dataDir, after)), refusal);
+
+      t.is(await totalOf(deploy(t, dataDir, before)), 300);
+      t.is(await totalOf(deploy(t, dataDir, after)), 300);
+    },
+  );
+}
+
+const harmless: Record<string, readonly [before: Code, after: Code]> = {
+  'a new comment': [{}, { imported: 'export const fee = 0; // Free.' }],
+  'moved code whose snapshots and results are not stable @slow': [
+    { padding: 'Math.random()', result: 'Math.random()' },
+    { padding: 'Math.random()', result: 'Math.random()' },
+  ],
+};
+for (const [title, [before, after]] of Object.entries(harmless)) {
+  test.serial(`after a crash, the store opens with ${title}`, async (t) => {
+    const dataDir = directoryOf(t);
+    await crash(deploy(t, dataDir, before));
+
+    t.is(await totalOf(deploy(t, dataDir, after)), 300);
+  });
+}
+
+test.serial('after a crash, a changed environment variable is noticed @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const code = {
+    result: 'null',
+    imported: 'export const fee = Number(process.env.TILL_FEE ?? 0);',
+  };
+  await crash(deploy(t, dataDir, code));
+  process.env['TILL_FEE'] = '5';
+  t.teardown(() => delete process.env['TILL_FEE']);
+
+  await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
+});
+
+test.serial("code that lists '' in replays applies the old commands again @slow", async (t) => {
+  const dataDir = directoryOf(t);
+  await crash(deploy(t, dataDir, {}));
+
+  t.is(await totalOf(deploy(t, dataDir, { ...fee, members: "version: 1, replays: ['']" })), 285);
+});
+
+test.serial('a replay that fails its check saves no snapshot @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const [before, after] = changes['a state that is too large for checksums @slow'] ?? [];
+  {
+    await using cluster = await createCluster({ ...deploy(t, dataDir, before), size: 1 });
+    // Several times what a node applies in one loop iteration, and less than `checkpointBytes`.
+    for (let count = 0; count < 30; count += 1) await cluster.set('key', 'x'.repeat(2 ** 18));
+    await cluster.submit(100);
+    await cluster.submit(200);
+    await cluster.crash('n1', { restart: false });
+  }
+  const snapshots = () =>
+    readdirSync(join(dataDir, 'n1')).filter((name) => /\.snapshot/.test(name));
+  const saved = snapshots();
+
+  const eager = { ...deploy(t, dataDir, after), checkpointBytes: 2 ** 20 };
+  await t.throwsAsync(totalOf(eager), refusal);
+
+  t.deepEqual(snapshots(), saved);
+});
+
+test.serial('the receipts that a snapshot covers are dropped @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const options = { ...deploy(t, dataDir, {}), size: 1, syncPolicy: 'none' } as const;
+  {
+    await using cluster = await createCluster(options);
+    for (let count = 0; count < 20_000; count += 1) await cluster.submit(1);
+    await cluster.crash('n1', { restart: false });
+  }
+
+  // A receipt has 40 bytes.
+  t.true(statSync(join(dataDir, 'n1/machines.receipts')).size < 10_000 * 40);
+  await t.throwsAsync(totalOf(deploy(t, dataDir, fee)), refusal);
+});
+
+test.serial('changed code does not take over from a host that was killed @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const old = deploy(t, dataDir, { result: 'null' });
+  const script = `
+    const { openStore } = await import(${JSON.stringify(import.meta.resolve('../../../src/index.js'))});
+    const options = ${JSON.stringify({ dataDir, shared: true })};
+    const store = await openStore({ ...options, machines: { till: new URL('${old.stateMachine}') } });
+    process.stdin.once('data', async () => {
+      await store.machine('till').submit(300);
+      process.kill(process.pid, 'SIGKILL');
+    });
+    console.log('open');`;
+  const host = spawn(process.execPath, ['--input-type=module', '-e', script]);
+  t.teardown(() => host.kill());
+  const signal = AbortSignal.timeout(hangMs);
+  await once(host.stdout, 'data', { signal });
+  const join = ({ stateMachine }: Release) =>
+    openStore({ dataDir, shared: true, machines: { till: stateMachine }, retry: true });
+  {
+    await using store = await join(deploy(t, dataDir, { result: 'null', ...fee }));
+    host.stdin.write('go');
+    await once(host, 'exit', { signal });
+
+    await t.throwsAsync(store.machine('till').query(null, { signal }), refusal);
+  }
+
+  await using store = await join(old);
+  t.is(await store.machine('till').query(null), 300);
+});
