@@ -45,7 +45,7 @@ const copies = { onDisk: 1.3, inMemory: 2.3 } as const;
 /** The same multiples for the least favourable keys, and a node's worst-case fixed overhead. */
 const worstCase = { onDisk: 4, inMemory: 6, nodeBytes: 36 * mebi, cacheBytes: 4 * mebi } as const;
 /** The memory that the maximum number of keys takes beyond their counted size. */
-const overheadBytesMax = 2 ** 23 * keyMemoryBytes;
+const keyOverheadBytes = 2 ** 23 * keyMemoryBytes;
 /** The minimum store size. A cluster starts with at least this much, however small the limit is. */
 export const storeBytesMin: number = 4 * mebi;
 
@@ -145,7 +145,7 @@ export function limitsBySize(
     leastBytesBySize: bySize((...model) => {
       // With enough memory for the overhead of the most keys, the whole limit is guaranteed.
       const bytes = storeBytesOf(...model);
-      const isAmple = bytes >= memoryLimit.storeBytesMax + overheadBytesMax;
+      const isAmple = bytes >= memoryLimit.storeBytesMax + keyOverheadBytes;
       return isAmple ? bytes : guaranteedStoreBytesOf(...model);
     }),
   };

@@ -15,7 +15,9 @@ import { notRecordable } from '../input-log/logged-boot.js';
 import type { Replica } from '../replica.js';
 import { type ExportOptions, type ExportPart, ExportStream } from '../snapshots/export-stream.js';
 
-type Context = ActorContext<ReplicaRecord & { readonly recordTo?: unknown }>;
+type Context = ActorContext<
+  ReplicaRecord & { readonly recordTo?: unknown; readonly members: SharedArrayBuffer }
+>;
 
 /** The maximum number of concurrent exports. Each may end up buffering a full copy of the state. */
 const exportsMax = 2;
