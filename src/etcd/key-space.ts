@@ -83,6 +83,10 @@ export class KeySpace {
     return { key: this.internalKey('nothing'), rangeEnd: new Uint8Array(0) };
   }
 
+  get prefixBytes(): number {
+    return this.#prefix.length;
+  }
+
   get hasPrefix(): boolean {
     return this.#prefix.length > 0;
   }

@@ -79,7 +79,8 @@ export interface EtcdOptions {
    * Adds an idempotency key to each write automatically, which makes retries safe. If a write
    * rejects, the error's `settle()` method can then determine whether the write was applied.
    * Without this option, losing the connection to etcd during a write leaves the write's outcome
-   * unknown. The option makes writes slower; docs/benchmarks.md has figures. Default: false.
+   * unknown. The option makes writes slower; docs/benchmarks.md has figures. The adapters and the
+   * cache don't need it, because their writes always have such a key. Default: false.
    */
   readonly exactlyOnce?: boolean;
   /**

@@ -31,6 +31,7 @@ import { CallQueue } from '../api/call-queue.js';
 import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
 import { codecs } from '../api/codec.js';
 import { keyBytes, watchedSpanOf } from '../api/key-range.js';
+import { lateWritesOf } from '../api/late-writes.js';
 import type {
   CommitCall,
   CommitResult,
@@ -47,6 +48,7 @@ import { checkOption, integer } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
 import { stubClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
+import { operationsMax } from './connection/transaction-parts.js';
 import { changeOf, type EntryDecoding } from './entry.js';
 import { type EtcdEnvironment, loadEnvironment } from './environment.js';
 import { etcdErrorIn } from './failure.js';
@@ -68,10 +70,6 @@ import { withAttempts } from './writes/attempts.js';
 import { IdempotencyKeys } from './writes/idempotency-keys.js';
 import { Writer, type Written } from './writes/writer.js';
 
-/**
- * By default, etcd accepts at most this many comparisons, and this many writes, in one transaction.
- */
-const operationsMax = 128;
 const keyBytesMax = 1_024;
 /**
  * How long `close` waits for the store's leases to be revoked. Any that remain are left to expire.
@@ -98,7 +96,7 @@ export async function openEtcdStore(target: string, options?: EtcdOptions): Prom
 export class EtcdStore extends StoreMethods {
   readonly #connection: Connection;
   readonly #space: KeySpace;
-  readonly #idempotencyKeys: IdempotencyKeys | undefined;
+  readonly #idempotencyKeys: IdempotencyKeys;
   readonly #writer: Writer;
   readonly #leases = new Set<EtcdLease>();
   readonly #ttlLeases: TtlLeases;
@@ -139,7 +137,10 @@ export class EtcdStore extends StoreMethods {
     this.#reads = retry || share ? new CallQueue({ ...this.common, clock: limitClock }) : undefined;
     this.#connection = connection;
     const space = new KeySpace(options);
-    const idempotencyKeys = exactlyOnce ? new IdempotencyKeys(connection, space) : undefined;
+    const features = lateWritesOf(this.common.info.client);
+    const idempotencyKeys = new IdempotencyKeys(connection, space, (key) => {
+      return exactlyOnce || features.protects(key, space.prefixBytes);
+    });
     const ttlLeases = new TtlLeases(connection, space);
     const writer = new Writer({
       connection,
@@ -382,7 +383,7 @@ export class EtcdStore extends StoreMethods {
     const closing = Array.from(this.#leases, (lease) => lease.close());
     const until = Promise.allSettled([
       ...closing,
-      this.#idempotencyKeys?.close(),
+      this.#idempotencyKeys.close(),
       this.#ttlLeases.close(),
     ]);
     await sleep(this.common.clock, closingTimeoutMs, { until });

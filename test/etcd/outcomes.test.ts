@@ -124,12 +124,14 @@ withEtcd('the reason of a signal neither decides an outcome nor frees its key', 
   const holding = relay.next(write, (one) => one.hold());
   const failing = t.throwsAsync<RaftError>(store.set('late', 1, { signal: controller.signal }));
   const deliver = await holding;
+  const settling = relay.next(/Range/, (one) => one.delay());
 
   controller.abort(
     new RaftError('RAFT_TIMEOUT', 'of another call', { details: { outcome: 'rejected' } }),
   );
   const error = await failing;
   await deliver();
+  (await settling)();
 
   t.like(error, unknown);
   t.true((await store.cas('next', undefined, 1)).succeeded);
@@ -242,7 +244,10 @@ withEtcd('after idempotency keys end, writes go on and settle does not guess', a
   const { members, relay, store } = await stage(t, idempotent);
   await Promise.all([store.set('a', 1), store.set('b', 1)]);
   void relay.next(write, after(refuse));
+  // The store settles a failed write by itself, unless that fails too.
+  void relay.next(/Range/, refuse);
   const error = await t.throwsAsync<RaftError>(store.set('b', 2));
+  await t.throwsAsync(error.settle());
 
   const { leases = [] } = await ask(members, 'lease/leases', {});
   for (const lease of leases) await ask(members, 'lease/revoke', lease);

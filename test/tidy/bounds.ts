@@ -23,7 +23,7 @@ export const promised = {
   'cluster/membership/plan votersMax': 'Voting nodes',
   'cluster/operators/operator-sessions sessionsMax': 'Commands attached to a running cluster',
   'etcd/store keyBytesMax': 'Length of a key',
-  'etcd/store operationsMax': 'Keys in one atomic write or transaction',
+  'etcd/connection/transaction-parts operationsMax': 'Keys in one atomic write or transaction',
   'protocol/custom-machine resultBytesMax': 'Encoded result of a command',
   'protocol/encoding/byte-reader levelsMax': 'Levels of nesting in a value',
   'protocol/prefix moveBytesMax': 'Data that one `move` renames',

@@ -126,6 +126,7 @@ export const importTable: ImportTable = {
     'api/bounds/bounded-call',
     'api/bounds/call-limit',
     'api/key-range',
+    'api/late-writes',
     'api/write-limits',
     'api/write-outcome',
     'features/cache',
@@ -155,6 +156,7 @@ export const importTable: ImportTable = {
   'features/cache': [
     'api (types)',
     'api/bounds/call-limit',
+    'api/late-writes',
     'api/write-outcome',
     'features/shared',
     'protocol/bytes',

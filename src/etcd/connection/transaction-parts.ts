@@ -9,6 +9,11 @@ import { numberAt, numberLike } from '../../protocol/number.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { Outgoing } from '../protobuf/messages.js';
 
+/**
+ * By default, etcd accepts at most this many comparisons, and this many writes, in one transaction.
+ */
+export const operationsMax = 128;
+
 /** A store operation, or an operation that only the etcd engine uses. */
 export type EtcdOperation =
   | StoreOperation

@@ -1,6 +1,7 @@
 /**
- * Implements the `exactlyOnce` option of the etcd-backed store: etcd applies a write at most once,
- * no matter how often it is sent.
+ * Implements exactly-once writes on etcd: a write is applied at most once, no matter how often it
+ * is sent, and never after a later write of the same store. This covers the keys of the adapters
+ * and the cache (`api/late-writes.ts`), and with the `exactlyOnce` option all keys.
  *
  * Each write also sets a hidden idempotency key, which no other write in flight uses. The
  * transaction requires this key to be unchanged since its last use:
@@ -14,13 +15,20 @@
  * `idempotency-key-use.ts` determines the outcome of a write in doubt, and frees its key.
  */
 import type { CheckedCall } from '../../api/call-options.js';
+import { LateWrites } from '../../api/late-writes.js';
+import { RaftError } from '../../base/errors.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
-import { type EtcdTransaction, revisionIs } from '../connection/transaction-parts.js';
+import {
+  type EtcdTransaction,
+  operationsMax,
+  revisionIs,
+} from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { EtcdLease, grantLease } from '../leases/lease.js';
-import type { Received } from '../protobuf/messages.js';
+import type { Outgoing, Received } from '../protobuf/messages.js';
 import type { WriteAttempts } from './attempts.js';
 import {
   type IdempotencyKey,
@@ -49,13 +57,39 @@ export interface WriteResponse {
 export class IdempotencyKeys {
   readonly #connection: Connection;
   readonly #space: KeySpace;
+  /** Whether the writes to an etcd key need an idempotency key. */
+  readonly #isNeeded: (key: Uint8Array) => boolean;
+  readonly #late = new LateWrites();
   #session: IdempotencySession | undefined;
   /** Resolves when the first lease request has finished, even if it failed. */
   #opening: Promise<void> | undefined;
 
-  constructor(connection: Connection, space: KeySpace) {
+  constructor(connection: Connection, space: KeySpace, isNeeded: (key: Uint8Array) => boolean) {
     this.#connection = connection;
     this.#space = space;
+    this.#isNeeded = isNeeded;
+  }
+
+  /** Whether a put of this etcd key can be sent at once and without an idempotency key. */
+  isPlain(key: Uint8Array): boolean {
+    return this.#late.isEmpty && !this.#isNeeded(key);
+  }
+
+  /** Whether a transaction needs an idempotency key, and has room for it. */
+  covers({ compare, success, failure }: EtcdTransaction): boolean {
+    const conditions = Math.max(compare.length, failure.length);
+    const conditionsMax = success.length < operationsMax ? operationsMax : operationsMax / 2;
+    return conditions < conditionsMax && success.length <= operationsMax && this.#needs(success);
+  }
+
+  /** Waits until no failed write that had an idempotency key can still be applied. */
+  async settleEarlier(remaining: () => CheckedCall): Promise<void> {
+    if (this.#late.isEmpty) return;
+    const { signal, timeoutMs } = remaining();
+    const late = (): RaftError => unsettledError(timeoutMs);
+    const { clock } = this.#connection;
+    using deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late });
+    await this.#late.settled(deadline.signal);
   }
 
   /**
@@ -70,13 +104,25 @@ export class IdempotencyKeys {
     attempts.isRepeatable = true;
     for (;;) {
       const idempotencyKey = await this.#take(remaining());
-      const response = await this.#writeWith(idempotencyKey, transaction, remaining, attempts);
-      if (response) return response;
+      try {
+        const response = await this.#writeWith(idempotencyKey, transaction, remaining, attempts);
+        if (response) return response;
+      } catch (error) {
+        if (attempts.mayStillArrive && attempts.settle) this.#late.addSettle(attempts.settle);
+        throw error;
+      }
     }
   }
 
   async close(): Promise<void> {
     await this.#session?.lease.close();
+  }
+
+  #needs(writes: readonly Outgoing<'RequestOp'>[]): boolean {
+    return writes.some(({ put, deleteRange, txn }) => {
+      const key = (put ?? deleteRange)?.key;
+      return key ? this.#isNeeded(key) : this.#needs(txn?.success ?? []);
+    });
   }
 
   async #take(call: CheckedCall): Promise<IdempotencyKey> {
@@ -133,9 +179,14 @@ export class IdempotencyKeys {
     attempts: WriteAttempts,
   ): Promise<WriteResponse | undefined> {
     const { key, session } = idempotencyKey;
+    // A full list has no room for the key. etcd counts two nested halves as fewer operations.
+    const half = operationsMax / 2;
+    const isFull = success.length === operationsMax;
+    const halves = isFull ? [success.slice(0, half), success.slice(half)] : undefined;
+    const writes = halves?.map((one) => ({ txn: { success: one } })) ?? success;
     const request = {
       compare: [revisionIs(key, idempotencyKey.revision), ...compare],
-      success: [...success, { put: { key, lease: session.lease.id } }],
+      success: [...writes, { put: { key, lease: session.lease.id } }],
       failure: [{ range: { key } }, ...failure],
     };
     const use = new IdempotencyKeyUse(this.#connection, idempotencyKey, attempts);
@@ -163,7 +214,8 @@ export class IdempotencyKeys {
     const revision = response.header?.revision ?? 0;
     if (succeeded) {
       use.free(revision);
-      return { succeeded, revision, responses };
+      const own = isFull ? responses.flatMap(({ txn }) => txn?.responses ?? []) : responses;
+      return { succeeded, revision, responses: own };
     }
     const found = responses[0]?.range?.kvs[0];
     const foundRevision = found?.modRevision ?? 0;
@@ -187,4 +239,11 @@ export class IdempotencyKeys {
     }
     return { succeeded, revision, responses: responses.slice(1) };
   }
+}
+
+function unsettledError(timeoutMs: number): RaftError {
+  const message =
+    `The call timed out after ${timeoutMs} ms and was never sent, because etcd has not confirmed ` +
+    'the outcome of an earlier write. Check that etcd is reachable and not overloaded.';
+  return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
 }

@@ -3,7 +3,7 @@
  * atomically, as one etcd transaction. The list consists of guards (preconditions) and writes.
  *
  * A commit reads the counters that it increments and the ranges that it guards, obtains leases for
- * keys with a TTL, and sends the transaction, with an idempotency key if `exactlyOnce` is on. If a
+ * keys with a TTL, and sends the transaction, with an idempotency key if it needs one. If a
  * guard fails, the commit resolves with `succeeded: false`. If only an assumption of the client was
  * wrong, such as a counter's value, the transaction is rebuilt and sent again.
  */
@@ -40,8 +40,7 @@ export interface WriterParts extends LeaseParts, CounterParts {
   readonly codec: Codec;
   /** The maximum number of comparisons in one write. */
   readonly operationsMax: number;
-  /** Defined only if the store has the `exactlyOnce` option. */
-  readonly idempotencyKeys: IdempotencyKeys | undefined;
+  readonly idempotencyKeys: IdempotencyKeys;
 }
 
 export interface Written {
@@ -76,10 +75,10 @@ export class Writer {
     return withAttempts(async (attempts) => {
       if (
         only?.kind === 'set' &&
-        !idempotencyKeys &&
         !only.ttlMs &&
         !only.leaseId &&
-        !only.keepTtl
+        !only.keepTtl &&
+        idempotencyKeys.isPlain(space.toEtcdKey(only.key))
       ) {
         // Fast path for a plain put, the most common write. The general path costs the client a
         // third more.
@@ -121,6 +120,7 @@ export class Writer {
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
   ): Promise<WriteResponse> {
+    await this.#parts.idempotencyKeys.settleEarlier(remaining);
     const response =
       (await this.#sendExactlyOnce(transaction, remaining, attempts)) ??
       (await this.#sendWithoutKey(transaction, remaining(), attempts));
@@ -140,7 +140,7 @@ export class Writer {
   ): Promise<WriteResponse | undefined> {
     const { idempotencyKeys } = this.#parts;
     const { success } = transaction;
-    if (idempotencyKeys === undefined || success.length === 0) return undefined;
+    if (!idempotencyKeys.covers(transaction)) return undefined;
     try {
       return await idempotencyKeys.write(transaction, remaining, attempts);
     } catch (error) {

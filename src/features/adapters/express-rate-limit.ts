@@ -126,7 +126,7 @@ export class RateLimitStore {
     const { namespace, timeoutMs } = checkOptions(adapterOptions, options);
     this.#limit = new CallLimit(timeoutMs);
     this.#namespacePrefix = prefixOf('express-rate-limit', namespace);
-    this.#opening = whenOpen(store);
+    this.#opening = whenOpen(store, 'express-rate-limit');
   }
 
   /**

@@ -4,21 +4,10 @@
  * writes to each key here.
  */
 
-import { isRaftError } from '../../base/errors.js';
-
 /** Runs the tasks for each key one at a time, in order. Different keys run concurrently. */
 export class KeyQueues {
   /** For each key with pending work, a promise for the end of its last task. Never rejects. */
   readonly #tails = new Map<string, Promise<void>>();
-  readonly #settles: boolean;
-
-  /**
-   * With `settles`, a write that failed with the outcome `unknown` blocks its queue for as long as
-   * it could still be applied.
-   */
-  constructor({ settles }: { readonly settles: boolean } = { settles: false }) {
-    this.#settles = settles;
-  }
 
   /** Queues a task, which never starts synchronously. A failure does not affect later tasks. */
   add<T>(key: string, work: () => Promise<T>): Promise<T> {
@@ -26,7 +15,7 @@ export class KeyQueues {
     const forget = (): void => {
       if (this.#tails.get(key) === end) this.#tails.delete(key);
     };
-    const end = (this.#settles ? result.catch(settled) : result).then(forget, forget);
+    const end = result.then(forget, forget);
     this.#tails.set(key, end);
     return result;
   }
@@ -39,14 +28,5 @@ export class KeyQueues {
   /** Resolves when all tasks queued so far, for any key, have finished. */
   async allDrained(): Promise<void> {
     await Promise.all(this.#tails.values());
-  }
-}
-
-/** Resolves once the outcome of a failed write is known, or the store reports that it cannot be. */
-async function settled(failure: unknown): Promise<void> {
-  while (isRaftError(failure)) {
-    const outcome: unknown = await failure.settle().catch((reason) => reason);
-    // Retry only if the query was actually sent and timed out, in which case it has a `timeoutMs`.
-    if (!isRaftError(outcome, 'RAFT_TIMEOUT') || outcome.details.timeoutMs === undefined) return;
   }
 }

@@ -145,7 +145,9 @@ export class KeyvStore extends EventEmitter {
     checkFramework('keyv');
     const checked = optionsIn(options);
     this.#limit = new CallLimit(checked.timeoutMs);
-    this.#opening = whenOpen(store).then((opened) => new Placement(opened, checked));
+    this.#opening = whenOpen(store, 'keyv', 'keyv6').then(
+      (opened) => new Placement(opened, checked),
+    );
     // Avoid an unhandled rejection. If the store fails to open, each call rejects with the error.
     this.#opening.catch(() => undefined);
     const opts = { dialect: 'sqlite' };

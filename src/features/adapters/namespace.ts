@@ -13,8 +13,9 @@
 import { createHash } from 'node:crypto';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import type { CodecName } from '../../api/codec.js';
+import { type LateWrites, lateWritesOf } from '../../api/late-writes.js';
 import type { Key, ReadOptions, SetOptions, Store, Value } from '../../api/store.js';
-import { type SizeLimits, sizeLimitsOf } from '../../api/write-limits.js';
+import { infoOf, type SizeLimits, sizeLimitsOf } from '../../api/write-limits.js';
 import { isRaftError } from '../../base/errors.js';
 import { invalidValue, type Option, protective } from '../../base/options/options.js';
 import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
@@ -25,6 +26,8 @@ import { shortText } from '../shared/arguments.js';
 export interface OpenedStore extends SizeLimits {
   readonly store: Store;
   readonly codec: CodecName;
+  /** Runs a write so that it cannot undo a later one, even if it fails. */
+  readonly late: LateWrites;
 }
 
 const namespaceBytesMax = 128;
@@ -100,12 +103,20 @@ export function expiryAfter(ms: number): Pick<SetOptions, 'ttlMs'> {
  * Waits for the store that was passed to an adapter, and detects its codec and limits. Throws
  * immediately if `given` is neither a store nor a promise. Other failures reject the returned
  * promise, and so reach each call that awaits it.
+ *
+ * `adapters` are the first parts of the keys that the adapter writes through `late`.
  */
-export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore> {
+export function whenOpen(
+  given: Store | PromiseLike<Store>,
+  ...adapters: string[]
+): Promise<OpenedStore> {
   if (!hasMethod(given, 'then')) checkStore(given);
   const opening = Promise.resolve(given).then(async (store) => {
     checkStore(store);
-    return { store, codec: await codecOf(store), ...sizeLimitsOf(store) };
+    const info = infoOf(store);
+    const codec = info?.codec ?? (await codecOf(store));
+    const late = lateWritesOf(info?.client, ...adapters.map((name) => `${name}/`));
+    return { store, codec, late, ...sizeLimitsOf(store) };
   });
   opening.catch(() => undefined);
   return opening;
@@ -185,9 +196,9 @@ export function valueToJson<T>(value: Value | undefined, codec: CodecName): T | 
 }
 
 /**
- * Detects the store's codec from the error for a write of a bigint, which differs for each codec.
- * Nothing is sent to the store: if the codec accepts the value, the write still fails validation
- * because it touches the same key twice.
+ * Detects the codec of a store without `info`, from the error for a write of a bigint, which
+ * differs for each codec. Nothing is sent to the store: if the codec accepts the value, the write
+ * still fails validation because it touches the same key twice.
  */
 async function codecOf(store: Store): Promise<CodecName> {
   const probe = store.atomic().set('codec', 0n).delete('codec');

@@ -62,7 +62,7 @@ export class Sessions<S extends Session> {
    * Orders the writes to each session. A `save` that is not awaited must not be reordered with a
    * `destroy`, or be missed by a later `get`.
    */
-  readonly #writes: KeyQueues;
+  readonly #writes = new KeyQueues();
   readonly #limit: CallLimit;
   /**
    * The merge base for each session object. Also keyed by the session's cookie object, which a
@@ -75,8 +75,7 @@ export class Sessions<S extends Session> {
     this.#prefix = prefixOf('express-session', namespace);
     this.#ttlMs = ttlMs;
     this.#limit = new CallLimit(timeoutMs);
-    this.#writes = new KeyQueues({ settles: timeoutMs !== undefined });
-    this.#opening = whenOpen(store);
+    this.#opening = whenOpen(store, 'express-session');
     // A session is copied synchronously in the call, possibly before the store is open, so a size
     // limit is needed from the start.
     this.#valueBytesMax = sizeLimitsOf(store).valueBytesMax;
@@ -152,7 +151,7 @@ export class Sessions<S extends Session> {
   clear(): Promise<void> {
     return this.#limit.run(async (call) => {
       await this.#writes.allDrained();
-      await bindToCall(call, await this.#opening).store.delete({ prefix: this.#prefix });
+      await this.#write(call, ({ store }) => store.delete({ prefix: this.#prefix }));
     });
   }
 
@@ -197,9 +196,13 @@ export class Sessions<S extends Session> {
    * stays in the queue, and its store rejects the write when it is reached.
    */
   #inOrder<T>(id: string, write: (opened: OpenedStore) => Promise<T>): Promise<T> {
-    return this.#limit.run((call) =>
-      this.#writes.add(id, async () => await write(bindToCall(call, await this.#opening))),
-    );
+    return this.#limit.run((call) => this.#writes.add(id, () => this.#write(call, write)));
+  }
+
+  /** Runs a write. If it fails, it cannot be applied after a later one, such as a logout. */
+  async #write<T>(call: Call, write: (opened: OpenedStore) => Promise<T>): Promise<T> {
+    const opened = bindToCall(call, await this.#opening);
+    return await opened.late.run(() => write(opened), call.signal);
   }
 
   #setMergeBase(session: Session, seen: MergeBase): void {

@@ -49,16 +49,18 @@ export class Placement {
   entries<T>(plain: PlainEntries<T>, call: Call): Entries<T> {
     const cached = this.cached(plain, call);
     const entries = cached ?? plain;
-    const { store } = plain.opened;
+    const { store, late } = plain.opened;
+    const change = <R>(write: () => Promise<R>): Promise<R> => late.run(write, call.signal);
     const unused = (key?: string): readonly string[] => plain.cachesOf(key).slice(cached ? 1 : 0);
     return {
       read: (keys) => entries.read(keys),
       list: (base) => entries.list(base),
       write: (key, value, ttlMs) =>
-        this.#alsoDropCaches(store, unused(key), entries.write(key, value, ttlMs)),
-      remove: (keys) => this.#alsoDropCaches(store, keys.flatMap(unused), entries.remove(keys)),
+        change(() => this.#alsoDropCaches(store, unused(key), entries.write(key, value, ttlMs))),
+      remove: (keys) =>
+        change(() => this.#alsoDropCaches(store, keys.flatMap(unused), entries.remove(keys))),
       async clear(base) {
-        await entries.clear(base);
+        await change(() => entries.clear(base));
         for (const name of unused()) await dropCache(store, name);
       },
     };

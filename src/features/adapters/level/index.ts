@@ -94,7 +94,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     const { namespace, splitBatches, timeoutMs, ...others } = given;
     const own = { ...('namespace' in given && { namespace }), splitBatches, timeoutMs };
     const checked = checkOptions(levelOptions, own);
-    const opening = whenOpen(store);
+    const opening = whenOpen(store, 'level');
     super(manifest, others);
     this.#options = checked;
     this.#limit = new CallLimit(checked.timeoutMs);
@@ -232,8 +232,10 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 
   async #write(write: (store: Store) => Promise<unknown>): Promise<void> {
-    const { store } = this.#space;
-    const writing = this.#limit.run((call) => this.#reads.then(() => write(call.bind(store))));
+    const { store, late } = this.#space;
+    const writing = this.#limit.run((call) =>
+      this.#reads.then(() => late.run(() => write(call.bind(store)), call.signal)),
+    );
     this.#writes = bothSettled(this.#writes, writing);
     await writing;
   }

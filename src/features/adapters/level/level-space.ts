@@ -36,14 +36,16 @@ export interface LevelBounds {
 
 export class LevelSpace {
   readonly store: Store;
+  readonly late: OpenedStore['late'];
   readonly limits: SizeLimits;
   readonly #codec: CodecName;
   readonly #prefix: Buffer;
   /** The first key after all keys with the prefix. */
   readonly #end: Buffer;
 
-  constructor({ store, codec, ...limits }: OpenedStore, prefix: string) {
+  constructor({ store, codec, late, ...limits }: OpenedStore, prefix: string) {
     this.store = store;
+    this.late = late;
     this.limits = limits;
     this.#codec = codec;
     this.#prefix = Buffer.from(prefix);

@@ -42,7 +42,7 @@ export class Connection {
             'Either pass an open store, or let the driver open one.',
         );
       }
-      const opening = whenOpen(store);
+      const opening = whenOpen(store, 'unstorage');
       this.#open = async () => new Placement(await opening, options);
       return;
     }
@@ -58,7 +58,7 @@ export class Connection {
       // even after prerendering pages.
       const shared = dataDir !== ':memory:';
       const own = (await openStore(dataDir, { shared, ...storeOptions })).unref();
-      return new Placement(await whenOpen(own), options);
+      return new Placement(await whenOpen(own, 'unstorage'), options);
     };
   }
 

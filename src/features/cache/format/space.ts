@@ -7,13 +7,14 @@
  * which count toward the cache's size limit.
  */
 import type { BalsaStore } from '../../../api/balsa-store.js';
+import { type LateWrites, lateWritesOf } from '../../../api/late-writes.js';
 import type { Value } from '../../../api/store.js';
 import { tryOrUndefined } from '../../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../../base/runtime/simulated.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import type { StoreTraits } from '../../shared/traits.js';
 import type { CacheLimits } from '../limits.js';
-import { CacheKeys, featurePrefix } from './keys.js';
+import { CacheKeys, featurePrefix, rootPrefix } from './keys.js';
 import type { Payload } from './payload.js';
 import type { Links, StoredRecord } from './record.js';
 
@@ -36,6 +37,8 @@ export class CacheSpace {
   readonly store: BalsaStore;
   readonly traits: StoreTraits;
   readonly limits: CacheLimits;
+  /** The failed writes that could still undo a later removal. */
+  readonly late: LateWrites;
   readonly keys: CacheKeys;
   /** The maximum total cost of the records in one commit. */
   readonly batchBytesMax: number;
@@ -49,7 +52,10 @@ export class CacheSpace {
   constructor(store: BalsaStore, name: string, traits: StoreTraits, limits: CacheLimits) {
     const { codec, valueBytesMax, writeBytesMax } = traits;
     this.store = store;
-    this.traits = traits;
+    // On etcd, the idempotency key of each commit takes one of the 128 checks.
+    const operationsMax = Math.min(traits.operationsMax, traits.isEtcd ? 127 : Infinity);
+    this.traits = { ...traits, operationsMax };
+    this.late = lateWritesOf(traits.client, rootPrefix);
     this.limits = limits;
     this.keys = new CacheKeys(name);
     this.batchBytesMax = Math.floor(0.75 * Math.min(writeBytesMax, commitBytesMax));

@@ -126,6 +126,7 @@ export class Writer {
       // Wait a few microtasks, so that callers resumed by the last commit can write again and join
       // this batch.
       for (let turn = 0; turn < 4; turn += 1) await undefined;
+      if (!this.#space.late.isEmpty && this.#calls.size > 0) await this.#settleFailedWrites();
       const batch = this.#gather(this.#calls);
       const [first] = this.#calls;
       if (first === undefined) return this.#enter('idle');
@@ -138,6 +139,18 @@ export class Writer {
         conflicts = 0;
         this.#fail(error, batch, this.#calls);
       }
+    }
+  }
+
+  /**
+   * Waits until no failed write can still be applied. A removal could otherwise find nothing to
+   * remove, and the value would arrive afterwards.
+   */
+  async #settleFailedWrites(): Promise<void> {
+    try {
+      await this.#space.late.settled();
+    } catch (error) {
+      for (const call of this.#calls) this.#dequeue(call).reject(error);
     }
   }
 
@@ -244,6 +257,7 @@ export class Writer {
       await store.delete({ prefix: keys.prefix });
       this.#dequeue(call).resolve(call);
     } catch (error) {
+      this.#space.late.add(error);
       this.#dequeue(call).reject(error);
     }
     return 'done';
@@ -272,6 +286,7 @@ export class Writer {
    * (load locks).
    */
   #fail(error: unknown, { tasks }: Batch<Call>, calls: Iterable<Call>): void {
+    if (this.#state === 'committing') this.#space.late.add(error);
     const waiting = [...calls];
     const affected = waiting.filter((call) => call.steps.some((step) => affectsStep(error, step)));
     const unsent = failureOf(error, 'rejected');

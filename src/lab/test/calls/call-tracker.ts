@@ -12,6 +12,7 @@
  */
 
 import { codecs } from '../../../api/codec.js';
+import type { LateWrites } from '../../../api/late-writes.js';
 import { methodsWhere } from '../../../api/method-table.js';
 import type { Lease } from '../../../api/store.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
@@ -36,7 +37,7 @@ import {
   writtenKeys,
 } from './call.js';
 import type { CallSite } from './call-site.js';
-import { argumentOf } from './call-table.js';
+import { argumentOf, keysOf } from './call-table.js';
 import { withDuplicateCallback } from './duplicate-writes.js';
 import { copyArguments } from './held-calls.js';
 import { type ConnectionLoss, connectionError } from './lost-connection.js';
@@ -77,11 +78,13 @@ export class CallTracker {
   /** The simulated application process that makes the calls. */
   readonly #thread: SimThread;
   readonly #settings: StoreSettings;
+  readonly #late: LateWrites;
 
-  constructor(bed: TestBed, thread: SimThread, settings: StoreSettings) {
+  constructor(bed: TestBed, thread: SimThread, settings: StoreSettings, late: LateWrites) {
     this.#bed = bed;
     this.#thread = thread;
     this.#settings = settings;
+    this.#late = late;
   }
 
   /**
@@ -204,10 +207,21 @@ export class CallTracker {
       if (call.method === 'transaction' && !call.steps?.some(isWrite)) return result;
     } else {
       const late = (): unknown => send(args).catch(() => undefined);
-      if (loss.fate === 'late') thread.clock.setTimer(loss.lateMs, late);
+      if (loss.fate === 'late' && !this.#isProtected(call))
+        thread.clock.setTimer(loss.lateMs, late);
       await sleep(thread.clock, 1);
     }
     throw connectionError(loss, thread, optionsOf(call).once);
+  }
+
+  /** Whether the call writes a key of an adapter or a cache, which etcd never applies late. */
+  #isProtected(call: Call): boolean {
+    return [call, ...(call.steps ?? [])].flatMap(keysOf).some((target) => {
+      const { prefix, gte, gt } = Object(target);
+      const key: unknown = prefix ?? gte ?? gt ?? target;
+      const isKey = typeof key === 'string' || key instanceof Uint8Array;
+      return isKey && this.#late.protects(Buffer.from(key));
+    });
   }
 
   /**

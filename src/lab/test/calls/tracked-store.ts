@@ -10,6 +10,8 @@
  *
  * Calls that the store makes to its own methods are not tracked.
  */
+
+import { lateWritesOf } from '../../../api/late-writes.js';
 import { methodsWhere } from '../../../api/method-table.js';
 import { tryGet } from '../../../api/store-errors.js';
 import { isPlain } from '../../../base/options/fields.js';
@@ -78,7 +80,7 @@ class TrackedStore {
     this.store = store;
     this.#bed = bed;
     this.#thread = thread;
-    this.#tracker = new CallTracker(bed, thread, settings);
+    this.#tracker = new CallTracker(bed, thread, settings, lateWritesOf(store.info().client));
     for (const name of storeCalls) this.#wrap(methods, name, (args) => ({ method: name, args }));
     for (const [method, inner] of objectCalls) {
       this.#wrapResult(methods, method, (made, first) => {

@@ -1,0 +1,110 @@
+/**
+ * Keeps a failed write from undoing a later one. A write that fails with the outcome `unknown` may
+ * still be on its way, and could for example restore a session after a logout. `LateWrites` settles
+ * each such write, which rules that out, and holds back later writes in the meantime.
+ *
+ * Every store client has one `LateWrites`, which the adapters and the cache reach through
+ * `lateWritesOf`. etcd can settle only writes that carry an idempotency key, and that key is too
+ * expensive for a plain `set`. The features therefore name the prefixes of their keys, and the etcd
+ * engine adds an idempotency key to the writes under those prefixes.
+ */
+import { isRaftError } from '../base/errors.js';
+import { untilAborted } from '../base/time/call-deadline.js';
+import { failureOf, type Settle } from './write-outcome.js';
+
+/** The hidden property of `store.info().client` that holds the client's `LateWrites`. */
+export const lateWritesKey: unique symbol = Symbol.for('balsa.late-writes');
+
+/**
+ * Returns the `LateWrites` of a store's client, and protects the keys that start with one of
+ * `prefixes`. A store that is not balsa's own, or that hides `info`, gets a new instance.
+ */
+export function lateWritesOf(client: object | undefined, ...prefixes: string[]): LateWrites {
+  const late: LateWrites = Object(client)[lateWritesKey] ?? new LateWrites();
+  for (const prefix of prefixes) late.protect(prefix);
+  return late;
+}
+
+export class LateWrites {
+  readonly #prefixes = new Map<string, Buffer>();
+  readonly #unsettled = new Set<Settle>();
+  /** The running attempt to settle the writes. Resolves to its timeout error, if it has one. */
+  #round: Promise<unknown> | undefined;
+
+  /** Whether no failed write can still be applied. */
+  get isEmpty(): boolean {
+    return this.#unsettled.size === 0;
+  }
+
+  protect(prefix: string): void {
+    this.#prefixes.set(prefix, Buffer.from(prefix));
+  }
+
+  /** Whether the key that begins at byte `start` belongs to an adapter or a cache. */
+  protects(key: Uint8Array, start = 0): boolean {
+    for (const prefix of this.#prefixes.values()) {
+      if (prefix.every((byte, at) => key[start + at] === byte)) return true;
+    }
+    return false;
+  }
+
+  /** Starts to settle the write that failed with `error`, if its outcome is unknown. */
+  add(error: unknown): void {
+    if (!isRaftError(error) || error.details.outcome !== 'unknown') return;
+    this.addSettle(() => error.settle());
+  }
+
+  /** Starts to settle a write at once, because the next write may come from another client. */
+  addSettle(settle: Settle): void {
+    this.#unsettled.add(settle);
+    void this.#settleAll();
+  }
+
+  /** Runs a write after all failed writes are settled. It starts synchronously if there are none. */
+  async run<T>(write: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    if (!this.isEmpty) await this.settled(signal);
+    try {
+      return await write();
+    } catch (error) {
+      this.add(error);
+      throw error;
+    }
+  }
+
+  /**
+   * Resolves when no failed write can still be applied. Rejects with the outcome `rejected` when
+   * `signal` aborts, or without a signal when the store's own timeout expires.
+   */
+  async settled(signal?: AbortSignal): Promise<void> {
+    while (!this.isEmpty) {
+      const round = this.#settleAll();
+      const timeout = await (signal ? untilAborted(round, signal).catch(() => undefined) : round);
+      if (signal?.aborted) throw failureOf(signal.reason, 'rejected');
+      if (timeout && !signal) throw failureOf(timeout, 'rejected');
+    }
+  }
+
+  #settleAll(): Promise<unknown> {
+    this.#round ??= this.#runRound().finally(() => {
+      this.#round = undefined;
+    });
+    return this.#round;
+  }
+
+  /** Settles the writes, including those that fail in the meantime, until the store times out. */
+  async #runRound(): Promise<unknown> {
+    let timeout: unknown;
+    while (!this.isEmpty && !timeout) {
+      const settling = Array.from(this.#unsettled, async (settle) => {
+        const outcome: unknown = await settle().catch((reason) => reason);
+        // Only a request that was sent and timed out has a `timeoutMs`, and is worth repeating. Any
+        // other failure means that the store is closed or full, or has forgotten the write.
+        const isLate = isRaftError(outcome, 'RAFT_TIMEOUT') && outcome.details.timeoutMs;
+        if (isLate) timeout = outcome;
+        else this.#unsettled.delete(settle);
+      });
+      await Promise.all(settling);
+    }
+    return timeout;
+  }
+}
