@@ -29,7 +29,7 @@ export default class CacheHandler {
       if (entry === undefined) return null;
       if (!(await isValid([...entry.tags, ...tags, ...softTags], entry.began))) return null;
       const { value, lastModified, cacheControl } = entry;
-      return { value: mapBytes(value, asBuffer), lastModified, cacheControl };
+      return { value, lastModified, cacheControl };
     } catch (error) {
       console.error('The cache could not be read:', error);
       return null;
@@ -48,8 +48,7 @@ export default class CacheHandler {
     const began = await this.#began;
     // This also gives new tags their numbers, before further revalidations raise the counters.
     if (!(await isValid(tags, began))) return;
-    const plain = mapBytes(value, asPlainBytes);
-    const entry = { value: plain, lastModified: Date.now(), cacheControl, tags, began };
+    const entry = { value, lastModified: Date.now(), cacheControl, tags, began };
     await pages.set(cacheKey, entry, bounds);
   }
 
@@ -75,17 +74,4 @@ export default class CacheHandler {
     buildId ??= readFileSync(join(this.#serverDistDir, '../BUILD_ID'), 'utf8');
     return `page/${buildId}${key}`;
   }
-}
-
-/** Within an object the cache keeps a Uint8Array, and Next.js can send only a Buffer. */
-const asPlainBytes = ({ buffer, byteOffset, length }) => new Uint8Array(buffer, byteOffset, length);
-const asBuffer = ({ buffer, byteOffset, length }) => Buffer.from(buffer, byteOffset, length);
-
-function mapBytes(value, convert) {
-  if (value === null) return null;
-  const map = ([name, part]) => {
-    if (part instanceof Map) return [name, new Map([...part].map(map))];
-    return [name, part instanceof Uint8Array ? convert(part) : part];
-  };
-  return Object.fromEntries(Object.entries(value).map(map));
 }

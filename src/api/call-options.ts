@@ -25,12 +25,13 @@ import {
   text,
 } from '../base/options/options.js';
 import type { Clock } from '../base/time/clock.js';
+import { fingerprintRules } from '../protocol/encoding/rules.js';
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
 import { recordKeyOf } from '../protocol/once-keys.js';
 import { argumentsHashOf } from '../protocol/once-record.js';
 import { isWellFormed } from '../protocol/text.js';
+import { valueToBytes } from '../protocol/value.js';
 import type { NodeId } from '../raft/index.js';
-import { codecs } from './codec.js';
 import type { LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
 
 /** Validated `CallOptions`. */
@@ -219,7 +220,7 @@ const onceTtlMs = 86_400_000;
 const fingerprint: Option<Uint8Array | undefined> = {
   expected: 'a value',
   default: undefined,
-  accept: (value) => argumentsHashOf([codecs.balsa.encode(value)]),
+  accept: (value) => argumentsHashOf([valueToBytes(value, Infinity, fingerprintRules)]),
 };
 
 export const idempotencyKey: Option<Omit<OnceKey, 'name' | 'key'> & { readonly key: string }> =

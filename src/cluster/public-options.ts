@@ -230,7 +230,7 @@ export interface ClusterOptions {
    */
   readonly stateMachine?: URL;
   /**
-   * How values are encoded. `balsa` (default) accepts whatever `structuredClone` does, while `json`
+   * How values are encoded. `balsa` (default) accepts plain data and built-in types, while `json`
    * and `bytes` can be read by applications in other languages. A data directory or backup file
    * remembers the codec that it was written with. When you open or restore it, that codec is the
    * default, and any other is rejected.

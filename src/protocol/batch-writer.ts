@@ -19,6 +19,7 @@ import {
   roundUp,
   stampBatch,
 } from './command.js';
+import { isFormat8Tag, withoutBufferMarks } from './encoding/tags.js';
 import { undefinedValue } from './encoding/value-errors.js';
 import { type ExpectedValue, hashOf } from './expected-value.js';
 import { isWellFormed, leastByteLength, writeUtf8 } from './text.js';
@@ -75,6 +76,7 @@ export class BatchWriter {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
   readonly #batchBytesMax: number;
+  readonly #checkFormat8: ((code: number) => void) | undefined;
 
   #bytes: Buffer = Buffer.alloc(0);
   #view: DataView = viewOf(this.#bytes);
@@ -88,7 +90,15 @@ export class BatchWriter {
   #end = 0;
   #count = 0;
 
-  constructor({ keyBytesMax, valueBytesMax, batchBytesMax = Infinity }: BatchLimits = {}) {
+  /**
+   * `checkFormat8` is called with the opcode of each command whose value begins with a tag of data
+   * format 8, and may reject the command by throwing.
+   */
+  constructor(
+    { keyBytesMax, valueBytesMax, batchBytesMax = Infinity }: BatchLimits = {},
+    checkFormat8?: (code: number) => void,
+  ) {
+    this.#checkFormat8 = checkFormat8;
     this.#batchBytesMax = batchBytesMax;
     this.keyBytesMax = checkOption(keyBytes, 'keyBytesMax', keyBytesMax);
     this.valueBytesMax = checkOption(valueBytes, 'valueBytesMax', valueBytesMax);
@@ -149,9 +159,15 @@ export class BatchWriter {
     if (expected === undefined) flags |= commandFlag.expectsAbsent;
     else if (isOfBalsa ?? EncodedValue.bytesOf(expected) === undefined)
       flags |= commandFlag.isOfBalsa;
+    const hasTag = (flags & commandFlag.isOfBalsa) !== 0;
+    if (hasTag && argumentsEnd > valueEnd && isFormat8Tag(this.#bytes[valueEnd])) {
+      const written = this.#bytes.subarray(valueEnd, argumentsEnd);
+      argumentsEnd = this.#writeBytes(withoutBufferMarks(written), valueEnd);
+    }
     if (argumentsEnd < 0 && valueEnd >= 0) {
-      const bytes = valueToBytes(expected, this.valueBytesMax);
-      const aloneBytes = batchHeaderBytes + valueEnd - this.#at + bytes.length;
+      const encoded = valueToBytes(expected, this.valueBytesMax);
+      const bytes = hasTag ? withoutBufferMarks(encoded) : encoded;
+      const aloneBytes = batchHeaderBytes + valueEnd - this.#at + encoded.length;
       if (roundUp(aloneBytes, 8) > this.#batchBytesMax) {
         argumentsEnd = this.#writeBytes(hashOf(bytes), valueEnd);
         flags |= commandFlag.expectsHash;
@@ -174,7 +190,8 @@ export class BatchWriter {
    */
   checkValue(key: KeyText, expected: Expected | undefined, commitBytes: number): boolean {
     const keyEnd = this.#writeKey(key, this.#at + longHeadBytes);
-    const { bytes = noBytes, isOfBalsa } = expected ?? {};
+    const { bytes: encoded = noBytes, isOfBalsa } = expected ?? {};
+    const bytes = isOfBalsa ? withoutBufferMarks(encoded) : encoded;
     const isHash = bytes.length > hashBytes && commitBytes > this.#batchBytesMax;
     const flags =
       commandFlag.hasArguments |
@@ -262,6 +279,7 @@ export class BatchWriter {
     argumentsEnd: number,
   ): boolean {
     if (argumentsEnd < 0) return false;
+    if (valueEnd > keyEnd && isFormat8Tag(this.#bytes[keyEnd])) this.#checkFormat8?.(code);
     const hasArguments = (flags & commandFlag.hasArguments) !== 0;
     const keyBytes = keyEnd - this.#at - (hasArguments ? longHeadBytes : headBytes);
     const isAscii = typeof key === 'string' && keyBytes === key.length;

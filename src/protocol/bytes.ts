@@ -76,3 +76,18 @@ export function bufferCopyOf(range: ByteRange): Buffer {
 export function unpooled(bytes: Uint8Array): Uint8Array {
   return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }
+
+/** Copies a range into a `Buffer` with its own `ArrayBuffer`, which exposes no other memory. */
+export function ownBufferOf(range: ByteRange): Buffer {
+  const copy = Buffer.alloc(range.end - range.start);
+  copyBytes(range, copy, 0);
+  return copy;
+}
+
+/**
+ * Returns a plain `Uint8Array` view of the same memory. balsa's own records hold their bytes in this
+ * class, because the releases before data format 8 cannot read a stored `Buffer`.
+ */
+export function plainBytesOf(bytes: Uint8Array): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+}

@@ -2,24 +2,18 @@
  * The codecs with which a store converts values to and from bytes. All applications that use a
  * store must use the same codec.
  *
- *     balsa   any value that `structuredClone` supports (docs/guide/keys.md); only balsa reads it
- *     json    what JSON can represent; a Date becomes a string, and a Map an empty object
- *     bytes   a Uint8Array, stored unchanged
+ *     balsa   primitives, plain data and built-in types (docs/guide/keys.md); only balsa reads it
+ *     json    what JSON can represent; a Date becomes a string, and a Map is rejected
+ *     bytes   a Uint8Array or a Buffer, stored unchanged and read as a Buffer
  */
 
 import { isUint8Array } from 'node:util/types';
 import { optionError } from '../base/options/options.js';
-import { bufferOf } from './bytes.js';
-import { jsonToBytes } from './encoding/json-writer.js';
+import { bufferOf, ownBufferOf } from './bytes.js';
+import { strictJsonToBytes } from './encoding/json-writer.js';
+import { isValueTag } from './encoding/tags.js';
 import { checkValueSize } from './encoding/value-errors.js';
-import {
-  decodeValue,
-  isValueTag,
-  requireAttached,
-  unreadable,
-  type Value,
-  valueToBytes,
-} from './value.js';
+import { decodeValue, requireAttached, unreadable, type Value, valueToBytes } from './value.js';
 
 export interface Codec {
   /**
@@ -30,23 +24,24 @@ export interface Codec {
   readonly encode: (value: Value, valueBytesMax?: number) => Uint8Array;
   /**
    * Decodes a value. Empty input, which only other programs write, decodes to `null` (or to an
-   * empty array with `bytes`). Throws `RAFT_INVALID_OPTION` if the bytes were written with another
+   * empty `Buffer` with `bytes`). Throws `RAFT_INVALID_OPTION` if the bytes were written with another
    * codec, and `RAFT_VALUE_UNREADABLE` if they cannot be decoded for another reason.
    */
   readonly decode: (bytes: Uint8Array) => Value;
 }
 
 /**
- * The name of a codec, which determines how a store serializes values. `balsa` supports the values
- * that `structuredClone` does, in a format that only balsa can read. `json` keeps only what JSON
- * can represent. `bytes` stores a `Uint8Array` unchanged.
+ * The name of a codec, which determines how a store serializes values. `balsa` supports plain data
+ * and built-in types such as `Date`, `Map` and `Buffer`, in a format that only balsa can read. `json`
+ * stores what `JSON.stringify` produces. `bytes` stores a `Uint8Array` unchanged, and returns a
+ * `Buffer`.
  */
 export type CodecName = 'balsa' | 'json' | 'bytes';
 
 export const codecs: Readonly<Record<CodecName, Codec>> = {
   balsa: { encode: valueToBytes, decode: decodeBalsa },
-  json: { encode: jsonToBytes, decode: decodeJson },
-  bytes: { encode: encodeBytes, decode: (bytes) => new Uint8Array(bytes) },
+  json: { encode: strictJsonToBytes, decode: decodeJson },
+  bytes: { encode: encodeBytes, decode: decodeBytes },
 };
 
 const codecAdvice = 'Open the store with the codec that its values were written with.';
@@ -71,6 +66,10 @@ function encodeBytes(value: Value, valueBytesMax = Infinity): Uint8Array {
   }
   checkValueSize({ byteLength: value.length, valueBytesMax });
   return new Uint8Array(requireAttached(value));
+}
+
+function decodeBytes(bytes: Uint8Array): Buffer {
+  return ownBufferOf({ bytes: bufferOf(bytes), start: 0, end: bytes.length });
 }
 
 function decodeJson(bytes: Uint8Array): Value {

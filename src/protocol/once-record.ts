@@ -11,8 +11,9 @@
  * codec's index in `codecNames`, `valueBytesMax`, and a bit mask of `onceFlags`.
  */
 import { isRaftError } from '../base/errors.js';
-import { bufferOf, bytesIn, copyBytes } from './bytes.js';
+import { bufferOf, bytesIn, copyBytes, plainBytesOf } from './bytes.js';
 import { type Codec, codecs } from './codecs.js';
+import { type EncodingRules, format7Rules, userRules } from './encoding/rules.js';
 import { hashTextOf } from './expected-value.js';
 import type { Outcome } from './outcome.js';
 import { writeUtf8 } from './text.js';
@@ -88,7 +89,7 @@ export function argumentsHashOf(parts: readonly (Uint8Array | number | undefined
     at += part.length;
   }
   const hash = hashTextOf(bytesIn({ bytes, start: 0, end: at }));
-  const print = Buffer.allocUnsafe(printBytes);
+  const print = new Uint8Array(printBytes);
   for (let byte = 0; byte < printBytes; byte += 1) print[byte] = hash.charCodeAt(byte);
   return print;
 }
@@ -97,12 +98,17 @@ export function argumentsHashOf(parts: readonly (Uint8Array | number | undefined
  * Converts a record to a value that the store's codec accepts. The record itself is always in the
  * `balsa` encoding (as base64 under `json`), so its result is preserved exactly under every codec.
  */
-export function valueOfRecord(record: OnceRecord, codec: Codec, bytesMax: number): Value {
-  return asValue(codecs.balsa.encode(record, bytesMax), codec);
+export function valueOfRecord(
+  record: OnceRecord,
+  codec: Codec,
+  bytesMax: number,
+  rules: EncodingRules = userRules,
+): Value {
+  return asValue(valueToBytes(record, bytesMax, rules), codec);
 }
 
 function asValue(bytes: Uint8Array, codec: Codec): Value {
-  return codec === codecs.json ? bufferOf(bytes).toString('base64') : bytes;
+  return codec === codecs.json ? bufferOf(bytes).toString('base64') : plainBytesOf(bytes);
 }
 
 /** Decodes a record. The inverse of `valueOfRecord`. */
@@ -118,9 +124,10 @@ export function storedRecord(
   record: OnceRecord<RecordedResult>,
   codec: Codec,
   bytesMax: number,
+  rules: EncodingRules = userRules,
 ): Uint8Array {
   try {
-    return codec.encode(valueOfRecord(record, codec, bytesMax), bytesMax);
+    return codec.encode(valueOfRecord(record, codec, bytesMax, rules), bytesMax);
   } catch (error) {
     const { entries = [] } = record.result;
     const hasValues = entries.some((entry) => entry?.value !== undefined);
@@ -130,6 +137,7 @@ export function storedRecord(
       { ...record, result: { ...record.result, entries: bare } },
       codec,
       bytesMax,
+      rules,
     );
   }
 }
@@ -153,7 +161,7 @@ export function storedSuccess(
   let success = successes.get(method);
   if (success === undefined) {
     const marker = Buffer.alloc(printBytes, 0xff);
-    const bytes = Buffer.from(valueToBytes({ ...record, print: marker }));
+    const bytes = Buffer.from(valueToBytes({ ...record, print: plainBytesOf(marker) }));
     success = { bytes, printAt: bytes.indexOf(marker) };
     successes.set(method, success);
   }
@@ -174,7 +182,7 @@ export function spliceResult(
   const isText = codec === codecs.json;
   const sent = isText ? Buffer.from(codec.decode(stored) as string, 'base64') : stored;
   // The encoded result begins with a tag byte, which is not copied.
-  const encoded = valueToBytes(end);
+  const encoded = valueToBytes(end, Infinity, format7Rules);
   const bytes = Buffer.allocUnsafe(sent.length + encoded.length - 2);
   bytes.set(sent);
   copyBytes({ bytes: encoded, start: 1, end: encoded.length }, bytes, sent.length - 1);

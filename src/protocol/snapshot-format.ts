@@ -11,6 +11,7 @@
 import { RaftError } from '../base/errors.js';
 import { viewOf } from './bytes.js';
 import { roundUp } from './command.js';
+import { format7Rules } from './encoding/rules.js';
 import { decodeValue, encodeValue, type Value, valueByteLength } from './value.js';
 
 /**
@@ -76,14 +77,16 @@ export function* valuePieces(
 ): Generator<Uint8Array, undefined> {
   const piece = new PieceBuffer(valuesBytes);
   for (const value of concatenated(lists)) {
-    const byteLength = valueByteLength(value);
+    const byteLength = valueByteLength(value, Infinity, format7Rules);
     const end = lengthBytes + roundUp(byteLength, 4);
     if (!piece.fits(end)) {
       yield piece.take();
       piece.fits(end);
     }
     piece.view.setUint32(piece.at, byteLength, true);
-    piece.bytes.fill(0, encodeValue(value, piece.bytes, piece.at + lengthBytes), piece.at + end);
+    const { bytes, at } = piece;
+    const valueEnd = encodeValue(value, bytes, at + lengthBytes, at + end, Infinity, format7Rules);
+    bytes.fill(0, valueEnd, at + end);
     piece.at += end;
   }
   yield piece.take();

@@ -2,16 +2,7 @@
  * The `balsa` codec, which serializes JavaScript values for storage and is the entry point to
  * `encoding/`. docs/guide/keys.md describes which values are supported and when two are equal.
  *
- * The first byte is a tag that selects the encoding:
- *
- *      tag      contents
- *      1        an ASCII string, one byte per character   the fast path
- *      2        a UTF-8 string
- *      3        a UTF-16 string, for strings with a lone surrogate, which UTF-8 cannot hold
- *      4        the bytes of a Uint8Array or Buffer, decoded as a Uint8Array
- *      5        plain (JSON-like) data as MessagePack     encoding/plain-writer.ts
- *      6        V8's wire format, read but never written  legacy/v8-value.ts
- *      7        any other supported value                 encoding/structured-format.ts
+ * The first byte is a tag that selects the encoding (`encoding/tags.ts`).
  *
  * The encoding is canonical, so that compare-and-swap (`cas`) can compare values by their bytes.
  * The bytes depend only on the value, never on the Node.js version, on what was encoded earlier, or
@@ -23,16 +14,35 @@ import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
-import { bufferCopyOf, bufferOf, copyBytes, copyOf } from './bytes.js';
+import { bufferCopyOf, bufferOf, copyBytes, copyOf, ownBufferOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';
 import { ByteWriter } from './encoding/byte-writer.js';
 import { bytesOfView } from './encoding/kind.js';
 import { Pattern } from './encoding/parts.js';
 import { readPlain } from './encoding/plain-reader.js';
 import { writePlain } from './encoding/plain-writer.js';
+import { type EncodingRules, format7Rules, userRules } from './encoding/rules.js';
 import { readStructured } from './encoding/structured-reader.js';
 import { StructuredWriter } from './encoding/structured-writer.js';
-import { anyValueBytesMax, checkValueSize, notCloneable } from './encoding/value-errors.js';
+import {
+  markBuffers,
+  readTag,
+  tagAscii,
+  tagBuffer,
+  tagBytes,
+  tagErrorFields,
+  tagPlain,
+  tagStructured,
+  tagUtf8,
+  tagUtf16,
+  tagV8,
+} from './encoding/tags.js';
+import {
+  anyValueBytesMax,
+  checkValueSize,
+  notCloneable,
+  valueTooLarge,
+} from './encoding/value-errors.js';
 import {
   asciiOf,
   isWellFormed,
@@ -45,7 +55,7 @@ import {
 
 /**
  * A value that can be stored: anything that `structuredClone` accepts, except platform objects such
- * as a `Blob`.
+ * as a `Blob`, and objects that have a `toJSON` method or hidden state such as private fields.
  */
 export type Value = unknown;
 
@@ -70,24 +80,11 @@ export class EncodedValue {
   }
 }
 
-const tagAscii = 1;
-const tagUtf8 = 2;
-const tagUtf16 = 3;
-const tagBytes = 4;
-const tagPlain = 5;
-const tagV8 = 6;
-const tagStructured = 7;
-
 const shortCharsMax = 256;
 /** The maximum size of an encoded count: the tag, the MessagePack type byte and a 32-bit number. */
 const countBytesMax = 6;
 /** `null` in MessagePack. */
 const nullMark = 0xc0;
-
-/** Whether a value in the `balsa` encoding can begin with this byte. */
-export function isValueTag(byte = 0): boolean {
-  return byte >= tagAscii && byte <= tagStructured;
-}
 
 /** Whether an encoded number can begin with this byte. */
 export function isNumberTag(byte = 0): boolean {
@@ -108,6 +105,7 @@ export function encodeValue(
   at: number,
   end: number = target.length,
   valueBytesMax: number = anyValueBytesMax,
+  rules: EncodingRules = userRules,
 ): number {
   if (typeof value === 'string')
     return at + value.length < end ? encodeString(value, target, at, end) : -1;
@@ -118,13 +116,14 @@ export function encodeValue(
   }
   if (isCount(value) && at + countBytesMax <= end) return writeCount(value, target, at);
   if (isUint8Array(value)) {
+    const tag = tagOfBytes(value, rules);
     const valueEnd = copyInto(requireAttached(value), target, at + 1, end);
-    if (valueEnd >= 0) target[at] = tagBytes;
+    if (valueEnd >= 0) target[at] = tag;
     return valueEnd;
   }
   const encoded = EncodedValue.bytesOf(value);
   if (encoded) return copyInto(encoded, target, at, end);
-  const { bytes, at: length } = encodeToWriter(value, valueBytesMax);
+  const { bytes, at: length } = encodeToWriter(value, valueBytesMax, rules);
   if (at + length > end) return -1;
   copyBytes({ bytes, start: 0, end: length }, target, at);
   return at + length;
@@ -134,13 +133,19 @@ export function encodeValue(
  * Returns the number of bytes that `encodeValue` needs. For an object, this costs as much as
  * encoding it. Throws `RAFT_VALUE_TOO_LARGE` as soon as the size exceeds `valueBytesMax`.
  */
-export function valueByteLength(value: Value, valueBytesMax: number = Infinity): number {
+export function valueByteLength(
+  value: Value,
+  valueBytesMax: number = Infinity,
+  rules: EncodingRules = userRules,
+): number {
   let byteLength: number;
   if (typeof value === 'string') {
     checkValueSize({ byteLength: 1 + value.length, valueBytesMax });
     byteLength = 1 + (isWellFormed(value) ? Buffer.byteLength(value) : value.length * 2);
   } else if (isUint8Array(value)) byteLength = 1 + requireAttached(value).length;
-  else byteLength = EncodedValue.bytesOf(value)?.length ?? encodeToWriter(value, valueBytesMax).at;
+  else
+    byteLength =
+      EncodedValue.bytesOf(value)?.length ?? encodeToWriter(value, valueBytesMax, rules).at;
   checkValueSize({ byteLength, valueBytesMax });
   return byteLength;
 }
@@ -149,7 +154,11 @@ export function valueByteLength(value: Value, valueBytesMax: number = Infinity):
  * Encodes a value into a new buffer that the caller owns. Throws the same errors as
  * `valueByteLength`.
  */
-export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Buffer {
+export function valueToBytes(
+  value: Value,
+  valueBytesMax: number = Infinity,
+  rules: EncodingRules = userRules,
+): Buffer {
   const isShort =
     typeof value === 'string' && value.length < Math.min(shortCharsMax, valueBytesMax);
   const ascii = isShort ? asciiOf(value, 1) : undefined;
@@ -159,10 +168,10 @@ export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Bu
   }
   if (typeof value === 'string' || isUint8Array(value) || EncodedValue.bytesOf(value)) {
     const bytes = Buffer.allocUnsafe(valueByteLength(value, valueBytesMax));
-    encodeValue(value, bytes, 0);
+    encodeValue(value, bytes, 0, bytes.length, valueBytesMax, rules);
     return bytes;
   }
-  const { bytes, at } = encodeToWriter(value, valueBytesMax);
+  const { bytes, at } = encodeToWriter(value, valueBytesMax, rules);
   return bufferCopyOf({ bytes, start: 0, end: at });
 }
 
@@ -182,11 +191,13 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
     case tagUtf16:
       return readUtf16(bytes, start + 1, end);
     case tagBytes:
-      return bytesOf(bytes, start + 1, end);
+      return copyOf({ bytes, start: start + 1, end });
+    case tagBuffer:
+      return ownBufferOf({ bytes, start: start + 1, end });
     default: {
       if (tag === tagPlain && end === start + 2 && bytes[start + 1] === nullMark) return null;
       const count = countAt(bytes, start, end);
-      return count >= 0 ? count : decodeParts(tag, new ByteReader(bytes, start + 1, end));
+      return count >= 0 ? count : decodeParts(new ByteReader(bytes, start, end));
     }
   }
 }
@@ -266,7 +277,7 @@ export function canonicalBytesOf(stored: Uint8Array): Uint8Array {
   try {
     const value = tag === tagV8 ? readV8Value(source, Pattern) : readPlain(source);
     source.finish();
-    return valueToBytes(value);
+    return valueToBytes(value, Infinity, format7Rules);
   } catch {
     return stored;
   }
@@ -283,11 +294,12 @@ function mayHaveOtherNaN(bytes: Buffer): boolean {
   return false;
 }
 
-function decodeParts(tag: number | undefined, source: ByteReader): Value {
+function decodeParts(source: ByteReader): Value {
   try {
+    const tag = readTag(source);
     let value: Value;
     if (tag === tagPlain) value = readPlain(source);
-    else if (tag === tagStructured) value = readStructured(source);
+    else if (tag === tagStructured || tag === tagErrorFields) value = readStructured(source);
     else if (tag === tagV8) value = readV8Value(source);
     else
       throw new Error(`it starts with the unknown type tag ${tag}, which suggests another codec`);
@@ -298,21 +310,18 @@ function decodeParts(tag: number | undefined, source: ByteReader): Value {
   }
 }
 
-/** V8 stores typed arrays up to this size on its heap, where they cost no more than pooled ones. */
-const inHeapMax = 64;
-const pooledMax = 1024;
-
-/**
- * Copies a byte value for the caller. A separate `ArrayBuffer` per value would be slow to allocate
- * and even slower to collect, so small values use Node's shared Buffer pool, which cannot be
- * transferred by accident.
- */
-function bytesOf(bytes: Buffer, start: number, end: number): Uint8Array {
-  const length = end - start;
-  if (length <= inHeapMax || length > pooledMax) return copyOf({ bytes, start, end });
-  const own = Buffer.allocUnsafe(length);
-  bytes.copy(own, 0, start, end);
-  return new Uint8Array(own.buffer, own.byteOffset, length);
+function tagOfBytes(bytes: Uint8Array, rules: EncodingRules): number {
+  const { toJSON } = bytes as Partial<Buffer>;
+  const isOrdinary =
+    bytes.constructor === Buffer
+      ? toJSON === Buffer.prototype.toJSON
+      : bytes.constructor === Uint8Array && !toJSON;
+  try {
+    if (!isOrdinary) rules.check(bytes, 'view');
+  } catch (cause) {
+    throw notCloneable(cause);
+  }
+  return rules.isFormat8 && Buffer.isBuffer(bytes) ? tagBuffer : tagBytes;
 }
 
 function encodeString(text: string, target: Buffer, at: number, end: number): number {
@@ -351,20 +360,19 @@ export function requireAttached(bytes: Uint8Array): Uint8Array {
  * Encodes any value other than a string or bytes, including its tag. The result is valid until the
  * next call.
  */
-function encodeToWriter(value: Value, valueBytesMax: number): ByteWriter {
+function encodeToWriter(value: Value, valueBytesMax: number, rules: EncodingRules): ByteWriter {
   const out = ByteWriter.take(Math.min(valueBytesMax, anyValueBytesMax));
-  if (!tryWritePlain(out, value)) {
-    writeStructured(out, value);
-    checkValueSize({ byteLength: out.at, valueBytesMax });
-  }
+  if (!tryWritePlain(out, value, rules)) writeStructured(out, value, rules);
+  if (rules.isFormat8 && out.areBuffers.length > 0) markBuffers(out);
+  if (out.at > valueBytesMax) throw valueTooLarge({ byteLength: out.at, valueBytesMax });
   out.release();
   return out;
 }
 
-function tryWritePlain(out: ByteWriter, value: Value): boolean {
+function tryWritePlain(out: ByteWriter, value: Value, rules: EncodingRules): boolean {
   try {
     out.uint8(tagPlain);
-    return writePlain(out, value);
+    return writePlain(out, value, rules);
   } catch (error) {
     if (out.hasHugePart) throw error;
     // Fall back to the structured writer. If a part is unsupported, that writer fails on it too and
@@ -374,24 +382,29 @@ function tryWritePlain(out: ByteWriter, value: Value): boolean {
   }
 }
 
-function writeStructured(out: ByteWriter, value: Value): void {
+function writeStructured(out: ByteWriter, value: Value, rules: EncodingRules): void {
   out.at = 0;
+  out.areBuffers = [];
   out.uint8(tagStructured);
-  const writer = new StructuredWriter(out);
+  const writer = new StructuredWriter(out, rules);
   writer.write(value);
+  if (writer.hasErrorFields) out.bytes[0] = tagErrorFields;
   if (!writer.mayBePlain) return;
   // The value may be plain after all: a getter may have returned plain data this time, or the first
   // attempt ran out of stack. Plain data must have a single encoding, or the value would not equal
   // itself after a round trip, so decode it and try the plain form again.
-  const { at } = out;
+  const { at, areBuffers } = out;
+  out.areBuffers = [];
   // The structured form is within the limit, so the plain form is at most a few times larger.
   out.limitTo(anyValueBytesMax);
   try {
     const copy = readStructured(new ByteReader(out.bytes, 1, at));
     out.uint8(tagPlain);
-    const isPlain = writePlain(out, copy);
+    const isPlain = writePlain(out, copy, format7Rules);
     if (isPlain) out.bytes.copyWithin(0, at, out.at);
     out.at = isPlain ? out.at - at : at;
+    // Both forms have the byte arrays in the same order, but the copy has no Buffers.
+    out.areBuffers = areBuffers;
   } catch (cause) {
     throw notCloneable(cause);
   }

@@ -17,6 +17,7 @@ import { crc32 } from '../base/runtime/builtins.js';
 import type { BatchReader } from '../protocol/batch-reader.js';
 import { bufferOf, unpooled } from '../protocol/bytes.js';
 import { type Machine, type MachineContext, resultBytesMax } from '../protocol/custom-machine.js';
+import { type EncodingRules, rulesOfFormat } from '../protocol/encoding/rules.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
 import type { ResponseWriter } from '../protocol/response.js';
 import {
@@ -169,8 +170,10 @@ export class MachineHost {
       return commandResult(outcome.resultLost, valueToBytes(storedPromiseResult));
     }
     try {
-      const byteLength = encodeValue(result, shortResult, 0);
-      if (byteLength < 0) return commandResult(outcome.done, longResult(result, valueBytesMax));
+      const rules = rulesOfFormat(command.format);
+      const byteLength = encodeValue(result, shortResult, 0, shortResult.length, undefined, rules);
+      if (byteLength < 0)
+        return commandResult(outcome.done, longResult(result, valueBytesMax, rules));
       return { code: outcome.done, bytes: shortResult, byteLength, thrown: undefined };
     } catch (error) {
       return commandResult(outcome.resultLost, messageToBytes(error));
@@ -369,17 +372,8 @@ function contextOf(
   });
 }
 
-/**
- * Decodes a command or query. Bytes that lie in Node's buffer pool are copied out of it, because
- * the pool's contents differ between nodes.
- */
-export function decodeArgument(bytes: Buffer, start: number, end: number): Value {
-  const value = decodeValue(bytes, start, end);
-  return value instanceof Uint8Array ? unpooled(value) : value;
-}
-
 function valueAt(reader: BatchReader): Value {
-  return decodeArgument(reader.bytes, reader.keyEnd, reader.valueEnd);
+  return decodeValue(reader.bytes, reader.keyEnd, reader.valueEnd);
 }
 
 /**
@@ -416,10 +410,14 @@ export function messageToBytes(error: unknown): Buffer {
  * Encodes a result that does not fit into `shortResult`, and throws if it exceeds the limit.
  * Sessions store the error message, so every release must use the same words.
  */
-function longResult(value: Value, valueBytesMax: number): Buffer {
+function longResult(value: Value, valueBytesMax: number, rules: EncodingRules): Buffer {
   const bytesMax = Math.max(valueBytesMax, resultBytesMax);
   const limit = `at most ${bytesMax} are sent; ask for more by a query`;
-  const bytes = resultToBytes(value, (size) => `it has at least ${size} encoded bytes; ${limit}`);
+  const bytes = resultToBytes(
+    value,
+    (size) => `it has at least ${size} encoded bytes; ${limit}`,
+    rules,
+  );
   if (bytes.length <= bytesMax) return bytes;
   throw new Error(`it has ${bytes.length} encoded bytes; ${limit}`);
 }
@@ -436,9 +434,13 @@ function queryTooLargeText(size: unknown): string {
 }
 
 /** Encodes a result. `tooLargeText` builds the error message for one that exceeds the limit. */
-function resultToBytes(value: Value, tooLargeText: (size: unknown) => string): Buffer {
+function resultToBytes(
+  value: Value,
+  tooLargeText: (size: unknown) => string,
+  rules?: EncodingRules,
+): Buffer {
   try {
-    return valueToBytes(value, queryResultBytesMax);
+    return valueToBytes(value, queryResultBytesMax, rules);
   } catch (error) {
     if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
     throw new Error(tooLargeText(error.details['byteLength']));

@@ -29,6 +29,7 @@ import type { Fact, Supports } from './suite/stage.js';
 import { testTransactionRanges } from './suite/transaction-ranges.js';
 import { testTransactionWrites } from './suite/transaction-writes.js';
 import { testTransactions } from './suite/transactions.js';
+import { testValues } from './suite/values.js';
 import { testWatches } from './suite/watches.js';
 
 type Register = typeof test.serial.skip;
@@ -90,4 +91,5 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testArguments(fact);
   testDestructuring(fact);
   testReuse(fact);
+  testValues(fact);
 }

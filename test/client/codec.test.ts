@@ -45,7 +45,7 @@ test('an empty byte array is stored, and one whose buffer was transferred is rej
   structuredClone(moved.buffer, { transfer: [moved.buffer] });
 
   for (const { encode, decode } of [codecs.balsa, codecs.bytes]) {
-    t.deepEqual(decode(encode(Buffer.alloc(0))), new Uint8Array(0));
+    t.deepEqual(decode(encode(Buffer.alloc(0))), Buffer.alloc(0));
     t.throws(() => encode(moved), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
   }
 });

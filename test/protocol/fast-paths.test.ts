@@ -92,7 +92,10 @@ test('a print is the beginning of the SHA-256 hash of its parts, however long th
     const part = Buffer.alloc(length, 0xe9);
     const whole = createHash('sha256').update(`-1.5,${length}:`).update(part).update('undefined,');
 
-    t.deepEqual(argumentsHashOf([-1.5, part, undefined]), whole.digest().subarray(0, 16));
+    t.deepEqual(
+      argumentsHashOf([-1.5, part, undefined]),
+      new Uint8Array(whole.digest().subarray(0, 16)),
+    );
   }
 });
 

@@ -124,8 +124,6 @@ test('a subclass or another prototype does not hide what a built-in object holds
     Object.setPrototypeOf([1], null),
     Object.defineProperty([1, 2], 0, { enumerable: false }),
     Object.defineProperty(/a/g, 'flags', { value: 'i' }),
-    Object.assign(new AggregateError([1], 'all'), { code: 'E' }),
-    Object.assign(new Error('x'), { name: 'TypeError', message: 5 }),
   ];
 
   for (const value of values) t.deepEqual(outline(copied(value)), outline(structuredClone(value)));

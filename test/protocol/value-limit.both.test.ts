@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { type Codec, codecs } from '../../src/api/codec.js';
+import { tryOrUndefined } from '../../src/base/errors.js';
+import { jsonToBytes } from '../../src/protocol/encoding/json-writer.js';
 import { soak } from '../support/soak.js';
 
 const anything = fc.anything({
@@ -33,6 +35,7 @@ soak('a value fits a limit of its size, and no smaller one', (t) => {
     Object.assign([], { 0: 1, 4000000000: 2 }),
     Array.from({ length: 70_000 }, (_, i) => [i % 300, -i, i / 7, 'ab'][i % 4]),
     -(2n ** 80_000n),
+    [Buffer.from('a'), Uint8Array.of(1)],
   ].map((value): [unknown] => [value]);
 
   const law = fc.property(anything, (value) => assertExact(codecs.balsa, value));
@@ -63,7 +66,10 @@ test('the codec json writes what JSON.stringify writes, up to its limit @slow', 
     } catch {
       return assert.throws(() => codecs.json.encode(value), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
     }
-    assertExact(codecs.json, value, bytes);
+    assertExact({ encode: jsonToBytes }, value, bytes);
+    const strict = tryOrUndefined(() => codecs.json.encode(value));
+    if (strict) assert.deepEqual(strict, bytes);
+    else assert.throws(() => codecs.json.encode(value), /of (Map|Set|Error|Symbol)\b|a Symbol/);
   });
 
   t.notThrows(() => fc.assert(law, { seed: 1, numRuns: 1_000, examples }));

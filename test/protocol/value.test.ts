@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import { isRaftError } from '../../src/base/errors.js';
+import { withoutBufferMarks } from '../../src/protocol/encoding/tags.js';
 import { decodeValue, encodeValue, valueByteLength } from '../../src/protocol/value.js';
 
 const memory = Buffer.from(new SharedArrayBuffer(1 << 20));
@@ -100,22 +101,29 @@ test('an invalid date, an error and its cause come back', (t) => {
   t.true(roundTrip(disguised) instanceof Error);
 });
 
-test('bytes come back as a Uint8Array, whatever view of bytes they were', (t) => {
-  const part = Buffer.from('a pool holds more than this');
-  const shared = new Uint8Array(new SharedArrayBuffer(4)).fill(7);
+test('a Buffer and a Uint8Array each come back in their class, in any mix', (t) => {
+  const [buffer, plain] = [() => Buffer.from('a pool holds more'), () => Uint8Array.of(1, 2)];
+  const mix = (length: number) => Array.from({ length }, (_, at) => (at % 3 ? plain() : buffer()));
+  const twice = buffer();
+  const values = [
+    ...[buffer(), plain(), Buffer.alloc(0), new Uint8Array(0), [Buffer.alloc(0), plain()]],
+    ...[{ part: buffer() }, { part: plain() }, mix(2), mix(9), mix(2_000)],
+    ...[new Map([[buffer(), plain()]]), new Set([buffer()]), [twice, plain(), twice, buffer()]],
+    [new Int16Array(1), buffer(), new ArrayBuffer(1), plain()],
+  ];
 
-  const buffer = roundTrip(part);
-  const nested = roundTrip({ part, deep: new Map([['part', part]]) }) as {
-    part: unknown;
-    deep: Map<string, unknown>;
-  };
+  for (const value of values) t.deepEqual(roundTrip(value), value);
+  t.deepEqual(roundTrip(new Uint8Array(new SharedArrayBuffer(2)).fill(7)), Uint8Array.of(7, 7));
+});
 
-  t.is(Object.getPrototypeOf(buffer), Uint8Array.prototype);
-  t.deepEqual(buffer, new Uint8Array(part));
-  t.is(Object.getPrototypeOf(nested.part), Uint8Array.prototype);
-  t.is(Object.getPrototypeOf(nested.deep.get('part')), Uint8Array.prototype);
-  t.deepEqual(roundTrip(new Uint8Array(0)), new Uint8Array(0));
-  t.deepEqual(roundTrip(shared), new Uint8Array([7, 7, 7, 7]));
+test('a byte array that was read has memory of its own', (t) => {
+  for (const length of [0, 1, 100, 5_000]) {
+    for (const bytes of [Buffer.alloc(length), new Uint8Array(length)]) {
+      const copies = [roundTrip(bytes), ...roundTrip([bytes]), ...roundTrip(new Set([bytes]))];
+
+      for (const { buffer } of copies) t.is(buffer.byteLength, length);
+    }
+  }
 });
 
 test('only the bytes of a view are stored, never the rest of its pool', (t) => {
@@ -255,6 +263,10 @@ test('equal values have equal bytes, which is what cas compares', (t) => {
     [new Date(5), new Date(5)],
     [Buffer.from('ab'), new Uint8Array([97, 98])],
     [{ x: Buffer.from('ab') }, { x: new Uint8Array([97, 98]) }],
+    [
+      [Buffer.from('a'), Uint8Array.of(1), -0],
+      [Uint8Array.of(97), Uint8Array.of(1), -0],
+    ],
     [1.5, 3 / 2],
     [Number.NaN, 0 / 0],
     [new Map([['a', 1]]), new Map([['a', 1]])],
@@ -271,7 +283,7 @@ test('equal values have equal bytes, which is what cas compares', (t) => {
     ],
   ];
 
-  for (const [a, b] of equal) t.true(encode(a).equals(encode(b)));
+  for (const [a, b] of equal) t.true(encode(b).equals(withoutBufferMarks(encode(a))));
   for (const [a, b] of different) t.false(encode(a).equals(encode(b)));
 });
 

@@ -229,3 +229,19 @@ soak('a directory that the first release holds is not upgraded until it lets go'
   await using cluster = await createCluster({ dataDir });
   t.deepEqual(await contentsOf(cluster), expected);
 });
+
+test.serial('the Buffers that 0.7.0 has stored read as before, and match a Buffer', async (t) => {
+  const { dataDir } = unpack(t, 'f4595cf-buffers');
+  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+  const valuesOf = (bytes: Uint8Array) => ({
+    top: bytes,
+    plain: { list: [bytes] },
+    structured: new Map([[bytes, [bytes]]]),
+  });
+  const stored = valuesOf(Uint8Array.of(104, 105));
+
+  t.deepEqual(await contentsOf(cluster), stored);
+  for (const [key, value] of Object.entries(valuesOf(Buffer.from('hi')))) {
+    t.true((await cluster.cas(key, value, 'swapped')).succeeded, key);
+  }
+});

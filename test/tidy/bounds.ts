@@ -112,7 +112,6 @@ export const fixed = {
     'state-machine/memory/unit-copy',
   ],
   'It counts tries or repeats, and is no size.': [
-    'features/cache/cache warnedClassesMax',
     'features/cache/loads/store-waits periodsMax',
     'api/contention lossesMax',
     'client/batches/resend-timeout attemptsMax',

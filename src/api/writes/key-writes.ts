@@ -213,7 +213,7 @@ export class KeyWrites {
     resultIn: (outcome: Outcome) => Result,
   ): Promise<Result> {
     const use = isOnceKey(call.once)
-      ? new IdempotentCall(call.once, { method, operations })
+      ? new IdempotentCall(call.once, { method, operations, codec: this.#engine.codec })
       : undefined;
     const outcome = this.#send({ method, operations, call, use });
     return use ? use.after(outcome, resultIn) : outcome.then(resultIn);

@@ -8,6 +8,7 @@
  */
 import { RaftError } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
 import {
   argumentsHashOf,
   leavesKeyFree,
@@ -17,7 +18,7 @@ import {
   valueOfRecord,
 } from '../../protocol/once-record.js';
 import type { OnceKey } from '../call-options.js';
-import type { Codec } from '../codec.js';
+import { type Codec, codecs } from '../codec.js';
 import type { StoreEntry, Transaction, Value } from '../store.js';
 import { failureOf } from '../write-outcome.js';
 import { type Effect, isDeletion, type Outcome, type Write, type WriteMethod } from './write.js';
@@ -27,6 +28,9 @@ import { type Effect, isDeletion, type Outcome, type Write, type WriteMethod } f
  */
 type Uncompared = 'transaction' | 'submit';
 
+/** A write, and the codec that has encoded its values. */
+type EncodedWrite = Write & { readonly codec: Codec };
+
 /** Creates and checks the idempotency record for one call. */
 export class IdempotentCall {
   readonly once: OnceKey;
@@ -35,7 +39,7 @@ export class IdempotentCall {
   readonly #method: WriteMethod | Uncompared;
   readonly #argumentsHash: Uint8Array | undefined;
 
-  constructor(once: OnceKey, write: Write | Uncompared = 'transaction') {
+  constructor(once: OnceKey, write: EncodedWrite | Uncompared = 'transaction') {
     this.once = once;
     this.#method = typeof write === 'string' ? write : write.method;
     this.#argumentsHash =
@@ -164,17 +168,20 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
  * of operation. Stored records contain this hash, so the parts must never change. TTLs and leases
  * are omitted, because a restarted application has a different lease and less time left.
  */
-function argumentsOf({ operations }: Write): (Uint8Array | number | undefined)[] {
+function argumentsOf({ operations, codec }: EncodedWrite): (Uint8Array | number | undefined)[] {
+  // A Buffer and a Uint8Array with the same bytes are the same argument.
+  const unmarked = (value: Uint8Array): Uint8Array =>
+    codec === codecs.balsa ? withoutBufferMarks(value) : value;
   const parts: (Uint8Array | number | undefined)[] = [];
   for (const one of operations) {
     if (one.kind === 'check') parts.push(1, one.key, one.revision);
-    else if (one.kind === 'set') parts.push(2, one.key, one.value);
+    else if (one.kind === 'set') parts.push(2, one.key, unmarked(one.value));
     else if (one.kind === 'increment') parts.push(3, one.key, one.by);
     else if (one.kind === 'delete') parts.push(4, one.span.start, one.span.end);
     else if (one.kind === 'present') parts.push(5, one.key);
     else if (one.kind === 'expire') parts.push(one.key);
   }
   const [first] = operations;
-  if (first?.kind === 'value') parts.push(first.expected);
+  if (first?.kind === 'value') parts.push(first.expected && unmarked(first.expected));
   return parts;
 }

@@ -7,6 +7,7 @@
  * current value with a new TTL. `plan-execution.ts` executes the plan.
  */
 import { RaftError } from '../../base/errors.js';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
 import { numberAt } from '../../protocol/number.js';
 import { isSameValue } from '../../protocol/value.js';
 import { type Codec, codecs } from '../codec.js';
@@ -138,7 +139,8 @@ function lower(one: StoreOperation, entry: RawEntry | undefined, codec: Codec): 
  * Whether two encoded values are equal. With balsa's codec, one value can have several encodings.
  */
 export function areEqual(stored: Uint8Array, expected: Uint8Array, codec: Codec): boolean {
-  if (codec === codecs.balsa) return isSameValue(stored, expected);
+  if (codec === codecs.balsa)
+    return isSameValue(withoutBufferMarks(stored), withoutBufferMarks(expected));
   return Buffer.compare(stored, expected) === 0;
 }
 

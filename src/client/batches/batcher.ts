@@ -31,6 +31,7 @@ import {
   type Resolve,
   unstamped,
 } from './batch.js';
+import { checkFormat8Value } from './old-host.js';
 import type { Requests } from './requests.js';
 
 /**
@@ -136,7 +137,9 @@ export class Batcher {
     this.#moveBytesMax = Math.max(moveBytesMax, requests.limits.valueBytesMax);
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
-    this.#writer = new BatchWriter(requests.limits);
+    this.#writer = new BatchWriter(requests.limits, (code) =>
+      checkFormat8Value(code, requests.limits.codec, requests.hostFormat()),
+    );
   }
 
   /**

@@ -8,6 +8,7 @@
  */
 import type { CodecName } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
+import { applyToJson } from '../shared/to-json.js';
 import type { CacheNames, PlainEntries } from './entries/entries.js';
 import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-layouts.js';
 import {
@@ -59,7 +60,9 @@ export class KeyvEntries implements PlainEntries<unknown> {
     const { store, codec, valueBytesMax } = this.opened;
     const { current, earlier } = layoutsOfKey(this.#layouts, key);
     const storeKey = storeKeyOf(current, key);
-    const json = isHashed(storeKey.slice(current.prefix.length)) ? { key, value } : value;
+    // With serialization off, Keyv passes on the application's objects.
+    const data = typeof value === 'object' ? applyToJson(value, valueBytesMax ?? Infinity) : value;
+    const json = isHashed(storeKey.slice(current.prefix.length)) ? { key, value: data } : data;
     const stored = jsonToValue(json, codec, valueBytesMax);
     const expiry = ttlMs === Infinity ? undefined : expiryAfter(ttlMs);
     if (earlier.length === 0) await store.set(storeKey, stored, expiry);

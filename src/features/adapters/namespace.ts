@@ -18,7 +18,7 @@ import type { Key, ReadOptions, SetOptions, Store, Value } from '../../api/store
 import { infoOf, type SizeLimits, sizeLimitsOf } from '../../api/write-limits.js';
 import { isRaftError } from '../../base/errors.js';
 import { invalidValue, type Option, protective } from '../../base/options/options.js';
-import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
+import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.js';
 import { valueTooLarge } from '../../protocol/encoding/value-errors.js';
 import { shortText } from '../shared/arguments.js';
 
@@ -170,7 +170,7 @@ function lengthOf(value: unknown): number {
 
 /** Converts JSON-compatible data into a value that the store's codec accepts. */
 export function jsonToValue(json: unknown, codec: CodecName, valueBytesMax?: number): Value {
-  return codec === 'bytes' ? jsonToBytes(json, valueBytesMax) : json;
+  return codec === 'bytes' ? strictJsonToBytes(json, valueBytesMax) : json;
 }
 
 /**

@@ -75,9 +75,6 @@ const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', '
  */
 const copyBytesMax = 2 ** 28;
 
-/** A handle emits `BALSA_CACHE_CLASS_LOST` for at most this many different classes. */
-const warnedClassesMax = 100;
-
 const noTimeout = new CallLimit(undefined);
 
 export class StoreCache<T = Value> implements api.Cache<T> {
@@ -92,7 +89,6 @@ export class StoreCache<T = Value> implements api.Cache<T> {
    * is never queued behind a load that is waiting for space.
    */
   readonly #writer: Writer;
-  readonly #warnedClasses = new Set<string>();
 
   constructor(
     store: BalsaStore,
@@ -269,24 +265,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     value: Value,
     bytesMax = entryBytesMaxOf(this.#parts.sizeLimit.bytesMax),
   ): Packed | undefined {
-    return pack(value, { bytesMax, onClassLost: this.#warnOfLostClass });
+    return pack(value, bytesMax);
   }
-
-  readonly #warnOfLostClass = (className: string): void => {
-    const warned = this.#warnedClasses;
-    // Caches whose names start with `balsa:` belong to balsa's adapters, which restore the types of
-    // their values themselves.
-    if (this.name.startsWith('balsa:') || warned.has(className)) return;
-    if (warned.size === warnedClassesMax) return;
-    warned.add(className);
-    const problem =
-      className === 'Buffer'
-        ? 'was given a value that contains a Buffer. The Buffer will be read back as a Uint8Array, which JSON.stringify() formats differently. Cache the bytes as a Uint8Array or as a Base64 string'
-        : `cannot fully store an instance of the class ${JSON.stringify(className)}. Methods, private fields and the properties added to an error are lost. Cache plain data, or give the class a toJSON() method that returns plain data`;
-    process.emitWarning(`The cache ${JSON.stringify(this.name)} ${problem}.`, {
-      code: 'BALSA_CACHE_CLASS_LOST',
-    });
-  };
 }
 
 function removalOf(keys: readonly string[]): Step[] {

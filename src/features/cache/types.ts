@@ -121,7 +121,7 @@ export interface CacheStats {
  * A size-limited cache in a store, as returned by `openCache`.
  *
  * All threads and processes that open the cache share its entries and its size limit. Keys and tags
- * can be any string. Values can be anything that `structuredClone` can copy, whichever codec the
+ * can be any string. Values can be anything that the default codec supports, whichever codec the
  * store uses. An object with a custom `toJSON` method, at any depth, is replaced by the result of
  * that method.
  *

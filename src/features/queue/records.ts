@@ -11,7 +11,9 @@ import type { Codec } from '../../api/codec.js';
 import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError, tryOrUndefined } from '../../base/errors.js';
 import { inspectText } from '../../base/print/inspect-text.js';
-import { jsonToBytes } from '../../protocol/encoding/json-writer.js';
+import { plainBytesOf } from '../../protocol/bytes.js';
+import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.js';
+import { encodeWithToJson } from '../shared/to-json.js';
 import type { StoreTraits } from '../shared/traits.js';
 import type { CheckedJob } from './options.js';
 import type { JobError } from './types.js';
@@ -148,16 +150,16 @@ export class RecordCodec {
   }
 
   /**
-   * Encodes a user value, and returns it with its size inside a record. `what` names the value in
-   * error messages. Throws the same errors as `bodyOf`.
+   * Encodes a user value after applying its `toJSON` methods, and returns it with its size inside a
+   * record. `what` names the value in error messages. Throws the same errors as `bodyOf`.
    */
   pack(what: string, value: Value, bytesMax: number): { packed: Packed; bytes: number } {
     try {
       if (this.#supportsBinary) {
-        const packed = this.#codec.encode(value, bytesMax);
+        const packed = plainBytesOf(encodeWithToJson(value, bytesMax));
         return { packed, bytes: packed.length };
       }
-      const packed = jsonToBytes(value, bytesMax).toString();
+      const packed = strictJsonToBytes(value, bytesMax).toString();
       return { packed, bytes: jsonToBytes(packed, bytesMax).length };
     } catch (error) {
       if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;

@@ -228,7 +228,7 @@ export interface Job<T = Value> {
    * effects outside the store.
    */
   readonly id: string;
-  /** A copy of the data that the job was added with. */
+  /** A copy of the data that the job was added with, after `toJSON` was applied to its objects. */
   readonly data: T;
   /** The number of the current attempt at this job, starting at 1. */
   readonly attempt: number;

@@ -49,15 +49,14 @@ export function traitsOf(store: Store): StoreTraits {
  * The probe relies on `set` encoding its value immediately. Nothing is committed.
  */
 function likelyCodecOf(store: Store): CodecName {
-  const seen = { toJSON: false, field: false };
-  const probe = Object.defineProperties(
-    {},
-    {
-      toJSON: { value: () => Reflect.set(seen, 'toJSON', true) },
-      field: { get: () => Reflect.set(seen, 'field', true), enumerable: true },
-    },
-  );
+  const seen = { element: false, property: false };
+  const spy = (name: keyof typeof seen): PropertyDescriptor => ({
+    get: () => Reflect.set(seen, name, true),
+    enumerable: true,
+  });
+  // JSON skips the other properties of an array. The element alone is not proof, because a wrapper
+  // that logs values reads it too.
+  const probe = Object.defineProperties([], { 0: spy('element'), property: spy('property') });
   tryOrUndefined(() => store.atomic().set('codec', probe));
-  // `toJSON` alone is not proof, because a wrapper that logs values calls it too.
-  return seen.toJSON && !seen.field ? 'json' : 'balsa';
+  return seen.element && !seen.property ? 'json' : 'balsa';
 }

@@ -4,7 +4,7 @@
  * The input may be corrupt, so the reader never reads past the end and never allocates memory for a
  * length that exceeds the remaining bytes. Numbers are big endian.
  */
-import { copyOf, viewOf } from '../bytes.js';
+import { copyOf, ownBufferOf, viewOf } from '../bytes.js';
 import { readLatin1, readUtf8 } from '../text.js';
 
 /**
@@ -31,6 +31,9 @@ export class ByteReader {
   readonly end: number;
   /** The read offset. */
   at: number;
+  /** Which byte arrays are Buffers: all, or those whose bit is set (`tags.ts`). Default: none. */
+  buffers: 'all' | Uint8Array | undefined;
+  #byteArrays = 0;
   #view: DataView | undefined;
 
   constructor(bytes: Buffer, start: number, end: number) {
@@ -133,6 +136,15 @@ export class ByteReader {
   /** Returns a copy of the next `count` bytes, with its own `ArrayBuffer`. */
   copy(count: number): Uint8Array {
     return copyOf({ bytes: this.bytes, start: this.skip(count), end: this.at });
+  }
+
+  /** Like `copy`, for a `Uint8Array` in the value, which may have been a `Buffer`. */
+  byteArray(count: number): Uint8Array {
+    const { buffers } = this;
+    const at = this.#byteArrays++;
+    const isBuffer = buffers === 'all' || ((buffers?.[at >> 3] ?? 0) >> (at & 7)) % 2 === 1;
+    if (!isBuffer) return this.copy(count);
+    return ownBufferOf({ bytes: this.bytes, start: this.skip(count), end: this.at });
   }
 
   #shortAscii(count: number): string | undefined {

@@ -29,6 +29,8 @@ export class ByteWriter {
    * pointless.
    */
   hasHugePart = false;
+  /** For each `Uint8Array` that has been written, whether it is a `Buffer`. */
+  areBuffers: boolean[] = [];
   #bytesMax = anyValueBytesMax;
 
   /** Returns an empty writer with the given size limit. */
@@ -37,6 +39,7 @@ export class ByteWriter {
     spare = undefined;
     out.at = 0;
     out.hasHugePart = false;
+    if (out.areBuffers.length > 0) out.areBuffers = [];
     out.limitTo(bytesMax);
     return out;
   }

@@ -11,6 +11,8 @@ import { isRaftError } from '../../base/errors.js';
 import { bufferCopyOf } from '../bytes.js';
 import { writeWellFormed } from '../text.js';
 import { ByteWriter } from './byte-writer.js';
+import { rejectHiddenState, subjectOf, toJsonAdvice } from './hidden-state.js';
+import { kindOf } from './kind.js';
 import { anyValueBytesMax, notCloneable } from './value-errors.js';
 
 const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
@@ -25,12 +27,37 @@ const backslash = 0x5c;
  * or `RAFT_VALUE_TOO_LARGE`.
  */
 export function jsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax): Buffer {
+  return encode(value, bytesMax, false);
+}
+
+/**
+ * Like `jsonToBytes`, but also rejects an object whose contents JSON would silently drop, such as a
+ * `Map`, an `Error`, or an instance with private fields and no `toJSON`.
+ */
+export function strictJsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax): Buffer {
+  return encode(value, bytesMax, true);
+}
+
+interface Walk {
+  readonly isStrict: boolean;
+  /** The objects that enclose the current part. They stay in place when an error is thrown. */
+  readonly parents: object[];
+  /** For each parent, the key of the child that is being written. */
+  readonly keys: (string | number)[];
+}
+
+function encode(value: unknown, bytesMax: number, isStrict: boolean): Buffer {
   const out = ByteWriter.take(bytesMax);
+  const walk: Walk = { isStrict, parents: [], keys: [] };
   try {
     const json = jsonOf(value, '');
-    if (json !== undefined) writePart(out, json, []);
+    if (json !== undefined) writePart(out, json, walk);
   } catch (cause) {
-    throw isRaftError(cause, 'RAFT_VALUE_TOO_LARGE') ? cause : notCloneable(cause);
+    if (isRaftError(cause, 'RAFT_VALUE_TOO_LARGE')) throw cause;
+    throw notCloneable(
+      cause,
+      walk.parents.map((parent, at) => ({ parent, key: walk.keys[at] })),
+    );
   }
   out.release();
   if (out.at === 0) throw notCloneable(`JSON cannot represent this ${typeof value}`);
@@ -62,31 +89,41 @@ function jsonOf(value: unknown, key: string | number): unknown {
   return typeof json === 'function' || typeof json === 'symbol' ? undefined : json;
 }
 
-function writePart(out: ByteWriter, json: unknown, parents: object[]): void {
+function writePart(out: ByteWriter, json: unknown, walk: Walk): void {
   if (typeof json === 'string') writeString(out, json);
   else if (typeof json === 'number') writeAscii(out, Number.isFinite(json) ? `${json}` : 'null');
   else if (typeof json === 'bigint') throw new TypeError('JSON cannot represent a BigInt');
   else if (typeof json !== 'object' || json === null) writeAscii(out, `${json ?? null}`);
-  else {
-    if (parents.includes(json)) throw new TypeError('JSON cannot represent a circular structure');
-    parents.push(json);
-    if (Array.isArray(json)) writeElements(out, json, parents);
-    else if (Object.getPrototypeOf(json) === Object.prototype) writeProperties(out, json, parents);
-    else writeInstance(out, json, parents);
-    parents.pop();
-  }
+  else if (walk.parents.includes(json)) {
+    throw new TypeError('JSON cannot represent a circular structure');
+  } else if (Array.isArray(json)) writeElements(out, json, walk);
+  else if (Object.getPrototypeOf(json) === Object.prototype) writeProperties(out, json, walk);
+  else writeInstance(out, json, walk);
 }
 
-function writeInstance(out: ByteWriter, json: object, parents: object[]): void {
-  if (json instanceof Elements) writeElements(out, json.bytes, parents);
+function writeInstance(out: ByteWriter, json: object, walk: Walk): void {
+  if (json instanceof Elements) writeElements(out, json.bytes, walk);
   else if (isRawJSON?.(json)) writeText(out, (json as { rawJSON: string }).rawJSON);
   else if (types.isBoxedPrimitive(json) && !types.isSymbolObject(json)) {
-    writePart(out, primitiveIn(json), parents);
+    writePart(out, primitiveIn(json), walk);
   } else {
     // Check the size first, because listing the keys of a typed array creates a string for every
     // index.
     if (types.isTypedArray(json)) out.expect('"0":0,'.length * json.length);
-    writeProperties(out, json, parents);
+    else if (walk.isStrict) rejectDroppedContents(json);
+    writeProperties(out, json, walk);
+  }
+}
+
+function rejectDroppedContents(json: object): void {
+  // An object that still has a `toJSON` is the result of one, which has chosen its properties.
+  if (types.isProxy(json) || 'toJSON' in json) return;
+  if (kindOf(json) === 'object') rejectHiddenState(json, 'object', toJsonAdvice);
+  else {
+    throw new TypeError(
+      `JSON would drop the contents of ${subjectOf(json)}. Convert it to an array, a string or a ` +
+        'plain object.',
+    );
   }
 }
 
@@ -96,28 +133,35 @@ function primitiveIn(box: object): unknown {
   return types.isBooleanObject(box) ? Boolean.prototype.valueOf.call(box) : 0n;
 }
 
-function writeElements(out: ByteWriter, array: ArrayLike<unknown>, parents: object[]): void {
+function writeElements(out: ByteWriter, array: ArrayLike<unknown>, walk: Walk): void {
   const { length } = array;
   out.expect(2 * length);
   writeAscii(out, '[');
+  const level = walk.parents.push(array) - 1;
   for (let i = 0; i < length; i++) {
+    walk.keys[level] = i;
     if (i > 0) out.uint8(comma);
-    writePart(out, jsonOf(array[i], i), parents);
+    writePart(out, jsonOf(array[i], i), walk);
   }
+  walk.parents.pop();
   writeAscii(out, ']');
 }
 
-function writeProperties(out: ByteWriter, object: object, parents: object[]): void {
+function writeProperties(out: ByteWriter, object: object, walk: Walk): void {
   writeAscii(out, '{');
   const start = out.at;
-  for (const key of Object.keys(object)) {
+  const keys = Object.keys(object);
+  const level = walk.parents.push(object) - 1;
+  for (const key of keys) {
+    walk.keys[level] = key;
     const json = jsonOf((object as Record<string, unknown>)[key], key);
     if (json === undefined) continue;
     if (out.at > start) out.uint8(comma);
     writeString(out, key);
     writeAscii(out, ':');
-    writePart(out, json, parents);
+    writePart(out, json, walk);
   }
+  walk.parents.pop();
   writeAscii(out, '}');
 }
 

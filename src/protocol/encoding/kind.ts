@@ -40,7 +40,11 @@ export function kindOf(value: object): ObjectKind {
   if (types.isSet(value)) return 'set';
   // Check this before `isNativeError`: since Node.js 22, a DOMException is also a native error, but
   // has no own `message` property.
-  if (tag === '[object DOMException]') return 'domException';
+  if (
+    tag === '[object DOMException]' ||
+    (tag !== '[object Object]' && extendsDomException(prototype))
+  )
+    return 'domException';
   if (types.isNativeError(value)) return 'error';
   if (types.isRegExp(value) || prototype === Pattern.prototype) return 'regExp';
   if (types.isArrayBuffer(value)) return 'buffer';
@@ -48,6 +52,15 @@ export function kindOf(value: object): ObjectKind {
   const name = platformClassOf(prototype) ?? (isExotic(value) ? tag.slice(8, -1) : undefined);
   if (name !== undefined) throw new TypeError(`a ${name} has hidden state and cannot be cloned`);
   return 'object';
+}
+
+/** Recognizes a subclass that has a tag of its own, such as `QuotaExceededError`. */
+function extendsDomException(prototype: object | null): boolean {
+  for (let base = prototype; base !== null; base = Object.getPrototypeOf(base)) {
+    if (Object.getOwnPropertyDescriptor(base, Symbol.toStringTag)?.value === 'DOMException')
+      return true;
+  }
+  return false;
 }
 
 function hasKey(value: object): boolean {

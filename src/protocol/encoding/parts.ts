@@ -29,7 +29,7 @@ export function setProperty(object: object, key: string | number, value: unknown
 }
 
 /** Sets a property that is not enumerable, such as the `cause` of an error. */
-export function setHidden(object: object, key: string, value: unknown): void {
+export function setHidden(object: object, key: string | number, value: unknown): void {
   Object.defineProperty(object, key, { ...hidden, value });
 }
 

@@ -25,11 +25,11 @@ function readPart(source: ByteReader, level: number, mark: number = source.uint8
     case 0xc3:
       return true;
     case 0xc4:
-      return source.copy(source.uint8());
+      return source.byteArray(source.uint8());
     case 0xc5:
-      return source.copy(source.uint16());
+      return source.byteArray(source.uint16());
     case 0xc6:
-      return source.copy(source.uint32());
+      return source.byteArray(source.uint32());
     case 0xc7:
       return readExtension(source, source.uint8());
     case 0xd4:

@@ -18,6 +18,7 @@ import { writeWellFormed } from '../text.js';
 import { keysOfArray } from './array-keys.js';
 import type { ByteWriter } from './byte-writer.js';
 import { isDense, kindOf } from './kind.js';
+import type { EncodingRules } from './rules.js';
 
 const plainLevelsMax = 64;
 const int64Min = -(2n ** 63n);
@@ -26,18 +27,19 @@ const uint64Max = 2n ** 64n - 1n;
 
 /**
  * Writes a value if it is plain data. Otherwise returns false, leaving partial output in `out`.
- * Throws the same errors as `kindOf`.
+ * Throws the same errors as `kindOf` and `rules.check`.
  */
-export function writePlain(out: ByteWriter, value: unknown): boolean {
-  return writePart(out, value, undefined, 1);
+export function writePlain(out: ByteWriter, value: unknown, rules: EncodingRules): boolean {
+  return writePart(out, value, { rules, seen: undefined }, 1);
 }
 
-function writePart(
-  out: ByteWriter,
-  value: unknown,
-  seen: Set<object> | undefined,
-  level: number,
-): boolean {
+interface Walk {
+  readonly rules: EncodingRules;
+  /** The objects that have been written. A primitive value needs no set. */
+  seen: Set<object> | undefined;
+}
+
+function writePart(out: ByteWriter, value: unknown, walk: Walk, level: number): boolean {
   switch (typeof value) {
     case 'string':
       return writeString(out, value);
@@ -59,7 +61,7 @@ function writePart(
       out.uint64(value);
       return true;
     case 'object':
-      if (value !== null) return writeObject(out, value, seen ?? new Set(), level);
+      if (value !== null) return writeObject(out, value, walk, level);
       out.uint8(0xc0);
       return true;
     default:
@@ -67,19 +69,24 @@ function writePart(
   }
 }
 
-function writeObject(out: ByteWriter, value: object, seen: Set<object>, level: number): boolean {
+function writeObject(out: ByteWriter, value: object, walk: Walk, level: number): boolean {
+  walk.seen ??= new Set();
+  const { seen } = walk;
   const { size } = seen;
   if (level > plainLevelsMax || seen.add(value).size === size) return false;
-  switch (kindOf(value)) {
+  const kind = kindOf(value);
+  walk.rules.check(value, kind);
+  switch (kind) {
     case 'object':
-      return writeProperties(out, value as Record<string, unknown>, seen, level);
+      return writeProperties(out, value as Record<string, unknown>, walk, level);
     case 'array':
-      return writeElements(out, value as unknown[], seen, level);
+      return writeElements(out, value as unknown[], walk, level);
     case 'date':
       writeDate(out, Date.prototype.getTime.call(value));
       return true;
     case 'view':
       if (!isUint8Array(value) || value.length === 0) return false;
+      out.areBuffers.push(Buffer.isBuffer(value));
       writeBytes(out, value);
       return true;
     default:
@@ -90,7 +97,7 @@ function writeObject(out: ByteWriter, value: object, seen: Set<object>, level: n
 function writeProperties(
   out: ByteWriter,
   object: Record<string, unknown>,
-  seen: Set<object>,
+  walk: Walk,
   level: number,
 ): boolean {
   const keys = Object.keys(object);
@@ -102,17 +109,12 @@ function writeProperties(
     const part = object[key];
     // A getter may have deleted this property.
     if (part === undefined && !Object.hasOwn(object, key)) return false;
-    if (!writePart(out, part, seen, level + 1)) return false;
+    if (!writePart(out, part, walk, level + 1)) return false;
   }
   return true;
 }
 
-function writeElements(
-  out: ByteWriter,
-  array: unknown[],
-  seen: Set<object>,
-  level: number,
-): boolean {
+function writeElements(out: ByteWriter, array: unknown[], walk: Walk, level: number): boolean {
   const { length } = array;
   if (!isDense(keysOfArray(out, array), length)) return false;
   if (length < 16) out.uint8(0x90 | length);
@@ -120,7 +122,7 @@ function writeElements(
   for (let i = 0; i < length; i++) {
     const part = array[i];
     if (part === undefined && !Object.hasOwn(array, i)) return false;
-    if (!writePart(out, part, seen, level + 1)) return false;
+    if (!writePart(out, part, walk, level + 1)) return false;
   }
   return true;
 }

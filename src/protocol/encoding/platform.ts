@@ -78,7 +78,8 @@ function hasNativeMethodsOnly(prototype: object): boolean {
   );
 }
 
-function isNative(method: unknown): boolean {
+/** Whether a function is implemented by the engine, and so has no source text. */
+export function isNative(method: unknown): boolean {
   return Function.prototype.toString.call(method).endsWith('{ [native code] }');
 }
 

@@ -61,11 +61,16 @@ export const mark = {
   resizableBuffer: 22,
   /** An index into `viewNames`, the length in bytes, and the bytes that the view covers. */
   view: 23,
+  /**
+   * An `error` or a `domException` item, and then two lists of properties like that of an `object`:
+   * the hidden ones (`hiddenFieldsOf`), and the enumerable ones. Since data format 8.
+   */
+  errorWithFields: 24,
 } as const;
 
 /**
- * The error classes that are preserved. Any other error is decoded as an `Error`, as in a
- * structured clone.
+ * The error classes that are preserved. Any other error is decoded as an `Error` with the same
+ * `name`.
  */
 export const errorNames: readonly string[] = [
   'Error',

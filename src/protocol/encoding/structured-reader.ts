@@ -14,7 +14,7 @@ import {
   sparseArrayOf,
   viewAt,
 } from './parts.js';
-import { errorNames, mark } from './structured-format.js';
+import { errorNames, mark, viewNames } from './structured-format.js';
 
 export function readStructured(source: ByteReader): unknown {
   return new StructuredReader(source).part(1);
@@ -32,9 +32,8 @@ class StructuredReader {
     this.#source = source;
   }
 
-  part(level: number): unknown {
+  part(level: number, found: number = this.#source.uint8()): unknown {
     const source = this.#source;
-    const found = source.uint8();
     if (found < mark.reference) return readPrimitive(source, found);
     if (found === mark.reference) {
       const object = this.#objects[source.varint()];
@@ -74,6 +73,12 @@ class StructuredReader {
         const name = readString(source);
         return this.#stackAndCause(this.#add(new DOMException(readString(source), name)), level);
       }
+      case mark.errorWithFields: {
+        const inner = source.uint8();
+        if (inner !== mark.error && inner !== mark.domException) throw unknownMark(inner);
+        const error = this.part(level, inner) as object;
+        return this.#properties(this.#properties(error, level, setHidden), level);
+      }
       default:
         return this.#add(readLeaf(source, found));
     }
@@ -84,13 +89,13 @@ class StructuredReader {
     return object;
   }
 
-  #properties(object: object, level: number): object {
+  #properties(object: object, level: number, set = setProperty): object {
     const source = this.#source;
     for (let left = source.varint(); left > 0; left--) {
       const found = source.uint8();
       const isLatin1 = found === mark.latin1;
       const key = isLatin1 ? source.key(source.varint(), 'latin1') : readPrimitive(source, found);
-      setProperty(object, asKey(key), this.part(level + 1));
+      set(object, asKey(key), this.part(level + 1));
     }
     return object;
   }
@@ -145,8 +150,11 @@ function readLeaf(source: ByteReader, found: number): object {
       return source.copy(source.varint()).buffer;
     case mark.resizableBuffer:
       return resizableBufferOf(source.varint(), source.copy(source.varint()));
-    case mark.view:
-      return viewAt(source.uint8(), source.copy(source.varint()));
+    case mark.view: {
+      const position = source.uint8();
+      if (viewNames[position] === 'Uint8Array') return source.byteArray(source.varint());
+      return viewAt(position, source.copy(source.varint()));
+    }
     default:
       throw unknownMark(found);
   }

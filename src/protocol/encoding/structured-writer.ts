@@ -3,9 +3,10 @@
  * uses it for values that are not plain (JSON-like) data, such as maps, sets, errors and circular
  * references.
  *
- * It preserves what a structured clone preserves, with one exception: a typed array or DataView is
- * stored with only its own bytes, never with the rest of an underlying buffer such as a pool. Two
- * views of one buffer therefore no longer share it after decoding.
+ * It preserves what a structured clone preserves, and also the name and fields of an error. Unlike
+ * in a structured clone, a typed array or DataView is stored with only its own bytes, never with the
+ * rest of an underlying buffer such as a pool. Two views of one buffer therefore no longer share it
+ * after decoding.
  */
 
 import * as types from 'node:util/types';
@@ -15,13 +16,17 @@ import { levelsMax } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
 import { bytesOfView, hasElements, kindOf, type ObjectKind, viewNameOf } from './kind.js';
 import { Pattern } from './parts.js';
+import type { EncodingRules } from './rules.js';
 import { errorNames, mark, viewNames } from './structured-format.js';
 import { mapKey, notCloneable, type PathStep } from './value-errors.js';
 
 export class StructuredWriter {
   /** Becomes false once the value is found to contain something that plain data cannot. */
   mayBePlain = true;
+  /** Whether the output has the mark `errorWithFields`. */
+  hasErrorFields = false;
   readonly #out: ByteWriter;
+  readonly #rules: EncodingRules;
   readonly #numbers = new Map<object, number>();
   /**
    * The path to the part being written. It is not unwound when an error is thrown, so the error can
@@ -29,8 +34,9 @@ export class StructuredWriter {
    */
   #path: PathStep[] = [];
 
-  constructor(out: ByteWriter) {
+  constructor(out: ByteWriter, rules: EncodingRules) {
     this.#out = out;
+    this.#rules = rules;
   }
 
   /** Encodes a value. Throws `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE`. */
@@ -60,7 +66,9 @@ export class StructuredWriter {
       throw new RangeError('it has more than 1,000 levels');
     }
     this.#numbers.set(value, this.#numbers.size);
-    this.#object(value, kindOf(value));
+    const kind = kindOf(value);
+    this.#rules.check(value, kind);
+    this.#object(value, kind);
   }
 
   #object(value: object, kind: ObjectKind): void {
@@ -131,11 +139,28 @@ export class StructuredWriter {
   }
 
   #error(error: Error, kind: 'error' | 'domException'): void {
+    const { isFormat8 } = this.#rules;
+    const hidden = isFormat8 ? hiddenFieldsOf(error, kind) : [];
+    const visible = isFormat8 ? Object.keys(error) : [];
+    if (hidden.length + visible.length === 0) {
+      this.#bareError(error, kind);
+      return;
+    }
+    this.hasErrorFields = true;
+    this.#out.uint8(mark.errorWithFields);
+    this.#bareError(error, kind);
+    this.#properties(error, [hidden, hidden.map((key) => Reflect.get(error, key))]);
+    this.#properties(error, this.#read(error, visible));
+  }
+
+  #bareError(error: Error, kind: 'error' | 'domException'): void {
     const out = this.#out;
     const { name, stack } = error;
     out.uint8(mark[kind]);
     if (kind === 'error') {
-      const message = ownValueOf(error, 'message');
+      const inherited =
+        this.#rules.isFormat8 && error.message ? { value: error.message } : undefined;
+      const message = ownValueOf(error, 'message') ?? inherited;
       out.uint8(Math.max(0, errorNames.indexOf(`${name}`)));
       writePrimitive(out, message && `${message.value}`);
     } else {
@@ -158,6 +183,21 @@ export class StructuredWriter {
 type Properties = [keys: string[], parts: unknown[]];
 
 const plainKinds: readonly ObjectKind[] = ['object', 'array', 'date', 'view'];
+
+/**
+ * Returns the names of the properties that describe an error, but are neither enumerable nor
+ * restored by its class: a custom `name`, and the `errors` of an `AggregateError`.
+ */
+export function hiddenFieldsOf(error: Error, kind: 'error' | 'domException'): string[] {
+  if (kind === 'domException') return [];
+  const isNeeded = {
+    name: !errorNames.includes(`${error.name}`),
+    errors: Object.hasOwn(error, 'errors'),
+  };
+  const isHidden = (key: string): boolean =>
+    !Object.getOwnPropertyDescriptor(error, key)?.enumerable;
+  return Object.entries(isNeeded).flatMap(([key, needed]) => (needed && isHidden(key) ? key : []));
+}
 
 /**
  * Returns an own data property. A structured clone omits a message or cause that is inherited or is
@@ -229,6 +269,7 @@ function writeLeaf(out: ByteWriter, value: object, kind: ObjectKind): void {
   } else {
     const name = viewNameOf(value as ArrayBufferView);
     if (!viewNames.includes(name)) throw new TypeError(`balsa does not know a ${name}`);
+    if (name === 'Uint8Array') out.areBuffers.push(Buffer.isBuffer(value));
     out.uint8(mark.view);
     out.uint8(viewNames.indexOf(name));
     writeBytes(out, bytesOfView(value as ArrayBufferView));

@@ -14,6 +14,8 @@
 import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { anyRevision, commandFlag, op } from '../../protocol/command.js';
+import { userRulesFormat } from '../../protocol/encoding/rules.js';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
 import { isExpected } from '../../protocol/expected-value.js';
 import { numberAt, writeNumberLike } from '../../protocol/number.js';
@@ -241,10 +243,14 @@ function hasExpectedValue(contents: Contents, command: BatchReader): boolean {
   const isHash = command.has(commandFlag.expectsHash);
   const stored = records.memory.bytes;
   if (!isHash && stored.compare(bytes, valueEnd, argumentsEnd, start, end) === 0) return true;
-  return isExpected(bytesIn({ bytes: stored, start, end }), {
+  const isOfBalsa = command.has(commandFlag.isOfBalsa);
+  const value = bytesIn({ bytes: stored, start, end });
+  // The client has removed the marks from the expected value.
+  const ignoresMarks = isOfBalsa && command.format >= userRulesFormat;
+  return isExpected(ignoresMarks ? withoutBufferMarks(value) : value, {
     bytes: bytesIn({ bytes, start: valueEnd, end: argumentsEnd }),
     isHash,
-    isOfBalsa: command.has(commandFlag.isOfBalsa),
+    isOfBalsa,
   });
 }
 

@@ -14,6 +14,7 @@ import { tryOrUndefined } from '../../base/errors.js';
 import type { BatchReader } from '../../protocol/batch-reader.js';
 import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { type Codec, codecs } from '../../protocol/codecs.js';
+import { rulesOfFormat } from '../../protocol/encoding/rules.js';
 import { leaseName } from '../../protocol/entry.js';
 import { keyText } from '../../protocol/key-text.js';
 import {
@@ -75,7 +76,7 @@ function recordWith(once: BatchReader, result: RecordedResult): Uint8Array | und
   const codec = codecOf(once);
   return tryOrUndefined(() => {
     const sent = recordIn(codec.decode(once.bytes.subarray(once.keyEnd, once.valueEnd)));
-    return storedRecord({ ...sent, result }, codec, once.argument(2));
+    return storedRecord({ ...sent, result }, codec, once.argument(2), rulesOfFormat(once.format));
   });
 }
 

@@ -171,3 +171,31 @@ onEachStore('without a Keyv, the adapter has has, hasMany and expires', async (t
   t.true((await store.ttl('keyv//later')) < 2 * hourMs);
   t.true(await adapter.deleteMany(['later']));
 });
+
+onEachStore(
+  'without serialization, toJSON is applied and hidden state rejected',
+  async (t, store) => {
+    class User {
+      passwordHash = 'SECRET';
+      toJSON() {
+        return { id: 7 };
+      }
+    }
+    class Money {
+      #cents = 499;
+      get cents() {
+        return this.#cents;
+      }
+    }
+    for (const options of [undefined, { bytesMax: 2 ** 20 }]) {
+      const adapter = new KeyvStore(store, options);
+
+      await adapter.set('k', { value: new User() });
+      await t.throwsAsync(adapter.set('k', { value: new Money() }), {
+        code: 'RAFT_VALUE_NOT_CLONEABLE',
+      });
+
+      t.deepEqual(await adapter.get('k'), { value: { id: 7 } });
+    }
+  },
+);

@@ -20,15 +20,8 @@ class Point {
 }
 
 function copied(value, bytesMax = 2 ** 20) {
-  const packed = pack(value, { bytesMax, onClassLost: () => {} });
+  const packed = pack(value, bytesMax);
   return packed && copyOf(packed);
-}
-
-function captureWarnings(t): string[] {
-  const [{ emitWarning }, warnings] = [process, []];
-  t.teardown(() => Object.assign(process, { emitWarning }));
-  process.emitWarning = (message, { code }) => warnings.push(`${code} ${message}`);
-  return warnings;
 }
 
 const withToJson = (object, toJSON) => Object.defineProperty(object, 'toJSON', { value: toJSON });
@@ -65,7 +58,6 @@ const values = {
 };
 
 test.serial('a miss, a shared load, a hit and a set have the JSON of the original', async (t) => {
-  captureWarnings(t);
   const cache = cacheOf(await storeOf(t));
 
   for (const [key, load] of Object.entries(values)) {
@@ -130,13 +122,25 @@ test('cycles and shared references survive toJSON', (t) => {
   t.is(copy.one, copy.other);
 });
 
-test('a Buffer gets its JSON form only inside the result of toJSON, even if shared', (t) => {
-  const file = { bytes: Buffer.from('hi') };
-  const plain = { bytes: new Uint8Array(file.bytes) };
-  const converted = { id: { bytes: file.bytes.toJSON() }, friend: undefined };
+test('a Buffer stays a Buffer, also inside the result of toJSON', (t) => {
+  const file = { bytes: Buffer.alloc(2 ** 19), plain: Uint8Array.of(1) };
 
-  t.deepEqual(copied([file, new User(file)]), [plain, converted]);
-  t.deepEqual(copied([new User(file), file]), [converted, plain]);
+  // As an array of numbers, the Buffer would exceed the limit of 1 MiB.
+  t.deepEqual(copied(file), file);
+  t.deepEqual(copied(new User(file)), { id: file, friend: undefined });
+});
+
+test('an error keeps its name and its fields, and toJSON is applied to them', (t) => {
+  const error = Object.assign(new AggregateError([new User()], 'no'), {
+    status: 404,
+    by: new User(),
+  });
+  const visible = { id: 7, friend: undefined };
+
+  const copy = copied(error);
+
+  t.like(copy, { name: 'AggregateError', message: 'no', stack: error.stack, errors: [visible] });
+  t.deepEqual({ ...copy }, { status: 404, by: visible });
 });
 
 test('keys of a Map and members of a Set stay distinct if their toJSON results are equal', (t) => {
@@ -190,21 +194,22 @@ test('any mix of instances and JSON data keeps its JSON', (t) => {
   );
 });
 
-test.serial('each class that is lost gets one warning, and a class with toJSON none', async (t) => {
-  const warnings = captureWarnings(t);
-  const cache = cacheOf(await storeOf(t));
-  await cache.set('kept', [new Date(0), new Map([[1, new Float32Array(1)]]), new TypeError('no')]);
-  await cache.set('converted', new User());
-
-  for (const key of 'aab') {
-    const results = await cache.getOrLoad(key, () => [Buffer.alloc(1), new Point()]);
-    t.deepEqual(results, [new Uint8Array(1), { x: 1 }]);
+test.serial('an instance with hidden state and no toJSON is rejected and not cached', async (t) => {
+  class Money {
+    #cents = 499;
+    get cents() {
+      return this.#cents;
+    }
   }
+  const cache = cacheOf(await storeOf(t));
+  const rejection = { code: 'RAFT_VALUE_NOT_CLONEABLE', message: /^value\.id .*Money.*toJSON\(\)/ };
 
-  await cache.set('failure', Object.assign(new RangeError('no'), { status: 404 }));
+  await t.throwsAsync(cache.set('k', { id: new Money() }), rejection);
+  await t.throwsAsync(
+    cache.getOrLoad('k', () => new User(new Money())),
+    rejection,
+  );
 
-  t.is(warnings.length, 3);
-  t.regex(warnings[2], /^BALSA_CACHE_CLASS_LOST .*"RangeError"/);
-  t.regex(warnings[0], /^BALSA_CACHE_CLASS_LOST .* Buffer /);
-  t.regex(warnings[1], /^BALSA_CACHE_CLASS_LOST .*"Point"/);
+  t.is(await cache.get('k'), undefined);
+  t.deepEqual(await cache.getOrLoad('k', () => [new Point()]), [{ x: 1 }]);
 });

@@ -21,7 +21,8 @@ const makers = {
   buffer: bytes,
   bytes: (serial, length) => new Uint8Array(bytes(serial, length)),
   json: (serial, length) => ({ list: [1.5, null, { is: true }], text: text(serial, length) }),
-  cloned: (serial, length) => new Map([[new Date(serial), [-0, 7n, text(serial, length)]]]),
+  cloned: (serial, length) =>
+    new Map([[new Date(serial), [-0, 7n, Buffer.of(1), text(serial, length)]]]),
   number: (serial) => serial,
   falsy: (serial) => [null, false, 0, '', Number.NaN, Buffer.alloc(0)][serial % 6],
   undefined: () => undefined,

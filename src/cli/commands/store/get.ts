@@ -49,7 +49,7 @@ A type that JSON cannot represent is printed as {"$balsa":TYPE,"value":VALUE}:
   Map           an array of [key, value] pairs
   Set           an array of the members
   RegExp        [source, flags]
-  Uint8Array    the bytes in base64; likewise ArrayBuffer and its other views
+  Uint8Array    the bytes in base64; likewise Buffer, ArrayBuffer and other views
   undefined     null
   Boxed         the primitive inside a wrapper object such as new String('a')
   Object        the [name, value] pairs of an object that has its own $balsa property

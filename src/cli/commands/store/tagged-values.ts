@@ -38,6 +38,7 @@ const constructors: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
     Object: (pairs: Pairs) => Object.fromEntries(pairs),
     Boxed: (primitive: unknown) => Object(primitive),
     ArrayBuffer: bufferOfBase64,
+    Buffer: (text: string) => Buffer.from(text, 'base64'),
     ...Object.fromEntries(
       [
         ...[DataView, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array],

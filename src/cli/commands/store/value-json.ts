@@ -14,8 +14,8 @@ import { boundedText, digitsOf, type Write } from '../../../base/print/text-buff
 import { printable } from '../../../base/runtime/printable.js';
 import { mapOutsideStrings } from '../../../lab/text/scanning.js';
 import { bufferOf } from '../../../protocol/bytes.js';
-import { isDense } from '../../../protocol/encoding/kind.js';
-import { isValueTag } from '../../../protocol/value.js';
+import { isDense, viewNameOf } from '../../../protocol/encoding/kind.js';
+import { isValueTag } from '../../../protocol/encoding/tags.js';
 
 export const tagProperty = '$balsa';
 
@@ -117,7 +117,13 @@ class JsonWriter {
     else if (kind === 'Boxed') this.part(value.valueOf());
     else if (value instanceof Error) {
       const { name, message, stack, cause } = value;
-      this.#properties({ name, message, stack, ...('cause' in value && { cause }) });
+      this.#properties({
+        name,
+        message,
+        stack,
+        ...('cause' in value && { cause }),
+        ...(value as object),
+      });
     } else if (Array.isArray(value)) {
       if (kind) this.#pairs([...Object.entries(value), ['length', value.length]]);
       else this.#list(value);
@@ -185,7 +191,7 @@ function jsonOfLeaf(value: object): string | undefined {
   if (types.isRegExp(value)) return tagged('RegExp', JSON.stringify([value.source, value.flags]));
   if (types.isArrayBuffer(value)) return tagged('ArrayBuffer', base64(new Uint8Array(value)));
   if (!ArrayBuffer.isView(value)) return undefined;
-  const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  const kind = Buffer.isBuffer(value) ? 'Buffer' : viewNameOf(value);
   return tagged(kind, base64(new Uint8Array(value.buffer, value.byteOffset, value.byteLength)));
 }
 

@@ -12,6 +12,7 @@ import { anyKey, keyBytes } from '../../../api/key-range.js';
 import type { KeyRange, Store, Value } from '../../../api/store.js';
 import type { SizeLimits } from '../../../api/write-limits.js';
 import { describe, optionError } from '../../../base/options/options.js';
+import { plainBytesOf } from '../../../protocol/bytes.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import type { OpenedStore } from '../namespace.js';
 
@@ -70,7 +71,9 @@ export class LevelSpace {
   storeValue(value: Buffer): Value {
     checkValueSize({ byteLength: value.length, valueBytesMax: this.limits.valueBytesMax });
     if (this.#codec !== 'bytes' && isUtf8(value)) return value.toString();
-    return this.#codec === 'json' ? { base64: value.toString('base64') } : Buffer.from(value);
+    return this.#codec === 'json'
+      ? { base64: value.toString('base64') }
+      : plainBytesOf(Buffer.from(value));
   }
 
   levelValue(value: Value): Buffer {

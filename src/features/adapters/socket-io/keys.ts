@@ -5,8 +5,10 @@
  *     socket.io/NAMESPACE/v1/server/ID         a server's presence key, attached to its lease
  *     socket.io/NAMESPACE/v1/frame/ID/SERIAL   a frame: a batch of its messages, with a TTL
  */
+
 import type { CodecName } from '../../../api/codec.js';
 import type { Value } from '../../../api/store.js';
+import { plainBytesOf } from '../../../protocol/bytes.js';
 import { prefixOf } from '../namespace.js';
 
 /** The value of a server's presence key, which reports its progress. */
@@ -51,7 +53,7 @@ export class Keys {
 
 /** Converts a frame to a store value: Base64 text if the store holds JSON, and otherwise bytes. */
 export function frameToValue(frame: Buffer, codec: CodecName): Value {
-  return codec === 'json' ? frame.toString('base64') : frame;
+  return codec === 'json' ? frame.toString('base64') : plainBytesOf(frame);
 }
 
 export function valueToFrame(value: Value): Buffer {

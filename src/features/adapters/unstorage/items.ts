@@ -7,11 +7,13 @@
  *
  * If the driver has a `bytesMax`, it keeps the same `Item` objects in a size-limited cache instead.
  */
+
 import { isAnyArrayBuffer } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { infoOf } from '../../../api/write-limits.js';
 import { describe, optionError } from '../../../base/options/options.js';
 import { wallClockMs } from '../../../base/time/clock.js';
+import { bufferOf, plainBytesOf } from '../../../protocol/bytes.js';
 import { valueTooLarge } from '../../../protocol/encoding/value-errors.js';
 import {
   type CacheNames,
@@ -75,7 +77,7 @@ export class Items implements PlainEntries<Item>, WatchedKeys {
 
   async write(key: string, item: Item, ttlMs: number): Promise<boolean> {
     const { store, codec, valueBytesMax } = this.opened;
-    const content = (item.text ?? item.bytes) as string | Buffer;
+    const content = (item.text ?? item.bytes) as string | Uint8Array;
     if (content.length > valueBytesMax) {
       throw valueTooLarge({ byteLength: Buffer.byteLength(content), valueBytesMax });
     }
@@ -84,7 +86,7 @@ export class Items implements PlainEntries<Item>, WatchedKeys {
     const stored: Item = {
       ...(isHashed(name) && { key }),
       ...item,
-      ...(isBase64 && { bytes: content.toString('base64') }),
+      ...(isBase64 && { bytes: bufferOf(content).toString('base64') }),
     };
     const value = jsonToValue(stored, codec, valueBytesMax);
     await store.set(this.prefix + name, value, expiryAfter(ttlMs));
@@ -146,7 +148,7 @@ export function itemOf({ value, ttlMs }: Write): Item {
   const expiry = expiryAfter(ttlMs);
   const updatedAt = Math.floor(wallClockMs());
   return {
-    ...(typeof value === 'string' ? { text: value } : { bytes: value }),
+    ...(typeof value === 'string' ? { text: value } : { bytes: plainBytesOf(value) }),
     updatedAt,
     ...(expiry.ttlMs !== undefined && { expiresAt: updatedAt + expiry.ttlMs }),
   };

@@ -9,10 +9,11 @@ import { isUint8Array } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { bufferOf } from '../../../protocol/bytes.js';
+import { customToJsonOf } from '../../../protocol/encoding/hidden-state.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { isWellFormed } from '../../../protocol/text.js';
 import { decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.js';
-import { applyToJson, customToJsonOf, type ToJsonOptions } from './to-json.js';
+import { applyToJson } from '../../shared/to-json.js';
 
 /**
  * How a payload is decoded:
@@ -38,18 +39,18 @@ const jsonLevelsMax = 32;
 
 /**
  * Serializes a value after applying its `toJSON` methods. Returns `undefined` if the value is
- * certain to exceed `options.bytesMax`, or if its `toJSON` returns `undefined`. Throws
+ * certain to exceed `bytesMax`, or if its `toJSON` returns `undefined`. Throws
  * `RAFT_VALUE_NOT_CLONEABLE` if the value cannot be serialized.
  */
-export function pack(value: Value, options: ToJsonOptions): Packed | undefined {
+export function pack(value: Value, bytesMax: number): Packed | undefined {
   try {
-    const packed = packSimple(value, options.bytesMax);
+    const packed = packSimple(value, bytesMax);
     if (packed) return packed;
-    const copy = applyToJson(value, options);
+    const copy = applyToJson(value, bytesMax);
     if (copy === undefined) return undefined;
-    const { kind, payload } = packSimple(copy, options.bytesMax) ?? {
+    const { kind, payload } = packSimple(copy, bytesMax) ?? {
       kind: 'v',
-      payload: valueToBytes(copy, options.bytesMax),
+      payload: valueToBytes(copy, bytesMax),
     };
     return { kind, payload, isLossless: false };
   } catch (error) {

@@ -13,6 +13,7 @@
  * A record with a text payload is one string. With a binary payload it is the pair
  * `[header, bytes]`.
  */
+import { plainBytesOf } from '../../../protocol/bytes.js';
 import { nowMs } from '../../shared/ambient.js';
 import { readBase36, toBase36 } from './keys.js';
 import type { Payload, ValueKind } from './payload.js';
@@ -67,7 +68,7 @@ const noLinks: Links = {};
 export function recordOf({ kind, expiresAt, links, payload }: RecordContent): StoredRecord {
   const fixed = noPage + toBase36(expiresAt, timeDigits) + kind;
   const header = `${fixed}${links ? JSON.stringify(links) : ''}\n`;
-  return typeof payload === 'string' ? header + payload : [header, payload];
+  return typeof payload === 'string' ? header + payload : [header, plainBytesOf(payload)];
 }
 
 /**

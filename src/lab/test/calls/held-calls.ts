@@ -3,11 +3,14 @@
  * they are sent. Later calls may overtake them, as the store's API contract allows. Only writes to
  * the same key keep their order, so a write also waits for any held write to one of its keys.
  */
+
 import { AsyncResource } from 'node:async_hooks';
 import { type Codec, codecs } from '../../../api/codec.js';
 import { isPlain } from '../../../base/options/fields.js';
 import type { Clock } from '../../../base/time/clock.js';
+import { fingerprintRules } from '../../../protocol/encoding/rules.js';
 import type { Value } from '../../../protocol/value.js';
+import { valueToBytes } from '../../../protocol/value.js';
 import type { Step } from './call.js';
 import { itemsOf, rowOf } from './call-table.js';
 
@@ -114,7 +117,8 @@ function copy(arg: unknown): unknown {
 
 /** Copies one option. Locks and signals are passed by reference, because their identity matters. */
 function copyField(name: string, field: unknown): unknown {
-  if (name === 'fingerprint') return codecs.balsa.decode(codecs.balsa.encode(field));
+  if (name === 'fingerprint')
+    return codecs.balsa.decode(valueToBytes(field, Infinity, fingerprintRules));
   if (Array.isArray(field)) return [...field];
   return name === 'once' || field instanceof Uint8Array ? copy(field) : field;
 }

@@ -9,8 +9,7 @@ import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize } from 'node:v8';
 import { tryOrUndefined } from '../../../base/errors.js';
-import { type Value, valueToBytes } from '../../../protocol/value.js';
-import { decodeArgument } from '../../../state-machine/machine-host.js';
+import { decodeValue, type Value, valueToBytes } from '../../../protocol/value.js';
 import { valueText } from '../calls/call.js';
 
 /**
@@ -44,7 +43,7 @@ export function replyOf(call: () => Value): Reply {
 }
 
 export function decode(bytes: Buffer): Value {
-  return decodeArgument(bytes, 0, bytes.length);
+  return decodeValue(bytes, 0, bytes.length);
 }
 
 /** Describes what a call did, as in `returned 3`. */

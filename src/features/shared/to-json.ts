@@ -1,71 +1,64 @@
 /**
- * Applies `toJSON` throughout a value before the value is cached.
+ * Applies `toJSON` throughout a value before the cache, the queue or an adapter stores it.
  *
- * The codec stores an object's own fields and drops its class. Without this step, a cached ORM row
- * would expose the fields that its `toJSON` hides. Unlike a JSON round trip, this step keeps the
- * built-in types that the codec can store, such as `Date`, `Map` and `bigint`.
+ * The store rejects an object with a `toJSON`, because it cannot know which form its only copy should
+ * have. A cached row or a job's data is a message about data that lives elsewhere, so its JSON form
+ * is the intended one. Unlike a JSON round trip, this step keeps the built-in types that the codec
+ * can store, such as `Date`, `Map`, `Buffer` and `bigint`.
  */
-import { isDate, isProxy } from 'node:util/types';
-import type { Value } from '../../../api/store.js';
-import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
-import { keysOfArray } from '../../../protocol/encoding/array-keys.js';
-import { levelsMax } from '../../../protocol/encoding/byte-reader.js';
-import { kindOf, type ObjectKind } from '../../../protocol/encoding/kind.js';
+import { isProxy } from 'node:util/types';
+import type { Value } from '../../api/store.js';
+import { isRaftError, tryOrUndefined } from '../../base/errors.js';
+import { keysOfArray } from '../../protocol/encoding/array-keys.js';
+import { levelsMax } from '../../protocol/encoding/byte-reader.js';
+import {
+  customToJsonOf,
+  rejectHiddenState,
+  toJsonAdvice,
+} from '../../protocol/encoding/hidden-state.js';
+import { kindOf, type ObjectKind } from '../../protocol/encoding/kind.js';
+import { errorOf, setHidden, setProperty } from '../../protocol/encoding/parts.js';
+import { errorNames } from '../../protocol/encoding/structured-format.js';
+import { hiddenFieldsOf } from '../../protocol/encoding/structured-writer.js';
 import {
   checkValueSize,
   mapKey,
   notCloneable,
   type PathStep,
-} from '../../../protocol/encoding/value-errors.js';
-
-export interface ToJsonOptions {
-  /** The size limit of the encoded value. */
-  readonly bytesMax: number;
-  /** Called with the class name of each instance that has no `toJSON` and loses its class. */
-  readonly onClassLost: (name: string) => void;
-}
-
-type ToJson = (this: object, key: string) => unknown;
-
-const preservedClassNames =
-  /^(?:Object|Map|Set|Date|RegExp|Number|String|Boolean|BigInt|DataView|ArrayBuffer|(?:\w+\d(?:Clamped)?)?Array|(?:Eval|Range|Reference|Syntax|Type|URI)?Error)$/;
-
-/** The codec preserves these types, so a `toJSON` on their prototypes is not applied. */
-const builtInPrototypes: readonly object[] = [Date, Buffer, Array, Map, Set, RegExp, Error].map(
-  ({ prototype }) => prototype,
-);
+} from '../../protocol/encoding/value-errors.js';
+import { valueToBytes } from '../../protocol/value.js';
 
 /**
  * Returns a copy of `value` in which each object with a custom `toJSON` is replaced by the result
  * of that method. Dates, byte arrays and other objects without children are shared with the
  * original.
  *
- * Throws `RAFT_VALUE_NOT_CLONEABLE` if a `toJSON` or a getter throws, and `RAFT_VALUE_TOO_LARGE` as
+ * Throws `RAFT_VALUE_NOT_CLONEABLE` if a `toJSON` or a getter throws, or if an object has hidden
+ * state and no `toJSON`. Throws `RAFT_VALUE_TOO_LARGE` as
  * soon as the result is certain to exceed `bytesMax`.
  */
-export function applyToJson(value: Value, options: ToJsonOptions): Value {
-  return new Copier(options).copyRoot(value);
+export function applyToJson(value: Value, bytesMax: number): Value {
+  return new Copier(bytesMax).copyRoot(value);
 }
 
-/** Returns the `toJSON` method of an object, unless the codec's copy serializes the same way. */
-export function customToJsonOf(object: object): ToJson | undefined {
-  const { toJSON } = object as { toJSON?: ToJson };
-  if (typeof toJSON !== 'function') return undefined;
-  // A date may come from another realm, or its subclass may only override `toISOString`.
-  if (isDate(object) && Object.getPrototypeOf(object) !== Date.prototype) {
-    const plainDate = new Date(Date.prototype.getTime.call(object));
-    return toJSON.call(object, '') === plainDate.toJSON() ? undefined : toJSON;
+/**
+ * Encodes the result of `applyToJson` with the `balsa` codec. Most values have no `toJSON`, so the
+ * copy is made only if the codec rejects the value itself.
+ */
+export function encodeWithToJson(value: Value, bytesMax: number): Uint8Array {
+  try {
+    return valueToBytes(value, bytesMax);
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_VALUE_NOT_CLONEABLE')) throw error;
+    return valueToBytes(applyToJson(value, bytesMax), bytesMax);
   }
-  return builtInPrototypes.some((one) => Reflect.get(one, 'toJSON') === toJSON)
-    ? undefined
-    : toJSON;
 }
 
 class Copier {
-  readonly #options: ToJsonOptions;
+  readonly #bytesMax: number;
   /**
-   * The copy of each object, so that cycles and shared references are preserved. Buffers and errors
-   * are copied differently inside the result of a `toJSON`, so those copies are kept apart.
+   * The copy of each object, so that cycles and shared references are preserved. Functions are
+   * dropped only inside the result of a `toJSON`, so those copies are kept apart.
    */
   readonly #plainCopies = new Map<object, unknown>();
   readonly #resultCopies = new Map<object, unknown>();
@@ -77,8 +70,8 @@ class Copier {
   /** The number of `toJSON` results that enclose the current part. */
   #resultDepth = 0;
 
-  constructor(options: ToJsonOptions) {
-    this.#options = options;
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
   }
 
   copyRoot(value: Value): Value {
@@ -101,14 +94,6 @@ class Copier {
     this.#partCount += 1;
     this.#checkSize(0);
     const toJSON = isObject(part) && customToJsonOf(part);
-    // The codec turns a nested `Buffer` into a `Uint8Array`, which has a different JSON form.
-    // Applications rely on that in plain data, but the result of a `toJSON` must keep its JSON
-    // form.
-    if (!toJSON && this.#resultDepth > 0 && Buffer.isBuffer(part)) {
-      this.#partCount += part.length;
-      this.#checkSize(0);
-      return part.toJSON();
-    }
     if (!toJSON) return this.#copy(part);
     const results = this.#results.get(part) ?? new Map<string, unknown>();
     this.#results.set(part, results);
@@ -133,13 +118,9 @@ class Copier {
     }
     const kind = kindBehindProxy(part);
     if (kind === undefined) return part;
-    const className = String(Object.getPrototypeOf(part)?.constructor?.name ?? 'Object');
-    // The codec drops the properties that were added to an error, although JSON includes them.
-    const hasErrorFields = kind === 'error' && Object.keys(part).length > 0;
-    if (hasErrorFields || !preservedClassNames.test(className))
-      this.#options.onClassLost(className);
-    if (kind === 'object' || (hasErrorFields && this.#resultDepth > 0))
-      return this.#copyProperties(part, {}, Object.keys(part));
+    // A `toJSON` that returns `this` has chosen the visible properties.
+    if (!this.#results.has(part) && !isProxy(part)) rejectHiddenState(part, kind, toJsonAdvice);
+    if (kind === 'object') return this.#copyProperties(part, {}, Object.keys(part));
     if (kind === 'array') return this.#copyArray(part as unknown[]);
     if (kind === 'map') return this.#copyMap(part);
     if (kind === 'set') return this.#copySet(part);
@@ -148,7 +129,7 @@ class Copier {
   }
 
   #copyArray(array: unknown[]): object {
-    const limit = { bytesMax: this.#options.bytesMax, expect: this.#checkSize };
+    const limit = { bytesMax: this.#bytesMax, expect: this.#checkSize };
     const keys = keysOfArray(limit, array);
     return this.#copyProperties(array, Object.assign([], { length: array.length }), keys);
   }
@@ -159,9 +140,7 @@ class Copier {
       this.#path.push({ parent: source, key });
       const value = this.#convert(Reflect.get(source, key), key);
       this.#path.pop();
-      // An assignment to `__proto__` would change the prototype.
-      if (key !== '__proto__') (copy as Record<string, unknown>)[key] = value;
-      else Object.defineProperty(copy, key, { value, ...ordinaryProperty });
+      setProperty(copy, key, value);
     }
     return copy;
   }
@@ -185,17 +164,21 @@ class Copier {
     return copy;
   }
 
-  /** The only child of an error that the codec stores is its `cause`. */
   #copyError(error: Error, kind: 'error' | 'domException'): object {
-    const cause: unknown = Object.getOwnPropertyDescriptor(error, 'cause')?.value;
-    if (!isObject(cause)) return error;
     const { name, message, stack } = error;
     const copy =
       kind === 'error'
-        ? Object.assign(new Error(message), { name })
+        ? errorOf(errorNames.includes(name) ? name : 'Error')
         : new DOMException(message, name);
     this.#copies.set(error, copy);
-    return Object.assign(copy, { stack, cause: this.#convertChild(error, 'cause', cause) });
+    const described = ['message', 'cause'].filter(
+      (key) => Object.hasOwn(error, key) || Reflect.get(error, key),
+    );
+    for (const key of [...described, ...hiddenFieldsOf(error, kind)]) {
+      setHidden(copy, key, this.#convertChild(error, key, Reflect.get(error, key)));
+    }
+    setHidden(copy, 'stack', stack);
+    return this.#copyProperties(error, copy, Object.keys(error));
   }
 
   #convertChild(parent: object, key: unknown, child: unknown): unknown {
@@ -208,11 +191,9 @@ class Copier {
   /** Throws if the parts so far, at one byte each, and `moreBytes` exceed the size limit. */
   readonly #checkSize = (moreBytes: number): void => {
     const byteLength = this.#partCount + moreBytes;
-    checkValueSize({ byteLength, valueBytesMax: this.#options.bytesMax });
+    checkValueSize({ byteLength, valueBytesMax: this.#bytesMax });
   };
 }
-
-const ordinaryProperty = { enumerable: true, writable: true, configurable: true } as const;
 
 /**
  * Two objects can have the same `toJSON` result, such as two dates for one instant. Wrapping the

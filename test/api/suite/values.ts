@@ -1,0 +1,175 @@
+/** A value comes back as it was given, or the write is rejected. */
+import { type Fact, until } from './stage.js';
+
+class User {
+  id = 7;
+  passwordHash = 'SECRET';
+  toJSON() {
+    return { id: this.id };
+  }
+}
+
+class Money {
+  currency = 'EUR';
+  #cents: number;
+  constructor(cents: number) {
+    this.#cents = cents;
+  }
+  get cents() {
+    return this.#cents;
+  }
+}
+
+const code = 'RAFT_VALUE_NOT_CLONEABLE';
+
+const writes = {
+  set: (store, value) => store.set('a', value),
+  setMany: (store, value) => store.setMany(Object.entries({ b: 1, a: value })),
+  cas: (store, value) => store.cas('a', undefined, value),
+  'expected value': (store, value) => store.cas('a', value, 1),
+  atomic: (store, value) => store.atomic().set('b', 1).set('a', value).commit(),
+  transaction: (store, value) => store.transaction((tx) => tx.set('a', value)),
+};
+
+/** Each wraps a byte array, so that the value has another tag. */
+const shapes = [
+  (bytes) => bytes,
+  (bytes) => ({ files: [bytes] }),
+  (bytes) => new Map([['file', bytes]]),
+  (bytes) => [Uint8Array.of(1), bytes],
+];
+
+export function testValues(fact: Fact): void {
+  fact(
+    'each write rejects an instance with private fields, and names its path',
+    async (t, { store }) => {
+      for (const [name, write] of Object.entries(writes)) {
+        const writing = async () => await write(store, { prices: [new Money(499)] });
+
+        const error = await t.throwsAsync(writing, { code, message: /Money.*plain object/ }, name);
+        t.like(error.details, { outcome: 'rejected', path: 'value.prices[0]' }, name);
+      }
+      t.is(await store.count(), 0);
+    },
+  );
+
+  fact(
+    'each write rejects an instance with a toJSON',
+    async (t, { store }) => {
+      for (const [name, write] of Object.entries(writes)) {
+        const writing = async () => await write(store, { user: new User() });
+
+        await t.throwsAsync(
+          writing,
+          { code, message: /^value\.user .*result of toJSON\(\)/ },
+          name,
+        );
+      }
+      t.is(await store.count(), 0);
+    },
+    'anyValue',
+  );
+
+  fact(
+    'a Buffer comes back as a Buffer from every read, and a Uint8Array stays one',
+    async (t, { store }) => {
+      const changes = store.watch('a')[Symbol.asyncIterator]();
+      for (const shape of shapes) {
+        for (const value of [Buffer.from('hi'), Uint8Array.of(104, 105)].map(shape)) {
+          await store.set('a', value);
+
+          t.deepEqual(await store.get('a'), value);
+          t.deepEqual(await store.getMany(['a']), [value]);
+          t.deepEqual(await store.transaction((tx) => tx.get('a')), value);
+          t.deepEqual((await store.cas('a', 0, 1)).entry?.value, value);
+          t.deepEqual((await until(changes, 'a'))[0]?.changes[0]?.value, value);
+        }
+      }
+      await changes.return?.();
+    },
+    'anyValue',
+  );
+
+  fact(
+    'cas matches equal bytes of either class, also when it sends a hash',
+    async (t, { store }) => {
+      // Two values of the larger size do not fit into one batch.
+      for (const length of [2, 2 ** 19 - 32]) {
+        const [buffer, plain] = [Buffer.alloc(length, 1), new Uint8Array(length).fill(1)];
+        for (const shape of shapes) {
+          for (const [stored, expected] of [
+            [buffer, plain],
+            [plain, buffer],
+            [buffer, buffer],
+          ]) {
+            await store.set('a', shape(stored));
+
+            t.false((await store.cas('a', shape(Buffer.alloc(length, 2)), 0)).succeeded);
+            t.true((await store.cas('a', shape(expected), shape(stored))).succeeded);
+            t.true(
+              (await store.cas('a', shape(expected), shape(stored), { ttlMs: 60_000 })).succeeded,
+            );
+          }
+        }
+      }
+    },
+    'anyValue',
+  );
+
+  fact(
+    'an error comes back with its name and its fields',
+    async (t, { store }) => {
+      const error = Object.assign(new Error('gone'), {
+        name: 'HttpError',
+        code: 'E_GONE',
+        status: 410,
+      });
+      await store.set('a', { error });
+
+      const found = (await store.get('a')).error;
+
+      t.like(found, { name: 'HttpError', message: 'gone', code: 'E_GONE', status: 410 });
+      t.true((await store.cas('a', { error: found }, 1)).succeeded);
+    },
+    'anyValue',
+  );
+
+  fact(
+    'a repeat with the other class of bytes counts as the same write',
+    async (t, { store, supports }) => {
+      if (!supports.namedWrites) return t.pass();
+      for (const [at, shape] of shapes.entries()) {
+        const [buffer, plain] = [Buffer.from('hi'), Uint8Array.of(104, 105)].map(shape);
+        const first = await store.set('a', buffer, { once: `set ${at}` });
+        const run = (fingerprint) =>
+          store.transaction(() => buffer, { once: { key: `tx ${at}`, fingerprint } });
+        await run(buffer);
+
+        t.deepEqual(await store.set('a', plain, { once: `set ${at}` }), first);
+        t.deepEqual(await run(plain), buffer);
+      }
+    },
+    'anyValue',
+  );
+
+  fact(
+    'a kept result or a fingerprint with hidden state is rejected before the commit',
+    async (t, { store }) => {
+      const run = async (result, fingerprint) =>
+        await store.transaction(
+          (tx) => {
+            tx.increment('runs');
+            return result;
+          },
+          { once: { key: 'order', fingerprint } },
+        );
+
+      await t.throwsAsync(run(new User(), 1), { code });
+      await t.throwsAsync(run(new Money(1), 1), { code });
+      await t.throwsAsync(run(1, new Money(1)), { code });
+      t.is(await store.get('runs'), undefined);
+      t.is(await run(1, new User()), 1, 'a hash exposes nothing');
+    },
+    'namedWrites',
+  );
+}

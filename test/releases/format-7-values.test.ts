@@ -1,0 +1,102 @@
+/** What the values of data format 8 must not change for the processes and logs of format 7. */
+import test from 'ava';
+import { codecs } from '../../src/api/codec.js';
+import { BalsaLevel } from '../../src/features/adapters/level/index.js';
+import { frameToValue } from '../../src/features/adapters/socket-io/keys.js';
+import { itemOf } from '../../src/features/adapters/unstorage/items.js';
+import { openCache } from '../../src/features/cache/index.js';
+import { openQueue } from '../../src/features/queue/index.js';
+import { onceRange, openStore } from '../../src/index.js';
+import { isFormat8Tag } from '../../src/protocol/encoding/tags.js';
+import { recordIn } from '../../src/protocol/once-record.js';
+import { MachineHost } from '../../src/state-machine/machine-host.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { ready } from '../client/conversation.js';
+import { apply, clock, set } from '../protocol/batches.js';
+
+const bytes = Buffer.of(0xff, 0);
+const plain = Uint8Array.of(0xff, 0);
+const isNew = (value: unknown): boolean => isFormat8Tag(codecs.balsa.encode(value)[0]);
+
+test('the records of the features and of idempotency keys have no new tag', async (t) => {
+  await using store = await openStore({ threads: 0, size: 1 });
+  const cache = openCache(store, 'c', { bytesMax: 2 ** 24 });
+  await cache.set('small', bytes);
+  await cache.set('chunks', Buffer.alloc(2 ** 20));
+  await openQueue(store, 'q').add({ id: 1 });
+  await new BalsaLevel(store, { valueEncoding: 'buffer' }).put('k', bytes);
+  await store.set('a', 1, { once: 'set' });
+  await store.increment('a', 1, { once: { key: 'increment', fingerprint: bytes } });
+  await store.cas('a', 0, 1, { once: 'failure' });
+  await store.transaction(() => 1, { once: 'transaction' });
+
+  for await (const { key, value } of store.entries()) t.false(isNew(value), key);
+  t.is(await store.count(onceRange), 4);
+  for await (const { value } of store.entries(onceRange)) {
+    t.false(isNew(value) || isNew(recordIn(value)));
+  }
+  t.false(isNew(frameToValue(bytes, 'balsa')));
+  t.false(isNew(itemOf({ value: bytes, ttlMs: Infinity })));
+});
+
+test('an old host gets no value with a new tag, and the other calls of the tick succeed', async (t) => {
+  await using cluster = await ready({ hostFormat: () => 7 });
+  const { client } = cluster;
+  const codeOf = (call: Promise<unknown>) =>
+    call.then(
+      () => 'done',
+      ({ code }) => code,
+    );
+  const calls = [
+    client.set('a', plain),
+    client.set('b', { bytes }),
+    client.cas('b', undefined, bytes),
+    client
+      .atomic()
+      .set('c', 1)
+      .set('b', Object.assign(new Error('x'), { code: 'E' }))
+      .commit(),
+    client.cas('a', bytes, 'swapped'),
+  ].map(codeOf);
+  await cluster.settle();
+  const reading = client.getMany(['a', 'b', 'c']);
+  await cluster.settle();
+
+  t.deepEqual(await Promise.all(calls), ['done', ...Array(3).fill('RAFT_WRONG_MACHINE'), 'done']);
+  t.deepEqual(await reading, ['swapped', undefined, undefined]);
+});
+
+test('entries of format 7 have the results that they had in that release', (t) => {
+  const results = [bytes, Object.defineProperty({ a: 1 }, 'toJSON', { value: () => 0 })];
+  const machine = { apply: (at: number) => results[at], snapshot: () => bytes };
+  const commands = [
+    ...[0, 1].map((value) => ({ kind: 'command', key: '', value })),
+    set('a', bytes),
+    { kind: 'cas', key: 'a', expected: plain, value: 1 },
+  ];
+
+  const [old, current] = [7, 8].map((rules) => {
+    const state = new StateMachine({}, { machines: new Map([['', new MachineHost(machine)]]) });
+    apply(state, 1, {
+      commands: [{ ...clock('run'), value: { rules, machines: [['', '', '']] } }],
+    });
+    return apply(state, 2, { commands });
+  });
+
+  t.like(old, [
+    { result: plain },
+    { result: { a: 1 } },
+    { outcome: 'ok' },
+    { outcome: 'mismatch' },
+  ]);
+  t.like(current, [
+    { result: bytes },
+    { outcome: 'result-lost' },
+    { outcome: 'ok' },
+    { outcome: 'ok' },
+  ]);
+  t.deepEqual(
+    [old, current].map(([{ result }]) => Buffer.isBuffer(result)),
+    [false, true],
+  );
+});
