@@ -223,8 +223,8 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /**
    * Resolves to the remaining time to live of a key, or of its lease, in milliseconds. The result
-   * is `Infinity` if the key does not expire, and `undefined` if it does not exist. On etcd the
-   * resolution is one second.
+   * is `Infinity` if the key does not expire, and `undefined` if it does not exist. On etcd it
+   * can be up to 256 ms too low, or a second for a key that is attached to a lease.
    */
   ttl(key: Key, options?: Omit<ReadOptions, 'revision'>): Promise<number | undefined>;
 

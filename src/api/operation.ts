@@ -103,6 +103,8 @@ export interface PageQuery extends KeySpan {
   readonly needsLease?: boolean;
   /** Whether to leave the values encoded, so that each entry is a `RawEntry`. Default false. */
   readonly isRaw?: boolean;
+  /** The `latestAtMs` of the page from which this query took its revision. */
+  readonly latestAtMs?: number | undefined;
 }
 
 export interface Page {
@@ -116,4 +118,11 @@ export interface Page {
    * it.
    */
   readonly count: number;
+  /**
+   * When the revision was the latest, on the store's clock. etcd deletes expired keys late, so the
+   * call's later pages need this time to omit the keys that had expired by then.
+   */
+  readonly latestAtMs?: number;
+  /** Whether the page omits such a key, and a newer revision no longer has it. Default false. */
+  readonly isOutdated?: boolean;
 }

@@ -50,15 +50,24 @@ export async function* pagesOf(
   const isReverse = call.reverse;
   let { revision, limit: left } = call;
   let rest = span;
+  let latestAtMs: number | undefined;
   using hold = holder?.hold(revision);
   for (;;) {
     const limit = Math.min(left, bounds.pageEntriesMax);
-    const query = { start: rest.start, end: rest.end, limit, isReverse, revision, what };
+    const query = {
+      start: rest.start,
+      end: rest.end,
+      limit,
+      isReverse,
+      revision,
+      what,
+      latestAtMs,
+    };
     const page = await readPage(query, call);
     left -= page.entries.length;
     const last = page.entries.at(-1);
     const isLast = !page.hasMore || last === undefined || left <= 0;
-    revision = page.revision;
+    ({ revision, latestAtMs } = page);
     // A caller that passed a revision may want to watch from it after the last entry, so keep the
     // hold in that case.
     if (isLast && call.revision === 0) hold?.[Symbol.dispose]();

@@ -436,21 +436,27 @@ export abstract class StoreMethods implements BalsaStore {
     return (await this.readPage(query, call)).entries[0];
   }
 
-  async #valuesAt(spans: readonly KeySpan[], call: CheckedRead): Promise<unknown[]> {
+  async #valuesAt(
+    spans: readonly KeySpan[],
+    call: CheckedRead,
+    latestAtMs?: number,
+  ): Promise<unknown[]> {
     const values: unknown[] = [];
     let { revision } = call;
+    let isOutdated = false;
     while (values.length < spans.length) {
       // Read one key first, to learn the revision at which to read the others.
       const count = revision === 0 ? 1 : this.common.bounds.parallelReadsMax;
       const pages = await Promise.all(
         spans
           .slice(values.length, values.length + count)
-          .map((span) => this.readPage(oneEntry(span, revision), call)),
+          .map((span) => this.readPage({ ...oneEntry(span, revision), latestAtMs }, call)),
       );
       values.push(...pages.map(({ entries }) => entries[0]?.value));
-      revision = pages[0]?.revision ?? revision;
+      ({ revision, latestAtMs } = pages[0] as Page);
+      isOutdated ||= pages.some((page) => page.isOutdated);
     }
-    return values;
+    return isOutdated ? await this.#valuesAt(spans, call, latestAtMs) : values;
   }
 
   #pages(

@@ -5,6 +5,7 @@
  */
 import type { Metadata } from '@grpc/grpc-js';
 import { type Clock, systemClock, timeoutClock } from '../base/time/clock.js';
+import { wallOffsetMs } from '../base/time/thread-time.js';
 import { Dialer } from './connection/dialer.js';
 import { loadGrpc } from './connection/grpc.js';
 import { type EtcdLimits, etcdLimits } from './limits.js';
@@ -16,6 +17,8 @@ export interface EtcdEnvironment {
   readonly clock: Clock;
   /** The clock for timeouts, which stops while the process is frozen. */
   readonly limitClock: Clock;
+  /** Returns the wall clock time minus the time of `clock`. */
+  readonly wallOffsetMs: () => number;
   readonly limits: EtcdLimits;
   /** The newest revision that this thread's stores have seen of each etcd, by its addresses. */
   readonly seen: Map<string, NewestRevision>;
@@ -38,6 +41,7 @@ export async function loadEnvironment(): Promise<EtcdEnvironment> {
   return {
     clock: systemClock,
     limitClock: timeoutClock,
+    wallOffsetMs,
     limits: etcdLimits,
     seen,
     dialerOf: (address, options) => new Dialer(grpc, address, options),

@@ -49,7 +49,8 @@ const wrongPort =
 /** The names of the etcd errors that the store recognizes. */
 export type EtcdErrorName =
   | ('badToken' | 'noUser' | 'badUser' | 'denied' | 'authOff')
-  | ('tooLarge' | 'tooMany' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound')
+  | ('tooLarge' | 'tooMany' | 'invalid' | 'compacted' | 'future')
+  | ('leaseNotFound' | 'leaseExists')
   | ('busy' | 'noLeader' | 'learner' | 'full' | 'corrupt');
 
 /**
@@ -103,6 +104,7 @@ const etcdErrors: Readonly<Record<EtcdErrorName, ErrorPattern>> = {
     code: 'RAFT_LEASE_ENDED',
     advice: 'The lease has expired or was revoked. Create a new one.',
   },
+  leaseExists: { text: /^lease already exists$/, code: 'RAFT_OVERLOADED' },
   busy: {
     text: /^too many requests$/,
     code: 'RAFT_OVERLOADED',

@@ -28,7 +28,7 @@ export function spanFrom(first: Uint8Array, last: Uint8Array): EtcdSpan {
 }
 
 /** Whether a span can contain only its first key. */
-function isOneKey({ key, rangeEnd }: EtcdSpan): boolean {
+export function isOneKey({ key, rangeEnd }: EtcdSpan): boolean {
   if (rangeEnd.length === 0) return true;
   if (rangeEnd.length !== key.length + 1 || rangeEnd.at(-1) !== 0) return false;
   return Buffer.compare(key, rangeEnd.subarray(0, -1)) === 0;

@@ -74,8 +74,8 @@ export interface EtcdLimits {
   readonly firstCheckMs: number;
   /** An empty lease with less time left than this is not worth checking or revoking. */
   readonly shortLeaseMs: number;
-  /** The most keys moved to another lease in one request. Each key takes a nested transaction. */
-  readonly movesMax: number;
+  /** The most keys checked for expiry, or deleted as expired, in one request. */
+  readonly expiredDeletesMax: number;
 
   // ── empty leases ──
   /** Once this many empty leases are waiting, the next scan of the prefix starts immediately. */
@@ -160,7 +160,7 @@ export const etcdLimits: EtcdLimits = {
   leasesMax: 16_384,
   firstCheckMs: 2_000,
   shortLeaseMs: 60_000,
-  movesMax: 100,
+  expiredDeletesMax: 100,
   emptyLeasesMax: 4_096,
   closingKeysMax: 4_096,
   scanFirstKeys: 256,

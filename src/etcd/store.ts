@@ -11,6 +11,7 @@
  *     watches         Watch        watches/   streams that resume after a failure
  *     leases          EtcdLease    leases/    leases that renew themselves
  *     keys with TTL   TtlLeases    leases/    leases shared by keys that expire together
+ *     expired keys      Expiry       leases/    treated as missing before etcd deletes them
  *     locks           EtcdLocks    locks/     fair locks, compatible with `etcdctl lock`
  *
  * `KeySpace` maps the application's keys to etcd keys. Every request then goes through `Connection`
@@ -53,6 +54,7 @@ import { changeOf, type EntryDecoding } from './entry.js';
 import { type EtcdEnvironment, loadEnvironment } from './environment.js';
 import { etcdErrorIn } from './failure.js';
 import { KeySpace } from './key-space.js';
+import { windowOf } from './leases/expiry-window.js';
 import { EtcdLease, grantLease } from './leases/lease.js';
 import { TtlLeases } from './leases/ttl-leases.js';
 import { EtcdLocks } from './locks/locks.js';
@@ -254,14 +256,17 @@ export class EtcdStore extends StoreMethods {
     const call = checkOption(this.common.options.call, '', options);
     const { ttl } = await this.#connection.call('leaseTimeToLive', { id: leaseId }, call);
     // etcd rounds the TTL down to whole seconds, and reports -1 for a lease that is gone.
-    return Math.max(0, ttl + 1) * 1_000;
+    const leftMs = Math.max(0, ttl + 1) * 1_000;
+    return Math.min(leftMs, this.#timeUntil(windowOf(leaseId)?.toMs ?? Infinity));
   }
 
   /**
-   * Returns a lease's remaining time for `store.ttl`. Unlike `timeLeftOf`, this rounds down to
-   * whole seconds, so the result is already 0 during the lease's last second.
+   * Returns a lower bound on a lease's remaining time, for `store.ttl`. Unless the lease's id holds
+   * its expiry time, this is in whole seconds, and already 0 during the lease's last second.
    */
   protected override async timeLeft(leaseId: api.LeaseId, call: CheckedCall): Promise<number> {
+    const window = windowOf(leaseId);
+    if (window) return this.#timeUntil(window.fromMs);
     const { ttl } = await this.#connection.call('leaseTimeToLive', { id: leaseId }, call);
     return Math.max(0, ttl) * 1_000;
   }
@@ -331,7 +336,7 @@ export class EtcdStore extends StoreMethods {
    */
   async #write(
     operations: readonly StoreOperation[],
-    call: CheckedCall,
+    call: CommitCall,
   ): Promise<Omit<Written, 'sums'>> {
     const space = this.#space;
     const range = operations.find(
@@ -342,6 +347,12 @@ export class EtcdStore extends StoreMethods {
     const guards = operations.filter((one) => one !== range);
     if (guards.length > 0) return await deletion.runGuarded(guards, space.span(range.span));
     return { ...(await deletion.run(space.span(range.span))), succeeded: true, entries: [] };
+  }
+
+  /** Returns the whole milliseconds until a wall clock time, or 0 if it has passed. */
+  #timeUntil(wallMs: number): number {
+    const nowMs = this.common.clock.nowMs() + this.#connection.wallOffsetMs();
+    return Math.max(0, Math.floor(wallMs - nowMs));
   }
 
   get #decoding(): EntryDecoding {

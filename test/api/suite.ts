@@ -14,6 +14,7 @@ import { testAtomic } from './suite/atomic.js';
 import { testCalls } from './suite/calls.js';
 import { testConditions } from './suite/conditions.js';
 import { testDestructuring } from './suite/destructuring.js';
+import { testExpiredKeys } from './suite/expired-keys.js';
 import { testExpiry } from './suite/expiry.js';
 import { testFences } from './suite/fences.js';
 import { testHistory } from './suite/history.js';
@@ -83,6 +84,7 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testWatches(fact, longFact);
   testLeases(fact);
   testExpiry(fact);
+  testExpiredKeys(fact);
   testLocks(fact);
   testFences(fact);
   testOnce(fact);

@@ -294,26 +294,6 @@ test.serial(
   },
 );
 
-test.serial('a lease that was revoked early does not keep the timers busy', async (t) => {
-  const etcd = new NotedEtcd();
-  let timers = 0;
-  const setTimer = (delayMs: number, callback: () => void) => {
-    timers += 1;
-    return etcd.clock.setTimer(Math.max(1, delayMs), callback);
-  };
-  const client = etcd.client({ clock: { nowMs: () => etcd.clock.nowMs(), setTimer } });
-  // The write is so slow that its lease needs a renewal, which finds that revoked.
-  client.hazards.add((way, method) => (way === 'reply' && method === 'put' ? 1_500 : 0));
-  etcd.intercept = (method, { id }) => void (method === 'leaseKeepAlive' && etcd.revoke(id));
-  await etcd.set(client.store(), 'a', monthMs);
-  timers = 0;
-
-  await etcd.pass(10_000);
-
-  t.is(etcd.calls['leaseKeepAlive'], 1);
-  t.true(timers < 10, `${timers} timers`);
-});
-
 test.serial('a store that closes revokes its empty leases, and no others', async (t) => {
   const etcd = new NotedEtcd(listsNoKeys);
   const store = etcd.open();

@@ -1,5 +1,4 @@
 /** Keys with `ttlMs` share leases of etcd, and never end early. Empty leases are revoked. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf, inShort, until } from '../api/suite/stage.js';
@@ -118,53 +117,6 @@ for (const exactlyOnce of [false, true]) {
   );
 }
 
-// The lease has 2 s. After the stall it is still valid, or gone.
-soakWithEtcd('a key has its whole time, however long its write has stalled', async (t) => {
-  const livesMs = [1_200, 2_900].map(async (stallMs) => {
-    const { relay, store } = await behindRelay(t, { prefix: `${t.title}/${stallMs}/` });
-    const watch = store.watch('code');
-    const passed = relay.next(/Put/, async (one) => {
-      const pass = await one.delay();
-      await sleep(stallMs);
-      pass();
-      return performance.now();
-    });
-    await store.set('code', 'sent', { ttlMs: 1_500 });
-    for await (const { changes } of watch) if (changes[0].type === 'delete') break;
-    return performance.now() - (await passed);
-  });
-
-  for (const lifeMs of await Promise.all(livesMs)) t.true(lifeMs >= 1_500, `${lifeMs} ms`);
-});
-
-soakWithEtcd('a key that lands on a lease that is over gets another one', async (t) => {
-  const { relay, store } = await behindRelay(t);
-  const over = encode('LeaseTimeToLiveResponse', { header: { revision: 1 }, ttl: 0 });
-  void relay.next(/LeaseTimeToLive/, (one) => one.answer(over));
-  const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
-  const writing = relay.next(/Txn/, (one) => one.delay());
-  const before = await leasesOf(await etcd());
-  const written = store.setMany(
-    keys.map((key) => [key, 1]),
-    { ttlMs: 1_500 },
-  );
-  const pass = await writing;
-  const [first] = (await leasesOf(await etcd())).filter((id) => !before.includes(id));
-  // The store takes it for over. etcd does not, so that this test has no race with it.
-  for (const endMs = performance.now() + 2_000; performance.now() < endMs; await sleep(50)) {
-    await ask(await etcd(), 'lease/keepalive', leaseNamed(first));
-  }
-
-  pass();
-  await written;
-  await revoke(first).catch(() => undefined);
-
-  t.deepEqual(
-    await store.getMany(keys),
-    keys.map(() => 1),
-  );
-});
-
 /** etcd 3.4 and 3.5 answer like this while a put is under way. */
 function listingNoKeys(one: Exchange): unknown {
   if (one.method !== 'LeaseTimeToLive') return one.pass();
@@ -232,7 +184,7 @@ soakWithEtcd(
     await store.set('taken', 2, { ...long, ifAbsent: true });
     await store.set('deleted', 1, { ttlMs: 3 * long.ttlMs });
     await store.delete('deleted');
-    const held = relay.next(/Put/, async (one) => {
+    const held = relay.next(/Txn/, async (one) => {
       const deliver = await one.hold();
       one.fail(14, 'upstream reset');
       return deliver;

@@ -101,16 +101,18 @@ soak(
     const { etcd, store } = await twoStores();
     const patient = etcd.client().store({ retry: true });
     await etcd.until(store.set('a', 1, { ttlMs: 2_000 }));
+    await etcd.until(store.set('kept', 1));
     const mend = etcd.corrupt();
     await etcd.pass(10_000);
 
     const calls = [() => patient.set('b', 1), () => store.lock('l'), () => store.delete('a')];
     for (const call of calls) t.is(await etcd.until(codeOf(call)), 'RAFT_STORAGE_CORRUPT');
-    t.is(await etcd.until(store.get('a')), 1);
+    t.deepEqual(await etcd.until(store.getMany(['a', 'kept'])), [undefined, 1]);
+    t.truthy(etcd.keys.get('a'));
     mend();
     await etcd.pass(1_000);
 
-    t.is(await etcd.until(patient.get('a')), undefined);
+    t.falsy(etcd.keys.get('a'));
   },
 );
 
@@ -123,26 +125,31 @@ soak(
 
     await etcd.pass(2_000 + 1_400 + 500);
 
-    t.is(await etcd.until(store.count()), 0);
+    t.is(etcd.leases.all.size, 0);
   },
 );
 
-test.serial('the TTL of a key runs from its write, however late that comes', async (t) => {
-  for (const lateMs of [500, 2_500, 2_900, 3_020, 4_000]) {
-    const { etcd, client, store } = await twoStores();
-    let writes = 0;
-    client.hazards.add((way, method) => {
-      if (way !== 'request' || method !== 'put') return 0;
-      writes += 1;
-      return writes === 1 ? lateMs : 0;
-    });
+test.serial(
+  'a TTL runs from the call, or starts again if the write outlasts its lease',
+  async (t) => {
+    for (const [lateMs, leftMs] of [
+      [500, 1_500],
+      [4_000, 2_000],
+    ]) {
+      const { etcd, client, store } = await twoStores();
+      let writes = 0;
+      client.hazards.add((way, method) => {
+        if (way !== 'request' || method !== 'txn') return 0;
+        writes += 1;
+        return writes === 1 ? lateMs : 0;
+      });
 
-    await etcd.until(store.set('a', 1, { ttlMs: 2_000 }));
-    await etcd.pass(1_950);
+      await etcd.until(store.set('a', 1, { ttlMs: 2_000 }));
 
-    t.truthy(etcd.keys.get('a'), `${lateMs} ms`);
-  }
-});
+      t.is(Math.round((await etcd.until(store.ttl('a'))) / 10) * 10, leftMs);
+    }
+  },
+);
 
 soak('a waiter whose lease is gone does not get the lock (etcd-io/etcd #11456)', async (t) => {
   const { etcd, client, store, other } = await twoStores();

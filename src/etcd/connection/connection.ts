@@ -56,6 +56,8 @@ export const cleanUpCall: CheckedCall = { ...checkCall };
 
 export class Connection {
   readonly clock: Clock;
+  /** Returns the wall clock time minus the time of `clock`. */
+  readonly wallOffsetMs: () => number;
   readonly limits: EtcdLimits;
   readonly restores: RestoreCheck;
   readonly renewals: Renewals;
@@ -76,6 +78,7 @@ export class Connection {
   ) {
     const { clock, limits } = environment;
     this.clock = clock;
+    this.wallOffsetMs = environment.wallOffsetMs;
     this.limits = limits;
     this.retry = options.retry;
     this.#requestTimeoutMs = Math.max(options.requestTimeoutMs, attemptTimeoutMs);
@@ -95,6 +98,11 @@ export class Connection {
   /** The newest Raft term that a response from etcd has reported. */
   get raftTerm(): number {
     return this.#raftTerm;
+  }
+
+  /** Whether etcd is known to include the leases in a keys-only read. */
+  get listsLeases(): boolean {
+    return this.#members.chosen?.listsLeases === true;
   }
 
   /**

@@ -52,6 +52,8 @@ export class EtcdMember {
   readonly address: string;
   /** The member's id in etcd, known once it has responded to a status request. */
   id: string | undefined;
+  /** Whether the member has reported a version whose keys-only reads include the leases. */
+  listsLeases = false;
   readonly login: Login;
   readonly watches: WatchPool;
   readonly #clock: Clock;

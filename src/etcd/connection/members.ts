@@ -192,6 +192,7 @@ function probeResultOf(status: ResponseOf<'status'>, member: EtcdMember): ProbeR
     return { member, problem: problemOf(member, 'RAFT_WRONG_SERVER', why), isPermanent: true };
   }
   if (compareTo(version, newestMinor) > 0) warnOf(version);
+  member.listsLeases = compareTo(version, 7) < 0;
   if (isLearner) {
     const why = 'is a learner, which does not serve clients. Put a voting member in the URL.';
     return { member, problem: problemOf(member, 'RAFT_NOT_LEADER', why) };

@@ -145,6 +145,11 @@ export function leaseIs(key: Uint8Array, lease: LeaseId): Outgoing<'Compare'> {
   return { target: target.lease, key, lease };
 }
 
+/** Holds if every key in the span has no lease, or one with a lower id. */
+export function leaseBelow(span: EtcdSpan, lease: LeaseId): Outgoing<'Compare'> {
+  return { ...span, target: target.lease, result: result.less, lease };
+}
+
 /** Holds if no key in the span was created after `revision`. */
 export function notCreatedAfter(span: EtcdSpan, revision: number): Outgoing<'Compare'> {
   const createRevision = revision + 1;

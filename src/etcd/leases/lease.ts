@@ -26,25 +26,20 @@ export interface Grant {
   readonly endMs: number;
 }
 
-/** Grants a lease without renewing it. etcd counts TTLs in whole seconds, and grants at least 2. */
+/**
+ * Grants a lease without renewing it. etcd counts TTLs in whole seconds, and grants at least 2. It
+ * chooses the id unless `wantedId` is given.
+ */
 export async function grantLease(
   connection: Connection,
   { ttlMs, ...call }: CheckedCall & { readonly ttlMs: number },
+  wantedId?: LeaseId,
 ): Promise<Grant> {
   const beganMs = connection.clock.nowMs();
-  // Retrying is safe. If a response is lost, nobody knows that lease's id and it simply expires.
-  const { id, ttl } = await connection.call('leaseGrant', { ttl: Math.ceil(ttlMs / 1_000) }, call);
+  // Retrying is safe. If a response is lost, nobody uses that lease and it simply expires.
+  const request = { ttl: Math.ceil(ttlMs / 1_000), id: wantedId };
+  const { id, ttl } = await connection.call('leaseGrant', request, call);
   return { id, ttlMs: ttl * 1_000, endMs: beganMs + ttl * 1_000 };
-}
-
-/**
- * Resets a lease to its full TTL. Resolves to its new expiry time, or to 0 if it is already gone.
- */
-export async function renewLease(connection: Connection, id: LeaseId): Promise<number> {
-  const beganMs = connection.clock.nowMs();
-  const { leases } = await connection.call('leaseKeepAlive', { leases: [{ id }] }, backgroundCall);
-  const ttl = leases[0]?.ttl ?? 0;
-  return ttl > 0 ? beganMs + ttl * 1_000 : 0;
 }
 
 /** Revokes a lease, which deletes its keys. Succeeds if the lease is already gone. */

@@ -1,90 +1,56 @@
 /**
  * Implements the `ttlMs` option of writes on etcd, where a key can expire only through a lease.
  * etcd expires at most 1,000 leases per second, so keys that expire at about the same time share
- * one.
+ * one. Its id holds the window in which they expire (`expiry-window.ts`).
  *
- *     lease   |------------------------------|
  *     key a    |--------------------------|
  *     key b      |--------------------------|
- *     key c      |~~~~~~|--------------------------|     slow write, so the lease is renewed
+ *     window                              |----|
+ *     lease     |----------------------------------------|     whole seconds
  *
- * A lease's TTL runs from its grant, but a key's TTL should run from its write, which comes later.
- * `take` therefore provides a lease with a safety margin. If a write takes longer than the margin,
- * `prolong` renews the lease, or moves the keys to another one.
+ * A key's TTL runs from the moment at which its write takes the lease.
  */
 import type { CheckedCall } from '../../api/call-options.js';
-import type { LeaseId } from '../../api/store.js';
 import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
-import { leaseIs } from '../connection/transaction-parts.js';
+import { etcdErrorIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
-import { backgroundCall, grantLease, renewLease } from './lease.js';
-import { marginMs, TtlLease, TtlPool } from './ttl-pool.js';
+import { leaseIdOf, widthFor, widthsMs } from './expiry-window.js';
+import { backgroundCall, grantLease } from './lease.js';
+import { TtlLease, TtlPool } from './ttl-pool.js';
+
+/**
+ * A store that has granted no lease for this long uses the narrowest window, because it probably
+ * has no keys to share it.
+ */
+const quietMs = 1_000;
+/** If a lease takes this long to obtain, as during an outage, the TTL starts again afterwards. */
+const slowMs = 1_000;
 
 export class TtlLeases {
   readonly #connection: Connection;
   readonly #pool: TtlPool;
-  /** etcd's minimum lease TTL, learned when it grants more than was requested. */
-  #grantedMsMin = 0;
+  #lastGrantMs = Number.NEGATIVE_INFINITY;
+  /** Starts at an arbitrary number, so that stores rarely choose the same lease id. */
+  #serial: number;
 
   constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
     this.#pool = new TtlPool(connection, space);
+    this.#serial = Math.floor(Math.abs(connection.clock.nowMs()) * 1_000);
   }
 
   /**
-   * Returns a shared or new lease for the keys of a write that starts now. The caller must
+   * Returns a shared or new lease for `keys` keys of a write that starts now. The caller must
    * increment the lease's `ended` when the write has finished.
    */
-  async take(
-    ttlMs: number,
-    keys: readonly Uint8Array[],
-    remaining: () => CheckedCall,
-  ): Promise<TtlLease> {
-    const nowMs = this.#connection.clock.nowMs();
-    const wantedMs = Math.ceil((ttlMs + 2 * marginMs) / 1_000) * 1_000;
-    const grantedMs = Math.max(wantedMs, this.#grantedMsMin);
-    const shared = this.#pool.find(nowMs + ttlMs + marginMs, nowMs + grantedMs);
-    if (shared) {
-      shared.taken += 1;
-      shared.keys += keys.length;
-      // An empty id means that etcd has not granted the lease yet.
-      if (shared.id === '') await this.#waitFor(shared, remaining());
-      if (shared.id !== '') return shared;
-      shared.ended += 1;
-    }
-    const lease = new TtlLease(this.#connection.clock.nowMs(), grantedMs);
-    lease.taken = 1;
-    lease.keys = keys.length;
-    this.#pool.add(lease);
-    const granting = this.#grant(lease, grantedMs, remaining);
-    lease.granting = granting.catch(() => this.#pool.forget(lease));
-    await granting;
-    return lease;
-  }
-
-  /**
-   * Whether the lease would expire less than `ttlMs` from now, and so too early for a key just
-   * written.
-   */
-  expiresTooSoon(lease: TtlLease, ttlMs: number): boolean {
-    return lease.endMs < this.#connection.clock.nowMs() + ttlMs;
-  }
-
-  /** Ensures that the keys of a slow write live for their full TTL from now. Never rejects. */
-  async prolong(lease: TtlLease, ttlMs: number, keys: readonly Uint8Array[]): Promise<void> {
-    const nowMs = this.#connection.clock.nowMs();
-    try {
-      // An expired lease still accepts keys until etcd revokes it, but it cannot be renewed.
-      const secondsLeft = lease.endMs > nowMs + marginMs ? 1 : await this.#secondsLeftOf(lease.id);
-      if (secondsLeft <= 0) await this.#move(keys, lease, ttlMs);
-      while (secondsLeft > 0 && lease.endMs < nowMs + ttlMs) {
-        lease.renewing ??= this.#renew(lease);
-        if (!(await lease.renewing)) return;
-      }
-    } catch {
-      // The write itself succeeded. If etcd has lost its leader, the next leader renews all leases.
-    }
+  async take(ttlMs: number, keys: number, remaining: () => CheckedCall): Promise<TtlLease> {
+    const { clock } = this.#connection;
+    const beganMs = clock.nowMs();
+    const lease = await this.#take(ttlMs, keys, remaining);
+    if (clock.nowMs() < beganMs + slowMs) return lease;
+    lease.ended += 1;
+    return await this.#take(ttlMs, keys, remaining);
   }
 
   /** Stops tracking a lease, so that no further write uses it. */
@@ -95,6 +61,37 @@ export class TtlLeases {
   /** Resolves when the leases that are known to be empty have been revoked. Never rejects. */
   async close(): Promise<void> {
     await this.#pool.close();
+  }
+
+  async #take(ttlMs: number, keys: number, remaining: () => CheckedCall): Promise<TtlLease> {
+    const shared = this.#pool.find(this.#expiryOf(ttlMs), ttlMs);
+    if (shared) {
+      shared.taken += 1;
+      shared.keys += keys;
+      // An empty id means that etcd has not granted the lease yet.
+      if (shared.id === '') await this.#waitFor(shared, remaining());
+      if (shared.id !== '') return shared;
+      shared.ended += 1;
+    }
+    const nowMs = this.#connection.clock.nowMs();
+    const widthMs = nowMs < this.#lastGrantMs + quietMs ? widthFor(ttlMs) : widthsMs[0];
+    const fromMs = Math.floor(this.#expiryOf(ttlMs));
+    const grantedMs = Math.ceil((ttlMs + widthMs) / 1_000) * 1_000;
+    const lease = new TtlLease(nowMs, grantedMs, { fromMs, toMs: fromMs + widthMs });
+    lease.taken = 1;
+    lease.keys = keys;
+    this.#lastGrantMs = nowMs;
+    this.#pool.add(lease);
+    const granting = this.#grant(lease, grantedMs, remaining);
+    lease.granting = granting.catch(() => this.#pool.forget(lease));
+    if (await granting) return lease;
+    this.#pool.forget(lease);
+    return await this.#take(ttlMs, keys, remaining);
+  }
+
+  /** Returns the wall clock time at which a TTL that starts now runs out. */
+  #expiryOf(ttlMs: number): number {
+    return this.#connection.clock.nowMs() + this.#connection.wallOffsetMs() + ttlMs;
   }
 
   /**
@@ -111,43 +108,23 @@ export class TtlLeases {
     await deadline.race(Promise.resolve(granting)).catch(() => undefined);
   }
 
-  async #grant(lease: TtlLease, ttlMs: number, remaining: () => CheckedCall): Promise<void> {
-    const granted = await grantLease(this.#connection, { ...remaining(), ttlMs });
-    if (granted.ttlMs > ttlMs) this.#grantedMsMin = granted.ttlMs;
-    lease.id = granted.id;
-    lease.endMs = granted.endMs;
-  }
-
-  /** Renews a lease. Resolves to false if it is already gone. */
-  async #renew(lease: TtlLease): Promise<boolean> {
-    try {
-      lease.endMs = await renewLease(this.#connection, lease.id);
-      return lease.endMs > 0;
-    } finally {
-      lease.renewing = undefined;
+  /**
+   * Asks etcd for the lease. Resolves to false if all ids that it tried are in use. Such a lease
+   * can't be shared, because the store that granted it revokes it when it finds it empty.
+   */
+  async #grant(lease: TtlLease, ttlMs: number, remaining: () => CheckedCall): Promise<boolean> {
+    for (let tries = 0; tries < 4; tries += 1) {
+      this.#serial += 1;
+      const id = leaseIdOf(lease.window, this.#serial);
+      try {
+        const granted = await grantLease(this.#connection, { ...remaining(), ttlMs }, id);
+        lease.id = granted.id;
+        lease.endMs = granted.endMs;
+        return true;
+      } catch (error) {
+        if (etcdErrorIn(error) !== 'leaseExists') throw error;
+      }
     }
-  }
-
-  async #secondsLeftOf(id: LeaseId): Promise<number> {
-    return (await this.#connection.call('leaseTimeToLive', { id }, backgroundCall)).ttl;
-  }
-
-  /** Attaches the keys to another lease, if they are still attached to `from`. */
-  async #move(keys: readonly Uint8Array[], from: TtlLease, ttlMs: number): Promise<void> {
-    const to = await this.take(ttlMs, keys, () => backgroundCall);
-    const moves = keys.map((key) => {
-      const success = [{ put: { key, ignoreValue: true, lease: to.id } }];
-      return { txn: { compare: [leaseIs(key, from.id)], success } };
-    });
-    let isMoved = false;
-    while (moves.length > 0) {
-      const success = moves.splice(0, this.#connection.limits.movesMax);
-      const { responses } = await this.#connection.call('txn', { success }, backgroundCall);
-      isMoved ||= responses.some(({ txn }) => txn?.succeeded);
-    }
-    to.isWritten = true;
-    // `to.ended` is deliberately not incremented: a duplicate of these requests may still be in
-    // flight.
-    if (isMoved && this.expiresTooSoon(to, ttlMs)) await this.prolong(to, ttlMs, keys);
+    return false;
   }
 }

@@ -11,21 +11,16 @@
 
 import type { LeaseId } from '../../api/store.js';
 import type { Timer } from '../../base/time/clock.js';
-import { wallOffsetMs } from '../../base/time/thread-time.js';
 import type { Connection } from '../connection/connection.js';
 import type { KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import { EmptyLeases, listsNoKey } from './empty-leases.js';
+import { type ExpiryWindow, widthFor, widthsMs } from './expiry-window.js';
 import { revokeLease } from './lease.js';
 
 /**
- * The extra time that a shared lease must have beyond a key's TTL, to cover the write's latency.
- */
-export const marginMs = 200;
-
-/**
- * The fraction of its TTL during which a lease accepts new keys. It is small because a renewal or a
- * new leader resets the TTL, which delays expiry by the lease's age.
+ * The fraction of its TTL during which a lease accepts new keys. It is small because a new leader
+ * resets the TTL, which delays the deletion of the keys by the lease's age.
  */
 const sharedPart = 1 / 20;
 const sharedMs = { min: 1_000, max: 600_000 } as const;
@@ -38,7 +33,6 @@ export class TtlLease {
   id: LeaseId = '';
   /** Resolves when the grant has succeeded, failed or been abandoned. */
   granting: Promise<unknown> | undefined;
-  renewing: Promise<boolean> | undefined;
   /** The earliest time at which the lease can expire, on the local clock. */
   endMs: number;
   /**
@@ -57,15 +51,17 @@ export class TtlLease {
   readonly beganMs: number;
   /** The time until which further writes may join the lease. */
   readonly sharedUntilMs: number;
-  /** The number of the time slot (`marginMs` long) in which the lease was first due to expire. */
-  readonly slot: number;
+  /** The period in which the lease's keys expire. */
+  readonly window: ExpiryWindow;
+  readonly slot: string;
 
-  constructor(beganMs: number, grantedMs: number) {
+  constructor(beganMs: number, grantedMs: number, window: ExpiryWindow) {
     const { min, max } = sharedMs;
     this.beganMs = beganMs;
     this.endMs = beganMs + grantedMs;
     this.sharedUntilMs = beganMs + Math.min(max, Math.max(min, grantedMs * sharedPart));
-    this.slot = slotOf(this.endMs);
+    this.window = window;
+    this.slot = slotOf(window.fromMs, window.toMs - window.fromMs);
   }
 }
 
@@ -75,9 +71,8 @@ export class TtlPool {
   readonly #empty: EmptyLeases;
   /** All tracked leases, oldest first. */
   readonly #all = new Set<TtlLease>();
-  /** For each time slot (`marginMs` long), the newest lease that expires in it. */
-  readonly #slots = new Map<number, TtlLease>();
-  #wallOffsetMs = wallOffsetMs();
+  /** For each time slot (`slotOf`), the newest lease whose window begins in it. */
+  readonly #slots = new Map<string, TtlLease>();
 
   constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
@@ -86,23 +81,24 @@ export class TtlPool {
   }
 
   /**
-   * Finds a lease that expires between `fromMs` and `toMs`, and is neither too old nor too full to
-   * share.
+   * Finds a lease for a key that expires at the wall clock time `expiryMs`, `ttlMs` from now. The
+   * lease is neither too old nor too full to share.
    */
-  find(fromMs: number, toMs: number): TtlLease | undefined {
-    // The monotonic clock stops while the machine is suspended, but leases keep running. Stop
-    // sharing the existing leases if the wall clock has jumped ahead.
-    const offsetMs = wallOffsetMs();
-    if (offsetMs > this.#wallOffsetMs + marginMs / 2) this.#slots.clear();
-    this.#wallOffsetMs = offsetMs;
+  find(expiryMs: number, ttlMs: number): TtlLease | undefined {
     const nowMs = this.#connection.clock.nowMs();
-    const { leaseKeysMax } = this.#limits;
-    // Count from 0, because the slot numbers of an absurdly long TTL are not exact integers.
-    for (let back = 0; back <= slotOf(toMs) - slotOf(fromMs); back += 1) {
-      const lease = this.#slots.get(slotOf(toMs) - back);
-      if (lease === undefined || nowMs > lease.sharedUntilMs || lease.keys >= leaseKeysMax)
-        continue;
-      if (lease.endMs >= fromMs && lease.endMs <= toMs) return lease;
+    const fits = (lease: TtlLease): boolean =>
+      lease.window.fromMs <= expiryMs &&
+      expiryMs <= lease.window.toMs &&
+      // If the wall clock was set back, the window fits although the lease ends too soon.
+      lease.endMs >= nowMs + ttlMs &&
+      nowMs <= lease.sharedUntilMs &&
+      lease.keys < this.#limits.leaseKeysMax;
+    for (const widthMs of widthsMs) {
+      if (widthMs > widthFor(ttlMs)) break;
+      for (const fromMs of [expiryMs, expiryMs - widthMs]) {
+        const lease = this.#slots.get(slotOf(fromMs, widthMs));
+        if (lease && fits(lease)) return lease;
+      }
     }
     return undefined;
   }
@@ -177,6 +173,7 @@ export class TtlPool {
   }
 }
 
-function slotOf(endMs: number): number {
-  return Math.floor(endMs / marginMs);
+/** Names the time slot in which a window begins. The slots are as long as the window. */
+function slotOf(fromMs: number, widthMs: number): string {
+  return `${widthMs} ${Math.floor(fromMs / widthMs)}`;
 }

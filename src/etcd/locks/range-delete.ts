@@ -25,6 +25,7 @@ import {
 } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
+import { Expiry } from '../leases/expiry.js';
 import type { EtcdLimits } from '../limits.js';
 import type { Outgoing, Received } from '../protobuf/messages.js';
 import { WriteAttempts, withAttempts } from '../writes/attempts.js';
@@ -43,6 +44,8 @@ export class RangeDelete {
   readonly #call: CheckedCall;
   readonly #remaining: () => CheckedCall;
   readonly #read: RangeReader;
+  /** Expired keys are deleted first, so that they are not counted. */
+  readonly #expiry: Expiry;
   #revision = 0;
   #deleted = 0;
   /** Whether some keys may have been deleted already, so that an error has an unknown outcome. */
@@ -54,6 +57,8 @@ export class RangeDelete {
     this.#call = call;
     this.#remaining = connection.remainderOf(call);
     this.#read = (request) => this.#connection.call('range', request, this.#remaining());
+    const atMs = connection.clock.nowMs();
+    this.#expiry = new Expiry(connection, { remaining: this.#remaining, atMs });
   }
 
   /**
@@ -82,6 +87,7 @@ export class RangeDelete {
    * many attempts that takes.
    */
   async runGuarded(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
+    await this.#expiry.deleteIn([span]);
     let pieces = {
       kind: 'pieces',
       spans: [span],
@@ -99,12 +105,13 @@ export class RangeDelete {
 
   async #inTransactions(span: EtcdSpan): Promise<void> {
     const { succeeded, responses } = await this.#send(span, {
-      compare: [noValueIsEmpty(span)],
+      compare: [noValueIsEmpty(span), this.#expiry.noneDue(span)],
       success: [{ deleteRange: span }],
       // The comparison also fails for an empty range, so count the keys to detect that case.
       failure: [{ range: { ...span, countOnly: true } }],
     });
     if (succeeded || responses?.[0]?.range?.count === 0) return;
+    await this.#expiry.deleteIn([span]);
     const { limits } = this.#connection;
     for (let attempts = 0; attempts < limits.strictAttemptsMax; attempts += 1) {
       const { revision, pieces } = await this.#piecesOf(span);

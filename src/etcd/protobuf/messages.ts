@@ -133,7 +133,7 @@ export const messages = {
   /** `type` is 0 for a put, 1 for a delete. */
   Event: { type: [1, 'number'], kv: [2, 'KeyValue'] },
 
-  LeaseGrantRequest: { ttl: [1, 'number'] },
+  LeaseGrantRequest: { ttl: [1, 'number'], id: [2, 'id'] },
   LeaseGrantResponse: { header: [1, 'Header'], id: [2, 'id'], ttl: [3, 'number'] },
   /** The request for both revoking and renewing a lease. */
   LeaseRequest: { id: [1, 'id'] },

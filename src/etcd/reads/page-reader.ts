@@ -1,6 +1,6 @@
 /**
  * The read path of the etcd-backed store: reads one page of a range in either order, or counts the
- * range's keys. The keys that implement locks are filtered out.
+ * range's keys. The keys that implement locks and expired keys are filtered out.
  *
  * The number of entries per page adapts to the average entry size of the previous page, aiming at
  * `pageBytesMax` bytes. A page that still turns out too large is requested again with fewer keys.
@@ -9,14 +9,20 @@
 import type { CheckedRange, ReadCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
 import type { Page, PageQuery } from '../../api/operation.js';
+import type { InTransaction } from '../../api/run-engine.js';
+import { compacted } from '../../api/store-errors.js';
 import type { Connection } from '../connection/connection.js';
 import { type EntryDecoding, entryOf, keyOnlyEntryOf } from '../entry.js';
 import { etcdErrorIn } from '../failure.js';
+import { isOneKey } from '../key-space.js';
+import { Expiry } from '../leases/expiry.js';
 import { type RangeReader, retryOnCompaction } from '../locks/lock-keys.js';
-import { countWithoutLocks, type PageRequest, pageWithoutLocks } from '../locks/range-filter.js';
 import type { Received } from '../protobuf/messages.js';
 import { readPageThatFits } from './page-size-limit.js';
+import { type PageRequest, visibleCount, visiblePage } from './range-filter.js';
 import { ReverseReader } from './reverse-reader.js';
+
+type PageCall = ReadCall & Partial<CheckedRange> & InTransaction;
 
 export class PageReader {
   readonly #connection: Connection;
@@ -39,7 +45,7 @@ export class PageReader {
     this.#decoding = decoding;
   }
 
-  read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
+  read(query: PageQuery, call: PageCall): Promise<Page> {
     if (call.consistency !== 'stale') return this.#read(query, call);
     return this.#read(query, call).catch((error) => {
       // Behind a load balancer, the revision may come from a member that is further ahead than this
@@ -49,7 +55,32 @@ export class PageReader {
     });
   }
 
-  async #read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
+  /** Reads a page, and reads it again if keys in it had expired and have been deleted since. */
+  async #read(query: PageQuery, call: PageCall): Promise<Page> {
+    const connection = this.#connection;
+    const isLatest = query.revision === 0;
+    const atMs = query.latestAtMs ?? (isLatest ? connection.clock.nowMs() : call.beganMs);
+    if (atMs === undefined) return await this.#filtered(query, call, undefined);
+    // The timeout of a count applies to each of its requests.
+    const remaining = query.what === 'count' ? () => call : connection.remainderOf(call);
+    const isStale = call.consistency === 'stale';
+    for (;;) {
+      const expiry = new Expiry(connection, { remaining, atMs, isStale });
+      const read = (): Promise<Page> => {
+        if (isLatest) this.#reverseReaders.delete(call);
+        return this.#filtered(query, call, expiry);
+      };
+      const page = await (isLatest ? retryOnCompaction(read) : read());
+      const isOutdated = expiry.hasDeleted;
+      if (isOutdated && isLatest) continue;
+      // The transaction runs again, at a revision without the expired key.
+      if (isOutdated && call.beganMs !== undefined)
+        throw compacted(page.revision, page.revision + 1);
+      return { ...page, latestAtMs: atMs, isOutdated };
+    }
+  }
+
+  async #filtered(query: PageQuery, call: PageCall, expiry: Expiry | undefined): Promise<Page> {
     const { revision, what } = query;
     const { space } = this.#decoding;
     const { limits } = this.#connection;
@@ -57,23 +88,29 @@ export class PageReader {
     // of one would never grow again.
     const fittingEntries = Math.max(2, Math.ceil(limits.pageBytesMax / this.#entryBytes));
     const fitting = what === 'entries' ? fittingEntries : limits.pageKeys;
+    const span = space.span(query);
+    // For one key, its value is the cheapest way to get a lease that etcd would omit.
+    const needsLease = query.needsLease || (isOneKey(span) && !this.#connection.listsLeases);
     const request = {
-      ...space.span(query),
+      ...span,
       limit: Math.min(query.limit, fitting),
       revision,
       serializable: call.consistency === 'stale',
-      keysOnly: what === 'keys' && !query.needsLease,
+      keysOnly: what === 'keys' && !needsLease,
       countOnly: what === 'count',
     };
-    const hidesLocks = space.hidesLocksIn(request);
-    if (hidesLocks && what === 'count') {
+    const filter = { hidesLocks: space.hidesLocksIn(span), expiry, read: this.#readFor(call) };
+    if (what === 'count' && (filter.hidesLocks || expiry)) {
       const limit = call.limit ?? Number.MAX_SAFE_INTEGER;
-      const counted = await countWithoutLocks(this.#readFor(call), { ...request, limit }, limits);
+      const counted = await visibleCount({ ...request, limit }, filter, limits);
       return { ...counted, entries: [], hasMore: false };
     }
-    const { header, kvs, more, count } = await (hidesLocks
-      ? this.#withoutLocks(request, query, call, fitting)
-      : this.#page(request, query, call, fitting));
+    const source = {
+      page: (next: PageRequest) => this.#page(next, query, call, fitting),
+      isReverse: query.isReverse,
+      limitMax: Math.min(fitting, limits.pageKeys),
+    };
+    const { header, kvs, more, count } = await visiblePage(source, request, filter);
     if (what === 'entries' && kvs.length > 1) {
       const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
       this.#entryBytes = Math.max(1, bytes / kvs.length);
@@ -83,25 +120,6 @@ export class PageReader {
       what === 'keys' ? keyOnlyEntryOf(kv, space) : entryOf(kv, decoding),
     );
     return { revision: revision || (header?.revision ?? 0), entries, hasMore: more, count };
-  }
-
-  #withoutLocks(
-    request: PageRequest,
-    query: PageQuery,
-    call: ReadCall,
-    fitting: number,
-  ): Promise<Received<'RangeResponse'>> {
-    const source = {
-      page: (next: PageRequest) => this.#page(next, query, call, fitting),
-      read: this.#readFor(call),
-      isReverse: query.isReverse,
-      limitMax: Math.min(fitting, this.#connection.limits.pageKeys),
-    };
-    if (query.revision > 0) return pageWithoutLocks(source, request);
-    return retryOnCompaction(() => {
-      this.#reverseReaders.delete(call);
-      return pageWithoutLocks(source, request);
-    });
   }
 
   async #page(

@@ -80,6 +80,12 @@ export class Conditions {
     return this.#exists.get(nameOf(key)) === true;
   }
 
+  /** Whether the failure branch, which found these keys, shows which lease a key has, if any. */
+  reveals(key: Uint8Array, found: Found): boolean {
+    const read = this.#reads.get(nameOf(key));
+    return read !== undefined && (!read.keysOnly || !found.has(nameOf(key)));
+  }
+
   #add(one: EtcdOperation, found: Found | undefined): void {
     if (one.kind === 'pieces') this.#others.push(one.condition);
     if (one.kind === 'lock') {

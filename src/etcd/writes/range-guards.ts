@@ -13,6 +13,7 @@
 import { optionError } from '../../base/options/options.js';
 import type { OperationOf } from '../connection/transaction-parts.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
+import type { Expiry } from '../leases/expiry.js';
 import type { EtcdLimits } from '../limits.js';
 import {
   type KeyValue,
@@ -28,28 +29,40 @@ export interface RangeState {
   readonly keys: readonly KeyValue[];
 }
 
+export interface RangeSource {
+  readonly space: KeySpace;
+  readonly read: RangeReader;
+  readonly expiry: Expiry;
+  readonly limits: EtcdLimits;
+}
+
 /**
- * Reads the current state of a guarded range. Resolves to `undefined` if the guard no longer holds.
+ * Reads the current state of a guarded range, and deletes its expired keys first. Resolves to
+ * `undefined` if the guard no longer holds.
  */
 export function stateOf(
   guard: OperationOf<'range'>,
-  space: KeySpace,
-  read: RangeReader,
-  limits: EtcdLimits,
+  source: RangeSource,
 ): Promise<RangeState | undefined> {
+  const { space, read, expiry, limits } = source;
   const span = space.span(guard.span);
   const hidesLocks = space.hidesLocksIn(span);
   return retryOnCompaction(async () => {
     const keys: KeyValue[] = [];
     let revision = 0;
+    let hasExpired = false;
     for await (const page of keyPages(read, span, 0, limits)) {
       revision = page.revision;
-      for (const kv of page.kvs) {
+      const due = await expiry.dueIn({ ...page, keysOnly: true });
+      await expiry.delete(due);
+      hasExpired ||= due.length > 0;
+      for (const kv of hasExpired ? [] : page.kvs) {
         if (hidesLocks && page.locks.has(kv)) continue;
         if (kv.modRevision > guard.revision) return undefined;
         keys.push(kv);
       }
     }
+    if (hasExpired) return await stateOf(guard, source);
     return keys.length === guard.count ? { span, revision, keys } : undefined;
   });
 }

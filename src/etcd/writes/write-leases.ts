@@ -9,16 +9,13 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
 import { leaseEnded } from '../../api/store-errors.js';
-import { cleanUp } from '../../base/time/clean-up.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdOperation, Sum } from '../connection/transaction-parts.js';
-import type { KeySpace } from '../key-space.js';
 import type { TtlLeases } from '../leases/ttl-leases.js';
 import type { TtlLease } from '../leases/ttl-pool.js';
 
 export interface LeaseParts {
   readonly connection: Connection;
-  readonly space: KeySpace;
   readonly ttlLeases: TtlLeases;
 }
 
@@ -28,8 +25,8 @@ export class WriteLeases {
   readonly #remaining: () => CheckedCall;
   /** The shared leases that this write has taken, by TTL in milliseconds. */
   readonly #taken = new Map<number, TtlLease>();
-  /** The keys of the last attempt, by TTL in milliseconds. */
-  #keys = new Map<number, Uint8Array[]>();
+  /** The number of keys in the last attempt, by TTL in milliseconds. */
+  #keys = new Map<number, number>();
 
   /** `remaining` returns the call's options with its remaining timeout. */
   constructor(
@@ -47,13 +44,12 @@ export class WriteLeases {
    * key.
    */
   async take(sums: readonly Sum[]): Promise<ReadonlyMap<number, { readonly id: LeaseId }>> {
-    const { space, ttlLeases } = this.#parts;
+    const { ttlLeases } = this.#parts;
     const sets = this.#operations.filter((one) => one.kind === 'set' || one.kind === 'expire');
     const increments = this.#operations.filter((one) => one.kind === 'increment');
     this.#keys = new Map();
-    for (const { key, ttlMs } of [...sets, ...increments.filter((_, at) => !sums[at]?.revision)]) {
-      if (ttlMs === undefined) continue;
-      this.#keys.set(ttlMs, [...(this.#keys.get(ttlMs) ?? []), space.toEtcdKey(key)]);
+    for (const { ttlMs } of [...sets, ...increments.filter((_, at) => !sums[at]?.revision)]) {
+      if (ttlMs !== undefined) this.#keys.set(ttlMs, (this.#keys.get(ttlMs) ?? 0) + 1);
     }
     const takes = Array.from(this.#keys, async ([ttlMs, keys]) => {
       if (this.#taken.has(ttlMs)) return;
@@ -65,21 +61,9 @@ export class WriteLeases {
     return this.#taken;
   }
 
-  /**
-   * Records that the write was or may have been applied, and extends any lease that would now
-   * expire too early. Never rejects.
-   */
-  async done(): Promise<void> {
-    const { connection, ttlLeases } = this.#parts;
-    const steps: Promise<void>[] = [];
-    for (const [ttlMs, lease] of this.#taken) {
-      const keys = this.#keys.get(ttlMs);
-      if (keys === undefined) continue;
-      lease.isWritten = true;
-      if (ttlLeases.expiresTooSoon(lease, ttlMs)) steps.push(ttlLeases.prolong(lease, ttlMs, keys));
-    }
-    if (steps.length === 0) return;
-    await cleanUp(Promise.all(steps), { ...this.#remaining(), clock: connection.clock });
+  /** Records that the write was or may have been applied. */
+  done(): void {
+    for (const [ttlMs, lease] of this.#taken) if (this.#keys.has(ttlMs)) lease.isWritten = true;
   }
 
   /** Returns the leases to the pool. Call it only when no attempt can reach etcd any more. */

@@ -5,12 +5,14 @@
  * A commit reads the counters that it increments and the ranges that it guards, obtains leases for
  * keys with a TTL, and sends the transaction, with an idempotency key if it needs one. If a
  * guard fails, the commit resolves with `succeeded: false`. If only an assumption of the client was
- * wrong, such as a counter's value, the transaction is rebuilt and sent again.
+ * wrong, such as a counter's value, the transaction is rebuilt and sent again. The same happens
+ * after an expired key that was in the way has been deleted (`live-guards.ts`).
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText } from '../../api/key-range.js';
+import type { CommitCall } from '../../api/operation.js';
 import type { Lock, StoreEntry } from '../../api/store.js';
 import { lockNotHeld, notANumber } from '../../api/store-errors.js';
 import {
@@ -26,12 +28,14 @@ import {
 import { foundEntryOf } from '../entry.js';
 import { etcdErrorIn } from '../failure.js';
 import { nameOf } from '../key-space.js';
+import { Expiry } from '../leases/expiry.js';
 import { keyOfLock } from '../locks/held-lock.js';
 import { type KeyValue, partsOf, type RangeReader } from '../locks/lock-keys.js';
 import { type WriteAttempts, withAttempts } from './attempts.js';
 import { allows, Conditions, type Found } from './conditions.js';
 import { type CounterParts, Counters } from './counters.js';
 import type { IdempotencyKeys, WriteResponse } from './idempotency-keys.js';
+import { LiveGuards } from './live-guards.js';
 import { checkComparisons, type RangeState, stateOf } from './range-guards.js';
 import { type LeaseParts, WriteLeases } from './write-leases.js';
 
@@ -67,7 +71,7 @@ export class Writer {
    */
   commit(
     operations: readonly EtcdOperation[],
-    call: CheckedCall,
+    call: Omit<CommitCall, 'once'>,
     known?: readonly Counter[],
   ): Promise<Written> {
     const { connection, space, idempotencyKeys } = this.#parts;
@@ -90,21 +94,27 @@ export class Writer {
       const remaining = connection.remainderOf(call);
       const leases = new WriteLeases(this.#parts, operations, remaining);
       attempts.outlastsLeases = operations.some((one) => 'ttlMs' in one && one.ttlMs !== undefined);
-      const context = { leases, remaining, known, attempts };
+      const expiry = new Expiry(connection, { remaining, atMs: connection.clock.nowMs() });
+      const isCounted = call.countsDeleted === true;
+      const live = new LiveGuards({ operations, space, isCounted }, expiry);
+      const context = { leases, remaining, known, attempts, expiry, live };
       const write = (): Promise<Written> =>
         this.#write(operations, context).catch(async (error) => {
           const mayRepeat = etcdErrorIn(error) === 'leaseNotFound' && !attempts.isInDoubt;
           if (mayRepeat && (await leases.replaceEnded())) return await write();
+          // A full etcd may reject every transaction, but deletes must still work.
+          const isDelete = operations.every(({ kind }) => kind === 'delete');
+          if (etcdErrorIn(error) === 'full' && isDelete && live.drop()) return await write();
           throw error;
         });
       try {
         const written = await write();
-        if (written.succeeded) await leases.done();
+        if (written.succeeded) leases.done();
         leases.release();
         return written;
       } catch (error) {
         // If the write may have been applied, or may still be, its keys need the leases.
-        if (attempts.isInDoubt) void leases.done();
+        if (attempts.isInDoubt) leases.done();
         else leases.release();
         throw error;
       }
@@ -184,10 +194,8 @@ export class Writer {
    * Builds and sends the transaction, and retries as long as the guards hold and only an assumption
    * was wrong.
    */
-  async #write(
-    operations: readonly EtcdOperation[],
-    { leases, remaining, known, attempts }: WriteContext,
-  ): Promise<Written> {
+  async #write(operations: readonly EtcdOperation[], context: WriteContext): Promise<Written> {
+    const { leases, remaining, known, attempts, expiry, live } = context;
     const { space, codec, operationsMax } = this.#parts;
     const counters = new Counters(this.#parts, operations, remaining);
     const { increments } = counters;
@@ -199,10 +207,11 @@ export class Writer {
       const isText = codec !== codecs.balsa;
       const totals = increments.map((one, at) => sumOf(one, counters.known[at] as Counter, isText));
       const sums = totals.filter((sum) => sum !== undefined);
-      const ranges = guards.length > 0 ? await this.#statesOf(guards, remaining) : [];
+      const ranges = guards.length > 0 ? await this.#statesOf(guards, context) : [];
       const conditions = new Conditions(operations, space, { sums, ranges, found });
       const { compare, failure } = conditions;
       if (guards.length > 0) checkComparisons(compare.length, operationsMax);
+      if (!live.fitBeside(compare.length)) await live.deleteDue();
       const isStale = ranges.length < guards.length;
       const invalidIncrement = increments[totals.indexOf(undefined)];
       // A write that cannot succeed must still report the state of its guards, so it sends a
@@ -215,7 +224,8 @@ export class Writer {
       if (!isStale && !invalidIncrement) {
         const exists = (key: Uint8Array): boolean => conditions.exists(key);
         const parts = { space, sums, exists, leases: await leases.take(sums) };
-        transaction = { compare, success: writesOf(operations, parts), failure };
+        const success = writesOf(operations, parts);
+        transaction = { compare: [...compare, ...live.compare], success, failure };
       }
       counters.sent();
       const { succeeded, revision, responses } = await this.send(transaction, remaining, attempts);
@@ -226,13 +236,20 @@ export class Writer {
           : await this.#countBefore(revision, transaction, remaining());
         return { succeeded, revision, entries: [], deleted, sums };
       }
-      const kvs = responses?.flatMap(({ range }) => range?.kvs ?? []);
-      const byName = new Map(kvs?.map((kv) => [nameOf(kv.key), kv]));
-      const entries = this.#failedEntries(operations, byName, { isStale });
-      if (entries) return { succeeded, revision, entries, deleted: 0, sums };
-      if (invalidIncrement) throw notANumber(keyText(invalidIncrement.key));
+      const kvs = responses?.flatMap(({ range }) => range?.kvs ?? []) ?? [];
+      const due = kvs.filter(expiry.isDue);
+      const alive = kvs.filter((kv) => !expiry.isDue(kv));
+      const byName = new Map(alive.map((kv) => [nameOf(kv.key), kv]));
+      if (due.length > 0) await expiry.delete(due);
+      else {
+        const entries = this.#failedEntries(operations, byName, { isStale });
+        if (entries) return { succeeded, revision, entries, deleted: 0, sums };
+        if (invalidIncrement) throw notANumber(keyText(invalidIncrement.key));
+        await live.deleteUnseen(conditions, byName);
+        // The next attempt may assume this state only because it satisfies the guards.
+        found = byName;
+      }
       await counters.lost(byName);
-      found = byName;
     }
   }
 
@@ -265,12 +282,12 @@ export class Writer {
   /** Reads the guarded ranges, and returns the states of those whose guards still hold. */
   async #statesOf(
     guards: readonly OperationOf<'range'>[],
-    remaining: () => CheckedCall,
+    { remaining, expiry }: WriteContext,
   ): Promise<RangeState[]> {
     const { connection, space } = this.#parts;
     const read: RangeReader = (request) => connection.call('range', request, remaining());
     const states = await Promise.all(
-      guards.map((guard) => stateOf(guard, space, read, connection.limits)),
+      guards.map((guard) => stateOf(guard, { space, read, expiry, limits: connection.limits })),
     );
     return states.filter((state) => state !== undefined);
   }
@@ -314,4 +331,6 @@ interface WriteContext {
   readonly remaining: () => CheckedCall;
   readonly known: readonly Counter[] | undefined;
   readonly attempts: WriteAttempts;
+  readonly expiry: Expiry;
+  readonly live: LiveGuards;
 }

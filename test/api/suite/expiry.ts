@@ -102,8 +102,7 @@ export function testExpiry(fact: Fact): void {
     while (seen.at(-3) !== false) for (const find of finds) seen.push(await find());
 
     t.deepEqual(seen, seen.toSorted().reverse());
-    // etcd counts in seconds, and deletes the key later.
-    if (ttlMs < 1_000) t.false(seen[0]);
+    t.false(seen[0]);
   });
 
   fact('has tells whether a key exists, whatever its value', async (t, { store }) => {

@@ -30,6 +30,7 @@ export interface ClientSetup {
 }
 
 const methodsByPath = new Map(Object.entries(methods).map(([name, [path]]) => [path, name]));
+const wallOriginMs = Date.UTC(2026, 0);
 const dropped = { code: 14, details: 'Connection dropped' };
 
 class Metadata extends Map {
@@ -39,6 +40,8 @@ class Metadata extends Map {
 export class SimulatedClient {
   readonly etcd: SimulatedEtcd;
   readonly clock: Clock;
+  /** How far the wall clock of this client's machine is ahead. */
+  skewMs = 0;
   readonly hazards = new Set<Hazard>();
   readonly channels = new Set<SimulatedChannel>();
   readonly environment: EtcdEnvironment;
@@ -54,6 +57,7 @@ export class SimulatedClient {
     this.environment = {
       clock,
       limitClock: clock,
+      wallOffsetMs: () => wallOriginMs + this.skewMs,
       limits,
       seen: new Map(),
       dialerOf: (address, { answerBytesMax }) => ({

@@ -265,7 +265,7 @@ export class SimulatedEtcd {
   #apply(method: MethodName, request): object {
     const { keys, leases } = this;
     const { id } = request;
-    if (method === 'leaseGrant') return leases.grant(request.ttl);
+    if (method === 'leaseGrant') return leases.grant(request.ttl, request.id);
     if (method === 'leaseKeepAlive') return { id, ttl: leases.renew(id) };
     if (method === 'leaseTimeToLive') {
       const names = [...((request.withKeys && keys.attached.get(id)) || [])];

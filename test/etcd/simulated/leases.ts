@@ -25,10 +25,11 @@ export class Leases {
     this.#expire = expire;
   }
 
-  grant(wanted: number): { id: string; ttl: number } {
+  grant(wanted: number, wantedId = '0'): { id: string; ttl: number } {
     if (wanted > 9e9) throw refusal(11, 'too large lease TTL');
+    if (this.all.has(wantedId)) throw refusal(9, 'lease already exists');
     this.#lastId += 1n;
-    const id = this.#lastId.toString(16);
+    const id = wantedId === '0' ? this.#lastId.toString(16) : wantedId;
     this.all.set(id, { ttl: Math.max(2, wanted), endMs: Infinity });
     this.#keys.attached.set(id, new Set());
     return { id, ttl: this.renew(id) };

@@ -19,7 +19,7 @@ export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   leasesMax: [1, 3],
   firstCheckMs: [10, 300],
   shortLeaseMs: [500, 3_000],
-  movesMax: [1, 2],
+  expiredDeletesMax: [1, 2],
   emptyLeasesMax: [1, 4],
   closingKeysMax: [0, 3],
   scanFirstKeys: [1, 2],

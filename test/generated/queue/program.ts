@@ -170,7 +170,7 @@ class QueueProgram implements Program {
 
   async stalls(): Promise<string[]> {
     const {
-      clients: { isEtcd, openQueue },
+      clients: { openQueue },
       history,
     } = this.#run;
     if (this.#upgrade.isBroken()) return [];
@@ -194,7 +194,6 @@ class QueueProgram implements Program {
       runs,
       storedAt,
       options,
-      isEtcd,
       hasOldWorked: this.#upgrade.hasOldWorked,
       mergedStarts: openQueue && this.#commits?.startsAfter(sight.atMs - sight.limits.windowMs),
     });

@@ -20,7 +20,6 @@ export interface Scene {
   /** By token: the first time of `Date` at which the job was known to exist. */
   readonly storedAt: ReadonlyMap<string, number>;
   readonly options: QueueOptions;
-  readonly isEtcd: boolean;
   /** With tiny bounds: the starts that the queue counts in the present window. */
   readonly mergedStarts: number | undefined;
   /** A worker of 0.4.0 does not count the jobs that it completes. */
@@ -32,8 +31,6 @@ const aloneMs = 15_000;
 
 /** A job whose worker dies between `finish` and the end of the handler stays at least so long. */
 const finishedMs = 60_000;
-/** etcd has a shortest TTL, and counts in whole seconds. */
-const etcdLateMs = 3_000;
 
 const attemptOf = (info: JobInfo) => `${tokenOf(info)} after ${info.attempts} attempts`;
 
@@ -72,7 +69,7 @@ function* ofRuns({ sight, workers }: Scene) {
   }
 }
 
-function* ofJobs({ sight, history, runs, isEtcd }: Scene) {
+function* ofJobs({ sight, history, runs }: Scene) {
   const { counts, active, completed, atMs } = sight;
   const pending = pendingIn(sight);
   for (const state of states.filter((one) => counts[one] !== sight[one].length))
@@ -92,16 +89,12 @@ function* ofJobs({ sight, history, runs, isEtcd }: Scene) {
     history
       .roundsAt({ sinceMs, untilMs: event?.atMs ?? Infinity })
       .some(({ hasFaults }) => hasFaults);
-  // Each new leader of etcd restarts a TTL.
-  const hurt = isEtcd && history.rounds.findLast(({ hasFaults }) => hasFaults);
-  const restartAt = hurt ? hurt.endMs - history.dateToNowMs : 0;
   for (const info of completed) {
     const finishes = runs.filter(
       ({ start, finishing }) => start.token === tokenOf(info) && finishing,
     );
     const keepMs = Math.max(info.data.options.keepMs, finishes.some(mayHaveDied) ? finishedMs : 0);
-    if (Math.max(info.completedAt, restartAt) + keepMs + (isEtcd ? etcdLateMs : 0) < atMs)
-      yield `${tokenOf(info)} outlasts its keepMs`;
+    if (info.completedAt + keepMs < atMs) yield `${tokenOf(info)} outlasts its keepMs`;
   }
   for (const made of history.pending.filter(({ call }) => call.method === 'queue.result'))
     if (!pending.some(({ id }) => id === made.call.args[0])) yield `no answer to ${lineOf(made)}`;

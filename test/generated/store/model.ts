@@ -3,7 +3,9 @@
  * cause of each: one call, or an expiry. Every result must fit the revision at which its call takes
  * effect. A rejected write can explain nothing, and an acknowledged one needs its revision.
  */
+
 import { isDeepStrictEqual as isSame } from 'node:util';
+import { windowOf } from '../../../src/etcd/leases/expiry-window.js';
 import type { Made } from '../history.js';
 import type { Model, Moment } from '../search.js';
 import {
@@ -76,18 +78,15 @@ export function storeModel(facts: Facts): Model<State> {
       isWrite(call.method) &&
       outcome?.result?.revision < facts.revisions[state.at].revision &&
       !state.firsts[onceName(call.options?.once)],
-    meanwhile: (state, moment) => [
-      ...afterExpiry(facts, state, moment),
-      ...afterLateWrite(facts, state),
-    ],
+    meanwhile: (state, moment) => afterExpiry(facts, state, moment),
   };
 }
 
-/** An embedded store shows no key after its time, except to `peek`, or with a host before 0.4.0. */
+/** A store shows no key after its time, except to `peek`, or with a host before 0.4.0. */
 function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
   const mayBeLate = call.method === 'peek' || facts.hasPre060;
   const latestMs = state.deadlines[key]?.[1] + (mayBeLate ? 500 : 0);
-  return !facts.isEtcd && outcome.beginMs > latestMs;
+  return outcome.beginMs > latestMs;
 }
 
 function fitsRead(facts: Facts, state: State, made: Made): boolean {
@@ -107,9 +106,10 @@ function fitsTtl(facts: Facts, state: State, { call, outcome }: Made): boolean {
   const entry = facts.revisions[state.at].keys.get(call.args[0]);
   if (entry?.leaseId === undefined) return leftMs === (entry && Infinity);
   const [earliestMs, latestMs] = state.deadlines[entry.key] ?? [-Infinity, Infinity];
-  // etcd rounds down to seconds, and may give a lease more time.
-  if (facts.isEtcd) return leftMs < Infinity && leftMs + 1_000 >= earliestMs - endMs;
-  return leftMs < Infinity && leftMs >= earliestMs - endMs && leftMs <= latestMs - beginMs;
+  // On etcd, the result is the time until the key's expiry window begins.
+  const window = facts.isEtcd && windowOf(entry.leaseId);
+  const mostMs = leftMs + (window ? window.toMs - window.fromMs : 0);
+  return leftMs < Infinity && mostMs >= earliestMs - endMs && leftMs <= latestMs - beginMs;
 }
 
 /** The next revision only deletes keys whose time is over, or whose lease has ended. */
@@ -129,17 +129,6 @@ function afterExpiry(facts: Facts, state: State, { untilMs }: Moment): State[] {
   }
   const ended = [...new Set([...state.ended, ...leases])].sort();
   return [{ ...state, at: state.at + 1, deadlines, ended }];
-}
-
-/** If a lease of etcd was over before its write, the store sets the keys again, with another. */
-function afterLateWrite(facts: Facts, state: State): State[] {
-  const [now, next] = facts.revisions.slice(state.at);
-  const isSetAgain = ({ key }) => {
-    const [old, entry] = [now.keys.get(key), next.keys.get(key)];
-    const hasNewLease = entry?.leaseId && entry.leaseId !== old?.leaseId;
-    return state.deadlines[key] && hasNewLease && isSame(old.value, entry.value);
-  };
-  return facts.isEtcd && next?.changes.every(isSetAgain) ? [{ ...state, at: state.at + 1 }] : [];
 }
 
 function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): State[] {

@@ -192,12 +192,15 @@ test('no connection is lost with retry, with exactlyOnce, or if the fault is lef
   t.deepEqual((await simulate({ ...losses, seed }, twoCount(countOnce))).faults, {});
 });
 
-test('a key may live for whole seconds, and for at least two', async (t) => {
+test('a lease may last for whole seconds, and a key still expires on time', async (t) => {
   const error = await failureOf({ faults: ['late-expiry'] }, async ({ cluster }) => {
     await cluster.atomic().set('k', 1, { ttlMs: 100 }).commit();
-    await sleep(1_900);
-    assert.equal(await cluster.get('k'), undefined);
+    await sleep(101);
+    assert.equal(await cluster.get('k'), undefined, 'the key is late');
+    await using lease = await cluster.lease({ ttlMs: 100 });
+    assert.equal(lease.ttlMs, 100, 'the lease is long');
   });
 
-  t.regex(error.faults.join(), /TTLs are rounded up/);
+  t.regex(error.message, /the lease is long/);
+  t.regex(error.faults.join(), /leases and locks are rounded up/);
 });

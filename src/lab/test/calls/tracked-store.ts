@@ -140,13 +140,9 @@ class TrackedStore {
     });
   }
 
-  /**
-   * Post-processes a result: undoes the stretching of a TTL by the `late-expiry` fault, and wraps
-   * the release method of a lock or lease.
-   */
+  /** Wraps the release method of a lock or lease that a call returns. */
   #finish({ method, args, feature }: Call, result: Promise<unknown>): Promise<unknown> {
     const name = resultCalls[method];
-    if (method === 'ttl') return result.then((leftMs) => this.#bed.limits.asStated(leftMs));
     if (name === undefined) return result;
     return result.then((holding) => {
       const call = { method: name, args: method === 'lock' ? args.slice(0, 1) : [], feature };
@@ -225,7 +221,6 @@ class TrackedStore {
     if (isClaim) this.#thread.hasWrittenTtl = true;
     if (stated === undefined) return { ...call, isClaim };
     const ttlMs = limits.ttlOf(stated, { isOfKey });
-    if (ttlAt >= 0) return { ...call, isClaim, args: args.with(ttlAt, ttlMs) };
     const isSame = ttlMs === stated || !isPlain(options);
     return { ...call, isClaim, args: isSame ? args : args.with(at, { ...options, ttlMs }) };
   }

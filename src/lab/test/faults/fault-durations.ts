@@ -3,7 +3,7 @@
  * derives the durations of long faults from them. Many bugs appear only if a fault outlasts such a
  * limit, for example when a paused client resumes after its lock has expired.
  *
- * This file also implements the `late-expiry` fault, which lengthens TTLs as etcd does.
+ * This file also implements the `late-expiry` fault, which lengthens leases as etcd does.
  */
 
 /** What `FaultDurations` needs from the current run. */
@@ -11,9 +11,7 @@ export interface LimitSources {
   readonly requestTimeoutMs: number;
   readonly wallClockMs: () => number;
   readonly leases: () => readonly { readonly ttlMs: number }[];
-  /**
-   * Called before the first TTL is converted, so that the `late-expiry` fault can set `ttlFactor`.
-   */
+  /** Called before the first TTL is converted, so that the `late-expiry` fault can begin. */
   readonly onFirstTtl: () => void;
 }
 
@@ -30,7 +28,7 @@ const yearMs = 366 * 86_400_000;
  * stays below one day, which is how long the store remembers such a write.
  */
 export const pauseWithOnceMsMax: number = 20 * 3_600_000;
-/** etcd's TTLs are whole seconds, with a minimum of two. */
+/** etcd's leases last whole seconds, with a minimum of two. */
 const etcdTtl = { unitMs: 1_000, minMs: 2_000 };
 /** The number of fields in a value that are searched for deadlines. */
 const fieldsMax = 16;
@@ -38,8 +36,8 @@ const fieldsMax = 16;
 export class FaultDurations {
   /** Whether any write has used the `once` option. */
   hasOnce = false;
-  /** The factor by which keys outlive their TTL. Set by the `late-expiry` fault. */
-  ttlFactor: number | undefined;
+  /** Whether the TTLs of leases and locks are rounded up. Set by the `late-expiry` fault. */
+  roundsLeases = false;
   readonly #sources: LimitSources;
   /** The longest TTL seen for each power of two. */
   readonly #ttls = new Map<number, number>();
@@ -67,7 +65,7 @@ export class FaultDurations {
   /**
    * Records a `ttlMs` that the application passed, and returns the one to pass to the store. The
    * two differ only under the `late-expiry` fault. `isOfKey` is false for the TTL of a lock or a
-   * lease, which that fault rounds up but does not multiply.
+   * lease, the only kind that the fault changes.
    */
   ttlOf(given: unknown, { isOfKey }: { readonly isOfKey: boolean }): unknown {
     const stated = given as number;
@@ -76,14 +74,9 @@ export class FaultDurations {
     this.#hasTtl = true;
     const { unitMs, minMs } = etcdTtl;
     const rounded = Math.max(minMs, Math.ceil(stated / unitMs) * unitMs);
-    const ttlMs = this.ttlFactor === undefined ? stated : rounded * (isOfKey ? this.ttlFactor : 1);
+    const ttlMs = this.roundsLeases && !isOfKey ? rounded : stated;
     this.#recordTtl(ttlMs);
     return ttlMs;
-  }
-
-  /** Scales a result of `ttl()` back down, because etcd never reports more time than it granted. */
-  asStated(leftMs: unknown): unknown {
-    return typeof leftMs === 'number' ? Math.ceil(leftMs / (this.ttlFactor ?? 1)) : leftMs;
   }
 
   /**

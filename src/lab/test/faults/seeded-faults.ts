@@ -143,11 +143,9 @@ export class SeededFaults implements FaultHooks {
       this.#clients.skewClock(thread, pick(skewsMs, fault));
       return;
     }
-    const lateness = pick([1, 2], fault);
-    const twice = lateness === 1 ? '' : ', and keys live twice as long as that';
-    this.#bed.limits.ttlFactor = lateness;
+    this.#bed.limits.roundsLeases = true;
     this.log.recordInstant(
-      `TTLs are rounded up to whole seconds (at least 2 s) as on etcd${twice}`,
+      'the TTLs of leases and locks are rounded up to whole seconds (at least 2 s) as on etcd',
     );
   }
 

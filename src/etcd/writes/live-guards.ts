@@ -1,0 +1,99 @@
+/**
+ * Keeps a write to etcd from acting on a key that has expired, but that etcd has not deleted yet.
+ *
+ * The transaction gets one more comparison for each key or range whose presence matters to the
+ * write, which requires that it is not due (`leases/expiry.ts`). If the transaction fails, the due
+ * keys are deleted and the write is sent again. A write that meets no due key therefore needs no
+ * additional request, unless it is too large for the additional comparisons.
+ */
+import { bytesOfWrite } from '../../api/write-limits.js';
+import { type EtcdOperation, operationsMax } from '../connection/transaction-parts.js';
+import { type EtcdSpan, isOneKey, type KeySpace, nameOf } from '../key-space.js';
+import type { Expiry } from '../leases/expiry.js';
+import type { Outgoing } from '../protobuf/messages.js';
+import type { Conditions, Found } from './conditions.js';
+
+/** A write of this size may be close to etcd's limit, which the comparisons must not exceed. */
+const largeBytes = 2 ** 19;
+const noEnd = new Uint8Array(0);
+
+export interface GuardedWrite {
+  readonly operations: readonly EtcdOperation[];
+  readonly space: KeySpace;
+  /** Whether the result includes the number of deleted keys. */
+  readonly isCounted: boolean;
+}
+
+export class LiveGuards {
+  readonly #expiry: Expiry;
+  readonly #isLarge: boolean;
+  /** The spans that may still contain a due key. */
+  #spans: readonly EtcdSpan[];
+
+  constructor(write: GuardedWrite, expiry: Expiry) {
+    const { operations } = write;
+    this.#expiry = expiry;
+    this.#spans = spansOf(write);
+    const sizeOf = (one: EtcdOperation): number => (one.kind === 'pieces' ? 0 : bytesOfWrite(one));
+    this.#isLarge = operations.reduce((sum, one) => sum + sizeOf(one), 0) > largeBytes;
+  }
+
+  /** The comparisons to add to the next attempt. */
+  get compare(): Outgoing<'Compare'>[] {
+    return this.#spans.map((span) => this.#expiry.noneDue(span));
+  }
+
+  /** Whether the comparisons fit beside `count` others and that of an idempotency key. */
+  fitBeside(count: number): boolean {
+    const { length } = this.#spans;
+    return length === 0 || (length + count < operationsMax && !this.#isLarge);
+  }
+
+  /** Deletes the due keys, after which no comparisons are needed. */
+  async deleteDue(): Promise<void> {
+    await this.#expiry.deleteIn(this.#spans);
+    this.drop();
+  }
+
+  /** Like `deleteDue`, after a failed attempt whose reads showed no due key. */
+  async deleteUnseen(conditions: Conditions, found: Found): Promise<void> {
+    this.#spans = this.#spans.filter(
+      (span) => !isOneKey(span) || !conditions.reveals(span.key, found),
+    );
+    await this.deleteDue();
+  }
+
+  /** Gives up the comparisons. Returns whether there were any. */
+  drop(): boolean {
+    const hasSpans = this.#spans.length > 0;
+    this.#spans = [];
+    return hasSpans;
+  }
+}
+
+/**
+ * Returns the spans in which a due key would change the result of the write. A key that must be
+ * absent is not among them, because it fails the write's own comparison. Neither is the key of a
+ * `set` without options, which must stay as cheap as it can be.
+ */
+function spansOf(write: GuardedWrite): EtcdSpan[] {
+  const ranges: EtcdSpan[] = [];
+  const keys = new Map<string, EtcdSpan | undefined>();
+  for (const one of write.operations) {
+    const span = spanOf(one, write);
+    if (span === undefined) continue;
+    if (!isOneKey(span)) ranges.push(span);
+    else if (!keys.has(nameOf(span.key))) {
+      const isAbsent =
+        (one.kind === 'check' && one.revision === 0) || (one.kind === 'value' && !one.expected);
+      keys.set(nameOf(span.key), isAbsent ? undefined : { key: span.key, rangeEnd: noEnd });
+    }
+  }
+  return [...ranges, ...keys.values()].filter((span) => span !== undefined);
+}
+
+function spanOf(one: EtcdOperation, { space, isCounted }: GuardedWrite): EtcdSpan | undefined {
+  if (one.kind === 'delete') return isCounted ? space.span(one.span) : undefined;
+  if (!('key' in one) || (one.kind === 'set' && !one.ttlMs && !one.keepTtl)) return undefined;
+  return { key: space.toEtcdKey(one.key), rangeEnd: noEnd };
+}

@@ -1,0 +1,224 @@
+/**
+ * Keys on etcd expire on time although etcd deletes them late: after an election, on a shared
+ * lease, on later pages, and in writes at etcd's limits. A wrong clock destroys nothing by reading.
+ */
+import test from 'ava';
+import { sleep } from '../../src/base/time/clock.js';
+import { firstDueId, leaseIdOf, widthsMs, windowOf } from '../../src/etcd/leases/expiry-window.js';
+import { callsOnExpiredKey, setKeysAround } from '../api/suite/expired-keys.js';
+import { all, codeOf } from '../api/suite/stage.js';
+import { DrivenEtcd } from './simulated/driven.js';
+
+const minute = { ttlMs: 60_000 };
+const entriesOf = (count: number, prefix = 'k'): [string, number][] =>
+  Array.from({ length: count }, (_, at) => [`${prefix}${String(at).padStart(3, '0')}`, at]);
+
+/** Registers a test that runs in the virtual time of a simulated etcd. */
+function onEtcd(title: string, check, { weak = {}, limits = {}, options = {} } = {}): void {
+  test.serial(title, async (t) => {
+    const etcd = new DrivenEtcd(weak);
+    const store = etcd.client({}, limits).store(options);
+    const pass = (ms: number) => sleep(etcd.clock, ms);
+    await etcd.until(check(t, { etcd, store, pass }));
+  });
+}
+
+/** Lets a minute pass, with an election near its end that restarts every lease. */
+async function passMinuteWithElection({ etcd, pass }): Promise<void> {
+  await pass(59_000);
+  etcd.leases.restart();
+  await pass(1_000);
+}
+
+test('a lease id holds its window, and is due from the start of the window', (t) => {
+  const fromMs = Date.UTC(2031, 5, 7, 1, 2, 3, 4);
+  const numberOf = (id: string): bigint => BigInt(`0x${id}`);
+  for (const widthMs of widthsMs) {
+    for (const serial of [0, 15, 16]) {
+      const id = leaseIdOf({ fromMs, toMs: fromMs + widthMs }, serial);
+
+      t.deepEqual(windowOf(id), { fromMs, toMs: fromMs + widthMs });
+      t.true(numberOf(id) >= numberOf(firstDueId(fromMs)));
+      t.true(numberOf(id) < numberOf(firstDueId(fromMs - 1)));
+    }
+  }
+  // Stored ids must keep their meaning.
+  t.deepEqual(windowOf('7fff7fffffffff3a'), { fromMs: 1_704_067_200_003, toMs: 1_704_067_200_259 });
+  t.is(leaseIdOf({ fromMs: 0, toMs: 4 }, 0), undefined);
+  // The second id is from a member whose id ends in the same bits as the marker.
+  for (const id of ['0', '694d5a1f3c8e0a07', '7fffa2d1f3c8e007']) t.is(windowOf(id), undefined);
+});
+
+for (const [name, setup] of Object.entries({
+  'etcd 3.4': {},
+  'etcd 3.7 with separateLocks': { weak: { hidesLeases: true }, options: { separateLocks: true } },
+})) {
+  onEtcd(
+    `${name}: every call treats a key as missing whose lease an election has restarted`,
+    async (t, stage) => {
+      for (const [what, [call, expected]] of Object.entries(callsOnExpiredKey)) {
+        const revision = await setKeysAround(stage.store, minute);
+        await passMinuteWithElection(stage);
+
+        t.deepEqual(await call(stage.store, revision), expected, what);
+      }
+    },
+    setup,
+  );
+
+  onEtcd(
+    `${name}: pages and limits skip runs of expired keys in both directions`,
+    async (t, { store, pass }) => {
+      const entries = entriesOf(20);
+      const kept = entries.filter(([, at]) => at % 7 === 3).map(([key]) => key);
+      for (const [read, expected] of [
+        [() => all(store.keys({})), kept],
+        [() => all(store.keys({ reverse: true })), kept.toReversed()],
+        [() => all(store.keys({ limit: 2 })), kept.slice(0, 2)],
+        [() => store.count(), kept.length],
+      ]) {
+        // Different TTLs put the keys on different leases.
+        for (const [key, at] of entries) {
+          await store.set(key, at, kept.includes(key) ? {} : { ttlMs: 100 + 10 * at });
+        }
+        await pass(300);
+
+        t.deepEqual(await read(), expected);
+      }
+    },
+    { ...setup, limits: { pageKeys: 2 } },
+  );
+}
+
+onEtcd('a key on a shared lease expires neither early nor late', async (t, stage) => {
+  const { etcd, store, pass } = stage;
+  await store.set('first', 1, minute);
+  await pass(10);
+  await store.set('a', 1, minute);
+  await pass(200);
+  await store.set('b', 1, minute);
+  const expiryMs = etcd.clock.nowMs() + minute.ttlMs;
+  t.is((await store.entry('b')).leaseId, (await store.entry('a')).leaseId);
+
+  await pass(minute.ttlMs - 202);
+  t.is(await store.get('b'), 1);
+  await pass(100);
+  t.is(await codeOf(() => store.get('b', { timeoutMs: 10 })), 'RAFT_TIMEOUT');
+  t.is(await store.get('b'), undefined);
+  t.true(etcd.clock.nowMs() >= expiryMs);
+});
+
+onEtcd(
+  'a scan keeps a key that is rewritten before it expires',
+  async (t, { store, pass }) => {
+    await store.set('first', 1, minute);
+    await pass(10);
+    await store.set('a', 1, minute);
+    await pass(200);
+    await store.set('b', 1, minute);
+    await store.set('a', 1);
+    await pass(minute.ttlMs - 100);
+    await store.delete('first');
+
+    const keys = store.keys({});
+    const { value: first } = await keys.next();
+    await store.set('b', 2);
+
+    t.deepEqual([first, ...(await all(keys))], ['a', 'b']);
+  },
+  { limits: { pageKeys: 1 } },
+);
+
+onEtcd('a late expire cannot revive a key that was read as missing', async (t, stage) => {
+  const { etcd, store, pass } = stage;
+  const slow = etcd.client();
+  await store.set('a', 1, { ttlMs: 300 });
+  slow.hazards.add((direction, method) => (direction === 'request' && method === 'txn' ? 600 : 0));
+  const renewing = slow.store().expire('a', 60_000);
+  await pass(400);
+
+  t.deepEqual([await store.get('a'), await renewing], [undefined, false]);
+});
+
+onEtcd('a client whose clock is an hour ahead deletes nothing by reading', async (t, stage) => {
+  const { etcd, store } = stage;
+  const ahead = Object.assign(etcd.client(), { skewMs: 3_600_000 }).store();
+  await store.setMany(entriesOf(2), minute);
+
+  t.deepEqual([await ahead.get('k000'), await ahead.count()], [undefined, 0]);
+  t.is(await store.count(), 2);
+});
+
+onEtcd('a stale read, and a read of an etcd without writes, omit the key', async (t, stage) => {
+  const { etcd, store, pass } = stage;
+  await store.set('a', 1, { ttlMs: 100 });
+  await pass(100);
+
+  t.is(await store.get('a', { consistency: 'stale' }), undefined);
+  etcd.corrupt();
+  t.is(await store.get('a'), undefined);
+});
+
+onEtcd('a write with 128 checks notices that one of its keys has expired', async (t, stage) => {
+  const { store, pass } = stage;
+  const entries = entriesOf(127);
+  const atomic = store.atomic();
+  for (const [key] of entries) atomic.set(key, 1);
+  const { revision } = await atomic.set('brief', 1, { ttlMs: 100 }).commit();
+  const checks = () =>
+    [...entries, ['brief']].reduce(
+      (write, [key]) => write.check({ key, revision }),
+      store.atomic(),
+    );
+
+  t.true((await checks().commit()).succeeded);
+  await pass(100);
+  t.false((await checks().commit()).succeeded);
+});
+
+onEtcd('a transaction runs again if a key in its range expires meanwhile', async (t, stage) => {
+  const { store, pass } = stage;
+  await store.set('k/a', 1, { ttlMs: 100 });
+
+  await store.transaction(async (tx) => {
+    tx.set('count', await tx.count({ prefix: 'k/' }));
+    await pass(100);
+  });
+
+  t.is(await store.get('count'), 0);
+});
+
+onEtcd('stores that want the same lease id each get their own', async (t, { etcd }) => {
+  const stores = Array.from({ length: 6 }, () => etcd.client({ latencyMsMax: 1 }).store());
+
+  await Promise.all(stores.map((store, at) => store.set(`k${at}`, 1, minute)));
+
+  t.is(new Set((await all(stores[0].entries())).map(({ leaseId }) => leaseId)).size, 6);
+});
+
+onEtcd('a TTL starts again if etcd was slow to grant the lease', async (t, { etcd }) => {
+  const client = etcd.client();
+  const delaysMs = [900, 900];
+  client.hazards.add((_, method) => (method === 'leaseGrant' && delaysMs.pop()) || 0);
+  const store = client.store();
+
+  await store.set('a', 1, { ttlMs: 500 });
+
+  t.is(await store.get('a'), 1);
+});
+
+onEtcd('calls that meet no expired key need no further request', async (t, { etcd, store }) => {
+  const { revision } = await store.setMany(entriesOf(3), minute);
+  const methods = [];
+  etcd.before = (method) => void methods.push(method);
+
+  await store.get('k000');
+  await store.has('k000');
+  await store.count();
+  await store.ttl('k000');
+  await store.set('k000', 1, { ifRevision: revision, keepTtl: true });
+  await store.delete('k001');
+  await store.set('k002', 1);
+
+  t.deepEqual(methods, ['range', 'range', 'range', 'range', 'txn', 'txn', 'put']);
+});
