@@ -264,14 +264,22 @@ export class MachineHost {
   }
 
   /**
-   * Computes a checksum of the state in one step. Returns 0 if another snapshot is in progress, or
-   * if the snapshot fails.
+   * Computes a checksum of the state in one step. Returns 0 if the state has more than `bytesMax`
+   * bytes, if another snapshot is in progress, or if the snapshot fails.
    */
-  checksumAtOnce(): number {
+  checksumAtOnce(bytesMax: number): number {
     if (this.#openSnapshots > 0 || this.#checksumPieces !== undefined) return 0;
     let sum = 1;
+    let byteLength = 0;
     try {
-      for (const piece of this.#uncopiedPieces()) if (piece.length > 0) sum = crc32(piece, sum);
+      for (const piece of this.#uncopiedPieces()) {
+        byteLength += piece.length;
+        if (byteLength > bytesMax) {
+          this.measuredBytes = Math.max(this.measuredBytes, byteLength);
+          return 0;
+        }
+        if (piece.length > 0) sum = crc32(piece, sum);
+      }
     } catch {
       // The next checkpoint will report this error.
       return 0;

@@ -122,20 +122,21 @@ export class Receipts {
     { host, source, results }: { host: MachineHost; source: MachineSource; results: number },
   ): string | undefined {
     if (results !== stored.results) return 'gives a different result than it originally did';
-    const state = stored.state && host.checksumAtOnce();
+    // There is no size limit here, so that a state that has become larger counts as different.
+    const state = stored.state && host.checksumAtOnce(Number.POSITIVE_INFINITY);
     if (state && state !== stored.state) return 'gives a different snapshot than it originally did';
     // An unchanged version declares that the commands have the same effect. Without a version, only
     // the final state can show that.
     const isLast = stored === this.#newest.get(stored.machine);
     if (state || !isLast || host.version !== '' || source.checksum === stored.source) return;
-    return 'may give a different state, which was too large or too busy to be checked';
+    return 'may give a different state, which cannot be checked';
   }
 
   #stateChecksumIfCheap(host: MachineHost): number {
     if (host.measuredBytes > stateBudget.bytes || !this.isLeader()) return 0;
     const beganMs = this.#parts.nowMs();
     if (beganMs < this.#nextStateAtMs) return 0;
-    const checksum = host.checksumAtOnce();
+    const checksum = host.checksumAtOnce(stateBudget.bytes);
     const costMs = (this.#parts.nowMs() - beganMs) / stateBudget.share;
     this.#nextStateAtMs = Math.max(this.#nextStateAtMs, beganMs - stateBudget.windowMs) + costMs;
     return checksum;
@@ -157,7 +158,7 @@ function changedCode(
 ): RaftError {
   const which = slot === '' ? "the 'stateMachine'" : `the state machine ${describe(slot)}`;
   const message =
-    `The store was not closed, and the code of ${which} or its configuration has changed since: ` +
+    `The code or configuration of ${which} has changed since its last snapshot, and ` +
     `replaying log entry ${index} ${problem}. To keep the acknowledged state, open the store once ` +
     'with the previous code, call close(), and then start the new code. To apply the old commands ' +
     `with the new code instead, give it a new 'version' and add ${describe(version)} to its ` +

@@ -46,7 +46,7 @@ for (const [name, options] of Object.entries(directories)) {
       for (const [file, bytes] of bytesIn(dataDir)) {
         if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 8, file);
         else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 8, file);
-        else t.regex(file, /\.snapshot$|\bballast$/);
+        else t.regex(file, /\.(snapshot|receipts)$|\bballast$/);
       }
     },
   );

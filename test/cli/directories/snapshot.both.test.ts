@@ -174,6 +174,7 @@ soak('a closed cluster with machines is exported whole, or not at all', async (t
     await using cluster = await createCluster({ ...options, ...place });
     await cluster.submit({ kind: 'add', by: 7 });
     await cluster.exportSnapshot(file);
+    await cluster.crash('n1', { restart: false });
   }
   const complete = readFileSync(file);
   const flags = [

@@ -1,6 +1,6 @@
 /** A command replays a log without the results of its machines, and must find the same keys. */
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import test from 'ava';
 import { closedPlace, newPlace } from './stores.js';
 
@@ -34,6 +34,10 @@ function killedPlace(t, program: string, { killAt = 0, ...options }) {
     timeout: 60_000,
   });
   t.is(signal, 'SIGKILL', `${stderr}`);
+  // The tests go on with other code, which an endless snapshot cannot be compared with.
+  for (const id of ['n1', 'n2', 'n3']) {
+    rmSync(`${place.dataDir}/${id}/machines.receipts`, { force: true });
+  }
   return place;
 }
 

@@ -167,6 +167,17 @@ test.serial('a replay that fails its check saves no snapshot @slow', async (t) =
   t.deepEqual(snapshots(), saved);
 });
 
+test.serial('a command does not wait for the whole snapshot of a large state', async (t) => {
+  const members = `*snapshot() {
+    for (total = 0; total < 100; total += 1) yield new Uint8Array(2 ** 16);
+  }`;
+  await using cluster = await createCluster({ ...deploy(t, directoryOf(t), { members }), size: 1 });
+
+  await cluster.submit(1);
+
+  t.is(await cluster.query(null), 4, 'the fifth piece exceeds the 256 KiB of a receipt');
+});
+
 test.serial('the receipts that a snapshot covers are dropped @slow', async (t) => {
   const dataDir = directoryOf(t);
   const options = { ...deploy(t, dataDir, {}), size: 1, syncPolicy: 'none' } as const;

@@ -161,7 +161,7 @@ soak('a node that comes back to a module that was spoilt says so, and stays down
 const counter = (name: string): URL =>
   moduleOf(`export function createStateMachine() {
     let sum = 0;
-    return { ${name} apply: () => ++sum, query: () => sum, snapshot() {}, restore() {} };
+    return { ${name} version: 1, apply: () => ++sum, query: () => sum, snapshot() {}, restore() {} };
   }`);
 
 soak('a directory belongs to one machine, before there is a snapshot too', async (t) => {
