@@ -35,7 +35,7 @@ const typed = `
   new KeyvStore(store);
   (await openStore<User>({ dataDir: '.', shared: true })).isHost;
   (await openStore('.', { shared: true })).isHost;
-  await openStore(process.env.STORE_URL, { retry: true });
+  await openStore(process.env.STORE_URL ?? ':memory:', { retry: true });
   const again: boolean = ({} as RaftError).retryable;
 `;
 
