@@ -266,6 +266,7 @@ export interface BalsaStore<V = Value> extends Store<V> {
    * in the meantime, the function runs again, so it should have no other side effects. If it
    * throws, nothing is written. Rejects with `RAFT_TIMEOUT` if the transaction does not succeed in
    * time, and with `RAFT_INVALID_OPTION` if it is nested inside another transaction on this store.
+   * A write that the function awaits on the store, instead of using `tx`, rejects with that code.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -301,7 +302,8 @@ export interface BalsaStore<V = Value> extends Store<V> {
    * `locked` finish before the lock is released.
    *
    * To hold a second lock, call `locked.withLock`. Writes in the inner callback then require both
-   * locks. Locks are not reentrant, so the inner call must name a different lock.
+   * locks. Locks are not reentrant, so a call for the same lock that `code` awaits rejects with
+   * `RAFT_INVALID_OPTION`.
    *
    * @example
    * await store.withLock('report', async (locked, signal) => {

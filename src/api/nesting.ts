@@ -1,11 +1,14 @@
 /**
- * Detects nested transactions: whether the current call comes from inside a transaction callback
- * that is still running, even after that callback has awaited.
+ * Finds the callbacks that enclose the current call, even after they have awaited: those of
+ * transactions, of `withLock` and of a cache's `getOrLoad`.
  *
  * An async stack trace lists all async functions that are awaiting the current one. Each callback
- * therefore runs inside a uniquely named wrapper function (a `Runner`), and `isInside` searches the
+ * therefore runs inside a uniquely named wrapper function (a `Runner`), and `enclosing` searches the
  * stack for those names. `AsyncLocalStorage` is not used because on Node.js 20 it slows down every
- * promise in the thread.
+ * promise in the thread, and because background work that a callback starts would inherit it.
+ *
+ * A trace never names a callback that has nothing to do with the call, but it can miss one: it ends
+ * at a timer, at an event and at a promise with several consumers.
  *
  * A stack trace costs more than a short transaction, so one is captured only if a callback could be
  * on the stack. Microtasks run in FIFO order, so a callback's continuations come after all
@@ -17,34 +20,98 @@
  */
 import { tracesComputedNames } from '../base/runtime/engine.js';
 import { inMicrotask } from '../base/runtime/promises.js';
+import type { Activity, WriteGate } from './activity.js';
 
 /** A uniquely named async function that runs one callback at a time. */
 export interface Runner {
   readonly name: string;
   readonly call: <Given, T>(code: (given: Given) => Promise<T> | T, given: Given) => Promise<T>;
-  /** The number of the mark that was queued before the callback, or 0 while the runner is idle. */
+  /** `undefined` while the runner is idle. */
+  activity: Activity | undefined;
+  /** The number of the mark that was queued before a transaction's callback. */
   mark: number;
 }
 
-export class Nesting {
-  /** All runners by name, both busy and spare. */
-  readonly #byName = new Map<string, Runner>();
+interface ThreadState {
+  /** The references are weak, so that a callback that never finishes can be garbage collected. */
+  readonly runners: Map<string, WeakRef<Runner>>;
+  readonly collected: FinalizationRegistry<string>;
   /** Idle runners, kept for reuse because a function with a new name is slow to create. */
-  readonly #spare: Runner[] = [];
+  readonly spare: Runner[];
+  /** The gate of each client, by `store.info().client`. */
+  readonly clients: WeakMap<object, WriteGate>;
+  names: number;
+  /** The number of loads that have begun. */
+  loads: number;
+}
+
+/** The store, the queue and the cache are bundled separately, so each has a copy of this module. */
+const stateKey = Symbol.for('balsa.nesting.1');
+
+export const thread: ThreadState = Reflect.get(globalThis, stateKey) ?? newThreadState();
+
+function newThreadState(): ThreadState {
+  const runners = new Map<string, WeakRef<Runner>>();
+  const collected = new FinalizationRegistry<string>((name) => runners.delete(name));
+  const value = { runners, collected, spare: [], clients: new WeakMap(), names: 0, loads: 0 };
+  Reflect.defineProperty(globalThis, stateKey, { value });
+  return value;
+}
+
+/** Returns the running callbacks that made the current call or await it, innermost first. */
+export function enclosing(): Activity[] {
+  const found: Activity[] = [];
+  for (const name of functionNames()) {
+    const activity = thread.runners.get(name)?.deref()?.activity;
+    if (activity) found.push(activity);
+  }
+  return found;
+}
+
+/**
+ * Resolves to the running callbacks that await the calling function, innermost first. A callback
+ * that has only started that function in the background is not among them.
+ */
+export async function awaiting(): Promise<Activity[]> {
+  // An async function that returns a promise takes another microtask to subscribe to it.
+  await undefined;
+  await undefined;
+  return enclosing();
+}
+
+/** Runs a callback, and lets `enclosing` find `activity` until it has finished. */
+export async function runAs<Given, T>(
+  activity: Activity,
+  code: (given: Given) => Promise<T> | T,
+  given: Given,
+): Promise<T> {
+  const runner = runnerFor(activity);
+  try {
+    return await runner.call(code, given);
+  } finally {
+    recycle(runner);
+  }
+}
+
+/** Runs the transaction callbacks of one client, and knows when none can be on the stack. */
+export class Nesting {
+  /** The number of `run` calls on the synchronous stack. */
+  depth = 0;
   /** The number of the next mark to run. */
   #mark = 1;
   #isMarkQueued = false;
   #running = 0;
   /** How many of the `#running` callbacks are fresh, that is, their mark has not run yet. */
   #fresh = 0;
-  /** The number of `run` calls on the synchronous stack. */
-  #depth = 0;
 
-  /**
-   * Reserves a runner. Until `release` or `abandon`, `isInside` detects calls from its callback.
-   */
-  take(): Runner {
-    const runner = this.#spare.pop() ?? this.#add();
+  /** Whether the current call could come from one of the callbacks. */
+  get mayBeInside(): boolean {
+    return this.#fresh !== this.#running || this.depth > 0;
+  }
+
+  /** Reserves a runner. Until `release` or `abandon`, `enclosing` finds `activity`. */
+  take(activity: Activity): Runner {
+    const runner = runnerFor(activity);
     if (!this.#isMarkQueued) void inMicrotask(this.#runMark);
     this.#isMarkQueued = true;
     runner.mark = this.#mark;
@@ -54,20 +121,19 @@ export class Nesting {
   }
 
   run<Given, T>(runner: Runner, code: (given: Given) => Promise<T> | T, given: Given): Promise<T> {
-    this.#depth += 1;
+    this.depth += 1;
     try {
       return runner.call(code, given);
     } finally {
-      this.#depth -= 1;
+      this.depth -= 1;
     }
   }
 
   /** Returns a runner to the pool after its callback has finished. */
   release(runner: Runner): void {
-    if (runner.mark === 0) return;
-    this.#stop(runner);
-    if (this.#spare.length < sparesMax) this.#spare.push(runner);
-    else this.#byName.delete(runner.name);
+    if (runner.activity === undefined) return;
+    this.abandon(runner);
+    recycle(runner);
   }
 
   /**
@@ -75,27 +141,10 @@ export class Nesting {
    * the name is never reused.
    */
   abandon(runner: Runner): void {
-    if (runner.mark === 0) return;
-    this.#stop(runner);
-    this.#byName.delete(runner.name);
-  }
-
-  /** Whether the current call was made from a callback that is still running. */
-  isInside(): boolean {
-    if (this.#depth === 0 && this.#fresh === this.#running) return false;
-    return functionNames().some((name) => this.#byName.get(name)?.mark);
-  }
-
-  #add(): Runner {
-    const runner = namedRunner();
-    this.#byName.set(runner.name, runner);
-    return runner;
-  }
-
-  #stop(runner: Runner): void {
+    if (runner.activity === undefined) return;
     if (runner.mark === this.#mark) this.#fresh -= 1;
     this.#running -= 1;
-    runner.mark = 0;
+    runner.activity = undefined;
   }
 
   readonly #runMark = (): void => {
@@ -107,19 +156,35 @@ export class Nesting {
 
 const sparesMax = 1_024;
 
-let count = 0;
+function runnerFor(activity: Activity): Runner {
+  const runner = thread.spare.pop() ?? newRunner();
+  runner.activity = activity;
+  return runner;
+}
 
-function namedRunner(): Runner {
-  count += 1;
-  const name = `balsa_code_${count}`;
+function recycle(runner: Runner): void {
+  runner.activity = undefined;
+  if (thread.spare.length < sparesMax) thread.spare.push(runner);
+}
+
+function newRunner(): Runner {
+  thread.names += 1;
+  const name = `balsa_callback_${thread.names}`;
+  const runner: Runner = { name, call: functionNamed(name), activity: undefined, mark: 0 };
+  thread.runners.set(name, new WeakRef(runner));
+  thread.collected.register(runner, name);
+  return runner;
+}
+
+function functionNamed(name: string): Runner['call'] {
   if (!tracesComputedNames) {
     const source = `return async function ${name}(code, given) { return await code(given); }`;
-    return { name, call: new Function(source)(), mark: 0 };
+    return new Function(source)();
   }
   const named: Record<string, Runner['call']> = {
     [name]: async (code, given) => await code(given),
   };
-  return { name, call: named[name] as Runner['call'], mark: 0 };
+  return named[name] as Runner['call'];
 }
 
 const framesMax = 200;

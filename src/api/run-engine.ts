@@ -5,12 +5,16 @@
  * interval of revisions over which that value is known to be valid.
  */
 
+import type { RaftError } from '../base/errors.js';
+import { optionError } from '../base/options/options.js';
+import type { Clock } from '../base/time/clock.js';
 import type { StoreInfo } from './balsa-store.js';
 import type { CheckedCall, MethodOptions } from './call-options.js';
 import type { EngineLimits } from './engine-limits.js';
-import { type Observation, observationOf } from './key-locks.js';
+import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { keyBytes, spanOfKey } from './key-range.js';
 import type { RawEntry } from './operation.js';
+import type { OutsideCalls } from './outside-calls.js';
 import { type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
 import type { Key } from './store.js';
@@ -24,6 +28,8 @@ export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly keyBytesMax: number;
   readonly options: MethodOptions;
   readonly readPage: ReadPage;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly outside: OutsideCalls;
   /** Reads a key synchronously, if the engine can. Revision 0 means the latest. */
   readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
 }
@@ -35,6 +41,25 @@ export interface InTransaction {
    * finds a key that had expired by then. The next run gets a revision without that key.
    */
   readonly beganMs?: number;
+}
+
+/** What all runs of a transaction share. */
+export interface RunOwner extends Required<InTransaction> {
+  readonly engine: RunEngine;
+  readonly call: CheckedCall;
+  readonly locker: KeyLocker;
+  /** The number of earlier runs. */
+  readonly runs: number;
+}
+
+/** What a run inherits from the previous run. */
+export interface RunHints {
+  /** The current state of each checked key, from the response to the failed commit. */
+  readonly observations: ReadonlyMap<string, Observation>;
+  /** The lowest revision that the run may read at. Anything observed only before it is stale. */
+  readonly from: number;
+  /** Whether to trust only the store, and ignore the observations of other transactions. */
+  readonly trustsOnlyStore: boolean;
 }
 
 /** Reads the latest state of a key, outside any run. */
@@ -60,4 +85,12 @@ export async function fetchKey(
   const page = await readPage(query, { ...call, consistency: 'linearizable' });
   const entry = page.entries[0] as RawEntry | undefined;
   return observationOf(entry?.value, entry?.revision ?? 0, revision || page.revision);
+}
+
+export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
+  return optionError(
+    what,
+    `The transaction ${what} ${count}, but this store allows at most ${most} per transaction. ` +
+      'Split it into smaller transactions.',
+  );
 }

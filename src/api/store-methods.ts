@@ -28,19 +28,13 @@ import {
   type CheckedCall,
   type CheckedLease,
   type CheckedRead,
-  type MethodOptions,
-  type MethodSettings,
-  methodOptions,
   type ReadCall,
   remainderOf,
 } from './call-options.js';
-import { CallQueue } from './call-queue.js';
-import { Contention } from './contention.js';
+import { type Common, commonOf, type EngineOptions } from './client-state.js';
 import { Deadlines } from './deadlines.js';
-import { type EngineLimits, engineLimits } from './engine-limits.js';
-import { KeyLocks, type Observation } from './key-locks.js';
+import type { Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
-import { Nesting } from './nesting.js';
 import type {
   CommitCall,
   CommitResult,
@@ -49,54 +43,15 @@ import type {
   PageQuery,
   StoreOperation,
 } from './operation.js';
-import { type Hold, oneEntry, pagesOf } from './pages.js';
-import type { ReadBudget } from './read-budget.js';
+import { type Hold, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
 import { deferError, orRejected } from './store-errors.js';
-import { newInfo } from './store-info.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
-import type { WriteLimits } from './write-limits.js';
 import { HeadReader } from './writes/head-reader.js';
 import { type Decider, KeyWrites } from './writes/key-writes.js';
 import { isBasic } from './writes/plans.js';
-
-/** The settings and capabilities that an engine passes to `StoreMethods`. */
-export interface EngineOptions extends MethodSettings, WriteLimits {
-  readonly clock: Clock;
-  /** The clock for timeouts, which stops while the process is frozen. Default: `clock`. */
-  readonly limitClock?: Clock;
-  readonly keyBytesMax: number;
-  /** Keeps reads from starving the event loop. Set by an engine that serves reads from memory. */
-  readonly readBudget?: ReadBudget;
-  /** Whether the empty key is allowed. Default false. */
-  readonly hasEmptyKey?: boolean;
-  /** Whether the engine applies commits in the order in which they are sent. Default false. */
-  readonly keepsOrder?: boolean;
-  /**
-   * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
-   * limited.
-   */
-  readonly keysMax?: number;
-  /** The store's `retry` option. Default false. */
-  readonly retry?: boolean;
-  /** Default: `engineLimits`. */
-  readonly bounds?: EngineLimits;
-}
-
-/** The state that all handles of one client share. */
-interface Common extends EngineOptions {
-  readonly info: StoreInfo;
-  readonly bounds: EngineLimits;
-  /** The option validators of the methods. */
-  readonly options: MethodOptions;
-  readonly keyLocks: KeyLocks;
-  readonly contention: Contention;
-  readonly nesting: Nesting;
-  /** Orders writes to the same keys. */
-  readonly order: CallQueue;
-}
 
 /**
  * How long disposing of a lease or lock may wait if the store has `retry`. The disposer cannot know
@@ -129,20 +84,7 @@ export abstract class StoreMethods implements BalsaStore {
    * existing one.
    */
   constructor(origin: EngineOptions | StoreMethods) {
-    this.common =
-      'common' in origin
-        ? origin.common
-        : {
-            ...origin,
-            // etcd is the only engine without sessions.
-            info: newInfo(origin.hasSessions ? 'balsa' : 'etcd', origin),
-            bounds: origin.bounds ?? engineLimits,
-            options: methodOptions(origin),
-            keyLocks: new KeyLocks(origin.clock),
-            contention: new Contention(origin.clock, origin.bounds),
-            nesting: new Nesting(),
-            order: new CallQueue({ ...origin, clock: origin.limitClock ?? origin.clock }),
-          };
+    this.common = 'common' in origin ? origin.common : commonOf(origin, () => this.knownRevision());
     storeClasses().add(new.target.prototype);
     const engine = {
       ...this.common,
@@ -184,6 +126,9 @@ export abstract class StoreMethods implements BalsaStore {
     operations: readonly StoreOperation[],
     call: CommitCall,
   ): Promise<CommitResult>;
+
+  /** Returns a revision that the store has reached, without sending a request. */
+  protected abstract knownRevision(): number;
 
   protected abstract openLease(call: CheckedLease): Promise<api.Lease>;
 
@@ -227,12 +172,14 @@ export abstract class StoreMethods implements BalsaStore {
   ): Promise<api.StoreEntry<T> | undefined> {
     const call = checkOption(this.common.options.read, '', options);
     const span = spanOfKey(keyBytes(key, this.common));
+    this.common.outside.readKey(key, options);
     const { entries } = await this.readPage(oneEntry(span, call.revision), call);
     return entries[0] as api.StoreEntry<T> | undefined;
   }
 
   async has(key: Key, options?: api.ReadOptions): Promise<boolean> {
     const call = checkOption(this.common.options.read, '', options);
+    this.common.outside.readKey(key, options);
     return await this.exists(key, call);
   }
 
@@ -245,6 +192,7 @@ export abstract class StoreMethods implements BalsaStore {
   async ttl(key: Key, options?: Omit<api.ReadOptions, 'revision'>): Promise<number | undefined> {
     const call = checkOption(this.common.options.present, '', options);
     const own = keyBytes(key, this.common);
+    this.common.outside.readKey(key);
     const left = remainderOf(call, this.common.clock);
     for (let entry = await this.#entryWithoutValue(own, call); entry !== undefined; ) {
       const { leaseId } = entry;
@@ -265,6 +213,7 @@ export abstract class StoreMethods implements BalsaStore {
     const call = checkOption(this.common.options.read, '', options);
     const list = checkOption(anyList<Key>('keys'), 'keys', keys);
     const spans = list.map((key) => spanOfKey(keyBytes(key, this.common)));
+    this.common.outside.readKeys(list, options);
     const read = (left: CheckedRead): Promise<unknown[]> => this.#valuesAt(spans, left);
     const values = call.revision === 0 ? this.#retryOn('RAFT_COMPACTED', call, read) : read(call);
     return (await values) as (T | undefined)[];
@@ -286,7 +235,7 @@ export abstract class StoreMethods implements BalsaStore {
     const { start, end } = span;
     const { revision } = call;
     const query = { start, end, limit: 1, isReverse: false, revision, what: 'count' } as const;
-    return Math.min(call.limit, (await this.readPage(query, call)).count);
+    return Math.min(call.limit, (await this.#readRange(query, call, revision)).count);
   }
 
   set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
@@ -352,14 +301,15 @@ export abstract class StoreMethods implements BalsaStore {
 
   async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
-    const hasLimit = options?.timeoutMs !== undefined;
-    return await this.#acquire(call, options?.timeoutMs, (left) =>
-      this.takeLock(name, left, hasLimit),
+    const givenMs = options?.timeoutMs;
+    return await this.common.nestedLocks.acquire(name, () =>
+      this.#acquire(call, givenMs, (left) => this.takeLock(name, left, givenMs !== undefined)),
     );
   }
 
   withLock<T>(name: string, code: LockedCode<T>, options?: api.LeaseOptions): Promise<T> {
-    return withLock({ store: this, clock: this.#limitClock, locks: [] }, { name, code, options });
+    const scope = { store: this, clock: this.#limitClock, nested: this.common.nestedLocks };
+    return withLock({ ...scope, locks: [] }, { name, code, options });
   }
 
   info(): StoreInfo {
@@ -465,7 +415,15 @@ export abstract class StoreMethods implements BalsaStore {
     what: 'entries' | 'keys',
   ): AsyncGenerator<Page> {
     const { span, call } = this.#rangeRead(range, options);
-    return pagesOf(this.#engine, span, call, what, this.#engine);
+    const readPage: ReadPage = (query, left) => this.#readRange(query, left, call.revision);
+    return pagesOf({ readPage, bounds: this.common.bounds }, span, call, what, this.#engine);
+  }
+
+  /** Reads a page for the application, which asked for `revision` (0 for the latest). */
+  async #readRange(query: PageQuery, call: ReadCall, revision: number): Promise<Page> {
+    const page = await this.readPage(query, call);
+    if (revision === 0) this.common.outside.readPage(query, page);
+    return page;
   }
 
   #rangeRead(range: api.ReadRange = {}, options?: api.RangeOptions) {

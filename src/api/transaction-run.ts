@@ -28,12 +28,20 @@ import type {
 } from './balsa-store.js';
 import type { CheckedCall, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
+import { JoinedReads } from './joined-reads.js';
 import type { KeyLocker, Observation } from './key-locks.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery } from './operation.js';
 import { optionalRead, optionalWrite } from './optional-access.js';
 import { type Hold, pagesOf, type ReadPage } from './pages.js';
-import { fetchKey, type InTransaction, type RunEngine } from './run-engine.js';
+import {
+  fetchKey,
+  observeLatest,
+  type RunEngine,
+  type RunHints,
+  type RunOwner,
+  tooMany,
+} from './run-engine.js';
 import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
 import { deferError, rejectSoon } from './store-errors.js';
 import { decodeAt } from './stored-value.js';
@@ -44,25 +52,9 @@ import {
   RangeRead,
   rangeQueryOf,
 } from './transaction-range.js';
+import { PendingWork } from './transaction-work.js';
 import { mergeWrites, valueAfter, type Write } from './transaction-writes.js';
 import { bytesOfWrite, tooLarge } from './write-limits.js';
-
-/** What all runs of a transaction share. */
-export interface RunOwner extends Required<InTransaction> {
-  readonly engine: RunEngine;
-  readonly call: CheckedCall;
-  readonly locker: KeyLocker;
-}
-
-/** What a run inherits from the previous run. */
-export interface RunHints {
-  /** The current state of each checked key, from the response to the failed commit. */
-  readonly observations: ReadonlyMap<string, Observation>;
-  /** The lowest revision that the run may read at. Anything observed only before it is stale. */
-  readonly from: number;
-  /** Whether to trust only the store, and ignore the observations of other transactions. */
-  readonly trustsOnlyStore: boolean;
-}
 
 const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
 
@@ -70,6 +62,9 @@ export class TransactionRun implements BalsaTransaction {
   readonly reads: Map<string, Observation> = new Map();
   readonly ranges: RangeRead[] = [];
   readonly writes: Map<string, Write> = new Map();
+  /** The queue and the cache find this on `tx` (`features/shared/transactions.ts`). */
+  readonly work: PendingWork = new PendingWork();
+  readonly joined: JoinedReads;
   /** The keys that were set with `optionalWrite`. */
   optionalWrites: Map<string, Write> | undefined;
   /**
@@ -86,7 +81,6 @@ export class TransactionRun implements BalsaTransaction {
   hasUnresolvedTtls = false;
   /** The size of the values in `writes`, which counts as outstanding until `release`. */
   #bytes = 0;
-  #isFinished = false;
   /** The keys that were read only with `optionalRead`. */
   #optional: Set<string> | undefined;
   /** Keeps the run's revision from being compacted before its later reads. */
@@ -100,7 +94,9 @@ export class TransactionRun implements BalsaTransaction {
   #from: number;
   #to = Number.POSITIVE_INFINITY;
 
-  constructor({ engine, call, locker, beganMs }: RunOwner, hints: RunHints) {
+  constructor(owner: RunOwner, hints: RunHints) {
+    const { engine, call, locker, beganMs } = owner;
+    this.joined = new JoinedReads(this, owner);
     this.#beganMs = beganMs;
     this.#engine = engine;
     this.#call = call;
@@ -138,8 +134,12 @@ export class TransactionRun implements BalsaTransaction {
       }
       const { readBudget } = this.#engine;
       if (needsStore(written)) this.#hold ??= this.#engine.hold(0);
-      if (readBudget?.isSpent()) return readBudget.wait().then(() => this.#get<T>(name, written));
-      return Promise.resolve(this.#get<T>(name, written));
+      this.work.markLoads();
+      return this.work.read(
+        readBudget?.isSpent()
+          ? readBudget.wait().then(() => this.#get<T>(name, written))
+          : this.#get<T>(name, written),
+      );
     } catch (error) {
       return rejectSoon(error);
     }
@@ -242,6 +242,7 @@ export class TransactionRun implements BalsaTransaction {
       this.optionalWrites ??= new Map();
       this.optionalWrites.set(nameOf(key, bytes), writeOf());
     } else {
+      this.joined.checkSet(nameOf(key, bytes));
       this.#write(nameOf(key, bytes), writeOf);
     }
   }
@@ -280,6 +281,22 @@ export class TransactionRun implements BalsaTransaction {
     }
   }
 
+  /** Adds a key to those that the commit checks. */
+  addRead(name: string, observation: Observation, { isOptional }: { isOptional: boolean }): void {
+    this.reads.set(name, observation);
+    if (!isOptional) return;
+    this.#optional ??= new Set();
+    this.#optional.add(name);
+  }
+
+  /** Whether all that the callback has seen through `tx` is committed and still current. */
+  async isCurrent(): Promise<boolean> {
+    if (this.writes.size > 0 || this.ranges.length > 0) return false;
+    const isSame = async ([name, { revision }]: [string, Observation]): Promise<boolean> =>
+      (await observeLatest(this.#engine, name, this.#call)).revision === revision;
+    return (await Promise.all(Array.from(this.reads, isSame))).every(Boolean);
+  }
+
   /** Drops the optional writes from a commit that is too large. Returns whether there were any. */
   dropOptionalWrites(): boolean {
     const hadWrites = this.optionalWrites !== undefined;
@@ -298,7 +315,8 @@ export class TransactionRun implements BalsaTransaction {
 
   /** Closes the run after the callback has finished. Any later use of `tx` fails. */
   end(): void {
-    this.#isFinished = true;
+    if (!this.work.isFinished) this.#engine.outside.end();
+    this.work.isFinished = true;
     this.#hold?.[Symbol.dispose]();
   }
 
@@ -335,7 +353,8 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   #checkOpen(): void {
-    if (!this.#isFinished) return;
+    this.work.calls += 1;
+    if (!this.work.isFinished) return;
     throw optionError(
       'tx',
       "'tx' was used after its transaction callback had finished. Await every call on 'tx' before " +
@@ -354,6 +373,7 @@ export class TransactionRun implements BalsaTransaction {
 
   #beginRange(query: () => RangeQuery): RangeRead {
     this.#checkOpen();
+    this.work.markLoads();
     const read = new RangeRead(query(), this.writes);
     if (!isEmptySpan(read.query.span)) this.ranges.push(read);
     return read;
@@ -364,8 +384,9 @@ export class TransactionRun implements BalsaTransaction {
     const { span, reverse } = read.query;
     if (isEmptySpan(span)) return;
     this.#hold ??= this.#engine.hold(0);
-    await this.#locker.take(lockOfRange(span));
-    const readPage: ReadPage = (query, call) => this.#readPage({ ...query, isRaw: true }, call);
+    await this.work.read(this.#locker.take(lockOfRange(span)));
+    const readPage: ReadPage = (query, call) =>
+      this.work.read(this.#readPage({ ...query, isRaw: true }, call));
     const order = { consistency: 'linearizable', limit: read.storedMax, reverse } as const;
     for (let agrees = false; !agrees; ) {
       this.#checkOpen();
@@ -445,14 +466,6 @@ export class TransactionRun implements BalsaTransaction {
       throw error;
     }
   }
-}
-
-export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
-  return optionError(
-    what,
-    `The transaction ${what} ${count}, but this store allows at most ${most} per transaction. ` +
-      'Split it into smaller transactions.',
-  );
 }
 
 function needsStore(written: Write | undefined): boolean {

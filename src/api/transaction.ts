@@ -17,7 +17,6 @@
 import { bugError, isRaftError, type RaftError } from '../base/errors.js';
 import { callback, checkOption, optionError } from '../base/options/options.js';
 import { isThenable } from '../base/runtime/promises.js';
-import type { Clock } from '../base/time/clock.js';
 import { Interruption } from '../base/time/interruption.js';
 import type { BalsaTransaction } from './balsa-store.js';
 import type { CheckedTransaction, WriteCall } from './call-options.js';
@@ -25,13 +24,19 @@ import { Contender, type Contention } from './contention.js';
 import type { Deadlines } from './deadlines.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { anyKey, keyBytes } from './key-range.js';
-import type { Nesting, Runner } from './nesting.js';
+import type { Runner } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
-import { observeLatest, type RunEngine } from './run-engine.js';
+import {
+  observeLatest,
+  type RunEngine,
+  type RunHints,
+  type RunOwner,
+  tooMany,
+} from './run-engine.js';
 import type { TransactionOptions } from './store.js';
 import { rejectSoon } from './store-errors.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
-import { type RunHints, type RunOwner, TransactionRun, tooMany } from './transaction-run.js';
+import { TransactionRun } from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from './write-outcome.js';
@@ -39,13 +44,11 @@ import { IdempotentCall } from './writes/once.js';
 
 /** What a transaction needs from its store. */
 export interface TransactionEngine extends RunEngine {
-  readonly clock: Pick<Clock, 'nowMs'>;
   readonly deadlines: Deadlines;
   /** Aborted when the store is closed. */
   readonly closing: AbortSignal;
   readonly keyLocks: KeyLocks;
   readonly contention: Contention;
-  readonly nesting: Nesting;
   /**
    * Commits the operations after the client's earlier writes to the same keys, provided that the
    * locks in `call.lock` are still held.
@@ -73,7 +76,7 @@ export function runTransaction<T>(
   try {
     const call = checkOption(engine.options.transaction, '', options);
     checkOption(callback, 'transaction', code);
-    if (engine.nesting.isInside()) {
+    if (engine.outside.findRun()) {
       throw optionError(
         'transaction',
         "Transactions cannot be nested. Inside a transaction, use its 'tx' argument.",
@@ -137,6 +140,10 @@ class TransactionLoop<T> implements RunOwner {
     this.#deadline = engine.deadlines.add(call, this.#interruption, this.#progress);
   }
 
+  get runs(): number {
+    return this.#progress.runs;
+  }
+
   result(): Promise<T> {
     return this.#interruption.race(this.#untilCommitted()).then(
       (value) => this.#end()?.then(() => this.#done(value)) ?? this.#done(value),
@@ -152,24 +159,27 @@ class TransactionLoop<T> implements RunOwner {
    * stops at its next step.
    */
   async #untilCommitted(): Promise<T> {
-    const { nesting } = this.engine;
+    const { outside, info } = this.engine;
+    const { nesting } = outside;
     for (let known = noHints; ; ) {
       const run = this.#begin(known);
-      const runner = nesting.take();
+      const runner = nesting.take({ kind: 'transaction', client: info.client, run });
       let result: unknown;
       let hasFailed = false;
       try {
         this.#runner = runner;
         result = await nesting.run(runner, this.#code, run);
+        this.#release();
+        if (run.work.hasBegun) await run.work.settle();
         this.#interruption.throwIfReached();
         if (run.limitError) throw run.limitError;
+        if (run.joined.areNeeded()) await run.joined.join();
         if (run.hasUnresolvedTtls) await run.resolveTtls();
       } catch (reason) {
         result = reason;
         hasFailed = true;
       }
-      this.#runner = undefined;
-      nesting.release(runner);
+      this.#release();
       run.end();
       this.#interruption.throwIfReached();
       // The error may have been caused by stale values, so still validate the reads, but write
@@ -181,6 +191,11 @@ class TransactionLoop<T> implements RunOwner {
       if (step === undefined) return result as T;
       known = step;
     }
+  }
+
+  #release(): void {
+    if (this.#runner) this.engine.outside.nesting.release(this.#runner);
+    this.#runner = undefined;
   }
 
   #begin(known: RunHints): TransactionRun {
@@ -210,8 +225,9 @@ class TransactionLoop<T> implements RunOwner {
    * yield to the event loop.
    */
   #end(): Promise<void> | undefined {
-    const { nesting, readBudget } = this.engine;
-    if (this.#runner) nesting.abandon(this.#runner);
+    const { outside, readBudget } = this.engine;
+    if (this.#runner) outside.nesting.abandon(this.#runner);
+    this.#runner = undefined;
     this.#run?.end();
     this.#run?.release();
     this.#deadline[Symbol.dispose]();
@@ -250,7 +266,8 @@ class TransactionLoop<T> implements RunOwner {
   #evaluateRun(run: TransactionRun): Step {
     const { reads, ranges, writes } = run;
     // A read-only run is serialized at the revision that it read, so it needs no range guards.
-    const guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : noGuards;
+    let guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : noGuards;
+    if (writes.size > 0 && run.joined.guards) guards = [...guards, ...run.joined.guards];
     const newer = this.#newerIn(guards);
     if (newer.length > 0) this.#progress.conflicted(undefined);
     for (const [key, observation] of reads) {

@@ -6,13 +6,14 @@
  * after the wrapper's pending writes have settled.
  */
 import { tryOrUndefined } from '../base/errors.js';
-import { callback, checkOption, copyOptions, optionError } from '../base/options/options.js';
+import { callback, checkOption, copyOptions } from '../base/options/options.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import { cleanUp } from '../base/time/clean-up.js';
 import type { Clock } from '../base/time/clock.js';
 import type { BalsaStore, LockedCode, LockedStore } from './balsa-store.js';
 import { writeOptionNames } from './call-options.js';
 import { type MethodName, methodsWhere, methodTable } from './method-table.js';
+import { type NestedLocks, notReentrant } from './nested-locks.js';
 import type { LeaseOptions, Lock, WriteOptions } from './store.js';
 
 type Method = (...args: unknown[]) => unknown;
@@ -25,22 +26,17 @@ interface Scope {
   readonly store: BalsaStore;
   /** The clock for timeouts. */
   readonly clock: Clock;
+  readonly nested: NestedLocks;
   /** The locks held by enclosing `withLock` calls. */
   readonly locks: readonly Lock[];
 }
 
 export async function withLock<T>(
-  { store, clock, locks: outer }: Scope,
+  { store, clock, nested, locks: outer }: Scope,
   { name, code, options }: { name: string; code: LockedCode<T>; options: LeaseOptions | undefined },
 ): Promise<T> {
   checkOption(callback, 'code', code);
-  if (outer.some((lock) => lock.name === name)) {
-    throw optionError(
-      'name',
-      `The lock '${name}' is already held by an enclosing withLock() call. Locks are not ` +
-        'reentrant, so acquiring it again would wait forever.',
-    );
-  }
+  if (outer.some((lock) => lock.name === name)) throw notReentrant(name);
   const beganMs = clock.nowMs();
   const locking = store.lock(name, options);
   // Copy these now, because the caller may modify `options` during the wait. If reading them
@@ -59,8 +55,8 @@ export async function withLock<T>(
     end[Symbol.dispose]();
   };
   try {
-    const locked = lockedStoreOf({ store, clock, locks: [...outer, lock] }, pendingWrites);
-    return await code(locked, end.signal);
+    const locked = lockedStoreOf({ store, clock, nested, locks: [...outer, lock] }, pendingWrites);
+    return await nested.hold(lock, () => code(locked, end.signal));
   } catch (error) {
     // Leave no time for the release beyond the grace period of `cleanUp`, so that the error is
     // reported promptly.

@@ -7,9 +7,9 @@
  * for each caller in a thread, so that each can be closed independently.
  */
 
+import type { EngineOptions } from '../api/client-state.js';
 import { codecs } from '../api/codec.js';
 import { ReadBudget } from '../api/read-budget.js';
-import type { EngineOptions } from '../api/store-methods.js';
 import { nextTick } from '../base/time/clock.js';
 import { StoreReader } from '../state-machine/reader.js';
 import { Batcher } from './batches/batcher.js';
@@ -83,7 +83,12 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const readBudget = setup.whenTickEnds
     ? ReadBudget.simulated(requests.clock)
     : ReadBudget.ofThread;
-  const own = { requestTimeoutMs: callTimeoutMs, readBudget, bounds };
+  const own = {
+    requestTimeoutMs: callTimeoutMs,
+    readBudget,
+    bounds,
+    storeId: peer?.directory ?? setup.run,
+  };
   const engine = { ...engineOptionsOf(requests), ...own };
   return {
     engine,

@@ -161,6 +161,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined> {
     const { memory, reads } = this.#core;
     try {
+      this.common.outside.readKey(key, options);
       if (options === undefined && !memory.mustWait()) {
         if (this.isClosed) throw stopped('rejected');
         const value = memory.value(key);
@@ -183,6 +184,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   peek<T = Value>(key: Key): T | undefined {
     if (this.isClosed) throw stopped('rejected');
+    this.common.outside.readKey(key);
     const value = this.#core.memory.peek(key);
     if (value !== unreadable) return value as T | undefined;
     throw tryGet(this.#core.memory.unreadableReason);
@@ -196,6 +198,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const call = checkOption(this.common.options.read, '', options);
       const { memory } = this.#core;
       const own = this.#encoder.key(key);
+      this.common.outside.readKey(key, options);
       const ask = (): Promise<unknown> => this.#messages.entry(own, call);
       const readMemory = (past: number): unknown => memory.entry(own, past);
       const entry = this.#mayReadMemory(call) ? memory.read(call, readMemory, ask) : ask();
@@ -209,6 +212,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const call = checkOption(this.common.options.read, '', options);
     const { memory } = this.#core;
     const own = this.#encoder.key(key);
+    this.common.outside.readKey(key, options);
     const ask = (): Promise<boolean> => this.exists(own, call);
     return await (this.#mayReadMemory(call)
       ? memory.read(call, (past) => memory.has(own, past), ask)
@@ -223,6 +227,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const call = checkOption(this.common.options.read, '', options);
       const list = checkOption(listOfKeys, 'keys', keys);
       if (list.length === 0) return this.#core.memory.noValues();
+      this.common.outside.readKeys(list, options);
       const mayReadMemory = !this.isClosed && !this.#messages.isNeededFor(call);
       // Binary keys are copied, because the read may be postponed and the caller could modify them
       // meanwhile.
@@ -261,6 +266,10 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return this.#messages.readPage(query, call);
   }
 
+  protected override knownRevision(): number {
+    return this.#core.watches.newestRevision;
+  }
+
   protected override observe(key: Key, past: number, call: CheckedCall): Observation | undefined {
     return this.#mayReadMemory(call) ? this.#core.memory.observe(key, past) : undefined;
   }
@@ -285,7 +294,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
    */
   override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
     const { writes, sameKeys } = this.#core;
-    const isFree = this.common.order.isEmpty && sameKeys.isEmpty;
+    const { order, outside } = this.common;
+    const isFree = order.isEmpty && sameKeys.isEmpty && (outside.isIdle || !outside.mayHold(key));
     if (options !== undefined || !isFree) return super.set(key, value, options);
     try {
       checkValue(value);

@@ -135,6 +135,7 @@ export class EtcdStore extends StoreMethods {
       outstanding: new OutstandingBytes(options.outstandingBytesMax, share),
       operationsMax: keysMax,
       keysMax,
+      storeId: JSON.stringify([addresses.toSorted(), options.prefix, options.separateLocks]),
     });
     this.#reads = retry || share ? new CallQueue({ ...this.common, clock: limitClock }) : undefined;
     this.#connection = connection;
@@ -192,10 +193,12 @@ export class EtcdStore extends StoreMethods {
       ttlMs,
     } as const;
     const queued = { call, keys: [own], closing: this.closing.signal };
-    const { sums } = await this.common.order.run(queued, (left, previous) => {
-      const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
-      return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
-    });
+    const { sums } = await this.common.outside.write([add], () =>
+      this.common.order.run(queued, (left, previous) => {
+        const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
+        return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
+      }),
+    );
     return sums[0]?.total ?? 0;
   }
 
@@ -294,6 +297,10 @@ export class EtcdStore extends StoreMethods {
   close(): Promise<void> {
     this.#shutdown ??= this.#shutDown();
     return this.#shutdown;
+  }
+
+  protected override knownRevision(): number {
+    return this.#connection.restores.timeline.revision;
   }
 
   protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {

@@ -22,6 +22,7 @@ import { testKeys } from './suite/keys.js';
 import { testLeases } from './suite/leases.js';
 import { testLocks } from './suite/locks.js';
 import { testMove } from './suite/move.js';
+import { testNesting } from './suite/nesting.js';
 import { testOnce } from './suite/once.js';
 import { testOrder } from './suite/order.js';
 import { testRanges } from './suite/ranges.js';
@@ -81,6 +82,7 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testTransactions(fact, longFact);
   testTransactionRanges(fact, longFact);
   testTransactionWrites(fact);
+  testNesting(fact);
   testWatches(fact, longFact);
   testLeases(fact);
   testExpiry(fact);

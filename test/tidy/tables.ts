@@ -149,6 +149,7 @@ export const importTable: ImportTable = {
   'features/shared': [
     'api (types)',
     'api/bounds/call-limit',
+    'api/nesting',
     'api/write-limits',
     'protocol/codecs',
     'protocol/encoding/array-keys',
@@ -168,6 +169,7 @@ export const importTable: ImportTable = {
     'api (types)',
     'api/bounds/call-limit',
     'api/late-writes',
+    'api/nesting',
     'api/write-outcome',
     'features/shared',
     'protocol/bytes',

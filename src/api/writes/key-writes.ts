@@ -16,6 +16,7 @@ import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../ca
 import { checkValue } from '../codec.js';
 import { deletedSpanOf, isRange, type KeyOptions, keyBytes, spanOfKey } from '../key-range.js';
 import type { StoreOperation } from '../operation.js';
+import type { OutsideCalls } from '../outside-calls.js';
 import { lastValues } from '../set-many-entries.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
@@ -39,6 +40,7 @@ export interface Decider {
 
 export interface WriteEngine extends MoveEngine, Pick<KeyOptions, 'hasEmptyKey'> {
   readonly options: MethodOptions;
+  readonly outside: OutsideCalls;
   readonly decider: () => Decider | undefined;
   /**
    * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
@@ -179,13 +181,14 @@ export class KeyWrites {
    * Sends a transaction's commit. The idempotency record, if any, is already among the operations.
    */
   commit(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
-    return this.#send({
+    const write = {
       method: 'atomic',
       operations,
       call,
       use: undefined,
       isOfTransaction: true,
-    });
+    } as const;
+    return this.#engine.outside.inOrder(() => this.#send(write));
   }
 
   encode(value: Value): Uint8Array {
@@ -215,7 +218,11 @@ export class KeyWrites {
     const use = isOnceKey(call.once)
       ? new IdempotentCall(call.once, { method, operations, codec: this.#engine.codec })
       : undefined;
-    const outcome = this.#send({ method, operations, call, use });
+    const { outside } = this.#engine;
+    const write = { method, operations, call, use };
+    const outcome = outside.isIdle
+      ? this.#send(write)
+      : outside.write(operations, () => this.#send(write));
     return use ? use.after(outcome, resultIn) : outcome.then(resultIn);
   }
 

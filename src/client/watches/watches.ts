@@ -95,7 +95,7 @@ export class ClientWatches implements Background {
       actor,
       routing,
       clock,
-      newestRevision: () => this.#newestRevision,
+      newestRevision: () => this.newestRevision,
       watched: () => Math.min(...Array.from(this.#tables.values(), ({ floor }) => floor)),
       collector: this.#collector,
       revisionsMax: bounds.heldRevisionsMax,
@@ -134,7 +134,7 @@ export class ClientWatches implements Background {
     this.#tables.set(pin, table);
     const watch = new ClientWatch({
       id: 0,
-      since: since ?? this.#newestRevision,
+      since: since ?? this.newestRevision,
       start: bufferOf(span.start).toString('latin1'),
       end: span.end && bufferOf(span.end).toString('latin1'),
       codec: codecs[this.#parts.requests.limits.codec],
@@ -147,7 +147,7 @@ export class ClientWatches implements Background {
     const { peer } = this.#parts.setup;
     if (since !== undefined || peer === undefined || peer.reader.isOpen) this.#add(watch, table);
     else this.#addAtPresent(watch, table, peer);
-    if (since !== undefined && since > this.#newestRevision) this.#checkStart(watch, since);
+    if (since !== undefined && since > this.newestRevision) this.#checkStart(watch, since);
     return watch;
   }
 
@@ -250,7 +250,7 @@ export class ClientWatches implements Background {
   }
 
   /** A revision that precedes every change that begins from now on. */
-  get #newestRevision(): number {
+  get newestRevision(): number {
     const { reader, requests, setup } = this.#parts;
     if (reader?.isOpen) return reader.newestRevision;
     return setup.newestRevision?.() ?? requests.newestRevision;
@@ -262,7 +262,7 @@ export class ClientWatches implements Background {
    */
   #wait(table: WatchTable): void {
     const { requests } = this.#parts;
-    this.#awaitedRevision = this.#newestRevision;
+    this.#awaitedRevision = this.newestRevision;
     if (table.isBehind(this.#awaitedRevision)) requests.schedulePass();
   }
 

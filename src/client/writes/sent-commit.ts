@@ -4,12 +4,13 @@
  * write is in flight, and uses it to turn the outcomes of the commit's commands into the call's
  * result or error. It keeps none of the written values, so that they can be garbage-collected.
  */
+
+import type { EngineOptions } from '../../api/client-state.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText, keyTooLong } from '../../api/key-range.js';
 import type { StoreOperation } from '../../api/operation.js';
 import type { StoreEntry } from '../../api/store.js';
 import { leaseEnded, lockNotHeld, notANumber } from '../../api/store-errors.js';
-import type { EngineOptions } from '../../api/store-methods.js';
 import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
 import type { CalledWrite } from '../../api/writes/plan-execution.js';

@@ -34,6 +34,7 @@ import {
   checkStore,
   nameOption,
 } from '../shared/arguments.js';
+import { outsideTransactions, removeOutside, withinTransaction } from '../shared/transactions.js';
 import { SizeLimit } from './capacity/size-limit.js';
 import { SpaceAllocator } from './capacity/space-allocator.js';
 import { monitorFreeSpace } from './capacity/store-share.js';
@@ -43,6 +44,7 @@ import { isExpired, kindOf } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import type { UsageCounters } from './format/usage-counters.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
+import { LoadContext } from './loads/load-context.js';
 import { Loader, type LoaderParts } from './loads/loader.js';
 import {
   type CheckedLoad,
@@ -74,6 +76,9 @@ const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', '
  * serialized, so that each waiting caller can get its own copy.
  */
 const copyBytesMax = 2 ** 28;
+
+const setAdvice = 'Remove the entry with delete(key, { tx })';
+const clearAdvice = 'Remove entries with invalidate(tags, { tx })';
 
 const noTimeout = new CallLimit(undefined);
 
@@ -155,7 +160,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const steps = packed && [...tags.steps, ...valueSteps(space, target, packed)];
     const isCached = steps !== undefined && fits(space, steps, bytesMax);
     // If the value is too large to cache, remove the key so that its old value is not served.
-    const written = await this.#write(isCached ? steps : removalOf([storeKey]), checked);
+    const written = await outsideTransactions(space.traits, setAdvice, () =>
+      this.#write(isCached ? steps : removalOf([storeKey]), checked),
+    );
     this.#reporter.schedule();
     return isCached && !written.isTooLarge;
   }
@@ -178,7 +185,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     }
   }
 
-  async delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
+  delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
+    return withinTransaction(options, () => this.#delete(key, options));
+  }
+
+  async #delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
     const keys = [this.#space.keys.entry(checkKey(key))];
     const change = checkChangeOptions(options);
     if (change.tx) this.#removeInTransaction(change.tx, keys, change);
@@ -187,25 +198,32 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const read = (call: Call) => this.#space.readRecords(keys, call.bind(this.#space.store));
     const record = change.tx
       ? (await this.#callLimit.run(read, change))[0]
-      : (await this.#write(removalOf(keys), change)).replaced;
+      : (await this.#remove(keys, change)).replaced;
     // Kind `l` is a load lock, which occupies the key during a `getOrLoad` and is not an entry.
     return record !== undefined && kindOf(record) !== 'l' && !isExpired(record);
   }
 
-  async invalidate(
+  invalidate(tags: string | readonly string[], options?: api.CacheChangeOptions): Promise<void> {
+    return withinTransaction(options, () => this.#invalidate(tags, options));
+  }
+
+  async #invalidate(
     tags: string | readonly string[],
     options?: api.CacheChangeOptions,
   ): Promise<void> {
     const keys = checkTags(tags).map((tag) => this.#space.keys.tag(tag));
     const change = checkChangeOptions(options);
     if (change.tx) this.#removeInTransaction(change.tx, keys, change);
-    else if (keys.length > 0) await this.#write(removalOf(keys), change);
+    else if (keys.length > 0) await this.#remove(keys, change);
   }
 
   async clear(options?: api.CacheCallOptions): Promise<void> {
     const clear = (call: Call): Promise<unknown> =>
       call.track(this.#writer.clear(abortCheckOf(call)).then(() => this.#parts.readLog.clear()));
-    await this.#callLimit.run(clear, checkCallOptions(options));
+    const bounds = checkCallOptions(options);
+    await outsideTransactions(this.#space.traits, clearAdvice, () =>
+      this.#callLimit.run(clear, bounds),
+    );
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
@@ -226,7 +244,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     return this.#loader.find(key, options.tags).then((found) => {
       const value = this.#recordLookup(found && valueIn(found));
       if (value !== undefined) return value;
-      const request = { key, load, ttlMs: this.#ttlOf(options), tags: options.tags };
+      const context = new LoadContext(this.#space, key);
+      const request = { key, load, context, ttlMs: this.#ttlOf(options), tags: options.tags };
       return this.#loader.load(request, found).finally(() => this.#reporter.schedule());
     });
   }
@@ -249,6 +268,10 @@ export class StoreCache<T = Value> implements api.Cache<T> {
       (call) => call.track(this.#writer.write(steps, abortCheckOf(call))),
       bounds,
     );
+  }
+
+  #remove(keys: readonly string[], bounds: CallLimitOptions): Promise<WriteResult> {
+    return removeOutside(this.#space.traits, keys, () => this.#write(removalOf(keys), bounds));
   }
 
   #removeInTransaction(

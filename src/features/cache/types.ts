@@ -176,8 +176,8 @@ export interface Cache<T = Value> {
    * key is already cached but lacks one of these tags, its value is loaded again. The entry then
    * has both its old tags and the new ones, up to 128.
    *
-   * Do not read from an open store transaction inside `load`, because an outdated or uncommitted
-   * value could be cached.
+   * Inside a transaction, a value that could be uncommitted or outdated is returned without being
+   * cached. Rejects with `RAFT_INVALID_OPTION` if it is awaited by the `load` of the same key.
    *
    * @example
    * const html = await pages.getOrLoad(url, render, { tags: ['product/7'] });

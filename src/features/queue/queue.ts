@@ -11,6 +11,7 @@
  * while the job with its id was running.
  */
 
+import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
@@ -29,6 +30,7 @@ import {
   checkChangeOptions,
   nameOption,
 } from '../shared/arguments.js';
+import { outsideTransactions, withinTransaction } from '../shared/transactions.js';
 import { Adder, type NewJob } from './adder.js';
 import type {
   BalsaJobHandler,
@@ -93,7 +95,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     this.#callLimit = new CallLimit(callTimeoutMs);
   }
 
-  async add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
+  add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
+    return withinTransaction(options, () => this.#addOne(data, options, extra));
+  }
+
+  async #addOne(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
     // Other queue libraries use `add(name, data, options)`. Reject such a call, so that its options
     // are not silently ignored.
     if (extra !== undefined) {
@@ -113,14 +119,15 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       );
     }
     const job = this.#newJobs([data], call, id)[0] as NewJob;
-    await this.#callLimit.run(
-      (one) => this.#replacer.replace(id, job, tx, one),
-      callLimitsOfAdd(call),
-    );
+    await this.#write(tx, callLimitsOfAdd(call), (one) => this.#replacer.replace(id, job, tx, one));
     return { id, added: true };
   }
 
-  async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
+  addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
+    return withinTransaction(options, () => this.#addMany(list, options));
+  }
+
+  async #addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
     const all = checkOption(anyList<T>('job data values, one per job'), 'list', list);
     const call = checkOption(optionsOf.addMany, '', options);
     return (await this.#add(this.#newJobs(all, call), call)).map(({ id }) => id);
@@ -200,14 +207,22 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     return resultOf<R>(watches, job);
   }
 
-  async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
+  retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
+    return withinTransaction(options, () => this.#retry(id, options));
+  }
+
+  async #retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
     return await this.#edit(id, checkChangeOptions(options), () => ({ job, successor }) => {
       const change = job && keepsId(job, successor) ? retried(job) : undefined;
       return change && { changes: [change] };
     });
   }
 
-  async remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
+  remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
+    return withinTransaction(options, () => this.#remove(id, options));
+  }
+
+  async #remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
     const { state, ...call } = checkOption(optionsOf.remove, '', options);
     return await this.#edit(id, call, (jobStore) => async ({ job, successor }) => {
       const visible = keepsId(job, successor) ? job : successor;
@@ -217,7 +232,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     });
   }
 
-  async cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
+  cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
+    return withinTransaction(options, () => this.#cancel(id, options));
+  }
+
+  async #cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
     return await this.#edit(
       id,
       checkChangeOptions(options),
@@ -285,10 +304,14 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   #add(jobs: readonly NewJob[], options: tables.CheckedAddMany): Promise<api.AddResult[]> {
-    return this.#callLimit.run(
-      (call) => this.#adder.add(jobs, options.tx, call),
-      callLimitsOfAdd(options),
-    );
+    const { tx } = options;
+    return this.#write(tx, callLimitsOfAdd(options), (call) => this.#adder.add(jobs, tx, call));
+  }
+
+  /** Runs a call that takes the `tx` option. */
+  #write<V>(tx: unknown, bounds: CallLimitOptions, work: (call: Call) => Promise<V>): Promise<V> {
+    const run = (): Promise<V> => this.#callLimit.run(work, bounds);
+    return tx ? run() : outsideTransactions(this.#jobStore.traits, 'Pass { tx }', run);
   }
 
   #newJobs(list: readonly T[], call: tables.CheckedAddMany, id?: string): NewJob[] {
@@ -319,11 +342,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     decideIn: (jobStore: JobStore) => Decide,
   ): Promise<boolean> {
     checkOption(tables.idOption, 'id', id);
-    return this.#callLimit.run(async (call) => {
+    return this.#write(tx, bounds, async (call) => {
       const jobStore = this.#jobStore.boundTo(call);
       if (tx === undefined) return await edit(jobStore, id, decideIn(jobStore));
       return await editWithin({ tx, signal: call.signal }, jobStore, id, decideIn(jobStore));
-    }, bounds);
+    });
   }
 }
 

@@ -108,7 +108,8 @@ export interface JobOptions {
 export interface AddManyOptions extends JobOptions, AddCallOptions {
   /**
    * A transaction in which to add the jobs. The jobs are added only when the transaction commits.
-   * Pass the `tx` from `store.transaction()`, on the store that holds the queue.
+   * Pass the `tx` from `store.transaction()`, on the store that holds the queue. If you do not
+   * await the call, the transaction waits for it, and fails if the call fails.
    */
   readonly tx?: BalsaTransaction<never>;
   /**

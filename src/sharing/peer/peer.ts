@@ -185,7 +185,8 @@ export class Peer<Store extends EmbeddedClient> {
     const hasHost = (): boolean => this.#connection !== undefined || actor.isLocal;
     const hostFormat = (): number => this.#hostFormat;
     const { findRevision } = this.calls;
-    const peer = { owner, reader: this.#reader, findRevision, hasHost, hostFormat };
+    const directory = plan.directory.folder.path;
+    const peer = { owner, directory, reader: this.#reader, findRevision, hasHost, hostFormat };
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
     this.store = plan.createStore(

@@ -1,5 +1,7 @@
 /** Writes that require a lock: the store itself refuses them once that is lost. */
+
 import { once } from 'node:events';
+import { elsewhere } from '../../support/elsewhere.js';
 import { all, codeOf, type Fact } from './stage.js';
 
 const writes = [
@@ -59,7 +61,7 @@ export function testFences(fact: Fact): void {
 
     await store.withLock('l', async (locked) => {
       await other.breakLock('l');
-      await using _next = await other.lock('l');
+      await using _next = await elsewhere(() => other.lock('l'));
 
       for (const write of writes) {
         const error = await t.throwsAsync(write(locked), undefined, `${write}`);

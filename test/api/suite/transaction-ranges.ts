@@ -1,5 +1,7 @@
 /** Ranges in transactions: what a run sees of them, and which changes make it run again. */
+
 import type { BalsaStore, BalsaTransaction } from '../../../src/api/balsa-store.js';
+import { elsewhere } from '../../support/elsewhere.js';
 import { all, codeOf, type Fact, gate, type Stage } from './stage.js';
 
 type Code = (tx: BalsaTransaction) => Promise<unknown>;
@@ -26,7 +28,7 @@ async function runsOf(
   await store.transaction(async (tx) => {
     runs += 1;
     await code(tx);
-    if (runs === 1) await interference(other);
+    if (runs === 1) await elsewhere(() => interference(other));
     tx.set('done', runs);
   });
   return runs;
@@ -117,7 +119,9 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
     const seen = await store.transaction(async (tx: BalsaTransaction) => {
       runs += 1;
       const first = await tx.get('j');
-      await other.atomic().set('j', 2).set('k/a', 2).delete('k/f').set('l', 2).commit();
+      await elsewhere(() =>
+        other.atomic().set('j', 2).set('k/a', 2).delete('k/f').set('l', 2).commit(),
+      );
       const keys = namesOf(await all(tx.keys({ prefix })));
       return [first, keys, await tx.count({ prefix }), await tx.get('l')];
     });

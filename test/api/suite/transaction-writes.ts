@@ -1,5 +1,7 @@
 /** Increments in transactions, and what several writes of one key in a run come to. */
+
 import type { BalsaTransaction } from '../../../src/api/balsa-store.js';
+import { elsewhere } from '../../support/elsewhere.js';
 import { codeOf, type Fact, gate } from './stage.js';
 
 const hour = 3_600_000;
@@ -43,7 +45,7 @@ function testIncrements(fact: Fact): void {
         await tx.get('other');
         tx.increment(key);
         await after(tx);
-        if (runs === 1) await other.increment(key, 10);
+        if (runs === 1) await elsewhere(() => other.increment(key, 10));
       });
       return [runs, await store.get(key)];
     };
@@ -77,7 +79,7 @@ function testIncrements(fact: Fact): void {
 
     await store.transaction(async (tx: BalsaTransaction) => {
       if ((await tx.get('kind')) !== 'number') return;
-      await other.atomic().set('kind', 'text').set('a', 'a').commit();
+      await elsewhere(() => other.atomic().set('kind', 'text').set('a', 'a').commit());
       tx.increment('a');
     });
 

@@ -1,6 +1,8 @@
 // Answers that are longer than a ring of the cluster. Its links are the subject.
+
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
+import { elsewhere } from '../../support/elsewhere.js';
 
 const range = Array.from({ length: 40 }, (_, at) => at);
 const textAt = (at: number): string => `${at}`.padEnd(1_000);
@@ -29,7 +31,7 @@ test('a transaction that has read much runs again with what is there now', async
   const values = await cluster.transaction(async (tx) => {
     runs += 1;
     const all = await tx.getMany(range.map((at) => `k${at}`));
-    if (runs === 1) await cluster.set('k0', 'new');
+    if (runs === 1) await elsewhere(() => cluster.set('k0', 'new'));
     tx.set('runs', runs);
     return all;
   });
@@ -60,7 +62,7 @@ test("a response holds at most 16 MiB of values, and does not evict another clie
   const sum = await cluster.transaction(async (tx) => {
     runs += 1;
     const values = await tx.getMany<Uint8Array>(keys);
-    if (runs === 1) await cluster.set('k39', new Uint8Array(1));
+    if (runs === 1) await elsewhere(() => cluster.set('k39', new Uint8Array(1)));
     tx.set('runs', runs);
     return values.reduce((bytes, value) => bytes + (value?.length ?? 0), 0);
   });

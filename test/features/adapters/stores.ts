@@ -78,7 +78,21 @@ export function soakOnEachStore(title: string, run: StoreTest): void {
 
 /** The store is empty when the test begins. */
 export function onEachStore(title: string, run: StoreTest, onCluster: typeof soak = sized): void {
-  for (const [kind, register, open] of kinds) {
+  onStores(kinds, title, run, onCluster);
+}
+
+/** Like `onEachStore`, without the stores whose codec accepts only bytes. */
+export function onTextStores(title: string, run: StoreTest): void {
+  onStores(
+    kinds.filter(([kind]) => !kind.includes('bytes')),
+    title,
+    run,
+    sized,
+  );
+}
+
+function onStores(list: typeof kinds, title: string, run: StoreTest, onCluster: typeof soak): void {
+  for (const [kind, register, open] of list) {
     (kind === 'cluster' ? onCluster : register)(`${title} (${kind})`, async (t) => {
       if (!opened.has(kind)) opened.set(kind, open());
       const store = await opened.get(kind);

@@ -5,6 +5,7 @@ import { openQueue } from '../../../src/features/queue/index.js';
 import { JobStore } from '../../../src/features/queue/job-store.js';
 import { prefixOf, successorPath } from '../../../src/features/queue/keys.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
+import { elsewhere } from '../../support/elsewhere.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
@@ -19,7 +20,7 @@ async function addAfter(store, reads: number, inFirstRun = async () => {}): Prom
     await tx.getMany(upTo(reads).map(String));
     runs.push((await openQueue(store, 'q').add(1, { id: 'a', tx })).added);
     tx.delete('other');
-    if (runs.length === 1) await inFirstRun();
+    if (runs.length === 1) await elsewhere(() => inFirstRun());
   });
   return runs;
 }
@@ -66,7 +67,7 @@ async function addBesideSuccessor(t, store, options) {
   await store.transaction(async (tx) => {
     await tx.getMany(upTo(store.info().operationsMax - 1).map(String));
     t.like(await queue.add('added', { ...options, id: 'a', tx }), { added: true });
-    await leaveSuccessor(store);
+    await elsewhere(() => leaveSuccessor(store));
   });
   return queue;
 }

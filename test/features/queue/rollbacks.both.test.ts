@@ -5,6 +5,7 @@ import { openQueue } from '../../../src/features/queue/index.js';
 import { JobStore } from '../../../src/features/queue/job-store.js';
 import { fencePath } from '../../../src/features/queue/keys.js';
 import { traitsOf } from '../../../src/features/shared/traits.js';
+import { elsewhere } from '../../support/elsewhere.js';
 import { until } from '../../support/until.js';
 import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.js';
 import { upTo } from './cases.js';
@@ -61,7 +62,7 @@ soakOnEachStore('a run that loses a conflict leaves no key of a queue', async (t
   await store.transaction(async (tx) => {
     if (await tx.get('sold out')) return;
     await calls.add(openQueue(store, 'q'), tx);
-    await store.increment('sold out');
+    await elsewhere(() => store.increment('sold out'));
   });
 
   t.deepEqual(await revisionsOf(store), {});
@@ -90,7 +91,7 @@ soakOnEachStore(
 
     await store.transaction(async (tx) => {
       await calls.add(queue, tx);
-      if (++runs === 1) await queue.add(0, { ...urgent, priority: 9 });
+      if (++runs === 1) await elsewhere(() => queue.add(0, { ...urgent, priority: 9 }));
     });
 
     t.like(await readHints(jobStoreOf(store)), { priority: 9 });

@@ -1,4 +1,5 @@
 /** How an agent makes the calls of `calls.ts`. */
+import { elsewhere } from '../../support/elsewhere.js';
 import { type Client, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
 import type { LoadSpec } from './calls.js';
@@ -104,7 +105,8 @@ function change(client: Client, call: Call) {
     await tx.get(key);
     const result = await plain(client, { ...call, options: { ...options, tx } });
     tx.delete(key);
-    if (ending === 'repeats' && attempts++ === 0) await store.set(key, filler(store, 1));
+    if (ending === 'repeats' && attempts++ === 0)
+      await elsewhere(() => store.set(key, filler(store, 1)));
     if (ending === 'waits') await sleep(40);
     if (ending === 'throws') throw ownError('thrown');
     emit('committing', call.handle, { serial: call.serial });

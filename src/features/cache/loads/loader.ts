@@ -12,6 +12,9 @@
  * anything that would delete or invalidate the entry cancels the lock too. A caller may therefore
  * use the result of a load only if it has seen that load's lock in the store, or if the load began
  * after its own call.
+ *
+ * A result that may rest on a transaction's snapshot or uncommitted writes is _private_: it is
+ * neither cached nor shared, and the callers that waited for it try again (`load-context.ts`).
  */
 
 import assert from 'node:assert';
@@ -21,6 +24,7 @@ import { copyOf, type Packed } from '../format/payload.js';
 import type { CheckedCache } from '../options.js';
 import type { ReadLog } from '../read-log.js';
 import type { LoadLock, LookupResult, Miss, Reader } from '../reader.js';
+import type { LoadContext } from './load-context.js';
 import {
   type HeldLoadLock,
   type LoadLockParts,
@@ -34,6 +38,7 @@ import { Timeouts } from './timeouts.js';
 /** One call of `getOrLoad`. */
 export interface LoadRequest extends LoadTarget {
   readonly load: (key: string) => Value;
+  readonly context: LoadContext;
 }
 
 /**
@@ -44,6 +49,8 @@ interface Loaded {
   readonly request: LoadRequest;
   readonly value: Value;
   readonly packed: Packed | undefined;
+  /** Present if only the caller that ran the load may see its value, or its error. */
+  readonly own?: { readonly failure: { readonly reason: unknown } | undefined };
 }
 
 /** A load that this handle is running under a load lock. */
@@ -138,13 +145,20 @@ export class Loader {
       waiter.wake();
     };
     let wait = this.#loadWaits.begin(onTimeout);
+    let isAlone = false;
     try {
       for (let found = first; ; found = await this.find(request.key, request.tags)) {
         if (found?.kind === 'hit') return found.value;
+        const isBusy = found?.kind === 'claim' || this.#attempts.has(request.key);
+        if (isAlone || (isBusy && request.context.holdsKeys))
+          return valueFor(request, await this.#callLoad(request));
         const loaded = await (found?.kind === 'claim'
           ? this.#handleLocked(request, found.claim, waiter)
           : this.#handleMiss(request, found, waiter));
-        if (loaded !== undefined) return valueFor(request, loaded);
+        if (loaded === undefined) continue;
+        if (!loaded.own || loaded.request === request) return valueFor(request, loaded);
+        // This caller's result would probably be private too, so do not load one at a time.
+        isAlone = request.context.isInTransaction;
       }
     } finally {
       this.#loadWaits.end(wait);
@@ -257,7 +271,9 @@ export class Loader {
         loaded = await this.#callLoad(request);
         return loaded;
       } finally {
-        await this.#storeWaits.run(() => this.#locks.fill(request, lock, loaded?.packed));
+        await this.#storeWaits.run(() =>
+          this.#locks.fill(request, lock, loaded?.own ? undefined : loaded?.packed),
+        );
         if (this.#runs.get(lock.token) === run) this.#runs.delete(lock.token);
       }
     };
@@ -271,11 +287,11 @@ export class Loader {
   /** Calls the user's `load` function and serializes its result. */
   async #callLoad(request: LoadRequest): Promise<Loaded> {
     const { readLog, pack } = this.#parts;
-    const { key, load } = request;
     readLog.counts.loads += 1;
-    const value = await load(key);
+    const { value, failure, isPrivate } = await request.context.run(request.load, request.key);
+    if (failure && !isPrivate) throw failure.reason;
     const packed = value === undefined ? undefined : pack(value);
-    return { request, value, packed };
+    return isPrivate ? { request, value, packed, own: { failure } } : { request, value, packed };
   }
 
   /**
@@ -323,7 +339,8 @@ function advance(waiter: Waiter, state: Waiter['state']): void {
  * Returns a caller's own copy of the loaded value, as a hit would. The call that ran the load keeps
  * the original if a copy would be equal to it.
  */
-function valueFor(caller: LoadRequest, { request, value, packed }: Loaded): Value {
+function valueFor(caller: LoadRequest, { request, value, packed, own }: Loaded): Value {
+  if (own?.failure) throw own.failure.reason;
   return packed && (request !== caller || !packed.isLossless) ? copyOf(packed) : value;
 }
 

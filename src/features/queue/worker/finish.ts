@@ -20,6 +20,7 @@ import { callback, checkOption } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.js';
 import { checkCallOptions } from '../../shared/arguments.js';
+import { settle } from '../../shared/transactions.js';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { timeIn } from '../keys.js';
@@ -246,6 +247,7 @@ export class FinishTransaction {
     writer.change({ job, isCompleted: true, hasProgress, keepsAloneKey });
     writer.flush();
     const value = await code(tx);
+    await settle(tx);
     if (job.record.keepMs) {
       // The user's code may have added another job with this id.
       const hasId = (await tx.get(`${jobStore.prefix}id/${job.id}`)) === undefined;

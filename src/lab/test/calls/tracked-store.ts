@@ -171,7 +171,7 @@ class TrackedStore {
       steps.length = 0;
       // Give the callback a wrapped copy, so that the store's own calls on the transaction, such as
       // those for `once`, are not recorded.
-      const tx: Methods = {};
+      const tx: Methods = Object.defineProperty({}, 'work', { value: own['work'] });
       for (const name of [...stepCalls, 'info']) if (own[name]) tx[name] = own[name].bind(own);
       this.#recordSteps(tx, steps);
       return this.#as({ isInside: false }, () => code(tx));

@@ -1,0 +1,74 @@
+/**
+ * The settings that an engine passes to `StoreMethods`, and the state that is built from them. All
+ * handles of one client share that state.
+ */
+import type { Clock } from '../base/time/clock.js';
+import type { StoreInfo } from './balsa-store.js';
+import { type MethodOptions, type MethodSettings, methodOptions } from './call-options.js';
+import { CallQueue } from './call-queue.js';
+import { Contention } from './contention.js';
+import { type EngineLimits, engineLimits } from './engine-limits.js';
+import { KeyLocks } from './key-locks.js';
+import { NestedLocks } from './nested-locks.js';
+import { OutsideCalls } from './outside-calls.js';
+import type { ReadBudget } from './read-budget.js';
+import { newInfo } from './store-info.js';
+import type { WriteLimits } from './write-limits.js';
+
+/** The settings and capabilities that an engine passes to `StoreMethods`. */
+export interface EngineOptions extends MethodSettings, WriteLimits {
+  readonly clock: Clock;
+  /** The clock for timeouts, which stops while the process is frozen. Default: `clock`. */
+  readonly limitClock?: Clock;
+  readonly keyBytesMax: number;
+  /** Keeps reads from starving the event loop. Set by an engine that serves reads from memory. */
+  readonly readBudget?: ReadBudget;
+  /** Whether the empty key is allowed. Default false. */
+  readonly hasEmptyKey?: boolean;
+  /** Whether the engine applies commits in the order in which they are sent. Default false. */
+  readonly keepsOrder?: boolean;
+  /**
+   * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
+   * limited.
+   */
+  readonly keysMax?: number;
+  /** The store's `retry` option. Default false. */
+  readonly retry?: boolean;
+  /** Identifies the store among those that this thread uses. Default: only its client does. */
+  readonly storeId?: string | undefined;
+  /** Default: `engineLimits`. */
+  readonly bounds?: EngineLimits;
+}
+
+/** The state that all handles of one client share. */
+export interface Common extends EngineOptions {
+  readonly info: StoreInfo;
+  readonly bounds: EngineLimits;
+  /** The option validators of the methods. */
+  readonly options: MethodOptions;
+  readonly keyLocks: KeyLocks;
+  readonly contention: Contention;
+  readonly outside: OutsideCalls;
+  readonly nestedLocks: NestedLocks;
+  /** Orders writes to the same keys. */
+  readonly order: CallQueue;
+}
+
+/** `knownRevision` returns a revision that the store has reached, without sending a request. */
+export function commonOf(engine: EngineOptions, knownRevision: () => number): Common {
+  // etcd is the only engine without sessions.
+  const info = newInfo(engine.hasSessions ? 'balsa' : 'etcd', engine);
+  const keyLocks = new KeyLocks(engine.clock);
+  const limitClock = engine.limitClock ?? engine.clock;
+  return {
+    ...engine,
+    info,
+    bounds: engine.bounds ?? engineLimits,
+    options: methodOptions(engine),
+    keyLocks,
+    contention: new Contention(engine.clock, engine.bounds),
+    outside: new OutsideCalls({ client: info.client, keyLocks, knownRevision }),
+    nestedLocks: new NestedLocks(engine.storeId, limitClock),
+    order: new CallQueue({ ...engine, clock: limitClock }),
+  };
+}

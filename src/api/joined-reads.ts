@@ -1,0 +1,137 @@
+/**
+ * The reads that one run of a transaction's callback made through the store instead of `tx`
+ * (`outside-calls.ts`). If the run writes anything, its commit checks these reads like its own.
+ *
+ * The store does not report at which revision it read a key. Each key is therefore recorded with a
+ * revision that the store had already reached. If the key is unchanged from then until the commit,
+ * the callback has seen its current value.
+ */
+import { isRaftError } from '../base/errors.js';
+import { describe, optionError } from '../base/options/options.js';
+import { type Observation, observationOf } from './key-locks.js';
+import { anyKey, keyBytes, spanOf } from './key-range.js';
+import type { Page, PageQuery } from './operation.js';
+import { fetchKey, observeLatest, type RunOwner } from './run-engine.js';
+import type { RangeGuard } from './transaction-range.js';
+
+/** The part of a `TransactionRun` that the reads join. */
+interface JoinedRun {
+  readonly reads: ReadonlyMap<string, Observation>;
+  readonly writes: ReadonlyMap<string, unknown>;
+  isOutdated: boolean;
+  addRead(key: string, observation: Observation, options: { isOptional: boolean }): void;
+}
+
+/**
+ * A read that was not traced to the callback may be somebody else's. Conflicts on such reads cause
+ * reruns only within these limits, so that unrelated callers cannot make a transaction time out.
+ */
+const presumption = { ms: 1_000, runs: 32 } as const;
+
+export class JoinedReads {
+  guards: RangeGuard[] | undefined;
+  /** For each key, a revision that precedes its first read. */
+  #keys: Map<string, number> | undefined;
+  /** The keys that were read after the run had written them, so that the read missed the write. */
+  #missedWrites: Set<string> | undefined;
+  /** The keys that the run writes, and that the callback may have read. */
+  #presumed: string[] = [];
+  readonly #run: JoinedRun;
+  readonly #owner: RunOwner;
+  readonly #serial: number;
+  readonly #startRevision: number;
+  readonly #presumes: boolean;
+
+  constructor(run: JoinedRun, owner: RunOwner) {
+    const { engine, beganMs, runs } = owner;
+    const nowMs = runs === 0 ? beganMs : engine.clock.nowMs();
+    this.#run = run;
+    this.#owner = owner;
+    this.#serial = engine.outside.begin(nowMs);
+    this.#startRevision = engine.outside.knownRevision();
+    this.#presumes = runs < 2 || (runs < presumption.runs && nowMs - beganMs < presumption.ms);
+  }
+
+  has(key: string): boolean {
+    return this.#keys?.has(key) === true;
+  }
+
+  addKey(key: string): void {
+    this.#keys ??= new Map();
+    if (!this.#keys.has(key)) this.#keys.set(key, this.#owner.engine.outside.knownRevision());
+    if (!this.#run.writes.has(key)) return;
+    this.#missedWrites ??= new Set();
+    this.#missedWrites.add(key);
+  }
+
+  /** Guards the part of a range that one page covers. */
+  addPage(query: PageQuery, { revision, entries, hasMore, count }: Page): void {
+    let { start, end } = query;
+    const last = entries.at(-1);
+    if (hasMore && last) {
+      const span = spanOf(last.key, anyKey);
+      if (query.isReverse) start = span.start;
+      else end = span.end;
+    }
+    const found = query.what === 'count' ? count : entries.length;
+    this.guards ??= [];
+    this.guards.push({ kind: 'range', span: { start, end }, revision, count: found });
+  }
+
+  /** Throws if setting the key would overwrite the run's own write with an outdated value. */
+  checkSet(key: string): void {
+    if (!this.#missedWrites?.has(key)) return;
+    throw optionError(
+      'key',
+      `The transaction wrote the key ${describe(key)}, and then read it through the store, which ` +
+        'does not see uncommitted writes. Setting it again would lose the first write. Read it ' +
+        'with tx.get().',
+    );
+  }
+
+  /** Called when the callback has finished. Returns whether `join` must precede the commit. */
+  areNeeded(): boolean {
+    const { reads, writes } = this.#run;
+    const { outside } = this.#owner.engine;
+    if (this.#presumes && outside.hasReads) {
+      for (const key of writes.keys()) {
+        if (reads.has(key) || this.has(key) || !outside.wasRead(key, this.#serial)) continue;
+        this.#presumed.push(key);
+      }
+    }
+    return writes.size > 0 && (this.#keys !== undefined || this.#presumed.length > 0);
+  }
+
+  /** Adds the keys to the run's reads. */
+  async join(): Promise<void> {
+    const run = this.#run;
+    const add = async ([key, revision]: readonly [string, number]): Promise<void> => {
+      const own = run.reads.get(key);
+      if (own && (own.revision > revision || (!own.value && own.seenAt > revision))) {
+        // The key may have changed between the read through the store and the one through `tx`.
+        const earlier = await this.#observe(key, revision);
+        if (earlier?.revision !== own.revision) run.isOutdated = true;
+      } else if (own === undefined) {
+        const observation = await this.#observe(key, revision);
+        if (observation) run.addRead(key, observation, { isOptional: !this.has(key) });
+        else run.isOutdated = true;
+      }
+    };
+    const presumed = this.#presumed.map((key) => [key, this.#startRevision] as const);
+    await Promise.all([...(this.#keys ?? []), ...presumed].map(add));
+  }
+
+  /** Resolves to the state of a key at a revision, or to `undefined` if that is compacted. */
+  async #observe(key: string, revision: number): Promise<Observation | undefined> {
+    const { engine, call } = this.#owner;
+    const latest = await observeLatest(engine, key, call);
+    if (latest.since <= revision) return latest;
+    if (revision === 0) return observationOf(undefined, 0, 0);
+    try {
+      return await fetchKey(engine.readPage, keyBytes(key, engine), revision, call);
+    } catch (error) {
+      if (isRaftError(error, 'RAFT_COMPACTED')) return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Tracks the asynchronous calls that belong to one run of a transaction, so that the commit waits
+ * for those that the callback did not await. These are reads through `tx`, as in
+ * `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and calls that take `{ tx }`.
+ */
+import { awaiting, enclosing, thread } from './nesting.js';
+
+/**
+ * How many microtasks must pass without a call on `tx` before the run is complete. The result of a
+ * read takes one to three microtasks to pass through each async function that returns it.
+ */
+const quietMicrotasks = 16;
+
+/** How many of a run's reads are traced in search of a cache's `load` function. */
+const loadTraces = 16;
+
+export class PendingWork {
+  /** Counts the uses of `tx`. */
+  calls = 0;
+  /** Counts the reads through `tx`. */
+  reads = 0;
+  /** Whether there has been an asynchronous call, so that `settle` is needed. */
+  hasBegun = false;
+  /** Whether the run is over, so that `tx` can no longer be used. */
+  isFinished = false;
+  #pending = 0;
+  #isSettling = false;
+  #wake: (() => void) | undefined;
+  /** The first failure of a call that the callback did not await. */
+  #failure: { readonly reason: unknown } | undefined;
+  /** The number of cache loads that began before the run. */
+  readonly #earlierLoads = thread.loads;
+  #loadTraces = loadTraces;
+
+  /**
+   * Called before a read through `tx`. Marks the cache loads that make the read, so that their
+   * results are not cached. A load that encloses the whole transaction is unaffected.
+   */
+  markLoads(): void {
+    this.reads += 1;
+    if (thread.loads === this.#earlierLoads || this.#loadTraces === 0) return;
+    const loads = enclosing().filter((one) => one.kind === 'load');
+    if (loads.length === 0) this.#loadTraces -= 1;
+    for (const load of loads) load.hasUsedTransaction ||= load.serial > this.#earlierLoads;
+  }
+
+  /**
+   * Waits for a read through `tx`. Even a read from memory takes a microtask, by which time an
+   * async function that has returned the reader's promise is visible to `enclosing`.
+   */
+  async read<T>(reading: Promise<T> | T): Promise<T> {
+    this.#begin();
+    try {
+      return await reading;
+    } catch (reason) {
+      if (this.#isSettling) this.#failure ??= { reason };
+      throw reason;
+    } finally {
+      this.#end();
+    }
+  }
+
+  /**
+   * Makes a call that takes `{ tx }`. If the call fails while the callback is not awaiting it, the
+   * transaction fails with the same error, and the call's own rejection counts as handled.
+   */
+  include<T>(call: () => Promise<T>): Promise<T> {
+    if (this.isFinished) return call();
+    const run = async (): Promise<T> => {
+      this.#begin();
+      try {
+        return await call();
+      } catch (reason) {
+        const activities = await awaiting();
+        if (!activities.some((one) => one.kind === 'transaction' && one.run.work === this)) {
+          this.#failure ??= { reason };
+          result.catch(() => undefined);
+        }
+        throw reason;
+      } finally {
+        this.#end();
+      }
+    };
+    const result = run();
+    return result;
+  }
+
+  /**
+   * Called when the callback has returned. Waits for the pending calls and for the code that they
+   * resume, and rejects if one of them failed.
+   */
+  async settle(): Promise<void> {
+    this.#isSettling = true;
+    for (let seen = -1; seen !== this.calls || this.#pending > 0; ) {
+      if (this.#pending > 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+      seen = this.calls;
+      for (let left = quietMicrotasks; left > 0; left -= 1) await undefined;
+    }
+    if (this.#failure) throw this.#failure.reason;
+  }
+
+  #begin(): void {
+    this.hasBegun = true;
+    this.#pending += 1;
+  }
+
+  #end(): void {
+    this.calls += 1;
+    this.#pending -= 1;
+    if (this.#pending === 0) this.#wake?.();
+  }
+}

@@ -1,0 +1,261 @@
+/** Calls that are made inside the callback of a transaction or of `withLock`, awaited or not. */
+
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { BalsaStore } from '../../../src/api/balsa-store.js';
+import type { Store } from '../../../src/api/store.js';
+import { elsewhere } from '../../support/elsewhere.js';
+import { all, codeOf, type Fact, gate } from './stage.js';
+
+const refused = 'RAFT_INVALID_OPTION';
+
+const times = <T>(length: number, call: (at: number) => Promise<T>) =>
+  Promise.all(Array.from({ length }, (_, at) => call(at)));
+
+/** More reads than are traced at once. */
+const manyReads = 600;
+
+export function testNesting(fact: Fact): void {
+  testReads(fact);
+  testConcurrentCalls(fact);
+  testWrites(fact);
+  testPendingReads(fact);
+  testLocks(fact);
+}
+
+function testReads(fact: Fact): void {
+  const reads: Record<string, (store: Store) => Promise<unknown>> = {
+    get: (store) => store.get('n'),
+    entry: (store) => store.entry('n').then((entry) => entry?.value),
+    getMany: async (store) => (await store.getMany(['n']))[0],
+    entries: async (store) => (await all(store.entries({ prefix: 'n' })))[0]?.value,
+    'a get that no stack trace shows': (store) => elsewhere(() => store.get('n')),
+  };
+  for (const [name, read] of Object.entries(reads)) {
+    fact(`transactions that read the store with ${name} lose no update`, async (t, { store }) => {
+      await times(8, () =>
+        store.transaction(async (tx) => {
+          await nextTurn();
+          const n = ((await read(store)) ?? 0) as number;
+          await nextTurn();
+          tx.set('n', n + 1);
+        }),
+      );
+
+      t.is(await store.get('n'), 8);
+    });
+  }
+
+  const isTaken: Record<string, (store: BalsaStore) => Promise<unknown>> = {
+    get: (store) => store.get('seat/bob'),
+    has: (store) => store.has('seat/bob'),
+    ttl: (store) => store.ttl('seat/bob'),
+    count: (store) => store.count({ prefix: 'seat/' }),
+    keys: async (store) => (await all(store.keys({ prefix: 'seat/' }))).length,
+  };
+  for (const [name, read] of Object.entries(isTaken)) {
+    fact(`a transaction reruns if what it read with store.${name} changes`, async (t, stage) => {
+      const [store, other] = [stage.store as BalsaStore, await stage.open()];
+
+      await store.transaction(async (tx) => {
+        await tx.get('unrelated');
+        if (await read(store)) return tx.set('waiting', 'ann');
+        await elsewhere(() => other.set('seat/bob', true));
+        tx.set('seat/ann', true);
+      });
+
+      t.deepEqual(await store.getMany(['seat/ann', 'waiting']), [undefined, 'ann']);
+    });
+  }
+
+  fact("a set that would lose the transaction's own write is refused", async (t, { store }) => {
+    const addOne = async (tx) => tx.set('n', ((await store.get<number>('n')) ?? 0) + 1);
+
+    const code = await codeOf(() => store.transaction((tx) => addOne(tx).then(() => addOne(tx))));
+
+    t.deepEqual([code, await store.get('n')], [refused, undefined]);
+  });
+}
+
+function testConcurrentCalls(fact: Fact): void {
+  fact('calls beside a transaction are neither refused nor make it rerun', async (t, { store }) => {
+    await store.set('blind', 0);
+    const [began, done] = [gate(), gate()];
+    let runs = 0;
+    const running = store.transaction(async (tx) => {
+      runs += 1;
+      tx.set('blind', 1);
+      began.open();
+      await done.opened;
+    });
+    await began.opened;
+
+    await Promise.all([store.get('blind'), store.get('other'), store.count({ prefix: 'other' })]);
+    await store.set('other', 1);
+    await store.increment('other');
+    done.open();
+    await running;
+
+    t.deepEqual([runs, await store.getMany(['blind', 'other'])], [1, [1, 2]]);
+  });
+
+  fact('a flood of reads hides neither a read nor a write of one key', async (t, stage) => {
+    const [store, other] = [stage.store, await stage.open()];
+    const flood = () => elsewhere(() => times(manyReads, (at) => store.get(`key/${at}`)));
+    let runs = 0;
+
+    const write = await store.transaction(async (tx) => {
+      await tx.get('m');
+      await flood();
+      return await codeOf(() => store.set('m', 1));
+    });
+    await other.transaction(async (tx) => {
+      await elsewhere(() => times(manyReads, (at) => other.get(`key/${at}`)));
+      const n = (await other.get<number>('n')) ?? 0;
+      if (++runs === 1) await elsewhere(() => store.set('n', 10));
+      tx.set('n', n + 1);
+    });
+
+    t.deepEqual([write, await store.get('n')], [refused, 11]);
+  });
+
+  fact(
+    'a blind write commits although others keep reading and writing its key',
+    async (t, { store }) => {
+      const disturb = () => elsewhere(() => store.get('hot').then(() => store.increment('hot')));
+
+      await store.transaction(async (tx) => {
+        await disturb();
+        tx.set('hot', -1);
+      });
+
+      t.is(await store.get('hot'), -1);
+    },
+  );
+}
+
+function testWrites(fact: Fact): void {
+  fact('a write of the store that a transaction awaits is refused', async (t, stage) => {
+    const store = stage.store as BalsaStore;
+    await store.set('a', 1);
+    const writes = [
+      () => store.set('a', 2),
+      () => store.setMany([['a', 2]]),
+      () => store.increment('a'),
+      () => store.cas('a', 1, 2),
+      () => store.delete('a'),
+      () => store.delete({ prefix: 'a' }),
+      () => store.deleteMany(['a']),
+      () => store.expire('a', 60_000),
+      () => store.atomic().set('a', 2).commit(),
+      () => Promise.all([store.get('b'), store.set('a', 2)]),
+      () => store.withLock('lock', (locked) => locked.set('a', 2)),
+    ];
+
+    for (const write of writes) {
+      const later = async (tx) => {
+        await tx.get('b');
+        await write();
+      };
+      for (const code of [write, later, async (tx) => later(tx), (tx) => tx.get('b').then(write)])
+        t.is(await codeOf(() => store.transaction<unknown>(code)), refused, `${write} in ${code}`);
+    }
+    t.deepEqual([await store.get('a'), await store.ttl('a')], [1, Infinity]);
+  });
+
+  fact(
+    'background writes keep their order, unless the transaction uses the key',
+    async (t, { store }) => {
+      const started: Promise<string>[] = [];
+
+      await store.transaction(async (tx) => {
+        await tx.get('used');
+        for (const n of [1, 2, 3]) started.push(codeOf(() => store.set('log', n)));
+        started.push(codeOf(() => store.set('used', 1)));
+      });
+
+      t.deepEqual(await Promise.all(started), ['done', 'done', 'done', refused]);
+      t.deepEqual(await store.getMany(['log', 'used']), [3, undefined]);
+    },
+  );
+}
+
+function testPendingReads(fact: Fact): void {
+  fact('a commit waits for reads that the callback did not await', async (t, { store }) => {
+    await store.setMany([
+      ['a', 1],
+      ['b', 2],
+    ]);
+
+    await store.transaction((tx) => {
+      const read = async (key: string) => tx.get<number>(key);
+      ['a', 'b'].forEach(async (key) => {
+        const sum = (await read(key)) + (await read('a'));
+        tx.set(`sum/${key}`, sum + (await tx.count({ prefix: 'b' })));
+      });
+    });
+
+    t.deepEqual(await store.getMany(['sum/a', 'sum/b']), [3, 4]);
+  });
+}
+
+function testLocks(fact: Fact): void {
+  fact('a lock that an enclosing withLock holds is refused', async (t, stage) => {
+    const [store, other] = [stage.store, await stage.open()] as BalsaStore[];
+    const signal = AbortSignal.timeout(20_000);
+    const again = () => store.withLock('a', () => 'inner', { signal });
+    const helper = async () => {
+      await store.get('key');
+      await again();
+    };
+    const codes = [
+      again,
+      async () => helper(),
+      () => store.get('key').then(again),
+      () => Promise.all([store.get('key'), again()]),
+      () => store.lock('a', { signal }),
+      () => other.withLock('a', () => 'inner', { signal }),
+      () => store.withLock('b', again),
+      () => store.transaction(again),
+    ];
+
+    for (const code of codes)
+      t.is(await codeOf(() => store.withLock<unknown>('a', code)), refused, `${code}`);
+    t.deepEqual(await store.locks(), []);
+  });
+
+  fact('a nested lock is refused if the callback awaits it only later', async (t, stage) => {
+    const store = stage.store as BalsaStore;
+
+    const code = await codeOf(() =>
+      store.withLock('a', async () => {
+        const inner = store.withLock('a', () => 'inner', { timeoutMs: 20_000 });
+        await store.set('key', 1);
+        await inner;
+      }),
+    );
+
+    t.is(code, refused);
+    t.is(await store.withLock('a', () => 'free'), 'free');
+  });
+
+  fact('background and concurrent callers of a held lock get it in turn', async (t, stage) => {
+    const store = stage.store as BalsaStore;
+    const [began, done] = [gate(), gate()];
+    const order: string[] = [];
+    const waiting: Promise<unknown>[] = [];
+    const holding = store.withLock('a', async () => {
+      waiting.push(store.withLock('a', () => order.push('background')));
+      began.open();
+      await done.opened;
+      order.push('holder');
+    });
+    await began.opened;
+
+    waiting.push(store.withLock('a', () => order.push('concurrent')));
+    await store.set('key', 1);
+    done.open();
+    await Promise.all([holding, ...waiting]);
+
+    t.deepEqual([order[0], order.length], ['holder', 3]);
+  });
+}

@@ -1,0 +1,120 @@
+/** Cache calls inside the callback of a transaction, or inside a `load` function. */
+import { codeOf, gate } from '../../api/suite/stage.js';
+import { onTextStores } from '../adapters/stores.js';
+import { cacheOf } from './helpers.js';
+
+const refused = 'RAFT_INVALID_OPTION';
+
+onTextStores('a load that asks for its own key is refused, in any handle', async (t, store) => {
+  const [cache, other] = [cacheOf(store), cacheOf(store)];
+  const signal = AbortSignal.timeout(20_000);
+
+  for (const inner of [cache, other]) {
+    const again = () => inner.getOrLoad('a', () => 1, { signal });
+    for (const load of [again, async () => again(), () => cache.getOrLoad('b', again)])
+      t.is(await codeOf(() => cache.getOrLoad('a', load)), refused, `${load}`);
+  }
+  t.is(await cache.getOrLoad('a', () => cache.getOrLoad('b', () => 2)), 2);
+});
+
+onTextStores('uncommitted data is neither cached nor shared', async (t, store) => {
+  const cache = cacheOf(store);
+  await store.set('price', 'committed');
+  const loads = {
+    direct: (tx) => () => tx.get('price'),
+    captured: () => () => 'uncommitted',
+    nested: (tx) => () => cache.getOrLoad('inner', () => tx.get('price')),
+  };
+
+  for (const [key, loadOf] of Object.entries(loads)) {
+    const [began, done] = [gate(), gate()];
+    const failing = codeOf(() =>
+      store.transaction(async (tx) => {
+        tx.set('price', 'uncommitted');
+        const load = () => done.opened.then(loadOf(tx));
+        throw await cache.getOrLoad(key, () => Promise.resolve(began.open()).then(load));
+      }),
+    );
+    await began.opened;
+    const waiting = cache.getOrLoad(key, () => store.get('price'));
+    await cache.get(key);
+    done.open();
+
+    t.deepEqual([await failing, await waiting], ['uncommitted', 'committed'], key);
+    t.is(await cache.get(key), 'committed');
+  }
+  t.is(await cache.get('inner'), undefined);
+});
+
+onTextStores('transactions whose loads read through tx lose no update', async (t, store) => {
+  const cache = cacheOf(store);
+  const awaited = async (tx) => tx.set('n', (await cache.getOrLoad('n', () => tx.get('n'))) + 1);
+  const awaitedLater = async (tx) => {
+    const loading = cache.getOrLoad('n', () => tx.get('n'));
+    await store.count({ prefix: 'other' });
+    tx.set('n', (await loading) + 1);
+  };
+  await store.set('n', 0);
+
+  await Promise.all([1, 2, 3, 4].map(() => store.transaction(awaited)));
+  for (const _ of [1, 2]) await store.transaction(awaitedLater);
+
+  t.deepEqual([await store.get('n'), await cache.get('n')], [6, undefined]);
+});
+
+onTextStores(
+  'a load in a transaction is cached only if nothing it saw is outdated',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    await store.set('label', 'old');
+    const [began, changed] = [gate(), gate()];
+
+    await store.transaction(async (tx) => {
+      await tx.get('other');
+      await cache.getOrLoad('through the store', () => store.get('label'));
+    });
+    await cache.getOrLoad('own transaction', () => store.transaction((tx) => tx.get('label')));
+    const stale = store.transaction(async (tx) => {
+      const label = await tx.get('label');
+      began.open();
+      await changed.opened;
+      await cache.getOrLoad('stale', () => label);
+    });
+    await began.opened;
+    await store.set('label', 'new');
+    changed.open();
+    await stale;
+
+    const keys = ['through the store', 'own transaction', 'stale'];
+    t.deepEqual(await Promise.all(keys.map((key) => cache.get(key))), ['old', 'old', undefined]);
+  },
+);
+
+onTextStores('an invalidation without tx also takes effect at the commit', async (t, store) => {
+  const cache = cacheOf(store);
+  const page = () => cache.getOrLoad('page', () => store.get('product'), { tags: ['product'] });
+  await store.set('product', 'old');
+  const [invalidated, reloaded] = [gate(), gate()];
+
+  const changing = store.transaction(async (tx) => {
+    tx.set('product', 'new');
+    await cache.invalidate('product');
+    invalidated.open();
+    await reloaded.opened;
+  });
+  await invalidated.opened;
+  t.is(await page(), 'old');
+  reloaded.open();
+  await changing;
+
+  t.is(await page(), 'new');
+});
+
+onTextStores('a set or clear that a transaction awaits is refused', async (t, store) => {
+  const cache = cacheOf(store);
+  await cache.set('a', 1);
+
+  t.is(await codeOf(() => store.transaction(() => cache.set('a', 2))), refused);
+  t.is(await codeOf(() => store.transaction(() => cache.clear())), refused);
+  t.is(await cache.get('a'), 1);
+});

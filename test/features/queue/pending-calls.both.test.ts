@@ -1,0 +1,75 @@
+/** Queue calls inside a transaction's callback that are not awaited, or that lack `{ tx }`. */
+import { once } from 'node:events';
+import { openQueue } from '../../../src/features/queue/index.js';
+import { codeOf } from '../../api/suite/stage.js';
+import { onTextStores } from '../adapters/stores.js';
+
+const refused = 'RAFT_INVALID_OPTION';
+
+onTextStores(
+  'a transaction commits with the queue calls that it did not await',
+  async (t, store) => {
+    const queue = openQueue(store, 'pending');
+    await queue.add('old', { id: 'old' });
+
+    await store.transaction((tx) => {
+      const wrapper = { get: tx.get, set: tx.set, delete: tx.delete, increment: tx.increment };
+      tx.set('order', 1);
+      void queue.add('one', { tx });
+      void queue.add('two', { tx, id: 'two', replace: true });
+      void queue.addMany(['three'], { tx });
+      void queue.remove('old', { tx });
+      void openQueue(store, 'wrapped').add('four', { tx: wrapper as never });
+    });
+
+    const { jobs } = await queue.jobs('waiting');
+    t.deepEqual(jobs.map(({ data }) => data).sort(), ['one', 'three', 'two']);
+    t.is((await openQueue(store, 'wrapped').counts()).waiting, 1);
+  },
+);
+
+onTextStores(
+  'a failed add fails its transaction, unless the callback awaits it',
+  async (t, store) => {
+    const queue = openQueue(store, 'failing');
+    const add = (tx) => queue.add('job', { tx, priority: Number.NaN });
+    const verdictOf = (code) =>
+      codeOf(() =>
+        store.transaction(async (tx) => {
+          tx.increment('orders');
+          await code(tx);
+          await tx.count({ prefix: 'later' });
+        }),
+      );
+
+    t.is(await verdictOf((tx) => void add(tx)), refused);
+    t.is(await verdictOf((tx) => void add(tx).catch(() => undefined)), refused);
+    t.is(await store.get('orders'), undefined);
+    t.is(await verdictOf((tx) => add(tx).catch(() => undefined)), 'done');
+    t.is(await verdictOf((tx) => Promise.allSettled([add(tx)])), 'done');
+  },
+);
+
+onTextStores('job.finish commits with an add that it did not await', async (t, store) => {
+  const [first, next] = [openQueue(store, 'first'), openQueue(store, 'next')];
+  await first.add('job');
+
+  await using worker = first.work((job) => job.finish((tx) => void next.add('job', { tx })));
+  await once(worker, 'completed', { signal: AbortSignal.timeout(20_000) });
+
+  t.is((await next.counts()).waiting, 1);
+});
+
+onTextStores('an add without tx is refused only if a transaction awaits it', async (t, store) => {
+  const queue = openQueue(store, 'outside');
+  let background: Promise<unknown> | undefined;
+
+  t.is(await codeOf(() => store.transaction(() => queue.add('awaited'))), refused);
+  await store.transaction(async () => {
+    background = queue.add('background');
+    await queue.counts();
+  });
+  await background;
+
+  t.is((await queue.counts()).waiting, 1);
+});
