@@ -140,6 +140,7 @@ export const importTable: ImportTable = {
     'base/time/backoff',
     'base/time/call-deadline',
     'base/time/on-abort',
+    'base/time/real-timers',
     'base/time/clock',
     'built-file',
     'base/errors',

@@ -21,6 +21,7 @@ import {
   type Option,
   optionError,
 } from '../../base/options/options.js';
+import { inMicrotask } from '../../base/runtime/promises.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { checkFramework } from './framework-version.js';
 import { KeyQueues } from './key-queues.js';
@@ -34,7 +35,9 @@ import {
   valueToJson,
   whenOpen,
 } from './namespace.js';
+import { hasNamespace, NamespaceClaim } from './namespace-claim.js';
 import { type AdapterOptions, adapterOptions } from './options.js';
+import { isReload, type Origin, originOf } from './origin.js';
 
 export type { AdapterOptions };
 
@@ -94,8 +97,9 @@ const windowOption = decimal({ min: Number.MIN_VALUE });
 /**
  * A store for express-rate-limit that keeps request counts in a balsa store.
  *
- * A client's window begins with its first request. Limiters share their counts if they have the
- * same namespace and the same `windowMs`.
+ * A client's window begins with its first request. Create a separate `RateLimitStore` for each
+ * limiter. Limiters with the same `windowMs` each need their own `namespace`, and share their
+ * counts if you pass the same one.
  *
  * Each client takes two keys in the store. One expires with the client's window, and the other 10
  * seconds later.
@@ -110,12 +114,16 @@ export class RateLimitStore {
    * because the counts are shared with other processes.
    */
   readonly localKeys: boolean = false;
-  readonly #opening: Promise<OpenedStore>;
+  readonly #store: Store | PromiseLike<Store>;
+  readonly #hasNamespace: boolean;
+  #opening: Promise<OpenedStore>;
   readonly #writes = new KeyQueues();
   readonly #batches = new Map<string, Batch>();
   readonly #namespacePrefix: string;
   readonly #limit: CallLimit;
   #windowMs: number | undefined;
+  /** The code that called `init` last. */
+  #origin: Origin | undefined;
 
   /**
    * Creates an express-rate-limit store backed by `store`. The adapter never closes `store`. Throws
@@ -126,6 +134,8 @@ export class RateLimitStore {
     const { namespace, timeoutMs } = checkOptions(adapterOptions, options);
     this.#limit = new CallLimit(timeoutMs);
     this.#namespacePrefix = prefixOf('express-rate-limit', namespace);
+    this.#store = store;
+    this.#hasNamespace = hasNamespace(options);
     this.#opening = whenOpen(store, 'express-rate-limit');
   }
 
@@ -140,11 +150,26 @@ export class RateLimitStore {
   /**
    * Initializes the adapter with the limiter's options. express-rate-limit calls this method.
    *
-   * Throws `RAFT_INVALID_OPTION` unless `windowMs` is greater than 0. Until `init` has been called,
-   * the other methods reject with the same code.
+   * Throws `RAFT_INVALID_OPTION` unless `windowMs` is greater than 0, if another limiter on the same
+   * store has this `windowMs` and neither has a `namespace`, or if this adapter already serves a
+   * limiter with another `windowMs`. Until `init` has succeeded, the other methods reject with the
+   * same code.
    */
   init(options: { readonly windowMs: number }): void {
-    this.#windowMs = checkOption(windowOption, 'windowMs', options?.windowMs);
+    const windowMs = checkOption(windowOption, 'windowMs', options?.windowMs);
+    const origin = originOf(RateLimitStore.prototype.init);
+    try {
+      if (this.#origin && windowMs !== this.#windowMs && !isReload(this.#origin, origin)) {
+        throw reusedError();
+      }
+      const claim = new NamespaceClaim(origin, `rate limiter with a 'windowMs' of ${windowMs}`);
+      if (!this.#hasNamespace) this.#opening = claim.takeIn(this.#store, this.#opening);
+    } catch (error) {
+      throwOnNextRead(this, 'resetKey', error);
+      throw error;
+    }
+    this.#origin = origin;
+    this.#windowMs = windowMs;
   }
 
   /**
@@ -280,6 +305,29 @@ export class RateLimitStore {
         "Pass it to rateLimit(), or call init() with a 'windowMs' greater than 0.",
     );
   }
+}
+
+/**
+ * Makes a property throw once, if the current synchronous code reads it. express-rate-limit 8 only
+ * logs an error from `init`, and with `passOnStoreError` would then let every request through. It
+ * reads `resetKey` next, so throwing there makes `rateLimit()` itself fail.
+ */
+function throwOnNextRead(object: object, name: string, error: unknown): void {
+  const restore = (): boolean => Reflect.deleteProperty(object, name);
+  const get = (): never => {
+    restore();
+    throw error;
+  };
+  Object.defineProperty(object, name, { configurable: true, get });
+  void inMicrotask(restore);
+}
+
+function reusedError(): Error {
+  return optionError(
+    'store',
+    "This RateLimitStore already serves a limiter with another 'windowMs'. " +
+      'Create a separate RateLimitStore for each limiter.',
+  );
 }
 
 /** Counts the calls of a batch with one write, skipping those that timed out while waiting. */

@@ -37,7 +37,8 @@ export interface BoundOptions {
 export interface AdapterOptions extends TimeoutOptions {
   /**
    * The namespace under which the adapter stores its data. Adapters of the same kind share their
-   * data if they have the same namespace. Default: `'default'`.
+   * data if they have the same namespace. Only one rate limiter per `windowMs`, one unstorage driver
+   * and one Level database on a store may omit this option. Default: `'default'`.
    */
   readonly namespace?: string;
 }

@@ -42,7 +42,12 @@ soakOnEachStore('with bytesMax, Keyv reads, lists and deletes any key', async (t
 });
 
 soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', async (t, store) => {
-  const driver = balsaDriver({ store: Promise.resolve(store), bytesMax, timeoutMs: 60_000 });
+  const driver = balsaDriver({
+    store: Promise.resolve(store),
+    namespace: 'default',
+    bytesMax,
+    timeoutMs: 60_000,
+  });
   t.teardown(driver.dispose);
   const [below, beside] = [keys.map((key) => `a:${key}`), keys.map((key) => `${key}:b`)];
   const [long, large] = [beside.at(-1), Buffer.alloc(600_000, 'ÿ')];
@@ -71,7 +76,7 @@ soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', as
 onEachStore('with bytesMax, an entry expires after its TTL @slow', async (t, store) => {
   const pass = freezeWallClock(t);
   const adapter = new KeyvStore(store, { bytesMax });
-  const driver = balsaDriver({ store, bytesMax, ttl: 3_600 });
+  const driver = balsaDriver({ store, namespace: 'default', bytesMax, ttl: 3_600 });
   await Promise.all([adapter.set('ends', 'v', hourMs), adapter.set('stays', 'v', 1e300)]);
   await Promise.all([driver.setItem('ends', 'v'), driver.setItem('stays', 'v', { ttl: 0 })]);
   const mtime = new Date(Date.now());
@@ -89,7 +94,11 @@ onEachStore('no entry is stale after bytesMax is given or taken away @slow', asy
   const deployments = [
     (bound?: number) => keyvOn(store, bound),
     (bound?: number) => {
-      const { getItem, setItem, removeItem, clear } = balsaDriver({ store, bytesMax: bound });
+      const { getItem, setItem, removeItem, clear } = balsaDriver({
+        store,
+        namespace: 'default',
+        bytesMax: bound,
+      });
       const get = async (key: string) => (await getItem(key)) ?? undefined;
       return { get, set: setItem, delete: removeItem, clear };
     },
@@ -122,7 +131,9 @@ test.serial(
   'two adapters share one size limit, and a watch receives the evictions @slow',
   async (t) => {
     await using store = await openStore(options);
-    const [one, other] = [0, 1].map(() => balsaDriver({ store, bytesMax: 32_768 }));
+    const [one, other] = [0, 1].map(() =>
+      balsaDriver({ store, namespace: 'default', bytesMax: 32_768 }),
+    );
     t.teardown(one.dispose);
     const present = new Set<string>();
     await one.watch((event, key) => present[event === 'update' ? 'add' : 'delete'](key));
@@ -142,7 +153,7 @@ test.serial(
 test.serial('a value that is too large for the size limit removes the old value', async (t) => {
   await using store = await openStore(options);
   const adapter = new KeyvStore(store, { bytesMax: 32_768 });
-  const driver = balsaDriver({ store, bytesMax: 32_768 });
+  const driver = balsaDriver({ store, namespace: 'default', bytesMax: 32_768 });
   const large = 'x'.repeat(9_000);
   await Promise.all([adapter.set('k', 'old'), driver.setItem('k', 'old')]);
 
@@ -159,7 +170,7 @@ test.serial('an invalid bytesMax is rejected immediately', (t) => {
 
   for (const bound of [0, 1_023, 2_000.5, '4096', Number.POSITIVE_INFINITY, true]) {
     t.throws(() => new KeyvStore(store, { bytesMax: bound }), refused);
-    t.throws(() => balsaDriver({ store, bytesMax: bound }), refused);
+    t.throws(() => balsaDriver({ store, namespace: 'default', bytesMax: bound }), refused);
   }
   t.throws(() => new KeyvStore(store, { bytesMax, namespace: 'pages' }), refused);
 });
@@ -199,7 +210,7 @@ soak('two Keyv on one adapter with bytesMax use the caches of their namespaces',
 
 soak('an item that has lost a chunk is not listed', async (t) => {
   await using store = await openStore(options);
-  const driver = balsaDriver({ store, bytesMax });
+  const driver = balsaDriver({ store, namespace: 'default', bytesMax });
   await Promise.all([driver.setItem('large', 'x'.repeat(600_000)), driver.setItem('small', 'x')]);
   const [chunk] = await listOf(store.keys({ prefix: 'balsa-cache/v1/balsa:unstorage:default/c/' }));
 

@@ -40,7 +40,7 @@ export const adapters: Record<string, Subject> = {
   },
   'express-rate-limit': {
     open(store, timeoutMs) {
-      const limiter = new RateLimitStore(store, { timeoutMs });
+      const limiter = new RateLimitStore(store, { namespace: 'default', timeoutMs });
       limiter.init({ windowMs: 3_600_000 });
       return limiter;
     },
@@ -70,7 +70,7 @@ export const adapters: Record<string, Subject> = {
     others: ['on'],
   },
   unstorage: {
-    open: (store, timeoutMs) => balsaDriver({ store, timeoutMs }),
+    open: (store, timeoutMs) => balsaDriver({ store, namespace: 'default', timeoutMs }),
     calls: {
       hasItem: (driver) => driver.hasItem('a'),
       getItem: (driver) => driver.getItem('a'),
@@ -88,7 +88,7 @@ export const adapters: Record<string, Subject> = {
     others: ['getInstance', 'dispose'],
   },
   level: {
-    open: (store, timeoutMs) => new BalsaLevel(store, { timeoutMs }),
+    open: (store, timeoutMs) => new BalsaLevel(store, { namespace: 'default', timeoutMs }),
     calls: {
       _get: (db) => db.get('a'),
       _getMany: (db) => db.getMany(Array.from({ length: 501 }, String)),
@@ -118,7 +118,7 @@ adapters['keyv with bytesMax'] = {
 
 adapters['unstorage with bytesMax'] = {
   ...adapters['unstorage'],
-  open: (store, timeoutMs) => balsaDriver({ store, timeoutMs, bytesMax }),
+  open: (store, timeoutMs) => balsaDriver({ store, namespace: 'default', timeoutMs, bytesMax }),
 };
 
 function ofAdd({ timeoutMs, ...bounds } = {}) {

@@ -15,8 +15,8 @@ import {
   startCounter,
 } from './stores.js';
 
-function limiterOn(store: Store, windowMs = hourMs, namespace?: string): RateLimitStore {
-  const limiter = new RateLimitStore(store, { ...(namespace && { namespace }) });
+function limiterOn(store: Store, windowMs = hourMs, namespace = 'default'): RateLimitStore {
+  const limiter = new RateLimitStore(store, { namespace });
   limiter.init({ windowMs });
   return limiter;
 }
@@ -173,8 +173,7 @@ soak('many expired windows leave no key behind, even with late decrements', asyn
 });
 
 onEachStore('objects without a text of their own do not share a counter', async (t, store) => {
-  const limiter = new RateLimitStore(store);
-  limiter.init({ windowMs: 60_000 });
+  const limiter = limiterOn(store, 60_000);
 
   await t.throwsAsync(limiter.increment({ id: 7 }), { code: 'RAFT_INVALID_OPTION' });
   t.like(await limiter.increment({ toString: () => '7' }), { totalHits: 1 });

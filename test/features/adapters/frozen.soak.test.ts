@@ -47,7 +47,10 @@ test.serial('each call fails at its timeout while the host is frozen', async (t)
   await using host = await startCounter(dataDir);
   await using store = await openStore({ dataDir, shared: true, retry: true });
   const options = { dataDir, storeOptions: { retry: true }, timeoutMs };
-  const [joined, fresh] = [balsaDriver({ ...options, timeoutMs: 30_000 }), balsaDriver(options)];
+  const [joined, fresh] = [
+    balsaDriver({ ...options, namespace: 'default', timeoutMs: 30_000 }),
+    balsaDriver(options),
+  ];
   await joined.setItem('a', '1');
   let opening: Promise<unknown>;
 

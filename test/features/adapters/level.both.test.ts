@@ -7,7 +7,8 @@ import { impostors } from '../../support/odd-objects.js';
 import { soak, times } from '../../support/soak.js';
 import { nestedNamespaces, onEachStore } from './stores.js';
 
-const binary = { keyEncoding: 'buffer', valueEncoding: 'buffer' };
+const shared = { namespace: 'default' };
+const binary = { ...shared, keyEncoding: 'buffer', valueEncoding: 'buffer' };
 
 function puts(length: number, value = 'v') {
   return Array.from({ length }, (_, at) => ({ type: 'put', key: String(1e6 + at), value }));
@@ -72,7 +73,7 @@ onEachStore('a namespace sees and clears only its own keys', async (t, store) =>
 });
 
 onEachStore('reads do not see the writes that are called behind them', async (t, store) => {
-  const db = new BalsaLevel(store);
+  const db = new BalsaLevel(store, shared);
   await db.put('k', 'old');
 
   const [value, iterator, snapshot] = [db.get('k'), db.values(), db.snapshot()];
@@ -87,7 +88,10 @@ onEachStore('reads do not see the writes that are called behind them', async (t,
 onEachStore(
   'a batch that is too large is either rejected entirely or split @slow',
   async (t, store) => {
-    const [whole, split] = [new BalsaLevel(store), new BalsaLevel(store, { splitBatches: true })];
+    const [whole, split] = [
+      new BalsaLevel(store, shared),
+      new BalsaLevel(store, { ...shared, splitBatches: true }),
+    ];
     const many = [...puts(1_500), { type: 'del', key: String(1e6) }];
     const large = puts(5, 'x'.repeat(400_000));
     const message = /splitBatches/;
@@ -109,7 +113,7 @@ onEachStore(
 );
 
 onEachStore('getMany takes more keys than fit into one request', async (t, store) => {
-  const db = new BalsaLevel(store);
+  const db = new BalsaLevel(store, shared);
   const keys = Array.from({ length: 1_100 }, (_, at) => String(at).padEnd(1_000, '.'));
   await db.batch([0, 1_099].map((at) => ({ type: 'put', key: keys[at], value: String(at) })));
 
@@ -140,7 +144,7 @@ test.serial('a store that does not open is the cause of the failed open', async 
 
 test.serial('an iterator whose read has failed does not report the end', async (t) => {
   await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
-  const db = new BalsaLevel(store);
+  const db = new BalsaLevel(store, shared);
   await db.batch(puts(100));
   const iterator = db.keys();
   await iterator.next();
@@ -153,7 +157,7 @@ test.serial('an iterator whose read has failed does not report the end', async (
 
 soak('a snapshot outlasts more writes than the usual history, until it is closed', async (t) => {
   await using store = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
-  const db = new BalsaLevel(store);
+  const db = new BalsaLevel(store, shared);
   const flood = async () => {
     for (let round = 0; round < 100; round += 1) await db.put('k', `${round}`.repeat(100_000));
   };
@@ -178,7 +182,7 @@ soak('a snapshot outlasts more writes than the usual history, until it is closed
 
 onEachStore('clear rejects an invalid range, also on a sublevel', async (t, store) => {
   const refused = { code: 'RAFT_INVALID_OPTION' };
-  const root = new BalsaLevel(store);
+  const root = new BalsaLevel(store, shared);
 
   for (const db of [root, root.sublevel('one').sublevel('two')]) {
     await db.put('a', '1');

@@ -26,7 +26,7 @@ async function storageOf(t: ExecutionContext, options: object) {
     await addPackages(cwd, 'frameworks');
     ({ createStorage } = createRequire(join(cwd, 'app.js'))('unstorage'));
   }
-  const storage = createStorage({ driver: balsaDriver(options) });
+  const storage = createStorage({ driver: balsaDriver({ namespace: 'default', ...options }) });
   t.teardown(storage.dispose);
   return storage;
 }
@@ -131,7 +131,7 @@ test.serial('setItems sends large values a few at a time', async (t) => {
   await using store = await openStore({ size: 1, threads: 0, ...limits });
   const value = 'x'.repeat(400_000);
 
-  await balsaDriver({ store }).setItems(
+  await balsaDriver({ store, namespace: 'default' }).setItems(
     Array.from({ length: 60 }, (_, at) => ({ key: `${at}`, value })),
   );
 

@@ -15,7 +15,11 @@ test.serial(
   'the driver sets, lists and expires items, and a watch receives the changes',
   async (t) => {
     await using store = await openStore(options);
-    const { setItem, getKeys, getMeta, watch, dispose } = balsaDriver({ store, ttl: 3_600 });
+    const { setItem, getKeys, getMeta, watch, dispose } = balsaDriver({
+      store,
+      namespace: 'default',
+      ttl: 3_600,
+    });
     const events: string[] = [];
     await watch((event, key) => events.push(`${event} ${key}`));
 
@@ -59,7 +63,7 @@ test.serial('a watch that has fallen behind warns, reports what is new, and goes
     store.watch = watch;
     yield* await once(lag, 'never');
   };
-  const driver = balsaDriver({ store });
+  const driver = balsaDriver({ store, namespace: 'default' });
   const events: string[] = [];
   await driver.setItem('old', '1');
   await driver.watch((event, key) => events.push(`${event} ${key}`));
@@ -90,7 +94,7 @@ test.serial('a watch warns about a gap even right after another failure', async 
     return watch(...given);
   };
 
-  await balsaDriver({ store }).watch(() => {});
+  await balsaDriver({ store, namespace: 'default' }).watch(() => {});
   await until(() => attempts > failures.length);
 
   t.deepEqual(codes, [...failures]);
@@ -98,7 +102,7 @@ test.serial('a watch warns about a gap even right after another failure', async 
 
 test.serial('the driver rejects invalid options and items, and writes nothing', async (t) => {
   await using store = await openStore(options);
-  const driver = balsaDriver({ store });
+  const driver = balsaDriver({ store, namespace: 'default' });
   const good = { key: 'a', value: '1' };
 
   for (const given of [

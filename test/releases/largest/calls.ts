@@ -207,8 +207,10 @@ const saveIn = (sessions, id: string, value: string) =>
 
 const adapters = {
   keyv: ({ KeyvStore }, store, key, value) => new KeyvStore(store).set(key, value),
-  level: ({ BalsaLevel }, store, key, value) => new BalsaLevel(store).put(key, value),
-  unstorage: ({ balsaDriver }, store, key, value) => balsaDriver({ store }).setItem(key, value, {}),
+  level: ({ BalsaLevel }, store, key, value) =>
+    new BalsaLevel(store, { namespace: 'default' }).put(key, value),
+  unstorage: ({ balsaDriver }, store, key, value) =>
+    balsaDriver({ store, namespace: 'default' }).setItem(key, value, {}),
   'express-session': ({ SessionStore }, store, key, value) =>
     saveIn(new SessionStore(store), key, value),
   'fastify-session': ({ FastifySessionStore }, store, key, value) =>
@@ -223,7 +225,7 @@ for (const [name, set] of Object.entries(adapters)) {
 const items = (size: number) => keys(size).map((key) => ({ type: 'put', key, value: 'v' }));
 Object.assign(calls, {
   'level: batch': async ({ store, load }, size) =>
-    new (await load('level')).BalsaLevel(store).batch(items(size)),
+    new (await load('level')).BalsaLevel(store, { namespace: 'default' }).batch(items(size)),
   'keyv: setMany': async ({ store, load }, size) =>
     new (await load('keyv')).KeyvStore(store).setMany(items(size)),
 });

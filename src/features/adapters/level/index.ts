@@ -18,6 +18,7 @@ import type { KeyRange, Store, Value } from '../../../api/store.js';
 import { checkOptions, copyOptions } from '../../../base/options/options.js';
 import { checkFramework, unsupportedVersionError } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
+import { claimFor, type NamespaceClaim } from '../namespace-claim.js';
 import { type LevelOptions, levelOptions } from '../options.js';
 import { storeWrites, writeAtomically, writeInParts } from './batch.js';
 import { guardClear } from './clear-guard.js';
@@ -66,6 +67,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   V
 > {
   readonly #opening: Promise<OpenedStore>;
+  readonly #claim: NamespaceClaim | undefined;
   readonly #options: Required<LevelOptions>;
   readonly #limit: CallLimit;
   /** Set by `_open`. abstract-level calls no other method before that. */
@@ -81,7 +83,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   /**
    * Creates a Level database backed by `store`. The database never closes `store`. Options other
    * than those in `LevelOptions` are passed to abstract-level. Throws `RAFT_INVALID_OPTION` for an
-   * invalid argument.
+   * invalid argument, or if another open database uses the same store and neither has a `namespace`.
    */
   constructor(
     store: Store | PromiseLike<Store>,
@@ -96,15 +98,18 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     const checked = checkOptions(levelOptions, own);
     const opening = whenOpen(store, 'level');
     super(manifest, others);
+    this.#claim = claimFor(given, BalsaLevel, 'Level database');
     this.#options = checked;
     this.#limit = new CallLimit(checked.timeoutMs);
-    this.#opening = opening;
+    this.#opening = this.#claim?.takeIn(store, opening) ?? opening;
     guardClear(this);
   }
 
   /** @internal */
   protected async _open(): Promise<void> {
     const opened = await this.#limit.run(() => this.#opening);
+    // The database may have been closed, which gave up its claim.
+    void this.#claim?.takeIn(opened.store, this.#opening);
     this.#space = new LevelSpace(opened, prefixOf('level', this.#options.namespace));
   }
 
@@ -113,6 +118,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
    */
   protected async _close(): Promise<void> {
     await Promise.all([this.#reads, this.#writes]);
+    this.#claim?.release();
   }
 
   /** @internal */

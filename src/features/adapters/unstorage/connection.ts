@@ -6,15 +6,18 @@
  * keeps the process alive only while a watch is active.
  */
 
+import { resolve } from 'node:path';
 // Import the package by name, so that this entry point does not bundle a second copy of balsa.
 import { openStore } from 'balsa';
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.js';
 import { optionError } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
+import { simulations } from '../../../base/time/real-timers.js';
 import type { Entries } from '../entries/entries.js';
 import { Placement } from '../entries/placement.js';
 import { bindToCall, whenOpen } from '../namespace.js';
+import type { NamespaceClaim } from '../namespace-claim.js';
 import { type Item, Items } from './items.js';
 import type { CheckedOptions } from './options.js';
 import { ItemWatch, type Listener } from './watch.js';
@@ -22,6 +25,7 @@ import { ItemWatch, type Listener } from './watch.js';
 export class Connection {
   readonly #open: () => Promise<Placement>;
   readonly #namespace: string;
+  readonly #claim: NamespaceClaim | undefined;
   readonly #ownsStore: boolean;
   readonly #watches = new Set<AbortController>();
   #opening: Promise<Placement> | undefined;
@@ -30,9 +34,10 @@ export class Connection {
    * Validates the options without opening the store, because Nitro also creates drivers at build
    * time.
    */
-  constructor(options: CheckedOptions) {
+  constructor(options: CheckedOptions, claim: NamespaceClaim | undefined) {
     const { store, dataDir, storeOptions } = options;
     this.#namespace = options.namespace;
+    this.#claim = claim;
     this.#ownsStore = store === undefined;
     if (store !== undefined) {
       if (dataDir !== undefined || storeOptions !== undefined) {
@@ -42,7 +47,8 @@ export class Connection {
             'Either pass an open store, or let the driver open one.',
         );
       }
-      const opening = whenOpen(store, 'unstorage');
+      const unclaimed = whenOpen(store, 'unstorage');
+      const opening = claim?.takeIn(store, unclaimed) ?? unclaimed;
       this.#open = async () => new Placement(await opening, options);
       return;
     }
@@ -53,10 +59,17 @@ export class Connection {
           "directory) or 'store' (an open balsa store).",
       );
     }
+    const shared = dataDir !== ':memory:';
+    // Each driver opens its own store, so the directory is what two drivers have in common. In a
+    // simulation, they may belong to different simulated processes.
+    const directoryClaim = shared && simulations() === undefined ? claim : undefined;
+    // Nitro creates the same mount several times while it builds, without using it. Other drivers
+    // therefore count only from their first use, unless they were created together with this one.
+    directoryClaim?.takeAmongSiblings(resolve(dataDir));
     this.#open = async () => {
+      directoryClaim?.take(globalThis, resolve(dataDir));
       // Unref the store so that the process can exit. Nitro never disposes of a server's storage,
       // even after prerendering pages.
-      const shared = dataDir !== ':memory:';
       const own = (await openStore(dataDir, { shared, ...storeOptions })).unref();
       return new Placement(await whenOpen(own, 'unstorage'), options);
     };
@@ -113,6 +126,7 @@ export class Connection {
   async close(): Promise<void> {
     for (const stop of this.#watches) stop.abort();
     this.#watches.clear();
+    this.#claim?.release();
     if (!this.#ownsStore) return;
     const opening = this.#opening;
     this.#opening = undefined;
