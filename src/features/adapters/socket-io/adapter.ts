@@ -8,10 +8,12 @@
  * before the request has reached the store.
  */
 import type { BroadcastOptions, ClusterMessage, ClusterResponse, Room } from 'socket.io-adapter';
+import { RaftError } from '../../../base/errors.js';
 import { nextTick, systemClock } from '../../../base/time/clock.js';
 import { Adapter, ClusterAdapter, MessageType } from './base.js';
 import type { Member } from './member.js';
 import type { MessageFields, MessageHeader, Packet, ParserOwner } from './messages.js';
+import { SealingKey } from './sealing.js';
 
 /** The parts of a socket.io namespace that the adapter uses. */
 export interface Namespace {
@@ -20,6 +22,13 @@ export interface Namespace {
   readonly adapter?: unknown;
   readonly sockets: ReadonlyMap<string, { _onclose(reason: string): unknown }>;
   use(middleware: (socket: unknown, next: () => void) => void): unknown;
+}
+
+interface LocalSocket {
+  readonly id: string;
+  readonly handshake: Readonly<Record<string, unknown>>;
+  readonly rooms: ReadonlySet<Room>;
+  readonly data: unknown;
 }
 
 /**
@@ -130,11 +139,19 @@ export class StoreAdapter extends ClusterAdapter {
     const lists: unknown[] = [local.fetchSockets.call(this, opts)];
     if (!opts.flags?.local) {
       await new Promise<void>((onComplete, onFailure) => {
-        const onResponse = ({ sockets }: MessageFields): void => void lists.push(sockets);
+        const key = new SealingKey();
+        const onResponse = ({ sealed, sockets }: MessageFields): void => {
+          try {
+            lists.push(sealed ? key.open(sealed) : sockets);
+          } catch (cause) {
+            const message = "fetchSockets() could not decrypt another server's response.";
+            onFailure(new RaftError('RAFT_VALUE_UNREADABLE', message, { cause }));
+          }
+        };
         const head = this.#headOf(MessageType.FETCH_SOCKETS);
         this.#member.sendRequest(
           head,
-          { opts: serializableOptionsOf(opts) },
+          { opts: serializableOptionsOf(opts), publicKey: key.publicKey },
           { onResponse, onComplete, onFailure },
         );
       });
@@ -164,9 +181,12 @@ export class StoreAdapter extends ClusterAdapter {
 
   /** Handles a message from another server. */
   receive(from: string, { type, nsp, requestId }: MessageHeader, fields: MessageFields): void {
+    if (type === MessageType.FETCH_SOCKETS) {
+      void this.#sendSockets(from, fields);
+      return;
+    }
     if (type === MessageType.BROADCAST) {
-      const { rooms, except, flags } = fields.opts ?? {};
-      const opts = { rooms: new Set(rooms), except: new Set(except), flags } as BroadcastOptions;
+      const opts = optionsIn(fields);
       if (requestId === undefined) {
         // Bypass the base class, which would append an offset for connection state recovery to the
         // arguments.
@@ -189,8 +209,30 @@ export class StoreAdapter extends ClusterAdapter {
 
   protected override async doPublishResponse(to: string, response: ClusterResponse): Promise<void> {
     const { type, data } = response;
+    this.#respond({ ...this.#headOf(type), to, requestId: data.requestId }, () => data);
+  }
+
+  /** Responds to another server's `fetchSockets`. Handshakes never reach the store unencrypted. */
+  async #sendSockets(to: string, request: MessageFields): Promise<void> {
+    const { requestId, publicKey } = request;
+    const sockets = await local.fetchSockets.call(this, optionsIn(request));
+    const head = { ...this.#headOf(MessageType.FETCH_SOCKETS_RESPONSE), to, requestId };
+    if (sockets.length === 0) this.#respond(head, () => ({ sockets }));
+    else if (publicKey !== undefined) {
+      this.#respond(head, () => ({ sealed: SealingKey.seal(sockets.map(detailsOf), publicKey) }));
+    } else {
+      const reason =
+        'That server runs balsa 0.7.0 or earlier, which cannot receive handshakes encrypted, so ' +
+        'its call times out. Upgrade balsa on that server.';
+      this.#member.scope.report('RAFT_INVALID_OPTION', "ignored another server's fetchSockets()", {
+        reason,
+      });
+    }
+  }
+
+  #respond(head: MessageHeader, fields: () => MessageFields): void {
     try {
-      this.#member.send({ ...this.#headOf(type), to, requestId: data.requestId }, data);
+      this.#member.send(head, fields());
     } catch (error) {
       this.#member.scope.reportCause(
         "could not respond to another server's request",
@@ -223,6 +265,18 @@ export class StoreAdapter extends ClusterAdapter {
     const delayMs = this.#member.timeoutOf(opts.flags);
     if (sockets.length > 0) systemClock.setTimer(delayMs, forget, { keepsAlive: false });
   }
+}
+
+/** Returns what `fetchSockets` reports about a socket, as socket.io's own adapters do. */
+function detailsOf({ id, handshake: whole, rooms, data }: LocalSocket): object {
+  // The session store of express-session may contain circular references.
+  const { sessionStore: _, ...handshake } = whole;
+  return { id, handshake, rooms: [...rooms], data };
+}
+
+function optionsIn({ opts }: MessageFields): BroadcastOptions {
+  const { rooms, except, flags } = opts ?? {};
+  return { rooms: new Set(rooms), except: new Set(except), flags } as BroadcastOptions;
 }
 
 function serializableOptionsOf({

@@ -10,6 +10,7 @@
 import { RaftError } from '../../../base/errors.js';
 import { MessageType } from './base.js';
 import type { Part } from './frames.js';
+import type { Sealed } from './sealing.js';
 
 /** The parts of a socket.io server that give access to its packet parser. */
 export interface ParserOwner {
@@ -48,6 +49,11 @@ export interface MessageFields {
   readonly opts?: { rooms: unknown[]; except: unknown[]; flags?: { timeout?: number } | undefined };
   readonly rooms?: readonly unknown[];
   readonly close?: boolean;
+  /** In a `fetchSockets` request, the key for the responses. balsa 0.7.0 and earlier send none. */
+  readonly publicKey?: string;
+  /** The sockets in the response to such a request. */
+  readonly sealed?: Sealed;
+  /** The sockets in a response that is empty, or that comes from balsa 0.7.0 or earlier. */
   readonly sockets?: unknown[];
   readonly clientCount?: number;
 }
