@@ -54,9 +54,14 @@ export class FastifySessionStore<S extends object = any> {
     this.#sessions = new Sessions(store, options);
   }
 
-  /** Reads a session. The result is `null` if the session does not exist or has expired. */
+  /**
+   * Reads a session. The result is `null` if the session does not exist or has expired.
+   *
+   * If the session's cookie has no expiry time, a read restarts the session's `ttlMs`, unless less
+   * than 1% of that time has passed.
+   */
   get(id: string, callback?: (error: unknown, session?: S | null) => void): Promise<S | null> {
-    const read = this.#sessions.get(id).then((session) => {
+    const read = this.#sessions.get(id, { renews: true }).then((session) => {
       if (session === null) return null;
       const origin = new Origin();
       this.#sessions.recordCopy(origin, session);

@@ -49,6 +49,9 @@ interface MergeBase extends Omit<SessionRecord, 'session'> {
   readonly json: string;
 }
 
+/** A read renews a session once this share of its TTL has passed, so that most reads don't write. */
+const renewalShare = 0.01;
+
 /**
  * The sessions of one namespace. The methods are documented on `SessionStore`. `S` is the
  * framework's session type.
@@ -87,11 +90,20 @@ export class Sessions<S extends Session> {
     );
   }
 
-  get(id: string): Promise<S | null> {
+  /**
+   * `renews` is for `@fastify/session`, which has no `touch`. Without its `rolling` option, a read
+   * is the only sign that a session is still in use.
+   */
+  get(id: string, { renews }: { readonly renews?: boolean } = {}): Promise<S | null> {
     return this.#limit.run(async (call) => {
       await this.#writes.drained(id);
       const { store, codec } = bindToCall(call, await this.#opening);
-      const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
+      let record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
+      const isOfFastify = renews || record?.session.__fastifySessionMetadata !== undefined;
+      if (isOfFastify && this.#needsRenewal(record)) {
+        // A store that is full can still be read, and the next request tries again.
+        record = await this.#renew(id, call).catch(() => record);
+      }
       if (!isAlive(record)) return null;
       this.#setMergeBase(record.session, mergeBaseOf(record));
       return record.session as S;
@@ -164,6 +176,26 @@ export class Sessions<S extends Session> {
     if (seen && !this.#seen.has(copy)) this.#setMergeBase(copy, seen);
   }
 
+  /** Whether a session without an expiry time in its cookie has used up a part of its TTL. */
+  #needsRenewal(record: SessionRecord | undefined): record is SessionRecord {
+    if (!isAlive(record) || cookieExpiryOf(record.session) !== undefined) return false;
+    return record.expiresAt - wallClockMs() < (1 - renewalShare) * this.#ttlMs;
+  }
+
+  /** Restarts the TTL of a session, and resolves to its current record. Never creates a session. */
+  #renew(id: string, call: Call): Promise<SessionRecord | undefined> {
+    const key = this.#keyOf(id);
+    return this.#write(call, ({ store, codec }) =>
+      store.transaction(async (tx) => {
+        const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
+        if (!this.#needsRenewal(stored)) return stored;
+        const renewed = { ...stored, expiresAt: wallClockMs() + this.#ttlMs };
+        write(tx, key, renewed, codec);
+        return renewed;
+      }),
+    );
+  }
+
   /**
    * Saves a session, merging it with the stored one if it was read before. Resolves to false if the
    * session no longer exists or its generation differs from the given one.
@@ -234,9 +266,7 @@ export class Sessions<S extends Session> {
       throw invalidValue('session', given, 'an object');
     }
     const session = jsonCopyOf(given, this.#valueBytesMax);
-    const expires = session.cookie?.expires;
-    const end = typeof expires === 'number' ? expires : Date.parse(expires);
-    return { id, expiresAt: Number.isNaN(end) ? wallClockMs() + this.#ttlMs : end, session };
+    return { id, expiresAt: cookieExpiryOf(session) ?? wallClockMs() + this.#ttlMs, session };
   }
 
   async *#records(call: Call): AsyncGenerator<SessionRecord> {
@@ -254,6 +284,12 @@ export class Sessions<S extends Session> {
  */
 function isFrameworkSession(session: Session): boolean {
   return 'regenerate' in session && typeof session.regenerate === 'function';
+}
+
+function cookieExpiryOf({ cookie }: Session): number | undefined {
+  const { expires } = Object(cookie);
+  const end = typeof expires === 'number' ? expires : Date.parse(expires);
+  return Number.isNaN(end) ? undefined : end;
 }
 
 function generationOf({ id, session }: SessionRecord): unknown {
