@@ -119,7 +119,8 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
   /**
    * Adds `by` (default 1) to the number at a key when the transaction commits. The key is not read,
    * so the increment causes no conflict. `ttlMs` applies only if the key is created. If the key
-   * holds anything other than a number, the transaction rejects with `RAFT_NOT_A_NUMBER`.
+   * holds anything other than a number, or the sum is too large to be exact, the transaction
+   * rejects with `RAFT_NOT_A_NUMBER`.
    *
    * The method does not return the new number. A later read of the key in the same transaction sees
    * the sum, but that read can conflict with other writes like any other.

@@ -47,8 +47,9 @@ export function leaseEnded(leaseId: LeaseId): RaftError {
 
 export function notANumber(key: string): RaftError {
   const message =
-    `Cannot increment the key '${key}': its value is not a number, or the sum would be infinite. ` +
-    'The value is unchanged. Check it with get().';
+    `Cannot increment the key '${key}': its value is not a number, or the sum is too large to be ` +
+    'exact (beyond Number.MAX_SAFE_INTEGER). The value is unchanged. Check it with get(). For ' +
+    'larger counters, update a bigint in a transaction.';
   return new RaftError('RAFT_NOT_A_NUMBER', message, { details: { outcome: 'rejected', key } });
 }
 

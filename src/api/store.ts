@@ -365,7 +365,8 @@ export interface Store<V = Value> extends AsyncDisposable {
 
   /**
    * Adds `by` (default 1) to the number at a key, and resolves to the new number. A missing key
-   * counts as 0. Rejects with `RAFT_NOT_A_NUMBER` if the key holds any other type of value.
+   * counts as 0. Rejects with `RAFT_NOT_A_NUMBER` if the key holds any other type of value, or if the
+   * sum is too large to be exact.
    */
   increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
 

@@ -3,8 +3,7 @@
  * `mergeWrites` merges each new write with the earlier write to that key. `valueAfter` computes the
  * value that the transaction's own reads see.
  */
-import { bufferOf } from '../protocol/bytes.js';
-import { numberAt } from '../protocol/number.js';
+import { exactSum, exactSumOf } from '../protocol/number.js';
 import { type Codec, codecs } from './codec.js';
 import { keyText } from './key-range.js';
 import type { StoreOperation } from './operation.js';
@@ -35,7 +34,8 @@ export function mergeWrites(earlier: Write | undefined, write: Write, codec: Cod
     if (earlier.kind === 'delete') return { ...write, keepTtl: false };
     return { ...write, ttlMs: earlier.ttlMs };
   }
-  if (earlier.kind === 'increment') return { ...earlier, by: sumOf(earlier.by, write) };
+  if (earlier.kind === 'increment')
+    return { ...earlier, by: accepted(exactSum(earlier.by, write.by), write) };
   if (earlier.kind === 'set') return { ...earlier, value: added(earlier.value, write, codec) };
   const { key, ttlMs } = write;
   return { kind: 'set', key, value: added(undefined, write, codec), ttlMs, leaseId: undefined };
@@ -60,12 +60,12 @@ function added(
   increment: OperationOf<'increment'>,
   codec: Codec,
 ): Uint8Array {
-  const total = sumOf(value ? numberAt(bufferOf(value), 0, value.length) : 0, increment);
+  const total = accepted(exactSumOf(value, increment.by), increment);
   // The other codecs store numbers as text.
   return codec === codecs.balsa ? codec.encode(total) : Buffer.from(`${total}`);
 }
 
-function sumOf(number: number | undefined, { key, by }: OperationOf<'increment'>): number {
-  if (number === undefined || !Number.isFinite(number + by)) throw notANumber(keyText(key));
-  return number + by;
+function accepted(total: number | undefined, { key }: OperationOf<'increment'>): number {
+  if (total === undefined) throw notANumber(keyText(key));
+  return total;
 }

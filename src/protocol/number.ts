@@ -6,6 +6,7 @@
  * codec and programs in other languages write. The two cannot be confused, because a balsa value
  * never begins with a digit or a minus sign. An incremented number keeps its encoding.
  */
+import { bufferOf } from './bytes.js';
 import { readLatin1 } from './text.js';
 import { countAt, decodeValue, encodeValue, isNumberTag, valueToBytes } from './value.js';
 
@@ -17,6 +18,48 @@ export function numberAt(bytes: Buffer, start: number, end: number): number | un
   const isText = isDigitOrMinus(bytes[start]);
   const value = isText ? Number(readLatin1(bytes, start, end)) : shortValueAt(bytes, start, end);
   return typeof value === 'number' && Number.isFinite(value) ? value : undefined;
+}
+
+/** The first rules version (`state-machine/settings.ts`) in which an increment uses `exactSumAt`. */
+export const exactSumRules = 8;
+
+/**
+ * Adds two finite numbers. Returns `undefined` if the sum cannot be trusted: a counter would leave
+ * the range of safe integers, or a number that is already beyond that range would be rounded.
+ * Fractions within the range are rounded as usual.
+ */
+export function exactSum(number: number, by: number): number | undefined {
+  const total = number + by;
+  if (isInSafeRange(total)) return total;
+  if (isInSafeRange(number) && isInSafeRange(by)) return undefined;
+  return total - number === by && total - by === number ? total : undefined;
+}
+
+/**
+ * Like `exactSum`, for the number in a byte range. Also returns `undefined` if the bytes are not a
+ * number, or are text with more digits than a JavaScript number preserves, such as a 64-bit counter.
+ */
+export function exactSumAt(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  by: number,
+): number | undefined {
+  const number = numberAt(bytes, start, end);
+  if (number === undefined) return undefined;
+  const isLongText = !isInSafeRange(number) && isDigitOrMinus(bytes[start]);
+  return isLongText && `${number}` !== readLatin1(bytes, start, end)
+    ? undefined
+    : exactSum(number, by);
+}
+
+/** Like `exactSumAt`, for a whole stored value. A missing value counts as 0. */
+export function exactSumOf(stored: Uint8Array | undefined, by: number): number | undefined {
+  return stored ? exactSumAt(bufferOf(stored), 0, stored.length, by) : exactSum(0, by);
+}
+
+function isInSafeRange(number: number): boolean {
+  return Math.abs(number) <= Number.MAX_SAFE_INTEGER;
 }
 
 /** Encodes a number in the same form as an existing value whose first byte is `like`. */

@@ -4,7 +4,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr/pack';
 import { isRaftError } from '../../src/base/errors.js';
-import { numberAt } from '../../src/protocol/number.js';
+import { exactSumOf, numberAt } from '../../src/protocol/number.js';
 import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
 import { trials } from '../support/seeds.js';
 import { soak } from '../support/soak.js';
@@ -133,4 +133,9 @@ test('a key never reaches a setter of the prototype', (t) => {
 
   t.is(Object.getPrototypeOf(value), Object.prototype);
   t.deepEqual(Object.entries(value), [['__proto__', { a: 1 }]]);
+});
+
+test('a 64-bit counter in text that JavaScript would round cannot be incremented', (t) => {
+  t.is(exactSumOf(Buffer.from('9007199254740993'), -1_000), undefined);
+  t.is(exactSumOf(Buffer.from('9007199254740992'), -1_000), 2 ** 53 - 1_000);
 });

@@ -131,6 +131,17 @@ test('a log of data format 6 has the same batches deferred as in its release', (
   t.is(hash.digest('hex').slice(0, 16), 'ff530b267a1825cb', 'computed by release 0.5.0');
 });
 
+test('an increment at 2^53 is rounded in a log of data format 7, and rejected since', (t) => {
+  const outcomes = [7, currentRules].map((rules) => {
+    const machine = new StateMachine();
+    apply(machine, 1, { commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
+    const commands = [set('n', 2 ** 53), { kind: 'increment', key: 'n', value: 1 } as const];
+    return apply(machine, 2, { commands })[1].outcome;
+  });
+
+  t.deepEqual(outcomes, ['ok', 'not-number']);
+});
+
 test('the first entry of this release makes all commands known, and an older log can be recovered', (t) => {
   const machine = new StateMachine({}, { replayFormat: 3 });
   const begin = { ...clock('run'), value: { ...limits, rules: currentRules, machines: [] } };

@@ -8,7 +8,7 @@
  */
 import { RaftError } from '../../base/errors.js';
 import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
-import { numberAt } from '../../protocol/number.js';
+import { exactSumOf } from '../../protocol/number.js';
 import { isSameValue } from '../../protocol/value.js';
 import { type Codec, codecs } from '../codec.js';
 import { isOneKey, keyText } from '../key-range.js';
@@ -125,9 +125,8 @@ function lower(one: StoreOperation, entry: RawEntry | undefined, codec: Codec): 
       return done(setOf(key, entry.value, { ttlMs, leaseId: undefined, keepTtl: false }));
     }
     case 'increment': {
-      const bytes = entry && Buffer.from(entry.value);
-      const total = (bytes ? (numberAt(bytes, 0, bytes.length) ?? Number.NaN) : 0) + one.by;
-      if (!Number.isFinite(total)) throw notANumber(keyText(one.key));
+      const total = exactSumOf(entry?.value, one.by);
+      if (total === undefined) throw notANumber(keyText(one.key));
       return { operations: [one], effect: { succeeded: true, total } };
     }
     default:

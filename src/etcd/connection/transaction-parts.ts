@@ -5,7 +5,7 @@
  */
 import type { StoreOperation } from '../../api/operation.js';
 import type { LeaseId } from '../../api/store.js';
-import { numberAt, numberLike } from '../../protocol/number.js';
+import { exactSumOf, numberLike } from '../../protocol/number.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { Outgoing } from '../protobuf/messages.js';
 
@@ -51,7 +51,7 @@ export interface Sum {
 }
 
 /**
- * Computes an increment. Returns `undefined` if the value is not a number or the sum is not finite.
+ * Computes an increment. Returns `undefined` if the value is not a number or the sum is not exact.
  * An existing key keeps its number format, and a new one is written as text if `isText`.
  */
 export function sumOf(
@@ -59,11 +59,9 @@ export function sumOf(
   { value, revision }: Counter,
   isText: boolean,
 ): Sum | undefined {
-  const bytes = Buffer.from(value ?? []);
-  const number = value ? numberAt(bytes, 0, bytes.length) : 0;
-  if (number === undefined || !Number.isFinite(number + by)) return undefined;
-  const total = number + by;
-  const like = value ? bytes[0] : isText ? digit : undefined;
+  const total = exactSumOf(value, by);
+  if (total === undefined) return undefined;
+  const like = value ? value[0] : isText ? digit : undefined;
   return { key, revision, total, value: numberLike(like, total) };
 }
 

@@ -18,7 +18,7 @@ import { userRulesFormat } from '../../protocol/encoding/rules.js';
 import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
 import { isExpected } from '../../protocol/expected-value.js';
-import { numberAt, writeNumberLike } from '../../protocol/number.js';
+import { exactSumAt, exactSumRules, numberAt, writeNumberLike } from '../../protocol/number.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes } from '../../protocol/response.js';
 import { type Contents, stateBytesMax } from '../contents.js';
@@ -329,7 +329,7 @@ function deleteKey(contents: Contents, command: BatchReader): Outcome {
   return outcome.ok;
 }
 
-/** Returns the result of an increment, or `undefined` if it would not be a finite number. */
+/** Returns the result of an increment, or `undefined` if the increment must be rejected. */
 function sum(contents: Contents, command: BatchReader): number | undefined {
   const { records } = contents;
   const by = numberAt(command.bytes, command.keyEnd, command.valueEnd);
@@ -337,6 +337,7 @@ function sum(contents: Contents, command: BatchReader): number | undefined {
   if (version === 0 || by === undefined) return by;
   const start = valueStartOf(version);
   const end = start + valueBytesOf(records.memory, version);
+  if (command.format >= exactSumRules) return exactSumAt(records.memory.bytes, start, end, by);
   const number = numberAt(records.memory.bytes, start, end);
   return number !== undefined && Number.isFinite(number + by) ? number + by : undefined;
 }

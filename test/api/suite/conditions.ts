@@ -139,6 +139,42 @@ export function testConditions(fact: Fact): void {
     t.is(await store.get('n'), Number.MAX_VALUE);
   });
 
+  fact('an increment whose sum is too large to be exact is refused', async (t, { store }) => {
+    const max = Number.MAX_SAFE_INTEGER;
+    const ways = {
+      increment: (by) => store.increment('n', by),
+      once: (by) => store.increment('n', by, { once: 'refused' }),
+      atomic: (by) => store.atomic().set('other', 1).increment('n', by).commit(),
+      transaction: (by) => store.transaction((tx) => [tx.set('other', 1), tx.increment('n', by)]),
+      read: (by) => store.transaction((tx) => tx.increment('n', by) ?? tx.get('n')),
+    };
+    const refused = [
+      [max, 1],
+      [-max, -2],
+      [max + 1, 1],
+      [1, 1e20],
+    ];
+
+    for (const [number, by] of refused) {
+      await store.set('n', number);
+      for (const [name, add] of Object.entries(ways))
+        t.is(await codeOf(() => add(by)), 'RAFT_NOT_A_NUMBER', `${name}: ${number} + ${by}`);
+      t.deepEqual(await store.getMany(['n', 'other']), [number, undefined]);
+    }
+    const twice = (tx) => [tx.increment('new', max), tx.increment('new', 2)];
+    t.is(await codeOf(() => store.transaction(twice)), 'RAFT_NOT_A_NUMBER');
+    const accepted = [
+      [max - 1, 1],
+      [max + 1, -1],
+      [1e20, 1e20],
+      [0.1, 0.2],
+    ];
+    for (const [number, by] of accepted) {
+      await store.set('n', number);
+      t.is(await store.increment('n', by), number + by);
+    }
+  });
+
   fact('only a number can be incremented, and only by a number', async (t, { store }) => {
     await store.set('a', '1');
 

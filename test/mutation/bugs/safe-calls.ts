@@ -169,7 +169,7 @@ export const safeCalls: readonly Mutant[] = [
     id: 'increment-lost-in-transaction',
     title: 'a second `tx.increment` of the same key replaces the first instead of adding to it',
     seen: design,
-    edits: [writes('by: sumOf(earlier.by, write)', 'by: write.by')],
+    edits: [writes('by: accepted(exactSum(earlier.by, write.by), write)', 'by: write.by')],
   },
   {
     id: 'keep-ttl-of-the-store',
