@@ -315,8 +315,9 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /**
    * Lets the process exit while the store is open but has no pending calls. This works like a
-   * timer's `unref`. Stores on etcd, and clients that were opened with `connect()`, never keep an
-   * idle process alive, even without this call.
+   * timer's `unref`. A watch that is waiting for changes counts as a pending call. Stores on etcd,
+   * and clients that were opened with `connect()`, never keep an idle process alive, even without
+   * this call.
    */
   unref(): this;
 

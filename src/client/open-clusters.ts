@@ -82,8 +82,8 @@ export function connect<V = Value>(
  *
  * Unless you pass connection details or an `id` option, all `connect` calls in a thread share one
  * client per cluster. Each call returns a new handle to that client, and closing a handle leaves
- * the others open. A client keeps the process alive only while requests are pending. The client is
- * released when its thread exits.
+ * the others open. A client keeps the process alive only while a call is pending or a watch
+ * is waiting. The client is released when its thread exits.
  *
  * Rejects with `RAFT_INVALID_OPTION` for an invalid argument or if several clusters match, with
  * `RAFT_TIMEOUT` or the signal's reason if no cluster appears in time, with `RAFT_STOPPED` if the

@@ -24,6 +24,7 @@ import type { LeaseId } from '../api/store.js';
 import type { PassedOn } from '../base/options/callback-options.js';
 import { callback, checkOption } from '../base/options/options.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../base/runtime/events.js';
+import { holdThread } from '../base/runtime/keep-alive.js';
 import type { WaitLimit, WaitOptions } from '../base/time/waiting.js';
 import type { Client } from '../client/client.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
@@ -633,7 +634,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     kind: K,
     options?: OnceOptions<EventOf<ClusterEvent, K>>,
   ): Promise<EventOf<ClusterEvent, K>> {
-    return this.#assembly.events.once(kind, options);
+    return this.#assembly.events.once(kind, options).finally(holdThread());
   }
 
   // ── lifecycle ──

@@ -1,7 +1,21 @@
 /**
- * Calls `ref` and `unref` on a group of handles (threads, message ports and sockets), so that one
- * call controls whether all of them keep the process alive.
+ * Controls what keeps a thread's event loop alive: a group of handles (threads, message ports and
+ * sockets) that are referenced together, or a wait that has no handle of its own.
  */
+import { afterDelay, type Cancel } from '../time/real-timers.js';
+
+/** The longest delay that `setTimeout` accepts. */
+const foreverMs = 2 ** 31 - 1;
+
+/** Keeps this thread alive until the returned function is called. */
+export function holdThread(): Cancel {
+  const renew = (): void => {
+    cancel = afterDelay(foreverMs, renew, { ref: true });
+  };
+  let cancel: Cancel;
+  renew();
+  return () => cancel();
+}
 
 export interface Refable {
   ref(): unknown;

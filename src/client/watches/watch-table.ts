@@ -30,6 +30,8 @@ export interface TableParts extends LinkParts {
   readonly nextLinkId: () => number;
   /** Called when a watch's `next` starts waiting for changes. */
   readonly onWaiting: (table: WatchTable) => void;
+  /** Counts the waiting watches that keep the thread alive. */
+  readonly countAwaited: (change: 1 | -1) => void;
   /** Called after a report has been distributed to the watches. */
   readonly onReport: (head: ReportHead, hasChanges: boolean) => void;
   /**
@@ -129,8 +131,9 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#parts.onForget(watch);
   }
 
-  countWaiting(change: 1 | -1): void {
+  countWaiting(change: 1 | -1, watch: ClientWatch): void {
     this.#waiting += change;
+    if (watch.keepsAlive) this.#parts.countAwaited(change);
     if (change > 0) this.#parts.onWaiting(this);
   }
 

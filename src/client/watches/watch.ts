@@ -30,7 +30,7 @@ export interface WatchOwner {
    * Called with 1 when the first `next` call starts waiting, and with -1 when none is waiting any
    * more.
    */
-  countWaiting(change: 1 | -1): void;
+  countWaiting(change: 1 | -1, watch: ClientWatch): void;
   /** Called when the watch needs no further changes. */
   remove(watch: ClientWatch): void;
   /** Called when the watch has finished and its backlog is empty. */
@@ -55,6 +55,8 @@ export class ClientWatch implements Disposable {
   readonly backlog: Backlog;
   /** The watch has received all changes up to this revision. Its table may know of a later one. */
   seen: number;
+  /** Whether a waiting `next` call keeps the thread alive. Change it only before the first call. */
+  keepsAlive = true;
   readonly #codec: Codec;
   readonly #owner: WatchOwner;
   #listeners: readonly Disposable[] = [];
@@ -91,7 +93,7 @@ export class ClientWatch implements Disposable {
     return new Promise((resolve, reject) => {
       const call = { resolve, reject };
       if (this.backlog.hasRevision || this.#isOver) this.#settleNext(call);
-      else if (this.#calls.push(call) === 1) this.#owner.countWaiting(1);
+      else if (this.#calls.push(call) === 1) this.#owner.countWaiting(1, this);
     });
   }
 
@@ -99,7 +101,7 @@ export class ClientWatch implements Disposable {
   serve(): void {
     while (this.#calls.length > 0 && (this.backlog.hasRevision || this.#isOver)) {
       const call = this.#calls.shift() as Call;
-      if (this.#calls.length === 0) this.#owner.countWaiting(-1);
+      if (this.#calls.length === 0) this.#owner.countWaiting(-1, this);
       this.#settleNext(call);
     }
     if (this.#isDropped && this.#calls.length === 0) this.close();
@@ -203,6 +205,14 @@ export class WatchIterator implements AsyncIterableIterator<RevisionChanges, und
     return this.#pendingError === undefined
       ? this.return()
       : this.#reject(this.#pendingError.reason);
+  }
+
+  /**
+   * Lets the thread exit while a `next` call is waiting. Call it before the first `next`. This is an
+   * internal hook for watches that balsa's features run in the background.
+   */
+  unref(): void {
+    if (this.#watch !== undefined) this.#watch.keepsAlive = false;
   }
 
   async return(): Promise<Result> {

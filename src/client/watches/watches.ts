@@ -14,7 +14,8 @@ import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { tooManyWatches } from '../../api/client-limits.js';
 import { codecs } from '../../api/codec.js';
 import { compacted, futureRevision, revisionRolledBack, stopped } from '../../api/store-errors.js';
-import { nextTick } from '../../base/time/clock.js';
+import { holdThread } from '../../base/runtime/keep-alive.js';
+import { type Cancel, nextTick } from '../../base/time/clock.js';
 import type { KeySpan } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';
 import { EntryReader } from '../../protocol/entry.js';
@@ -82,6 +83,9 @@ export class ClientWatches implements Background {
   #awaitedRevision = 0;
   #requestedAtMs = Number.NEGATIVE_INFINITY;
   #isCheckingStore = false;
+  /** The number of watches that the application is waiting for. They keep the thread alive. */
+  #awaitedCount = 0;
+  #releaseThread: Cancel | undefined;
 
   constructor(parts: WatchesParts) {
     const { setup, requests } = parts;
@@ -110,6 +114,7 @@ export class ClientWatches implements Background {
       holds: this.holds,
       nextLinkId: () => ++this.#lastLinkId,
       onWaiting: (table) => this.#wait(table),
+      countAwaited: (change) => this.#countAwaited(change),
       onReport: (head, hasChanges) => this.#handleReport(head, hasChanges),
       onBehind: () => this.#checkStore(),
       onForget: (watch) => {
@@ -256,9 +261,17 @@ export class ClientWatches implements Background {
     return setup.newestRevision?.() ?? requests.newestRevision;
   }
 
+  #countAwaited(change: 1 | -1): void {
+    // A client with its own tick scheduler is simulated, and has no thread of its own.
+    if (this.#parts.setup.whenTickEnds !== undefined) return;
+    this.#awaitedCount += change;
+    if (this.#awaitedCount === 0) this.#releaseThread?.();
+    else if (this.#awaitedCount === 1 && change > 0) this.#releaseThread = holdThread();
+  }
+
   /**
-   * Called when a `next` call starts waiting. Keeps the process alive until the changes that have
-   * already happened are delivered.
+   * Called when a `next` call starts waiting. Asks the nodes for changes that have already happened
+   * until they are delivered.
    */
   #wait(table: WatchTable): void {
     const { requests } = this.#parts;

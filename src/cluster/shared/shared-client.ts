@@ -6,11 +6,13 @@
  * socket. `SharedClient` extends the ordinary `EmbeddedClient` with events about the host, and with
  * `status`, `metrics` and `replaceNode`, which it forwards to the current host's gateway thread.
  */
+
 import { resolve } from 'node:path';
 import type { Value } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { checkOption, checkOptions, text } from '../../base/options/options.js';
 import type { EventSource } from '../../base/runtime/events.js';
+import { holdThread } from '../../base/runtime/keep-alive.js';
 import { wallClockMs } from '../../base/time/clock.js';
 import { type WaitOptions, waitOptions } from '../../base/time/waiting.js';
 import type { Client } from '../../client/client.js';
@@ -92,7 +94,8 @@ export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEve
 export class SharedClient extends EmbeddedClient implements SharedStore {
   readonly on: SharedStore['on'] = (kind, listener) => this.#peer.events.on(kind, listener);
   readonly onAny: SharedStore['onAny'] = (listener) => this.#peer.events.onAny(listener);
-  readonly once: SharedStore['once'] = (kind, options) => this.#peer.events.once(kind, options);
+  readonly once: SharedStore['once'] = (kind, options) =>
+    this.#peer.events.once(kind, options).finally(holdThread());
   readonly #peer: PeerView;
   readonly #name: string | undefined;
 

@@ -72,10 +72,7 @@ export async function afterMicrotasks(): Promise<void> {
   await new Promise((resolve) => realNextTick(resolve));
 }
 
-/**
- * Keeps the thread alive until the returned function is called. A watch alone does not do that for
- * a client created with `connect`.
- */
+/** Keeps the thread alive until the returned function is called. */
 export function keepAlive(): Cancel {
   const renew = (): Cancel =>
     startRealTimer(timerMsMax, () => {

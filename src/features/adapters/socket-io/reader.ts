@@ -7,6 +7,7 @@
  * history that the watch needs, the reader scans the frames that still exist instead. Serial
  * numbers reveal duplicate frames, which are skipped, and missing ones, which are reported.
  */
+
 import type { Change, StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { sleep, systemClock } from '../../../base/time/clock.js';
@@ -115,6 +116,8 @@ export class Reader {
       { prefix: keys.prefix },
       { since: this.revision ?? 0, signal },
     );
+    // The application is not waiting for this watch, so it must not keep the process alive.
+    (watch as { unref?(): void }).unref?.();
     for await (const { revision, changes } of watch) {
       for (const change of changes) this.#apply(change, opened);
       this.revision = revision;

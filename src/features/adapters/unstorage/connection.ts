@@ -9,7 +9,6 @@
 import { resolve } from 'node:path';
 // Import the package by name, so that this entry point does not bundle a second copy of balsa.
 import { openStore } from 'balsa';
-import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.js';
 import { optionError } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
@@ -98,10 +97,9 @@ export class Connection {
    */
   async watch(listener: Listener, signal: AbortSignal | undefined): Promise<() => void> {
     const stop = new AbortController();
-    let own: BalsaStore | undefined;
     const unwatch = (): void => {
       stop.abort();
-      if (this.#watches.delete(stop) && this.#watches.size === 0) own?.unref();
+      this.#watches.delete(stop);
     };
     this.#watches.add(stop);
     const abortListener = signal && onAbort(signal, unwatch);
@@ -111,7 +109,6 @@ export class Connection {
       const plain = new Items(placement.opened, this.#namespace);
       const keys = placement.cached(plain, unboundedCall) ?? plain;
       signal?.throwIfAborted();
-      if (this.#ownsStore) own = (store as BalsaStore).ref();
       await new ItemWatch({ store, keys }, listener, stop.signal).start();
     } catch (error) {
       if (stop.signal.aborted && !signal?.aborted) return unwatch;
