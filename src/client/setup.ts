@@ -6,6 +6,7 @@
  */
 
 import type { CallBudget } from '../api/call-budget.js';
+import type { CodecName } from '../api/codec.js';
 import type { MemberTable } from '../base/memory/member-table.js';
 import type { SizeBoard } from '../base/memory/size-board.js';
 import type { Refable } from '../base/runtime/keep-alive.js';
@@ -34,6 +35,8 @@ export interface PeerSetup {
   readonly hasHost: () => boolean;
   /** Returns the data format version of the release that the nodes run. It never decreases. */
   readonly hostFormat: () => number;
+  /** The store's codec. The client's own differs if it passes on encoded values, as the CLI does. */
+  readonly hostCodec?: CodecName;
   /**
    * Calls back with a revision that precedes every change started after this call. 0 is always a
    * valid result.

@@ -32,6 +32,9 @@ const hidden = {
     'const c = Symbol(); new (class { unit = 1; [c] = 5; get cents() { return this[c]; } })()',
   'a non-enumerable property': `Object.defineProperty(
     new (class { unit = 1; get cents() { return this._cents; } })(), '_cents', { value: 5 })`,
+  'a property that the class hides': `new (class { unit = 1;
+    constructor() { Object.defineProperty(this, 'cents', { get: () => 5 }); } })()`,
+  'private fields in a class named Buffer': 'new (class Buffer { size = 1; #items = [] })()',
   'a closure': '((cents) => new (class { get cents() { return cents; } })())(5)',
   'private fields in an array': 'new (class extends Array { #total = 5 })()',
   'private fields in a map': 'new (class extends Map { #total = 5 })()',

@@ -138,7 +138,7 @@ export class Batcher {
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
     this.#writer = new BatchWriter(requests.limits, (code) =>
-      checkFormat8Value(code, requests.limits.codec, requests.hostFormat()),
+      checkFormat8Value(code, requests.hostCodec, requests.hostFormat()),
     );
   }
 

@@ -16,7 +16,7 @@
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { BudgetShare, type CallKind } from '../../api/call-budget.js';
 import { OutstandingBytes } from '../../api/client-limits.js';
-import { codecs } from '../../api/codec.js';
+import { type CodecName, codecs } from '../../api/codec.js';
 import { stopped } from '../../api/store-errors.js';
 import { failureOf, outcomeClaimedBy, type Settle } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../base/errors.js';
@@ -63,6 +63,7 @@ export class Requests implements RequestLoop {
    * support. In a store shared between processes, they may run an earlier release than this client.
    */
   readonly hostFormat: () => number;
+  readonly hostCodec: CodecName;
   /**
    * The name under which the nodes record this client's leases and sessions, so that they can be
    * removed when its thread exits.
@@ -115,6 +116,7 @@ export class Requests implements RequestLoop {
     this.hostFormat = peer?.hostFormat ?? (() => currentRules);
     this.#isShared = peer !== undefined;
     this.limits = resolveClientOptions(options);
+    this.hostCodec = peer?.hostCodec ?? this.limits.codec;
     const counter = (kind: CallKind): OutstandingBytes =>
       new OutstandingBytes(
         this.limits.outstandingBytesMax,

@@ -44,7 +44,7 @@ const builtInPrototypes: readonly object[] = [
 ].map(({ prototype }) => prototype);
 
 /** Base classes that Node.js implements in JavaScript, and whose internals are not the user's data. */
-const platformBases: readonly unknown[] = ['Buffer', 'DOMException', 'EventEmitter', 'EventTarget'];
+const platformBases: readonly unknown[] = ['DOMException', 'EventEmitter', 'EventTarget'];
 
 /** The kinds that are stored without their properties. Listing those of a view would be too slow. */
 const propertylessKinds: readonly ObjectKind[] = ['map', 'set', 'date', 'regExp', 'buffer'];
@@ -114,7 +114,9 @@ function placeOfHiddenState(
   const visible = Object.keys(object);
   const names = Object.getOwnPropertyNames(object);
   const isUsed = (name: string): boolean =>
-    !visible.includes(name) && facts.code.includes(`this . ${name} `);
+    !visible.includes(name) &&
+    (facts.code.includes(`this . ${name} `) ||
+      /Object \. definePropert\w+ \( this ,/.test(facts.code));
   if (
     names.length > visible.length &&
     names.some((name) => isUsed(name) && holdsData(object, name))
@@ -161,6 +163,7 @@ function factsOf(prototype: object): ClassFacts | undefined {
 function inspectClass(prototype: object): ClassFacts | undefined {
   const maker: unknown = Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value;
   const isClass = typeof maker === 'function';
+  if (prototype === Buffer.prototype) return undefined;
   if (isClass && (isNative(maker) || platformBases.includes(maker.name))) return undefined;
   const parent: object | null = Object.getPrototypeOf(prototype);
   const base = parent === null ? undefined : factsOf(parent);

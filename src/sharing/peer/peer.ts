@@ -186,7 +186,15 @@ export class Peer<Store extends EmbeddedClient> {
     const hostFormat = (): number => this.#hostFormat;
     const { findRevision } = this.calls;
     const directory = plan.directory.folder.path;
-    const peer = { owner, directory, reader: this.#reader, findRevision, hasHost, hostFormat };
+    const peer = {
+      owner,
+      directory,
+      reader: this.#reader,
+      findRevision,
+      hasHost,
+      hostFormat,
+      hostCodec: codec,
+    };
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
     this.store = plan.createStore(

@@ -59,7 +59,8 @@ test('get marks what JSON cannot hold', (t) => {
     [new Date(0), 'Date', '1970-01-01T00:00:00.000Z'],
     [new Date(Number.NaN), 'Date', null],
     [new Map([[1, [shared, shared]]]), 'Map', [[1, [shared, shared]]]],
-    [Buffer.from('hi'), 'Uint8Array', 'aGk='],
+    [Uint8Array.of(104, 105), 'Uint8Array', 'aGk='],
+    [Buffer.from('hi'), 'Buffer', 'aGk='],
     [new Array(2 ** 32 - 1), 'Array', [['length', 2 ** 32 - 1]]],
     [{ $balsa: 'BigInt' }, 'Object', [['$balsa', 'BigInt']]],
     [error, 'Error', { name: 'RangeError', message: 'far', stack: 'here', cause: 1 }],
@@ -68,6 +69,7 @@ test('get marks what JSON cannot hold', (t) => {
   for (const [value, $balsa, json] of cases) {
     t.deepEqual(JSON.parse(printed(value)), { $balsa, value: json });
   }
+  t.deepEqual(stored(printed([Buffer.of(1), Uint8Array.of(2)])), [Buffer.of(1), Uint8Array.of(2)]);
   t.is(printed(cycle), '{"list":[{"$balsa":"Cycle","value":2}]}');
   t.throws(() => stored(printed(cycle)), { code: 'RAFT_INVALID_OPTION', message: /"Cycle"/ });
 });
@@ -107,7 +109,7 @@ test('set takes JSON as JSON, and other words as text', (t) => {
 
   for (const [word, value, input] of cases) t.deepEqual(stored(word, input), value, word);
   t.deepEqual(stored('{"$balsa":1}', {}, 'json'), { $balsa: 1 });
-  t.deepEqual(stored('1\n', { isPiped: true }, 'bytes'), Uint8Array.of(49, 10));
+  t.deepEqual(stored('1\n', { isPiped: true }, 'bytes'), Buffer.of(49, 10));
 });
 
 test('set rejects an argument that would be stored as a different value', (t) => {

@@ -130,6 +130,10 @@ test('a Buffer stays a Buffer, also inside the result of toJSON', (t) => {
   t.deepEqual(copied(new User(file)), { id: file, friend: undefined });
 });
 
+test('a cached Buffer has memory of its own', (t) => {
+  t.is(copied(Buffer.from('hi')).buffer.byteLength, 2);
+});
+
 test('an error keeps its name and its fields, and toJSON is applied to them', (t) => {
   const error = Object.assign(new AggregateError([new User()], 'no'), {
     status: 404,

@@ -12,6 +12,7 @@ import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
 import { tryOrUndefined } from '../../../base/errors.js';
 import { describe, optionError } from '../../../base/options/options.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
+import { plainBytesOf } from '../../../protocol/bytes.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { leastBytesOfInput } from './input-size.js';
 import { parseTagged } from './tagged-values.js';
@@ -37,7 +38,7 @@ export function encodeInput(
   if (codec === 'bytes' && form !== 'json') return encode(bytes);
   checkValueSize({ byteLength: leastBytesOfInput(bytes, form), valueBytesMax });
   if (form === 'bytes') {
-    if (codec === 'balsa') return encode(bytes);
+    if (codec === 'balsa') return encode(plainBytesOf(bytes));
     throw optionError(
       '--bytes',
       "--bytes cannot be used with the 'json' codec, which cannot store binary data. " +

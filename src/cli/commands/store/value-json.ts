@@ -13,7 +13,7 @@ import { tryOrUndefined } from '../../../base/errors.js';
 import { boundedText, digitsOf, type Write } from '../../../base/print/text-buffer.js';
 import { printable } from '../../../base/runtime/printable.js';
 import { mapOutsideStrings } from '../../../lab/text/scanning.js';
-import { bufferOf } from '../../../protocol/bytes.js';
+import { bufferOf, plainBytesOf } from '../../../protocol/bytes.js';
 import { isDense, viewNameOf } from '../../../protocol/encoding/kind.js';
 import { isValueTag } from '../../../protocol/encoding/tags.js';
 
@@ -38,7 +38,7 @@ export function codecOfBytes(bytes: Uint8Array): CodecName {
  * codec cannot decode them.
  */
 export function jsonOfStored(bytes: Uint8Array, codec: CodecName = codecOfBytes(bytes)): string {
-  const value = codecs[codec].decode(bytes);
+  const value = codec === 'bytes' ? plainBytesOf(bytes) : codecs[codec].decode(bytes);
   if (codec !== 'json' || bytes.length === 0) return printable(jsonOfValue(value));
   // Print the original text, because another application may have written numbers that JavaScript
   // would round.

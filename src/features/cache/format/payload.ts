@@ -8,7 +8,7 @@
 import { isUint8Array } from 'node:util/types';
 import type { Value } from '../../../api/store.js';
 import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
-import { bufferOf } from '../../../protocol/bytes.js';
+import { bufferOf, unpooled } from '../../../protocol/bytes.js';
 import { customToJsonOf } from '../../../protocol/encoding/hidden-state.js';
 import { checkValueSize } from '../../../protocol/encoding/value-errors.js';
 import { isWellFormed } from '../../../protocol/text.js';
@@ -91,7 +91,7 @@ export function unpack(kind: string, payload: Payload): Value {
   }
   if (kind === 'u') return isPlainBytes(payload) ? payload : new Uint8Array(bytesIn(payload));
   const bytes = bytesIn(payload);
-  return kind === 'b' ? bytes : decodeValue(bytes, 0, bytes.length);
+  return kind === 'b' ? bufferOf(unpooled(bytes)) : decodeValue(bytes, 0, bytes.length);
 }
 
 /** Unpacks a copy of the value that shares no memory with the payload. */

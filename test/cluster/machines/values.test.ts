@@ -1,0 +1,21 @@
+/** The values that a custom state machine receives and returns. */
+import test from 'ava';
+import { createCluster } from '../../../src/index.js';
+
+const stateMachine = new URL('./fixtures/mirror-machine.js', import.meta.url);
+
+test('commands, queries and results keep their Buffers, and reject a toJSON', async (t) => {
+  await using cluster = await createCluster({ size: 1, threads: 0, stateMachine });
+  const value = { file: Buffer.from('hi'), plain: Uint8Array.of(1) };
+  const row = Object.defineProperty({ hash: 'SECRET' }, 'toJSON', { value: () => ({}) });
+  const rejection = { code: 'RAFT_VALUE_NOT_CLONEABLE', message: /^value\.row .*toJSON/ };
+
+  for (const options of [undefined, { once: 'key' }, { once: 'key' }]) {
+    t.deepEqual((await cluster.submit(value, options)).result, value);
+    await t.throwsAsync(cluster.submit({ row }, options), rejection);
+  }
+  t.deepEqual(await cluster.query(value.file), value.file);
+  await t.throwsAsync(cluster.query({ row }), rejection);
+  await t.throwsAsync(cluster.query('row'), { message: /toJSON/ });
+  await t.throwsAsync(cluster.submit('row'), { message: /toJSON/ });
+});
