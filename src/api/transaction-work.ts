@@ -19,11 +19,11 @@ export class PendingWork {
   calls = 0;
   /** Counts the reads through `tx`. */
   reads = 0;
-  /** Whether there has been an asynchronous call, so that `settle` is needed. */
-  hasBegun = false;
   /** Whether the run is over, so that `tx` can no longer be used. */
   isFinished = false;
   #pending = 0;
+  /** Whether there has been anything but one read after the other. */
+  #hasOverlapped = false;
   #isSettling = false;
   #wake: (() => void) | undefined;
   /** The first failure of a call that the callback did not await. */
@@ -31,6 +31,11 @@ export class PendingWork {
   /** The number of cache loads that began before the run. */
   readonly #earlierLoads = thread.loads;
   #loadTraces = loadTraces;
+
+  /** Called when the callback has returned. False if it has evidently awaited each of its calls. */
+  get needsSettling(): boolean {
+    return this.#pending > 0 || this.#hasOverlapped;
+  }
 
   /**
    * Called before a read through `tx`. Marks the cache loads that make the read, so that their
@@ -45,13 +50,17 @@ export class PendingWork {
   }
 
   /**
-   * Waits for a read through `tx`. Even a read from memory takes a microtask, by which time an
-   * async function that has returned the reader's promise is visible to `enclosing`.
+   * Waits for a read through `tx`. Even a read from memory takes a few microtasks, so that it is
+   * still pending if the callback returns without awaiting it. By then, `enclosing` can also see
+   * through an async function that has returned the reader's promise.
    */
   async read<T>(reading: Promise<T> | T): Promise<T> {
     this.#begin();
     try {
-      return await reading;
+      const result = await reading;
+      await undefined;
+      await undefined;
+      return result;
     } catch (reason) {
       if (this.#isSettling) this.#failure ??= { reason };
       throw reason;
@@ -66,6 +75,7 @@ export class PendingWork {
    */
   include<T>(call: () => Promise<T>): Promise<T> {
     if (this.isFinished) return call();
+    this.#hasOverlapped = true;
     const run = async (): Promise<T> => {
       this.#begin();
       try {
@@ -100,7 +110,7 @@ export class PendingWork {
   }
 
   #begin(): void {
-    this.hasBegun = true;
+    this.#hasOverlapped ||= this.#pending > 0;
     this.#pending += 1;
   }
 

@@ -196,6 +196,19 @@ function testPendingReads(fact: Fact): void {
 
     t.deepEqual(await store.getMany(['sum/a', 'sum/b']), [3, 4]);
   });
+
+  fact('a commit waits for a single read that passes through helpers', async (t, { store }) => {
+    const inner = async (tx) => tx.get('n');
+    const outer = async (tx) => inner(tx);
+    const addOne = (tx) => void outer(tx).then((n = 0) => tx.set('n', n + 1));
+
+    await store.transaction(addOne);
+    await store.transaction(async (tx) => addOne(tx));
+    await store.transaction(async (tx) => tx.get('other').then(() => addOne(tx)));
+    await store.transaction(addOne, { once: 'key' });
+
+    t.is(await store.get('n'), 4);
+  });
 }
 
 function testLocks(fact: Fact): void {
