@@ -9,7 +9,7 @@ import type { Lock } from './store.js';
 export type Activity =
   | { readonly kind: 'transaction'; readonly client: object; readonly run: RunningTransaction }
   /** `id` names both the store and the lock. */
-  | { readonly kind: 'lock'; readonly id: string; readonly lock: Lock }
+  | { readonly kind: 'lock'; readonly client: object; readonly id: string; readonly lock: Lock }
   | Load;
 
 /** A call of the `load` function that was passed to `getOrLoad`. */
@@ -32,6 +32,7 @@ export interface RunningTransaction {
   readonly joined: {
     has(key: string): boolean;
     addKey(key: string): void;
+    presume(key: string): void;
     addPage(query: PageQuery, page: Page): void;
   };
   delete(key: string): void;

@@ -60,6 +60,16 @@ export function commonOf(engine: EngineOptions, knownRevision: () => number): Co
   const info = newInfo(engine.hasSessions ? 'balsa' : 'etcd', engine);
   const keyLocks = new KeyLocks(engine.clock);
   const limitClock = engine.limitClock ?? engine.clock;
+  const { clock, operationsMax } = engine;
+  const isRemote = info.engine === 'etcd';
+  const outside = new OutsideCalls({
+    client: info.client,
+    clock,
+    keyLocks,
+    operationsMax,
+    isRemote,
+    knownRevision,
+  });
   return {
     ...engine,
     info,
@@ -67,8 +77,8 @@ export function commonOf(engine: EngineOptions, knownRevision: () => number): Co
     options: methodOptions(engine),
     keyLocks,
     contention: new Contention(engine.clock, engine.bounds),
-    outside: new OutsideCalls({ client: info.client, keyLocks, knownRevision }),
-    nestedLocks: new NestedLocks(engine.storeId, limitClock),
+    outside,
+    nestedLocks: new NestedLocks(engine.storeId, limitClock, outside),
     order: new CallQueue({ ...engine, clock: limitClock }),
   };
 }

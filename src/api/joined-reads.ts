@@ -34,8 +34,8 @@ export class JoinedReads {
   #keys: Map<string, number> | undefined;
   /** The keys that were read after the run had written them, so that the read missed the write. */
   #missedWrites: Set<string> | undefined;
-  /** The keys that the run writes, and that the callback may have read. */
-  #presumed: string[] = [];
+  /** The keys that the callback may have read. */
+  #presumed: Set<string> | undefined;
   readonly #run: JoinedRun;
   readonly #owner: RunOwner;
   readonly #serial: number;
@@ -62,6 +62,13 @@ export class JoinedReads {
     if (!this.#run.writes.has(key)) return;
     this.#missedWrites ??= new Set();
     this.#missedWrites.add(key);
+  }
+
+  /** Records a read that may be the callback's. */
+  presume(key: string): void {
+    if (!this.#presumes || this.#run.reads.has(key) || this.has(key)) return;
+    this.#presumed ??= new Set();
+    this.#presumed.add(key);
   }
 
   /** Guards the part of a range that one page covers. */
@@ -91,15 +98,12 @@ export class JoinedReads {
 
   /** Called when the callback has finished. Returns whether `join` must precede the commit. */
   areNeeded(): boolean {
-    const { reads, writes } = this.#run;
+    const { writes } = this.#run;
     const { outside } = this.#owner.engine;
-    if (this.#presumes && outside.hasReads) {
-      for (const key of writes.keys()) {
-        if (reads.has(key) || this.has(key) || !outside.wasRead(key, this.#serial)) continue;
-        this.#presumed.push(key);
-      }
+    if (outside.hasReads) {
+      for (const key of writes.keys()) if (outside.wasRead(key, this.#serial)) this.presume(key);
     }
-    return writes.size > 0 && (this.#keys !== undefined || this.#presumed.length > 0);
+    return writes.size > 0 && (this.#keys ?? this.#presumed) !== undefined;
   }
 
   /** Adds the keys to the run's reads. */
@@ -117,7 +121,7 @@ export class JoinedReads {
         else run.isOutdated = true;
       }
     };
-    const presumed = this.#presumed.map((key) => [key, this.#startRevision] as const);
+    const presumed = Array.from(this.#presumed ?? [], (key) => [key, this.#startRevision] as const);
     await Promise.all([...(this.#keys ?? []), ...presumed].map(add));
   }
 

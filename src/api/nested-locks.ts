@@ -6,7 +6,8 @@
 import { optionError } from '../base/options/options.js';
 import { type Clock, sleep } from '../base/time/clock.js';
 import type { Activity } from './activity.js';
-import { awaiting, runAs } from './nesting.js';
+import { awaiting } from './nesting.js';
+import type { OutsideCalls } from './outside-calls.js';
 import type { Lock } from './store.js';
 
 interface Use {
@@ -27,9 +28,11 @@ let unnamedStores = 0;
 export class NestedLocks {
   readonly #storeId: string;
   readonly #clock: Clock;
+  readonly #outside: OutsideCalls;
 
   /** `storeId` is the same for all clients of one store, if the engine can tell. */
-  constructor(storeId: string | undefined, clock: Clock) {
+  constructor(storeId: string | undefined, clock: Clock, outside: OutsideCalls) {
+    this.#outside = outside;
     this.#storeId = storeId ?? `client ${unnamedStores++}`;
     this.#clock = clock;
   }
@@ -39,7 +42,7 @@ export class NestedLocks {
     const id = this.#idOf(lock.name);
     const use = enter(id);
     try {
-      return await runAs({ kind: 'lock', id, lock }, code, undefined);
+      return await this.#outside.runLocked(lock, id, code);
     } finally {
       use.finished += 1;
       leave(id, use);

@@ -1,12 +1,15 @@
 /**
- * Handles calls that a transaction's callback makes on the store instead of on `tx`. Each client has
- * one `OutsideCalls`, which its methods consult while a callback may be on the stack.
+ * Handles calls that a callback makes on the store instead of on its `tx` or `locked` argument. Each
+ * client has one `OutsideCalls`, which its methods consult while a callback may be on the stack.
+ * Inside a transaction:
  *
  * - A read returns the committed data as usual, and _joins_ the transaction: the commit checks that
  *   the data is unchanged (`joined-reads.ts`).
  * - A write is refused, because a rerun would repeat it and a failure would not undo it. The
  *   exception is a background write, which the callback does not await, to a key that the
  *   transaction has not used.
+ *
+ * Inside `withLock`, a write that the callback awaits is fenced, like a write through `locked`.
  *
  * It takes a stack trace to tell such a call from a concurrent one (`nesting.ts`), and a trace costs
  * as much as twenty reads. Traces are therefore rationed, and a trace can miss the callback anyway.
@@ -18,19 +21,34 @@
  */
 import { tryOrUndefined } from '../base/errors.js';
 import { optionError } from '../base/options/options.js';
+import { inMicrotask } from '../base/runtime/promises.js';
+import type { Clock } from '../base/time/clock.js';
+import { onAbort } from '../base/time/on-abort.js';
 import type { Activity, RunningTransaction, WriteGate } from './activity.js';
+import type { WriteCall } from './call-options.js';
 import type { KeyLocks } from './key-locks.js';
 import { keyText } from './key-range.js';
-import { awaiting, enclosing, Nesting, thread } from './nesting.js';
+import { awaiting, enclosing, Nesting, runAs, thread } from './nesting.js';
 import type { Page, PageQuery, StoreOperation } from './operation.js';
-import type { Key } from './store.js';
+import type { Key, Lock } from './store.js';
 import { footprintOf } from './writes/write.js';
 
 export interface OutsideParts {
   /** The `client` of the store's `info()`. */
   readonly client: object;
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly keyLocks: KeyLocks;
+  readonly operationsMax: number;
+  /** Whether a write costs so much more than a trace that no ration is needed to fence it. */
+  readonly isRemote: boolean;
   readonly knownRevision: () => number;
+}
+
+export interface OutsideWrite<Call> {
+  readonly operations: readonly StoreOperation[];
+  readonly call: Call;
+  /** Whether the write is the commit of a transaction. Default false. */
+  readonly isOfTransaction?: boolean | undefined;
 }
 
 /**
@@ -63,6 +81,14 @@ export class OutsideCalls implements WriteGate {
   #forgottenRuns = 0;
   /** The number of writes that are waiting in `#hold`. */
   #held = 0;
+  /** The number of `withLock` callbacks that are running, and of those that have lost the lock. */
+  readonly #locks = { running: 0, lost: 0 };
+  /**
+   * The run that made a read in the last two microtasks. A read from memory can resume its caller
+   * before an async function that returned the caller's promise has subscribed to it, so the next
+   * trace may miss the run.
+   */
+  #reader: RunningTransaction | undefined;
 
   constructor(parts: OutsideParts) {
     this.#parts = parts;
@@ -71,16 +97,12 @@ export class OutsideCalls implements WriteGate {
 
   /** Whether a write can be sent without passing through `write`. */
   get isIdle(): boolean {
-    return this.#held === 0 && !this.nesting.mayBeInside;
+    return this.#held === 0 && this.#locks.running === 0 && !this.nesting.mayBeInside;
   }
 
   /** Registers a run whose callback is about to start, and returns its number for `wasRead`. */
   begin(nowMs: number): number {
-    if (nowMs > this.#refilledMs && this.#traces < traces.burst) {
-      const earned = Math.floor((nowMs - this.#refilledMs) * traces.perMs);
-      this.#traces = Math.min(traces.burst, this.#traces + earned);
-      if (earned > 0) this.#refilledMs = nowMs;
-    }
+    this.#refill(nowMs);
     this.#open += 1;
     this.#runs += 1;
     return this.#runs;
@@ -109,29 +131,42 @@ export class OutsideCalls implements WriteGate {
     return this.#parts.knownRevision();
   }
 
-  /** Returns the run whose callback made the current call. The trace is not rationed. */
+  /** Returns the run whose callback made the current call. This trace is not rationed. */
   findRun(): RunningTransaction | undefined {
     if (!this.nesting.mayBeInside) return undefined;
     return enclosing().find((one) => this.#isOwn(one))?.run;
   }
 
-  /** Like `findRun`, but rationed, and ignores calls from a cache's `load` function. */
-  sampleRun(): RunningTransaction | undefined {
-    return this.nesting.mayBeInside && this.#mayTrace() ? this.#trace() : undefined;
+  /** Runs the callback of a `withLock`. */
+  async runLocked<T>(lock: Lock, id: string, code: () => Promise<T> | T): Promise<T> {
+    const locks = this.#locks;
+    let lost = 0;
+    const listener = onAbort(lock.signal, () => {
+      lost = 1;
+      locks.lost += 1;
+    });
+    this.#refill(this.#parts.clock.nowMs());
+    locks.running += 1;
+    try {
+      return await runAs({ kind: 'lock', client: this.#parts.client, id, lock }, code, undefined);
+    } finally {
+      listener[Symbol.dispose]();
+      locks.running -= 1;
+      locks.lost -= lost;
+    }
   }
 
   /** Called before the store reads a key. `options` are the caller's, and are not yet validated. */
   readKey(key: Key, options?: unknown): void {
     if (!this.nesting.mayBeInside) return;
     const name = this.#record(key, options);
-    if (name !== undefined) this.sampleRun()?.joined.addKey(name);
+    if (name !== undefined && this.#mayTrace()) this.#join([name]);
   }
 
   readKeys(keys: readonly Key[], options: unknown): void {
     if (!this.nesting.mayBeInside) return;
     const names = keys.flatMap((key) => this.#record(key, options) ?? []);
-    const run = names.length > 0 ? this.sampleRun() : undefined;
-    if (run) for (const name of names) run.joined.addKey(name);
+    if (names.length > 0 && this.#mayTrace()) this.#join(names);
   }
 
   /** Called when a page of a range has arrived. It took a request, so the trace is not rationed. */
@@ -140,23 +175,41 @@ export class OutsideCalls implements WriteGate {
     this.#runIn(enclosing())?.joined.addPage(query, page);
   }
 
-  /** Whether `write` might delay or refuse a write to this key. */
+  /** Whether `write` might delay, fence or refuse a write to this key. */
   mayHold(key: Key): boolean {
-    return this.#held > 0 || this.#mayTrace() || this.#parts.keyLocks.byKey.has(nameOf(key) ?? '');
+    if (this.#held > 0 || this.#mayFence()) return true;
+    if (!this.nesting.mayBeInside) return false;
+    return this.#mayTrace() || this.#parts.keyLocks.byKey.has(nameOf(key) ?? '');
   }
 
   /** Calls `send` for a write of the store, unless the write has to be refused. */
-  write<T>(operations: readonly StoreOperation[], send: () => Promise<T>): Promise<T> {
-    if (!this.nesting.mayBeInside) return this.inOrder(send);
+  write<Call extends WriteCall, T>(
+    write: OutsideWrite<Call>,
+    send: (call: Call) => Promise<T>,
+  ): Promise<T> {
+    const { operations, call, isOfTransaction } = write;
+    if (this.isIdle) return send(call);
     const { keys, range } = footprintOf({ method: 'atomic', operations });
     const names = [...keys, ...(range ? [range.start] : [])]
       .map((key) => nameOf(key) ?? '')
       .filter((name) => !featureKey.test(name));
-    const run = names.some((name) => this.mayHold(name)) ? this.#trace() : undefined;
-    if (run === undefined) return this.inOrder(send);
-    if (names.some((name) => run.reads.has(name) || run.writes.has(name) || run.joined.has(name)))
-      throw writeRefused(writeAdvice);
-    return this.#hold(send, writeAdvice);
+    const mayFence = call.lock === undefined && this.#mayFence();
+    const mayRefuse = !isOfTransaction && this.nesting.mayBeInside;
+    const isTraced = (mayFence || mayRefuse) && names.some((name) => this.mayHold(name));
+    const activities = isTraced ? this.#trace() : [];
+    const run = mayRefuse ? this.#runIn(activities) : undefined;
+    if (run && names.some((name) => hasUsed(run, name))) throw writeRefused(writeAdvice);
+    const isSuspect = run ?? (isTraced && this.#reader);
+    if (!isSuspect && !(mayFence && this.#locksIn(activities).length > 0))
+      return this.inOrder(() => send(call));
+    return this.#hold((waiting) => {
+      if (mayRefuse && this.#runIn(waiting)) throw writeRefused(writeAdvice);
+      const lock = mayFence ? this.#locksIn(waiting) : [];
+      const guards = operations.filter(({ kind }) => !isWrite(kind)).length + lock.length;
+      return send(
+        lock.length > 0 && guards <= this.#parts.operationsMax ? { ...call, lock } : call,
+      );
+    });
   }
 
   /**
@@ -164,31 +217,69 @@ export class OutsideCalls implements WriteGate {
    * `advice` says what to do instead.
    */
   featureWrite<T>(advice: string, send: () => Promise<T>): Promise<T> {
-    return this.sampleRun() ? this.#hold(send, advice) : this.inOrder(send);
+    const isTraced = this.nesting.mayBeInside && this.#mayTrace();
+    if (!isTraced || !(this.#runIn(this.#trace()) ?? this.#reader)) return this.inOrder(send);
+    return this.#hold((waiting) => {
+      if (this.#runIn(waiting)) throw writeRefused(advice);
+      return send();
+    });
   }
 
   /** Calls `send` after the writes that are being held, which preserves the order of the calls. */
   inOrder<T>(send: () => Promise<T>): Promise<T> {
-    return this.#held === 0 ? send() : this.#hold(send, undefined);
+    return this.#held === 0 ? send() : this.#hold(() => send());
   }
 
-  /** Delays a write for the few microtasks that it takes to see who awaits it. */
-  async #hold<T>(send: () => Promise<T>, advice: string | undefined): Promise<T> {
+  /** Delays a write for the few microtasks that it takes to see which callbacks await it. */
+  async #hold<T>(send: (waiting: readonly Activity[]) => Promise<T>): Promise<T> {
     this.#held += 1;
-    const activities = await awaiting();
+    const waiting = await awaiting();
     this.#held -= 1;
-    if (advice !== undefined && this.#runIn(activities)) throw writeRefused(advice);
-    return await send();
+    return await send(waiting);
+  }
+
+  #join(names: readonly string[]): void {
+    const run = this.#runIn(this.#trace());
+    if (run === undefined) {
+      for (const name of names) this.#reader?.joined.presume(name);
+      return;
+    }
+    for (const name of names) run.joined.addKey(name);
+    this.#reader = run;
+    const forget = (): void => {
+      if (this.#reader === run) this.#reader = undefined;
+    };
+    void inMicrotask(() => inMicrotask(forget));
+  }
+
+  #refill(nowMs: number): void {
+    if (nowMs > this.#refilledMs && this.#traces < traces.burst) {
+      const earned = Math.floor((nowMs - this.#refilledMs) * traces.perMs);
+      this.#traces = Math.min(traces.burst, this.#traces + earned);
+      if (earned > 0) this.#refilledMs = nowMs;
+    }
   }
 
   #mayTrace(): boolean {
     return this.#traces > 0 || this.nesting.depth > 0;
   }
 
-  #trace(): RunningTransaction | undefined {
-    const run = this.#runIn(enclosing());
-    this.#traces = run ? traces.afterFind : Math.max(0, this.#traces - 1);
-    return run;
+  #mayFence(): boolean {
+    const { running, lost } = this.#locks;
+    return running > 0 && (this.#traces > 0 || lost > 0 || this.#parts.isRemote);
+  }
+
+  #trace(): Activity[] {
+    const activities = enclosing();
+    this.#traces = this.#runIn(activities) ? traces.afterFind : Math.max(0, this.#traces - 1);
+    return activities;
+  }
+
+  #locksIn(activities: readonly Activity[]): Lock[] {
+    const { client } = this.#parts;
+    return activities.flatMap((one) =>
+      one.kind === 'lock' && one.client === client ? one.lock : [],
+    );
   }
 
   /** What a `load` function does is the cache's business, and no part of a transaction. */
@@ -216,6 +307,14 @@ export class OutsideCalls implements WriteGate {
     this.#recent.set(name, this.#runs);
     return name;
   }
+}
+
+function hasUsed({ reads, writes, joined }: RunningTransaction, key: string): boolean {
+  return reads.has(key) || writes.has(key) || joined.has(key);
+}
+
+function isWrite(kind: StoreOperation['kind']): boolean {
+  return kind === 'set' || kind === 'delete' || kind === 'increment';
 }
 
 /** Returns `undefined` for an invalid key, which the method itself rejects. */

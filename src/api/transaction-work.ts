@@ -32,9 +32,12 @@ export class PendingWork {
   readonly #earlierLoads = thread.loads;
   #loadTraces = loadTraces;
 
-  /** Called when the callback has returned. False if it has evidently awaited each of its calls. */
-  get needsSettling(): boolean {
-    return this.#pending > 0 || this.#hasOverlapped;
+  /**
+   * Called when the callback has returned. `settle` would double the cost of a _lookup_, a callback
+   * that returns a value and writes nothing, so it is skipped if that has evidently awaited its reads.
+   */
+  needsSettling({ isLookup }: { readonly isLookup: boolean }): boolean {
+    return this.#pending > 0 || this.#hasOverlapped || (this.reads > 0 && !isLookup);
   }
 
   /**

@@ -170,7 +170,8 @@ class TransactionLoop<T> implements RunOwner {
         this.#runner = runner;
         result = await nesting.run(runner, this.#code, run);
         this.#release();
-        if (run.work.needsSettling || this.#use) await run.work.settle();
+        const isLookup = result !== undefined && run.writes.size === 0;
+        if (run.work.needsSettling({ isLookup })) await run.work.settle();
         this.#interruption.throwIfReached();
         if (run.limitError) throw run.limitError;
         if (run.joined.areNeeded()) await run.joined.join();

@@ -192,14 +192,16 @@ export class EtcdStore extends StoreMethods {
       by: checkOption(incrementAmount, 'by', by),
       ttlMs,
     } as const;
-    const queued = { call, keys: [own], closing: this.closing.signal };
-    const { sums } = await this.common.outside.write([add], () =>
-      this.common.order.run(queued, (left, previous) => {
+    const write = { method: 'increment', operations: [add], call, use: undefined } as const;
+    return await this.common.outside.write(write, async (fenced) => {
+      if (fenced.lock) return (await this.keyWrites.send({ ...write, call: fenced })).total ?? 0;
+      const queued = { call, keys: [own], closing: this.closing.signal };
+      const { sums } = await this.common.order.run(queued, (left, previous) => {
         const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
         return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
-      }),
-    );
-    return sums[0]?.total ?? 0;
+      });
+      return sums[0]?.total ?? 0;
+    });
   }
 
   watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Changes<T> {

@@ -188,7 +188,7 @@ export class KeyWrites {
       use: undefined,
       isOfTransaction: true,
     } as const;
-    return this.#engine.outside.inOrder(() => this.#send(write));
+    return this.#admit(write);
   }
 
   encode(value: Value): Uint8Array {
@@ -218,15 +218,18 @@ export class KeyWrites {
     const use = isOnceKey(call.once)
       ? new IdempotentCall(call.once, { method, operations, codec: this.#engine.codec })
       : undefined;
-    const { outside } = this.#engine;
-    const write = { method, operations, call, use };
-    const outcome = outside.isIdle
-      ? this.#send(write)
-      : outside.write(operations, () => this.#send(write));
+    const outcome = this.#admit({ method, operations, call, use });
     return use ? use.after(outcome, resultIn) : outcome.then(resultIn);
   }
 
-  #send(write: CalledWrite): Promise<Outcome> {
+  #admit(write: CalledWrite): Promise<Outcome> {
+    const { outside } = this.#engine;
+    if (outside.isIdle) return this.send(write);
+    return outside.write(write, (call) => this.send({ ...write, call }));
+  }
+
+  /** Sends a write that has passed `OutsideCalls`. */
+  send(write: CalledWrite): Promise<Outcome> {
     const engine = this.#engine;
     const { order, closing } = engine;
     const decider = engine.decider();

@@ -67,9 +67,23 @@ export function testFences(fact: Fact): void {
         const error = await t.throwsAsync(write(locked), undefined, `${write}`);
         t.like(error, { code: 'RAFT_LEASE_ENDED', details: { outcome: 'rejected', lock: 'l' } });
       }
+      // The callback may forget to use `locked`. A transaction that writes nothing is harmless.
+      for (const write of writes.filter((one) => !/tx\.get|withLock/.test(`${one}`)))
+        t.is(await codeOf(() => write(store)), 'RAFT_LEASE_ENDED', `${write}`);
     });
 
     t.deepEqual(await all(store.entries()), before);
+  });
+
+  fact('a lost lock spares background, concurrent and unfenced writes', async (t, { store }) => {
+    await store.withLock('l', async (_, signal) => {
+      await Promise.all([once(signal, 'abort'), store.breakLock('l')]);
+      const background = store.set('a', 1);
+      await store.set('c', 1, { lock: [] });
+      await elsewhere(() => Promise.all([background, store.set('b', 1)]));
+    });
+
+    t.deepEqual(await store.getMany(['a', 'b', 'c']), [1, 1, 1]);
   });
 
   fact('the signal of withLock tells of the loss, and of an abort', async (t, { store, open }) => {

@@ -156,7 +156,17 @@ function testWrites(fact: Fact): void {
         await tx.get('b');
         await write();
       };
-      for (const code of [write, later, async (tx) => later(tx), (tx) => tx.get('b').then(write)])
+      const afterRead = async () => {
+        await store.get('b');
+        await write();
+      };
+      for (const code of [
+        async () => afterRead(),
+        write,
+        later,
+        async (tx) => later(tx),
+        (tx) => tx.get('b').then(write),
+      ])
         t.is(await codeOf(() => store.transaction<unknown>(code)), refused, `${write} in ${code}`);
     }
     t.deepEqual([await store.get('a'), await store.ttl('a')], [1, Infinity]);
