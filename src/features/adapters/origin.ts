@@ -83,7 +83,7 @@ function isSameScript(one: Frame, other: Frame): boolean {
 function isLoader(site: NodeJS.CallSite, inner: NodeJS.CallSite | undefined): boolean {
   if (site.isAsync?.() || bundlerFunction.test(site.getFunctionName() ?? '')) return true;
   if (inner?.isEval() && !site.isEval() && urlOf(site) !== '') return true;
-  return /^node:(?:vm|internal\/(?:modules|vm))/.test(urlOf(site));
+  return /^node:(?:vm|internal\/)/.test(urlOf(site));
 }
 
 function frameOf(site: NodeJS.CallSite, { isBundled }: { readonly isBundled: boolean }): Frame {
@@ -91,13 +91,18 @@ function frameOf(site: NodeJS.CallSite, { isBundled }: { readonly isBundled: boo
   const isNative = !isBundled && !site.isEval();
   const loaded = /^(?:file|node):/.test(url) ? url : Object(Module)._cache?.[url];
   return {
-    // Next.js evaluates a module once for each of its layers, and in chunks whose names change.
-    module: url.replace(/[?#].*|(?<=[/\\]\.next[/\\]).*|(?<=^webpack-internal:\/+)\(.*?\)/, ''),
+    module: moduleOf(url),
     url,
     hash: site.getScriptHash?.() || undefined,
     position: `${site.getLineNumber()}:${site.getColumnNumber()}`,
     evaluation: isNative ? loaded : undefined,
   };
+}
+
+function moduleOf(url: string): string {
+  // Next.js evaluates a module once for each of its layers, and in chunks whose names change.
+  if (/[/\\]\.next[/\\]/.test(url)) return '.next';
+  return url.replace(/[?#].*|(?<=^webpack-internal:\/+)\(.*?\)/g, '');
 }
 
 /** Returns `''` for a built-in function such as `Array.map`. */

@@ -120,6 +120,20 @@ for (const [kind, create] of Object.entries(kinds)) {
   }
 }
 
+test('a module that Next.js reloads in another chunk creates its driver again', async (t) => {
+  globalThis[t.title] = (store) => balsaDriver({ store });
+  t.teardown(() => delete globalThis[t.title]);
+  const store = await storeOf(t);
+  const code = `(store) => globalThis[${JSON.stringify(t.title)}](store)`;
+
+  for (const filename of [
+    '/app/.next/dev/server/chunks/ssr/[root-of-the-server]__1._.js',
+    'file:///app/.next/dev/server/chunks/%5Broot-of-the-server%5D__2._.js?id=lib/storage.js',
+  ]) {
+    t.notThrows(() => runInThisContext(code, { filename })(store));
+  }
+});
+
 test('limiters with different windows need no namespace, but their own adapters', async (t) => {
   const store = await storeOf(t);
   const [minute, hour] = [60_000, 3_600_000].map((windowMs) => {
