@@ -24,7 +24,7 @@ interface Subject {
 function cacheWith(store, remove: (cache, key: string) => Promise<unknown>): Subject {
   const cache = openCache(store, 'pages', { bytesMax: 2 ** 20 });
   return {
-    write: (key) => cache.set(key, 1, { tags: ['all'] }),
+    write: (key) => cache.set(key, 1, { tags: [key] }),
     remove: (key) => remove(cache, key),
     has: async (key) => (await cache.get(key)) !== undefined,
   };
@@ -61,7 +61,7 @@ const subjects: Record<string, (store) => Subject> = {
   },
   'a cache set before a delete': (store) => cacheWith(store, (cache, key) => cache.delete(key)),
   'a cache set before an invalidation': (store) =>
-    cacheWith(store, (cache) => cache.invalidate('all')),
+    cacheWith(store, (cache, key) => cache.invalidate(key)),
 };
 
 let stores = 0;
@@ -76,9 +76,20 @@ async function stage(t: ExecutionContext) {
     [relay.url, urlOf(members)].map((url) => openStore(url, options)),
   );
   t.teardown(async () => void (await Promise.all([store.close(), direct.close()])));
-  /** Makes the next write fail. Resolves to a function that delivers the write after all. */
-  const delayWrite = () =>
-    relay.next(writes, (one) => one.hold().finally(() => one.fail(3, 'refused by a filter')));
+  /** Makes the next write that contains `late` fail. The result delivers the write after all. */
+  const delayWrite = async (): Promise<() => Promise<void>> => {
+    for (;;) {
+      const deliver = await relay.next(writes, async (one) => {
+        let isLate = false;
+        one.listen((message) => (isLate = message.includes('late')));
+        const [held, pass] = await Promise.all([one.hold(), one.delay()]);
+        if (isLate) one.fail(3, 'refused by a filter');
+        else pass();
+        return isLate && held;
+      });
+      if (deliver) return deliver;
+    }
+  };
   return { relay, store, direct, delayWrite };
 }
 
@@ -144,7 +155,7 @@ withEtcd('a delete that is queued behind a failing set waits until that is settl
   await keyv.set('first', '1');
   const delaying = delayWrite();
   // Hold back the read with which the failed write is settled.
-  const settling = relay.next(/Range/, (one) => one.delay());
+  const settling = relay.next(/^Range$/, (one) => one.delay());
   const failing = t.throwsAsync(keyv.set('late', '1'));
   const deleting = keyv.delete('late');
 
@@ -175,7 +186,7 @@ withEtcd('a failed save is cancelled at once, so another process can log out', a
 withEtcd('a Level batch of 128 keys is atomic and protected on etcd', async (t) => {
   const { store, delayWrite } = await stage(t);
   const db = new BalsaLevel(store);
-  const keys = Array.from({ length: 128 }, (_, at) => `${at}`);
+  const keys = Array.from({ length: 128 }, (_, at) => `late${at}`);
   const batch = keys.map((key) => ({ type: 'put', key, value: key }));
   await db.batch(batch);
   const { deleted } = await store.deleteMany(keys.map((key) => `level/default/${key}`));
