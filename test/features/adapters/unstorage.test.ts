@@ -55,29 +55,34 @@ test.serial('a driver opens its directory on use, also after a failure', async (
   t.is(await driver.getItem('k'), 'v');
 });
 
-test.serial('a watch that has fallen behind warns, reports what is new, and goes on', async (t) => {
-  await using store = await openStore(options);
-  const lag = new EventEmitter();
-  const watch = store.watch.bind(store);
-  store.watch = async function* () {
-    store.watch = watch;
-    yield* await once(lag, 'never');
-  };
-  const driver = balsaDriver({ store, namespace: 'default' });
-  const events: string[] = [];
-  await driver.setItem('old', '1');
-  await driver.watch((event, key) => events.push(`${event} ${key}`));
-  await driver.setItem('missed', '1');
+test.serial(
+  'a watch that has fallen behind warns, reports what changed, and goes on',
+  async (t) => {
+    await using store = await openStore(options);
+    const lag = new EventEmitter();
+    const watch = store.watch.bind(store);
+    store.watch = async function* () {
+      store.watch = watch;
+      yield* await once(lag, 'never');
+    };
+    const driver = balsaDriver({ store, namespace: 'default' });
+    const events: string[] = [];
+    await driver.setItem('old', '1');
+    await driver.setItem('gone', '1');
+    await driver.watch((event, key) => events.push(`${event} ${key}`));
+    await driver.setItem('missed', '1');
+    await driver.removeItem('gone');
 
-  lag.emit('error', new RaftError('RAFT_COMPACTED', 'the watch is too far behind'));
-  const [warning] = await once(process, 'warning');
-  await until(() => events.length === 1);
-  await driver.removeItem('old');
-  await until(() => events.length === 2);
+    lag.emit('error', new RaftError('RAFT_COMPACTED', 'the watch is too far behind'));
+    const [warning] = await once(process, 'warning');
+    await until(() => events.length === 2);
+    await driver.removeItem('old');
+    await until(() => events.length === 3);
 
-  t.is(warning.code, 'RAFT_COMPACTED');
-  t.deepEqual(events, ['update missed', 'remove old']);
-});
+    t.is(warning.code, 'RAFT_COMPACTED');
+    t.deepEqual(events, ['update missed', 'remove gone', 'remove old']);
+  },
+);
 
 test.serial('a watch warns about a gap even right after another failure', async (t) => {
   const codes: string[] = [];

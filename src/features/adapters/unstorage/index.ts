@@ -102,8 +102,8 @@ export interface UnstorageDriver {
    * eviction is reported as `remove`. Resolves to a function that stops the watch.
    *
    * The watch continues after a host failover in a shared store. If it falls so far behind that the
-   * store no longer has the changes it missed, it emits a process warning. It then reports the
-   * items that were set in the meantime, but not those that were removed.
+   * store no longer has the changes it missed, it emits a process warning. It then reports each
+   * item that was set or removed in the meantime once. For this, it keeps all keys in memory.
    */
   watch(listener: (event: 'update' | 'remove', key: string) => unknown): Promise<() => void>;
   /** Stops all watches, and closes the store if the driver opened it. No items are removed. */

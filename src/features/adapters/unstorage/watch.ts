@@ -4,7 +4,7 @@
  *
  * unstorage has no way to report a failed watch, so after an error this one emits a process warning
  * and resumes. If the store no longer has the history needed to resume, the watch scans the current
- * keys instead. That recovers missed updates, but not missed removals.
+ * keys instead, and compares them with the keys that it knew of.
  */
 import type { Store, Value } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -27,8 +27,8 @@ export class ItemWatch {
   readonly #listener: Listener;
   readonly #signal: AbortSignal;
   /**
-   * Maps each hashed key to the original unstorage key. The original is kept in the value, which a
-   * delete event does not include.
+   * Maps each stored key to its unstorage key. The original of a hashed key is kept in the value,
+   * which a delete event does not include.
    */
   #names = new Map<string, string>();
   /** The listener has been notified of all changes up to this revision. */
@@ -46,7 +46,14 @@ export class ItemWatch {
    * aborts.
    */
   async start(): Promise<void> {
-    await this.#scan(`${this.#keys.prefix}#`, Number.POSITIVE_INFINITY);
+    const { prefix } = this.#keys;
+    await this.#scan(`${prefix}#`, Number.POSITIVE_INFINITY);
+    // The other keys need no values.
+    const options = { revision: this.#revision, signal: this.#signal };
+    for await (const key of this.#store.keys({ prefix }, options)) {
+      const name = key.slice(prefix.length);
+      if (!isHashed(name)) this.#names.set(name, name);
+    }
     void this.#run();
   }
 
@@ -70,9 +77,7 @@ export class ItemWatch {
           continue;
         }
         warned.codes.add(code);
-        const effect = hasGap
-          ? 'is continuing, but may have missed some removals'
-          : 'failed and will retry';
+        const effect = hasGap ? 'is catching up' : 'failed and will retry';
         process.emitWarning(`The unstorage driver's watch ${effect}. ${Object(error).message}`, {
           code,
         });
@@ -86,7 +91,7 @@ export class ItemWatch {
     for await (const { revision, changes } of this.#store.watch({ prefix }, options)) {
       for (const change of changes) {
         const name = change.key.slice(prefix.length);
-        if (change.type === 'set' && isHashed(name) && !this.#names.has(name)) {
+        if (change.type === 'set' && !this.#names.has(name)) {
           await this.#recordOriginalKey(this.#names, change, revision);
         }
         this.#emit(change.type === 'set' ? 'update' : 'remove', name);
@@ -97,7 +102,8 @@ export class ItemWatch {
   }
 
   /**
-   * Catches up to the current revision by scanning the keys, and reports those set after `since`.
+   * Catches up to the current revision by scanning the keys, and reports those that were set
+   * after `since` or are gone.
    */
   async #scan(prefix: string, since: number): Promise<void> {
     const store = this.#store;
@@ -106,21 +112,24 @@ export class ItemWatch {
     const names = new Map<string, string>();
     for await (const entry of store.entries({ prefix }, { revision, signal })) {
       const name = entry.key.slice(this.#keys.prefix.length);
-      if (isHashed(name)) await this.#recordOriginalKey(names, entry, revision);
+      await this.#recordOriginalKey(names, entry, revision);
       if (entry.revision > since) this.#emit('update', name, names);
     }
+    for (const name of this.#names.keys()) if (!names.has(name)) this.#emit('remove', name);
     this.#names = names;
     this.#revision = revision;
   }
 
-  /** Adds the original key of a hashed entry to `names`. */
+  /** Adds the unstorage key of an entry to `names`. */
   async #recordOriginalKey(
     names: Map<string, string>,
     entry: { readonly key: string; readonly value: Value },
     revision: number,
   ): Promise<void> {
-    const key = await this.#keys.originalKeyOf(entry.value, { revision, signal: this.#signal });
-    if (key !== undefined) names.set(entry.key.slice(this.#keys.prefix.length), key);
+    const name = entry.key.slice(this.#keys.prefix.length);
+    const at = { revision, signal: this.#signal };
+    const key = isHashed(name) ? await this.#keys.originalKeyOf(entry.value, at) : name;
+    if (key !== undefined) names.set(name, key);
   }
 
   /**
