@@ -91,3 +91,25 @@ test.serial(
     t.is(await etcd.until(store.transaction(count)), 10);
   },
 );
+
+test.serial('a watch that took long to open still notices quickly that it hangs', async (t) => {
+  const etcd = new DrivenEtcd();
+  const client = etcd.client();
+  const store = await etcd.until(client.open());
+  const endMs = etcd.clock.nowMs() + 30_000;
+  let replies = 0;
+  // After the outage, the first reply confirms the watch, and the second one is lost.
+  client.hazards.add((way, method) => {
+    if (way !== 'reply' || method !== 'watch') return 0;
+    return etcd.clock.nowMs() < endMs || ++replies === 2 ? Infinity : 0;
+  });
+  await using watch = store.watch('a', { since: etcd.keys.revision });
+  const changed = watch.next();
+  await etcd.pass(40_000);
+
+  await etcd.until(store.set('a', 1));
+  await etcd.until(changed);
+
+  t.true(replies > 2 && etcd.clock.nowMs() < endMs + 15_000);
+  await etcd.until(store.close());
+});

@@ -148,7 +148,9 @@ class Side {
     const read = async (): Promise<unknown> => {
       const { signal } = new AbortController();
       const all = [];
-      for await (const response of responsesOf(this.#member, create, signal, { stalls: 8 })) {
+      for await (const response of responsesOf(this.#member, create, signal, {
+        stalls: { all: 8, pings: 8 },
+      })) {
         if (response.canceled) return { compacted: response.compactRevision };
         all.push(...response.events);
         if (all.at(-1)?.kv.modRevision === revision) return this.#plain(all);

@@ -34,6 +34,7 @@ import {
 } from '../protobuf/messages.js';
 import { type KnownAtSend, RestoreCheck, versionIn } from '../restore-check.js';
 import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
+import { noStalls } from '../watches/watch-stream.js';
 import type { WriteAttempts } from '../writes/attempts.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
@@ -200,7 +201,7 @@ export class Connection {
     node?: string,
   ): AsyncGenerator<Received<'WatchResponse'>> {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, signal, node };
-    const attempts: WatchAttempts = { stalls: 0, wasDenied: false, wasIgnored: false };
+    const attempts: WatchAttempts = { stalls: noStalls, wasDenied: false, wasIgnored: false };
     for (;;) {
       const member = await this.#memberFor('watch', call, call.timeoutMs);
       if (member === undefined) throw this.#noMemberError(call, 0, undefined);

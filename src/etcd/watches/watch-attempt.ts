@@ -7,10 +7,10 @@ import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdMember } from '../connection/member.js';
 import { etcdErrorIn } from '../failure.js';
 import type { Outgoing, Received } from '../protobuf/messages.js';
+import { noStalls, type Stalls } from './watch-stream.js';
 
 export interface WatchAttempts {
-  /** The number of consecutive streams that stalled, that is, left a request without a response. */
-  stalls: number;
+  stalls: Stalls;
   /** Whether etcd denied access on the last stream. */
   wasDenied: boolean;
   /** Whether the last stream stalled before etcd had even confirmed the watch. */
@@ -54,8 +54,10 @@ export async function* responsesOf(
     if (attempts.wasDenied) throw failure;
     attempts.wasDenied = true;
   } finally {
-    if (stream.hasPingResponse) attempts.stalls = 0;
-    if (stream.hasStalled) attempts.stalls += 1;
+    if (stream.hasPingResponse) attempts.stalls = noStalls;
+    const { all, pings } = attempts.stalls;
+    if (stream.hasStalled)
+      attempts.stalls = { all: all + 1, pings: pings + (stream.isCreated ? 1 : 0) };
     attempts.wasIgnored = stream.hasStalled && !stream.isCreated;
   }
 }

@@ -14,7 +14,7 @@ import type { EtcdEnvironment } from '../environment.js';
 import type { EtcdLimits } from '../limits.js';
 import { methods, type Outgoing } from '../protobuf/messages.js';
 import type { ChannelSource, GrpcChannel } from '../transport/channel.js';
-import { WatchStream } from './watch-stream.js';
+import { type Stalls, WatchStream } from './watch-stream.js';
 
 const tickMs = 400;
 /** How many ticks a request may go without a response, unless the watch has stalled before. */
@@ -39,10 +39,8 @@ export class WatchPool {
     this.#dialer = dialer;
   }
 
-  /**
-   * Opens a watch stream. `stalls` is the number of consecutive streams of this watch that stalled.
-   */
-  open(create: Outgoing<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
+  /** Opens a watch stream. `stalls` are those of the earlier streams of this watch. */
+  open(create: Outgoing<'WatchCreateRequest'>, metadata: Metadata, stalls: Stalls): WatchStream {
     const [client, streams] = this.#withCapacity();
     const duplex = client.stream({ path: methods.watch[0], metadata });
     const stream = new WatchStream(duplex, create, stalls, this.#limits);
@@ -119,11 +117,11 @@ export class WatchPool {
 }
 
 /**
- * Returns a stream's timeout in ticks. For a ping it doubles with each stall, because the reply may
- * be queued behind a large response. While the stream is opening it grows slowly, because nothing
- * precedes the first response.
+ * Returns a stream's timeout in ticks. For a ping it doubles with each stalled ping, because the
+ * reply may be queued behind a large response. While the stream is opening it grows slowly, because
+ * nothing precedes the first response.
  */
 function timeoutTicksOf({ stalls, isOpening }: WatchStream): number {
-  const counted = Math.min(stalls, stallsMax);
+  const counted = Math.min(isOpening ? stalls.all : stalls.pings, stallsMax);
   return isOpening ? timeoutTicks + Math.floor(counted / 2) : timeoutTicks * 2 ** counted;
 }

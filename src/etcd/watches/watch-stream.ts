@@ -16,9 +16,18 @@ const responseBytes = 512;
 
 type Response = Received<'WatchResponse'>;
 
+/** How many consecutive streams of a watch stalled, that is, left a request without a response. */
+export interface Stalls {
+  readonly all: number;
+  /** Those that etcd had confirmed, so that the request was a ping. */
+  readonly pings: number;
+}
+
+export const noStalls: Stalls = { all: 0, pings: 0 };
+
 export class WatchStream implements Disposable {
-  /** The number of consecutive earlier streams of the same watch that stalled. */
-  readonly stalls: number;
+  /** The stalls of the earlier streams of the same watch. */
+  readonly stalls: Stalls;
   /** Whether the stream was closed because a request got no response. */
   hasStalled = false;
   /** Whether etcd has responded to a ping on this stream. */
@@ -37,7 +46,7 @@ export class WatchStream implements Disposable {
   constructor(
     stream: GrpcStream,
     create: Outgoing<'WatchCreateRequest'>,
-    stalls: number,
+    stalls: Stalls,
     limits: EtcdLimits,
   ) {
     this.#readAheadBytesMax = limits.readAheadBytesMax;
