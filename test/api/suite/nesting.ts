@@ -1,8 +1,8 @@
 /** Calls that are made inside the callback of a transaction or of `withLock`, awaited or not. */
 
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { BalsaStore } from '../../../src/api/balsa-store.js';
 import type { Store } from '../../../src/api/store.js';
+import { sleep } from '../../../src/base/time/clock.js';
 import { elsewhere } from '../../support/elsewhere.js';
 import { all, codeOf, type Fact, gate } from './stage.js';
 
@@ -31,12 +31,13 @@ function testReads(fact: Fact): void {
     'a get that no stack trace shows': (store) => elsewhere(() => store.get('n')),
   };
   for (const [name, read] of Object.entries(reads)) {
-    fact(`transactions that read the store with ${name} lose no update`, async (t, { store }) => {
+    fact(`transactions that read the store with ${name} lose no update`, async (t, stage) => {
+      const { store, supports } = stage;
       await times(8, () =>
         store.transaction(async (tx) => {
-          await nextTurn();
+          await sleep(supports.clock, 0);
           const n = ((await read(store)) ?? 0) as number;
-          await nextTurn();
+          await sleep(supports.clock, 0);
           tx.set('n', n + 1);
         }),
       );
