@@ -86,9 +86,9 @@ export interface EtcdOptions {
   /**
    * Stores locks under their own key prefix in etcd, apart from the application's keys. Each lock
    * is represented by etcd keys. Without this option, those keys are mixed with your data, where
-   * `etcdctl lock` also puts them. `store.count()`, `store.locks()` and range deletes must then
-   * check whether each key is a lock, which is slower. All applications that share a lock must use
-   * the same setting. Default: false.
+   * `etcdctl lock` also puts them. `store.locks()` and range operations must then check whether
+   * each key is a lock, which is slower. All applications that share a lock must use the same
+   * setting. Default: false.
    */
   readonly separateLocks?: boolean;
   /**

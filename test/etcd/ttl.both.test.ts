@@ -1,4 +1,5 @@
 /** Keys with `ttlMs` share leases of etcd, and never end early. Empty leases are revoked. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf, inShort, until } from '../api/suite/stage.js';
@@ -116,6 +117,21 @@ for (const exactlyOnce of [false, true]) {
     },
   );
 }
+
+soakWithEtcd('a key expires on time although etcd has restarted its lease', async (t) => {
+  const [members, store] = [await etcd(), await open(t)];
+  const ttlMs = 8_000;
+  await store.set('token', 'valid', { ttlMs });
+  const expired = sleep(ttlMs);
+  const { port } = await members.leader();
+  await sleep(ttlMs - 1_000);
+  await members.kill(port);
+  await members.restart(port);
+  await expired;
+
+  t.deepEqual([await store.get('token'), await store.count()], [undefined, 0]);
+  t.like(await store.set('token', 'new', { ifAbsent: true }), { succeeded: true });
+});
 
 /** etcd 3.4 and 3.5 answer like this while a put is under way. */
 function listingNoKeys(one: Exchange): unknown {

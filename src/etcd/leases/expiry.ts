@@ -18,8 +18,13 @@ import type { Connection } from '../connection/connection.js';
 import { leaseBelow, leaseIs, notModifiedAfter } from '../connection/transaction-parts.js';
 import { etcdErrorIn } from '../failure.js';
 import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
-import { type KeyValue, keysOnlyPages, retryOnCompaction } from '../locks/lock-keys.js';
-import type { Outgoing, Received } from '../protobuf/messages.js';
+import {
+  type KeyValue,
+  keysOnlyPages,
+  type RangeReader,
+  retryOnCompaction,
+} from '../locks/lock-keys.js';
+import type { Outgoing } from '../protobuf/messages.js';
 import { readPageThatFits } from '../reads/page-size-limit.js';
 import { firstDueId, windowOf } from './expiry-window.js';
 
@@ -66,17 +71,20 @@ export class Expiry {
   }
 
   /** Whether a key is due. It must have been read with its lease. */
-  readonly isDue = ({ lease }: KeyValue): boolean => {
-    const window = windowOf(lease);
+  isDue({ lease }: KeyValue): boolean {
+    const window = lease === '0' ? undefined : windowOf(lease);
     return window !== undefined && window.fromMs <= this.#wallMs;
-  };
+  }
+
+  /** Whether a page needs a closer look, because it has a due key or lacks the leases. */
+  mayHaveDue(page: ReadKeys): boolean {
+    return this.#lacksLeases(page) || page.kvs.some((kv) => this.isDue(kv));
+  }
 
   /** Returns the due keys of a page, with their leases. */
   async dueIn(page: ReadKeys): Promise<readonly KeyValue[]> {
-    const { kvs, keysOnly } = page;
-    const hasLeases =
-      !keysOnly || this.#connection.listsLeases || kvs.some(({ lease }) => lease !== '0');
-    return hasLeases || kvs.length === 0 ? kvs.filter(this.isDue) : await this.#findDue(page);
+    if (this.#lacksLeases(page)) return await this.#findDue(page);
+    return page.kvs.filter((kv) => this.isDue(kv));
   }
 
   /** Returns the names of the keys that a read must omit from a page, because they have expired. */
@@ -131,10 +139,15 @@ export class Expiry {
     return this.#knownWallMs;
   }
 
-  readonly #read = (request: Outgoing<'RangeRequest'>): Promise<Received<'RangeResponse'>> => {
+  get #read(): RangeReader {
     const { remaining, isStale: serializable } = this.#call;
-    return this.#connection.call('range', { ...request, serializable }, remaining());
-  };
+    return (request) => this.#connection.call('range', { ...request, serializable }, remaining());
+  }
+
+  #lacksLeases({ kvs, keysOnly }: ReadKeys): boolean {
+    if (!keysOnly || kvs.length === 0 || this.#connection.listsLeases) return false;
+    return kvs.every(({ lease }) => lease === '0');
+  }
 
   async #scanAndDelete(span: EtcdSpan): Promise<void> {
     for await (const page of keysOnlyPages(this.#read, span, 0, this.#limits)) {

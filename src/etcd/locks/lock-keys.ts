@@ -25,7 +25,7 @@ const anyLeaseId = /^[1-9a-f][\da-f]{0,15}$/;
 /** Sorts by value in ascending order, so that the keys with empty values come first. */
 const emptyFirst = { sortOrder: 1, sortTarget: 4 } as const;
 /** How many times a scan restarts after a compaction has removed its revision. */
-const restartsMax = 8;
+export const restartsMax = 8;
 
 /** Whether `kv` is a lock key. It must have been read with its value. */
 export function isLockKey(kv: KeyValue): boolean {

@@ -16,7 +16,7 @@ import { type EntryDecoding, entryOf, keyOnlyEntryOf } from '../entry.js';
 import { etcdErrorIn } from '../failure.js';
 import { isOneKey } from '../key-space.js';
 import { Expiry } from '../leases/expiry.js';
-import { type RangeReader, retryOnCompaction } from '../locks/lock-keys.js';
+import { type RangeReader, restartsMax } from '../locks/lock-keys.js';
 import type { Received } from '../protobuf/messages.js';
 import { readPageThatFits } from './page-size-limit.js';
 import { type PageRequest, visibleCount, visiblePage } from './range-filter.js';
@@ -64,19 +64,24 @@ export class PageReader {
     // The timeout of a count applies to each of its requests.
     const remaining = query.what === 'count' ? () => call : connection.remainderOf(call);
     const isStale = call.consistency === 'stale';
-    for (;;) {
+    for (let restarts = 0; ; ) {
       const expiry = new Expiry(connection, { remaining, atMs, isStale });
-      const read = (): Promise<Page> => {
-        if (isLatest) this.#reverseReaders.delete(call);
-        return this.#filtered(query, call, expiry);
-      };
-      const page = await (isLatest ? retryOnCompaction(read) : read());
+      if (isLatest && query.isReverse) this.#reverseReaders.delete(call);
+      let page: Page;
+      try {
+        page = await this.#filtered(query, call, expiry);
+      } catch (error) {
+        // A compaction has removed the revision between two of the page's requests.
+        if (isLatest && etcdErrorIn(error) === 'compacted' && restarts++ < restartsMax) continue;
+        throw error;
+      }
       const isOutdated = expiry.hasDeleted;
       if (isOutdated && isLatest) continue;
       // The transaction runs again, at a revision without the expired key.
       if (isOutdated && call.beganMs !== undefined)
         throw compacted(page.revision, page.revision + 1);
-      return { ...page, latestAtMs: atMs, isOutdated };
+      const { revision, entries, hasMore, count } = page;
+      return { revision, entries, hasMore, count, latestAtMs: atMs, isOutdated };
     }
   }
 
@@ -92,7 +97,8 @@ export class PageReader {
     // For one key, its value is the cheapest way to get a lease that etcd would omit.
     const needsLease = query.needsLease || (isOneKey(span) && !this.#connection.listsLeases);
     const request = {
-      ...span,
+      key: span.key,
+      rangeEnd: span.rangeEnd,
       limit: Math.min(query.limit, fitting),
       revision,
       serializable: call.consistency === 'stale',

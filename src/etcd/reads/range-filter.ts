@@ -48,8 +48,10 @@ export async function visiblePage(
   for (let request = first; ; ) {
     const page = await source.page(request);
     const revision = request.revision || (page.header?.revision ?? 0);
-    const keysOnly = request.keysOnly === true;
-    const kvs = await visibleIn({ kvs: page.kvs, revision, keysOnly }, filter);
+    const read = { kvs: page.kvs, revision, keysOnly: request.keysOnly === true };
+    // Most reads are of one key that has not expired.
+    if (request === first && !filter.hidesLocks && !filter.expiry?.mayHaveDue(read)) return page;
+    const kvs = await visibleIn(read, filter);
     const last = page.kvs.at(-1)?.key;
     if (kvs.length > 0 || !page.more || last === undefined) {
       const header = page.header && { ...page.header, revision };
@@ -93,6 +95,7 @@ async function visibleIn(
     const locks = page.keysOnly ? await locksAmong(read, kvs, page.revision) : undefined;
     kvs = kvs.filter((kv) => !(locks ? locks.has(kv) : isLockKey(kv)));
   }
-  const expired = await expiry?.expiredIn(page);
-  return expired?.size ? kvs.filter(({ key }) => !expired.has(nameOf(key))) : kvs;
+  if (!expiry?.mayHaveDue(page)) return kvs;
+  const expired = await expiry.expiredIn(page);
+  return kvs.filter(({ key }) => !expired.has(nameOf(key)));
 }

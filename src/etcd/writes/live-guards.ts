@@ -26,7 +26,7 @@ export interface GuardedWrite {
 
 export class LiveGuards {
   readonly #expiry: Expiry;
-  readonly #isLarge: boolean;
+  readonly #comparisonsMax: number;
   /** The spans that may still contain a due key. */
   #spans: readonly EtcdSpan[];
 
@@ -35,7 +35,11 @@ export class LiveGuards {
     this.#expiry = expiry;
     this.#spans = spansOf(write);
     const sizeOf = (one: EtcdOperation): number => (one.kind === 'pieces' ? 0 : bytesOfWrite(one));
-    this.#isLarge = operations.reduce((sum, one) => sum + sizeOf(one), 0) > largeBytes;
+    const isLarge = operations.reduce((sum, one) => sum + sizeOf(one), 0) > largeBytes;
+    // A full list of writes gets its idempotency key by nesting, which halves the comparisons.
+    const isFull =
+      operations.filter((one) => 'value' in one || one.kind === 'delete').length >= operationsMax;
+    this.#comparisonsMax = isLarge ? 0 : operationsMax / (isFull ? 2 : 1);
   }
 
   /** The comparisons to add to the next attempt. */
@@ -46,7 +50,7 @@ export class LiveGuards {
   /** Whether the comparisons fit beside `count` others and that of an idempotency key. */
   fitBeside(count: number): boolean {
     const { length } = this.#spans;
-    return length === 0 || (length + count < operationsMax && !this.#isLarge);
+    return length === 0 || length + count < this.#comparisonsMax;
   }
 
   /** Deletes the due keys, after which no comparisons are needed. */

@@ -237,7 +237,7 @@ export class Writer {
         return { succeeded, revision, entries: [], deleted, sums };
       }
       const kvs = responses?.flatMap(({ range }) => range?.kvs ?? []) ?? [];
-      const due = kvs.filter(expiry.isDue);
+      const due = kvs.filter((kv) => expiry.isDue(kv));
       const alive = kvs.filter((kv) => !expiry.isDue(kv));
       const byName = new Map(alive.map((kv) => [nameOf(kv.key), kv]));
       if (due.length > 0) await expiry.delete(due);

@@ -89,15 +89,34 @@ function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: str
   return outcome.beginMs > latestMs;
 }
 
+/**
+ * Returns the keys as a call may see them. On etcd, a read that can't have an expired key deleted,
+ * such as a stale one, omits it before the revision of its deletion.
+ */
+function viewsOf(facts: Facts, state: State, { outcome }: Made, keys: Keys): Keys[] {
+  const present = facts.revisions[state.at].keys;
+  const views = [keys];
+  for (const { key, leaseId, revision } of facts.isEtcd ? keys.values() : []) {
+    const isPresent = present.get(key)?.revision === revision;
+    if (isPresent ? state.deadlines[key]?.[0] <= outcome?.endMs : windowOf(leaseId ?? '')) {
+      views.push(...views.map((view) => new Map([...view].filter(([other]) => other !== key))));
+    }
+  }
+  return views;
+}
+
 function fitsRead(facts: Facts, state: State, made: Made): boolean {
   const { call, outcome } = made;
   const { revision, consistency } = call.options ?? {};
   const past = facts.revisions.slice(0, state.at + 1);
   const fits = ({ keys }) => isSame(outcomeOn(new Draft(keys), call).result, outcome.result);
   if (revision) return fits(facts.revisions.findLast((one) => one.revision <= revision));
-  if (consistency === 'stale') return past.some(fits);
-  const keys = [...past.at(-1).keys].filter(([key]) => !isOverdue(facts, state, made, key));
-  return fits(past.at(-1)) && fits({ keys: new Map(keys) });
+  const views = ({ keys }) => viewsOf(facts, state, made, keys);
+  if (consistency === 'stale') return past.flatMap(views).some((keys) => fits({ keys }));
+  return views(past.at(-1)).some((keys) => {
+    const onTime = [...keys].filter(([key]) => !isOverdue(facts, state, made, key));
+    return fits({ keys }) && fits({ keys: new Map(onTime) });
+  });
 }
 
 function fitsTtl(facts: Facts, state: State, { call, outcome }: Made): boolean {
@@ -105,6 +124,7 @@ function fitsTtl(facts: Facts, state: State, { call, outcome }: Made): boolean {
   const { result: leftMs, beginMs, endMs } = outcome;
   const entry = facts.revisions[state.at].keys.get(call.args[0]);
   if (entry?.leaseId === undefined) return leftMs === (entry && Infinity);
+  if (leftMs === undefined) return facts.isEtcd && state.deadlines[entry.key]?.[0] <= endMs;
   const [earliestMs, latestMs] = state.deadlines[entry.key] ?? [-Infinity, Infinity];
   // On etcd, the result is the time until the key's expiry window begins.
   const window = facts.isEtcd && windowOf(entry.leaseId);
@@ -149,10 +169,14 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected'))
     return [...repeats, ...notDone];
   const firsts = choicesOf(call, around(facts, state, made)).flatMap((choices) => {
-    const draft = new Draft(facts.revisions[state.at].keys, choices);
-    return afterFirstCall(facts, state, made, draft).filter((after) =>
-      fitsLaterRepeats(facts, after, onceName(once), moment),
-    );
+    const views = viewsOf(facts, state, made, facts.revisions[state.at].keys);
+    return views.flatMap((keys, at) => {
+      const draft = new Draft(keys, choices);
+      const states = afterFirstCall(facts, state, made, draft);
+      // Only a write whose condition fails on a read can do without deleting an expired key.
+      if (at > 0 && (draft.writes.size > 0 || outcome?.result?.succeeded !== false)) return [];
+      return states.filter((after) => fitsLaterRepeats(facts, after, onceName(once), moment));
+    });
   });
   return [...repeats, ...firsts, ...notDone];
 }
