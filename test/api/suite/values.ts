@@ -136,8 +136,7 @@ export function testValues(fact: Fact): void {
 
   fact(
     'a repeat with the other class of bytes counts as the same write',
-    async (t, { store, supports }) => {
-      if (!supports.namedWrites) return t.pass();
+    async (t, { store }) => {
       for (const [at, shape] of shapes.entries()) {
         const [buffer, plain] = [Buffer.from('hi'), Uint8Array.of(104, 105)].map(shape);
         const first = await store.set('a', buffer, { once: `set ${at}` });
@@ -170,6 +169,6 @@ export function testValues(fact: Fact): void {
       t.is(await store.get('runs'), undefined);
       t.is(await run(1, new User()), 1, 'a hash exposes nothing');
     },
-    'namedWrites',
+    'anyValue',
   );
 }
