@@ -94,10 +94,8 @@ export interface MachineClient {
    * blindly.
    *
    * To make your own retries safe, pass an idempotency key as `options.once`. Each state machine
-   * has its own namespace of these keys. A later call with the same key gets the first call's
-   * result or error, even if its command differs. To catch that mistake, set `once.fingerprint` to
-   * a value that identifies the command. A call with the same key but another fingerprint is then
-   * rejected.
+   * has its own namespace of these keys. A retry with the same key and command gets the first
+   * call's result or error. A different command with that key rejects with `RAFT_INVALID_OPTION`.
    *
    * Unlike writes to the key-value store, commands do not accept the `lock` option.
    */

@@ -59,8 +59,9 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     }
     // This is how long the nodes remember the idempotency key (`once`). 0 selects their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
-    const use = new IdempotentCall({ ...once, ttlMs }, 'submit');
-    const commit = idempotentCommand(core, name, encodable(command), use);
+    const bytes = codecs.balsa.encode(command, engine.valueBytesMax);
+    const use = new IdempotentCall({ ...once, ttlMs }, { method: 'submit', command: bytes });
+    const commit = idempotentCommand(core, name, new EncodedValue(bytes), use);
     return use.after(
       writes.addCommit<CommandResponse>(caller.writeOptions(call), commit),
       submitResultOf,

@@ -27,6 +27,8 @@ export interface OnceRecord<Result = Value> {
    * for a transaction.
    */
   readonly print?: Uint8Array;
+  /** Replaces `print` for an atomic write since data format 8 (`api/writes/write-hashes.ts`). */
+  readonly parts?: Uint8Array;
   /** A hash of the `fingerprint` that the caller supplied. */
   readonly fingerprint?: Uint8Array;
   readonly result: Result;
@@ -143,25 +145,26 @@ export function storedRecord(
 }
 
 /**
- * For each method, the encoded success record without a fingerprint, and the offset of its `print`.
+ * For each method, the encoded success record without a fingerprint, and the offset of its hash.
  */
 const successes = new Map<string, { readonly bytes: Buffer; readonly printAt: number }>();
 
 /**
  * A faster `storedRecord` for a result that is the same for every call of a method. Such records
- * differ only in `print`, so a cached encoding is patched instead of encoding each one.
+ * differ only in `print` or `parts`, so a cached encoding is patched instead of encoding each one.
  */
 export function storedSuccess(
   record: OnceRecord<RecordedResult>,
   codec: Codec,
   bytesMax: number,
 ): Uint8Array {
-  const { method, print, fingerprint } = record;
+  const { method, parts, print = parts, fingerprint } = record;
   if (print === undefined || fingerprint) return storedRecord(record, codec, bytesMax);
   let success = successes.get(method);
   if (success === undefined) {
     const marker = Buffer.alloc(printBytes, 0xff);
-    const bytes = Buffer.from(valueToBytes({ ...record, print: plainBytesOf(marker) }));
+    const name = parts ? 'parts' : 'print';
+    const bytes = Buffer.from(valueToBytes({ ...record, [name]: plainBytesOf(marker) }));
     success = { bytes, printAt: bytes.indexOf(marker) };
     successes.set(method, success);
   }

@@ -5,7 +5,7 @@
 export const messages = {
   futureRevision: /^[Rr]evision \d+ does not exist yet/,
   lockOnMachine: /^submit\(\) does not support the 'lock' option|^lock/,
-  otherFingerprint: /a different fingerprint|another fingerprint/,
+  otherCommand: /a different fingerprint|different arguments|another fingerprint/,
   sessionMustRead: /has to read its key first, so it cannot use once|^once names a session/,
   serialReused: /already used for a different write|^once names another/,
   serialGivenUp: /settle\(\) cancelled an earlier attempt|given this write up/,

@@ -20,7 +20,6 @@ const calls = {
   delete: (store, once) => store.delete('b', { once }),
   'range delete': (store, once) => store.delete({ gte: 'c' }, { once }),
   deleteMany: (store, once) => store.deleteMany(['a', 'b'], { once }),
-  atomic: (store, once) => store.atomic().check({ key: 'a' }).set('a', 1).commit({ once }),
   transaction: (store, once) => store.transaction(() => 'paid', { once }),
 };
 
@@ -46,4 +45,14 @@ test('the record of an atomic write that has failed in 0.3.0 leaves its key free
 
   t.true((await write.commit({ once: 'one' })).succeeded);
   t.is(await store.transaction((tx) => tx.get('z'), { once: 'two' }), 1);
+});
+
+test('the record that release 0.3.0 leaves for an atomic write answers a retry', async (t) => {
+  await using store = await createCluster({ threads: 0 });
+  await store.set(recordKeyOf('old'), Buffer.from(records.atomic, 'base64'));
+
+  const retry = store.atomic().check({ key: 'a', revision: 7 }).set('a', 2);
+
+  t.true((await retry.commit({ once: 'old' })).succeeded);
+  t.false(await store.has('a'));
 });

@@ -3,14 +3,12 @@
  *
  * A write with `once: 'key'` stores a record of its result in the same commit, on condition that no
  * such record exists yet. A retry finds the record and returns the first result instead of writing
- * again. The record also holds the method name and a hash of the arguments (its `print`), so that
- * reusing a key for a different write is detected.
+ * again. The record also holds the method name and a hash of the arguments (`write-hashes.ts`), so
+ * that reusing a key for a different write is detected.
  */
 import { RaftError } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
-import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
 import {
-  argumentsHashOf,
   leavesKeyFree,
   type OnceRecord,
   recordIn,
@@ -18,40 +16,55 @@ import {
   valueOfRecord,
 } from '../../protocol/once-record.js';
 import type { OnceKey } from '../call-options.js';
-import { type Codec, codecs } from '../codec.js';
+import type { Codec } from '../codec.js';
 import type { StoreEntry, Transaction, Value } from '../store.js';
 import { failureOf } from '../write-outcome.js';
-import { type Effect, isDeletion, type Outcome, type Write, type WriteMethod } from './write.js';
+import { type Effect, isDeletion, type Outcome } from './write.js';
+import {
+  type ArgumentHashes,
+  type EncodedWrite,
+  hashesOfCommand,
+  hashesOfWrite,
+  mayBeRetry,
+} from './write-hashes.js';
 
 /**
- * Calls whose arguments are not hashed. Only a caller's fingerprint can distinguish two of them.
+ * What a call does: a write, an encoded state machine command, or a transaction. The store cannot
+ * see what a transaction's callback does, so only a fingerprint can distinguish two of those.
  */
-type Uncompared = 'transaction' | 'submit';
-
-/** A write, and the codec that has encoded its values. */
-type EncodedWrite = Write & { readonly codec: Codec };
+type Request =
+  | EncodedWrite
+  | { readonly method: 'submit'; readonly command: Uint8Array }
+  | { readonly method: 'transaction' };
 
 /** Creates and checks the idempotency record for one call. */
 export class IdempotentCall {
   readonly once: OnceKey;
   /** Whether this call is a duplicate that returns the result of an earlier call. */
   isDuplicate = false;
-  readonly #method: WriteMethod | Uncompared;
-  readonly #argumentsHash: Uint8Array | undefined;
+  readonly #method: Request['method'];
+  readonly #hashes: ArgumentHashes;
 
-  constructor(once: OnceKey, write: EncodedWrite | Uncompared = 'transaction') {
+  constructor(once: OnceKey, request: Request = { method: 'transaction' }) {
     this.once = once;
-    this.#method = typeof write === 'string' ? write : write.method;
-    this.#argumentsHash =
-      typeof write === 'string' ? undefined : argumentsHashOf(argumentsOf(write));
+    this.#method = request.method;
+    if (request.method === 'transaction') this.#hashes = {};
+    else if (request.method === 'submit') this.#hashes = hashesOfCommand(request.command);
+    else this.#hashes = hashesOfWrite(request);
   }
 
   recordOf<Result>(result: Result): OnceRecord<Result> {
     const method = this.#method;
-    const print = this.#argumentsHash;
+    const { print, parts } = this.#hashes;
     const { fingerprint } = this.once;
-    if (fingerprint) return { method, ...(print && { print }), fingerprint, result };
-    return print ? { method, print, result } : { method, result };
+    if (print && !fingerprint) return { method, print, result };
+    return {
+      method,
+      ...(print && { print }),
+      ...(parts && { parts }),
+      ...(fingerprint && { fingerprint }),
+      result,
+    };
   }
 
   /**
@@ -131,7 +144,8 @@ export class IdempotentCall {
       throw optionError(
         'once',
         `The idempotency key ${JSON.stringify(this.once.name)} was already used for a call to ` +
-          `${first.method}()${other}. Use a unique key for each write.`,
+          `${first.method}()${other}. Use a unique key for each write. If a retry may have ` +
+          'different arguments, describe the request with once: { key, fingerprint }.',
       );
     }
     this.isDuplicate = true;
@@ -142,46 +156,18 @@ export class IdempotentCall {
    * Returns `undefined` if the recorded call matches this one, or else a suffix for the error
    * message. If both calls have a fingerprint, it is compared instead of the arguments.
    */
-  #differenceFrom({ method, print, fingerprint }: OnceRecord): string | undefined {
-    if (method !== this.#method) return '';
+  #differenceFrom(first: OnceRecord): string | undefined {
+    if (first.method !== this.#method) return '';
+    const { fingerprint } = first;
     const own = this.once.fingerprint;
     if (fingerprint && own)
-      return isSame(fingerprint, own) ? undefined : ' with a different fingerprint';
-    // A retried atomic write may have different checks, because the caller has read its keys again.
-    if (method === 'atomic' || !print || !this.#argumentsHash) return undefined;
-    return isSame(print, this.#argumentsHash) ? undefined : ' with different arguments';
+      return Buffer.compare(fingerprint, own) === 0 ? undefined : ' with a different fingerprint';
+    return mayBeRetry(first, this.#hashes) ? undefined : ' with different arguments';
   }
 }
 
-function successOf(method: WriteMethod | Uncompared): Effect {
+function successOf(method: Request['method']): Effect {
   if (method === 'increment') return { succeeded: true, total: 0 };
   const deletes = method !== 'transaction' && method !== 'submit' && isDeletion(method);
   return deletes ? { succeeded: true, deleted: 0 } : { succeeded: true };
-}
-
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  return Buffer.compare(a, b) === 0;
-}
-
-/**
- * Returns the parts of a write that are hashed to compare calls. The numbers 1 to 5 tag the kinds
- * of operation. Stored records contain this hash, so the parts must never change. TTLs and leases
- * are omitted, because a restarted application has a different lease and less time left.
- */
-function argumentsOf({ operations, codec }: EncodedWrite): (Uint8Array | number | undefined)[] {
-  // A Buffer and a Uint8Array with the same bytes are the same argument.
-  const unmarked = (value: Uint8Array): Uint8Array =>
-    codec === codecs.balsa ? withoutBufferMarks(value) : value;
-  const parts: (Uint8Array | number | undefined)[] = [];
-  for (const one of operations) {
-    if (one.kind === 'check') parts.push(1, one.key, one.revision);
-    else if (one.kind === 'set') parts.push(2, one.key, unmarked(one.value));
-    else if (one.kind === 'increment') parts.push(3, one.key, one.by);
-    else if (one.kind === 'delete') parts.push(4, one.span.start, one.span.end);
-    else if (one.kind === 'present') parts.push(5, one.key);
-    else if (one.kind === 'expire') parts.push(one.key);
-  }
-  const [first] = operations;
-  if (first?.kind === 'value') parts.push(first.expected && unmarked(first.expected));
-  return parts;
 }

@@ -141,6 +141,40 @@ export function testOnce(fact: Fact): void {
     t.is(await codeOf(other), 'RAFT_INVALID_OPTION');
   });
 
+  fact('another atomic write under a used key is refused', async (t, { store }) => {
+    await store.set('stock', 5);
+    const order = async (once, id, count = 1) => {
+      const stock = await store.entry('stock');
+      const write = store
+        .atomic()
+        .check(stock)
+        .set('stock', stock.value - count);
+      return await write.set(id, { left: stock.value }).increment('sold', count).commit({ once });
+    };
+    const first = await order('ann', 'order/1');
+    const blind = await store.atomic().set('a', 1).set('b', 1).commit({ once: 'blind' });
+    const create = (value) =>
+      store.atomic().check({ key: 'c' }).set('c', value).commit({ once: 'c' });
+    const created = await create(1);
+    const before = await all(store.entries());
+
+    const others = [
+      () => order('ann', 'order/2'),
+      () => order('ann', 'order/1', 2),
+      () => store.atomic().set('a', 1).set('b', 2).commit({ once: 'blind' }),
+      () => store.atomic().set('a', 1).delete('b').commit({ once: 'blind' }),
+      () => store.atomic().set('a', 1).commit({ once: 'blind' }),
+      () => create(2),
+    ];
+
+    for (const other of others) t.is(await codeOf(other), 'RAFT_INVALID_OPTION', `${other}`);
+    // A retry that has read its keys again has other checks and values.
+    t.deepEqual(await order('ann', 'order/1'), first);
+    t.deepEqual(await store.atomic().set('b', 1).set('a', 1).commit({ once: 'blind' }), blind);
+    t.deepEqual(await create(1), created);
+    t.deepEqual(await all(store.entries()), before);
+  });
+
   fact('the same atomic write goes through once its check holds', async (t, { store }) => {
     const ship = () =>
       store.atomic().check({ key: 'hold' }).set('shipped', 1).commit({ once: 's' });

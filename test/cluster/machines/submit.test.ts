@@ -24,9 +24,24 @@ test('keyed commands keep their order, and each state machine has its own keys',
   );
 
   t.deepEqual(firsts.map(numberOf), [1, 2, 3, 1]);
-  t.deepEqual(await cluster.submit(9, { once: 'a' }), firsts[0]);
+  t.deepEqual(await cluster.submit(0, { once: 'a' }), firsts[0]);
   t.like(await cluster.machine('other').submit(0, { once: 'b' }), { result: '1' });
   t.is(await cluster.count(onceRange), 4);
+});
+
+test('another command under a used key is refused, unless the fingerprints match', async (t) => {
+  await using cluster = await open();
+  const once = { key: 'described', fingerprint: 'order' };
+  await cluster.submit(1, { once: 'bare' });
+  const first = await cluster.submit(1, { once });
+
+  for (const key of ['bare', 'described']) {
+    const error = await t.throwsAsync(cluster.submit(2, { once: key }));
+    t.like(error, { code: 'RAFT_INVALID_OPTION', details: { outcome: 'rejected' } });
+  }
+
+  t.deepEqual(await cluster.submit(2, { once }), first);
+  t.is(await cluster.query(), 2);
 });
 
 test('the key of a command lasts for its ttlMs, or else as long as a session @slow', async (t) => {
@@ -61,9 +76,9 @@ for (const codec of ['balsa', 'json', 'bytes']) {
     t.true((await cluster.submit(0, asOldClient(once))).result === first.result);
     t.deepEqual(await cluster.submit(0, { once: 'old' }), ofOld);
     await using restored = await open({ codec, restoreFrom: file });
-    t.deepEqual(await restored.submit(0, { once }), first);
+    t.deepEqual(await restored.submit(chars, { once }), first);
     await restored.importSnapshot(file);
-    t.deepEqual(await restored.submit(0, { once }), first);
+    t.deepEqual(await restored.submit(chars, { once }), first);
     t.deepEqual([await cluster.query(), await restored.query()], [2, 2]);
   });
 }
@@ -86,14 +101,14 @@ test('a lost result uses its key up, and so does an error of apply @slow', async
   await t.throwsAsync(cluster.submit('no', asOldClient('old')));
 
   for (const options of [{ once: 'new' }, { once: 'old' }, asOldClient('new')]) {
-    const error = await t.throwsAsync(cluster.submit(0, options), {
+    const error = await t.throwsAsync(cluster.submit('no', options), {
       message: /threw an error: no$/,
     });
     t.is(error.details.outcome, 'rejected');
   }
 
-  for (const chars of [4_096, 0]) {
-    const error = await t.throwsAsync(cluster.submit(chars, { once: 'k' }), {
+  for (let tries = 0; tries < 2; tries += 1) {
+    const error = await t.throwsAsync(cluster.submit(4_096, { once: 'k' }), {
       message: /was applied, but its result is too large/,
     });
     t.like(await error.settle(), { done: true });
@@ -120,7 +135,7 @@ test('when records fill their space and the store, new keyed commands fail but r
 
   await t.throwsAsync(cluster.submit(0, { once: 'more' }), { message: /delete\(onceRange\)/ });
 
-  t.is(numberOf(await cluster.submit(0, { once: '3' })), 3);
+  t.is(numberOf(await cluster.submit(500_000, { once: '3' })), 3);
   t.is(await cluster.query(), fitting);
   const [full, thrown] = await Promise.all(
     [cluster.set('k', 1), cluster.submit('no')].map((call) => t.throwsAsync(call)),
@@ -160,7 +175,7 @@ test('an export with many records of commands is restored under the same limit @
 
   await using restored = await open({ ...smallStore, restoreFrom });
 
-  t.is(numberOf(await restored.submit(0, { once: '7' })), 7);
+  t.is(numberOf(await restored.submit(4_000, { once: '7' })), 7);
   await t.notThrowsAsync(restored.set('key', 1));
 });
 
@@ -176,7 +191,7 @@ test('an import needs space for its keys, but not for its command records @slow'
   await t.throwsAsync(cluster.importSnapshot(large), { code: 'RAFT_OVERLOADED' });
   await cluster.importSnapshot(fitting);
 
-  t.is(numberOf(await cluster.submit(0, { once: '7' })), 7);
+  t.is(numberOf(await cluster.submit(4_000, { once: '7' })), 7);
   t.is(await cluster.count({}), 1);
   await t.notThrowsAsync(cluster.set('key', 1));
 });

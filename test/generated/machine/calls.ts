@@ -28,10 +28,11 @@ function onceOf(dice: Dice, id: number, machine: string, { hasPre060 }: MachineC
   const key = `order/${number}`;
   const options = dice.some({
     ttlMs: () => dice.pick([50, 2_000, 600_000]),
-    fingerprint: () => dice.pick(['one', 'other']),
     onRepeat: () => true,
   });
-  return dice.chance(0.3) ? key : { key, ...options };
+  // Commands are unique, so most calls need the same fingerprint in order to count as retries.
+  const fingerprint = dice.pick(['one', 'one', 'one', 'one', 'other', undefined]);
+  return dice.chance(0.15) ? key : { key, ...options, ...(fingerprint && { fingerprint }) };
 }
 
 export const machineCalls: Table<MachineContext> = {

@@ -1,6 +1,7 @@
 /** What the calls of one machine may do. Its rows are the order, so nothing is searched. */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Clients } from '../clients.js';
 import { type History, lineOf, type Made, timesOf } from '../history.js';
 import { messages } from '../messages.js';
 import { valueBytesMax } from './calls.js';
@@ -13,6 +14,8 @@ interface Applied {
 
 /** The store rounds a deadline, and a program its times. */
 const slackMs = 20;
+
+type Releases = Pick<Clients, 'hasPre060' | 'isMixed'>;
 
 const argumentOf = ({ call }: Made) => call.args[0];
 const onceOf = ({ call }: Made) => call.options.once;
@@ -28,8 +31,9 @@ export function verifyMachine(
   history: History,
   name: string,
   rows: Applied['row'][],
-  hasPre060 = false,
+  releases: Releases = {},
 ): void {
+  const { hasPre060 = false } = releases;
   const calls = history.calls.filter(({ call }) => call.handle === name && call.options);
   const byId = new Map(calls.filter(isSubmit).map((made) => [argumentOf(made).id, made]));
   const applied = rows.map((row) => ({ row, made: byId.get(row.id) }));
@@ -45,7 +49,7 @@ export function verifyMachine(
     check(
       made,
       isSubmit(made)
-        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied, hasPre060))
+        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied, releases))
         : problemOfQuery(made, applied, calls),
     );
   }
@@ -67,11 +71,15 @@ function problemOfOrder(before: Made, made: Made, hasPre060: boolean): string | 
     : undefined;
 }
 
-function problemOfSubmit(made: Made, applied: Applied[], hasPre060: boolean): string | undefined {
+function problemOfSubmit(made: Made, applied: Applied[], releases: Releases): string | undefined {
+  const { hasPre060, isMixed } = releases;
+  // An earlier release compares only fingerprints.
+  const isRefused = (first: Made) =>
+    conflicts(made, first) && (!isMixed || haveFingerprints(made, first));
   const { kind, result, done, message, isRepeat = false } = made.outcome;
   const own = applied.find((one) => one.made === made);
   const firsts = applied.filter((one) => mayRepeat(made, one.made));
-  const sources = own ? [own] : firsts.filter((one) => !conflicts(made, one.made));
+  const sources = own ? [own] : firsts.filter((one) => !isRefused(one.made));
   if (own && (kind === 'rejected' || done === false)) return 'applied, although it was refused';
   if (
     messages.resultLost.test(message) &&
@@ -91,7 +99,7 @@ function problemOfSubmit(made: Made, applied: Applied[], hasPre060: boolean): st
 function problemOfError(made: Made, calls: Made[]): string | undefined {
   const { message = '' } = made.outcome;
   const firsts = calls.filter((one) => mayRepeat(made, one));
-  if (messages.otherFingerprint.test(message) && !firsts.some((one) => conflicts(made, one)))
+  if (messages.otherCommand.test(message) && !firsts.some((one) => conflicts(made, one)))
     return 'refused without a conflict';
   const id = Number(message.match(messages.machineThrew)?.[1]);
   const isSource = (one: Made) => argumentOf(one).id === id && argumentOf(one).throws;
@@ -104,9 +112,12 @@ function mayRepeat(made: Made, first: Made): boolean {
   return its.beginMs <= own.endMs && own.beginMs <= its.endMs + ttlOf(first) + slackMs;
 }
 
+const haveFingerprints = (...calls: Made[]) => calls.every((one) => onceOf(one).fingerprint);
+
+/** No two calls have the same command, so only equal fingerprints make a keyed one a retry. */
 function conflicts(made: Made, first: Made): boolean {
-  const [own, its] = [made, first].map((one) => onceOf(one).fingerprint);
-  return Boolean(own && its) && own !== its;
+  if (made === first || onceOf(made).session) return false;
+  return !haveFingerprints(made, first) || onceOf(made).fingerprint !== onceOf(first).fingerprint;
 }
 
 function problemOfQuery(made: Made, applied: Applied[], calls: Made[]): string | undefined {

@@ -15,7 +15,7 @@ function programOf({ dice, clients, history, look }: Run): Program {
     const { hasFaults } = history.round;
     if (code === 'RAFT_UNKNOWN_NODE') return hasFaults;
     if (code === 'RAFT_INVALID_OPTION')
-      return (options.lock ? messages.lockOnMachine : messages.otherFingerprint).test(message);
+      return (options.lock ? messages.lockOnMachine : messages.otherCommand).test(message);
     // `settle()` gives a serial number up, and tiny bounds drop the answers of a named session.
     if (code === 'RAFT_SESSION_EXPIRED') {
       const isGivenUp = messages.serialGivenUp.test(message);
@@ -43,7 +43,7 @@ function programOf({ dice, clients, history, look }: Run): Program {
     rest: () => true,
     async verify() {
       for (const handle of machineNames) {
-        verifyMachine(history, handle, await look('machine.rows', [], { handle }), hasPre060);
+        verifyMachine(history, handle, await look('machine.rows', [], { handle }), clients);
       }
     },
   };

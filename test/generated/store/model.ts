@@ -33,6 +33,7 @@ export interface Revision {
 export interface Facts {
   readonly isEtcd?: boolean;
   readonly hasPre060?: boolean;
+  readonly isMixed?: boolean;
   readonly revisions: readonly Revision[];
   /** For each lock and lease: the beginning of the round in which it has ended. */
   readonly endsMs: ReadonlyMap<string, number>;
@@ -54,6 +55,7 @@ export interface State extends Holding {
 interface First {
   readonly method: string;
   readonly args: string;
+  readonly steps: AtomicSteps | undefined;
   readonly fingerprint: unknown;
   readonly outcome: { result?: unknown; code?: string };
   readonly keptUntilMs: number;
@@ -163,7 +165,7 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
     return [...locks, ...leases].some((one) => mayEnd(one, { ...facts, ...moment })) ? [state] : [];
   }
   const first = state.firsts[onceName(once)];
-  const repeats = first ? afterRepeat(state, made, first) : [];
+  const repeats = first ? afterRepeat(facts, state, made, first) : [];
   if (first?.keptUntilMs > moment.untilMs) return repeats;
   const notDone = outcome?.done === false ? [state] : [];
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected'))
@@ -193,7 +195,7 @@ function fitsLaterRepeats(facts: Facts, state: State, name: string, { untilMs }:
     .filter(({ call }) => onceName(call.options.once) === name)
     .filter(({ sentMs, outcome }) => (outcome.beginMs ?? sentMs) > untilMs)
     .filter(({ outcome }) => outcome.endMs < first.keptUntilMs)
-    .every((repeat) => afterRepeat(state, repeat, first).length > 0);
+    .every((repeat) => afterRepeat(facts, state, repeat, first).length > 0);
 }
 
 /** The observer hears of a revision a little after the caller may have read it. */
@@ -224,13 +226,45 @@ function argumentsOf({ method, args, options: { ifAbsent, ifPresent, ifRevision 
   return JSON.stringify([own[method]?.() ?? args, ifAbsent ? 0 : ifRevision, ifPresent]);
 }
 
-function afterRepeat(state: State, { call, outcome }: Made, first: First): State[] {
+type AtomicSteps = Record<'outline' | 'checks' | 'values', string>;
+
+/** What is compared of an atomic write with an idempotency key. The order of its steps is not. */
+function stepsOf({ method, steps, options }): AtomicSteps | undefined {
+  if (method !== 'atomic' || options.once.session) return undefined;
+  const textOf = (partsOf): string =>
+    steps
+      .map((step) => JSON.stringify(partsOf(step.method, ...step.args)))
+      .filter(Boolean)
+      .sort()
+      .join();
+  return {
+    outline: textOf((kind, key, by = 1) =>
+      kind === 'check' ? undefined : [kind, key, kind === 'increment' && by],
+    ),
+    checks: textOf((kind, { key, revision = 0 }) =>
+      kind === 'check' ? [key, revision] : undefined,
+    ),
+    values: textOf((kind, key, value) => (kind === 'set' ? [key, value] : undefined)),
+  };
+}
+
+function isRetry(call, { args, steps: first }: First): boolean {
+  const own = stepsOf(call);
+  if (!own || !first) return argumentsOf(call) === args;
+  return (
+    own.outline === first.outline && (own.checks !== first.checks || own.values === first.values)
+  );
+}
+
+function afterRepeat(facts: Facts, state: State, { call, outcome }: Made, first: First): State[] {
   const { fingerprint, onRepeat } = call.options.once;
+  // An earlier release does not compare two atomic writes.
+  const isUncompared = facts.isMixed && call.method === 'atomic' && outcome?.kind === 'ok';
   const isEqual =
     first.method === call.method &&
     (fingerprint && first.fingerprint
       ? fingerprint === first.fingerprint
-      : argumentsOf(call) === first.args);
+      : isUncompared || isRetry(call, first));
   const expected = isEqual ? first.outcome : { code: 'RAFT_INVALID_OPTION' };
   if (outcome?.kind === 'unknown') return outcome.done === undefined ? [] : [state];
   if (outcome?.kind === 'ok' && onRepeat && !outcome.isRepeat) return [];
@@ -294,6 +328,7 @@ function withFirst(
   const first = {
     method: call.method,
     args: argumentsOf(call),
+    steps: stepsOf(call),
     fingerprint: once.fingerprint,
     outcome: { ...expected, revision: outcome?.result?.revision },
     keptUntilMs: sentMs + (once.ttlMs ?? dayMs) - roundingMs(facts),

@@ -103,7 +103,7 @@ export const safeCalls: readonly Mutant[] = [
       "a different write that reuses an idempotency key returns the original write's " +
       'result instead of an error',
     seen: design,
-    edits: [once('isSame(print, this.#argumentsHash) ?', 'true ?')],
+    edits: [once('mayBeRetry(first, this.#hashes) ?', 'true ?')],
   },
   {
     id: 'fingerprint-ignored',
