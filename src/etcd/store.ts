@@ -141,9 +141,12 @@ export class EtcdStore extends StoreMethods {
     this.#connection = connection;
     const space = new KeySpace(options);
     const features = lateWritesOf(this.common.info.client);
-    const idempotencyKeys = new IdempotencyKeys(connection, space, (key) => {
-      return exactlyOnce || features.protects(key, space.prefixBytes);
-    });
+    const isProtected = (key: Uint8Array): boolean => features.protects(key, space.prefixBytes);
+    const idempotencyKeys = new IdempotencyKeys(
+      connection,
+      space,
+      exactlyOnce ? 'all' : isProtected,
+    );
     const ttlLeases = new TtlLeases(connection, space);
     const writer = new Writer({
       connection,

@@ -59,15 +59,22 @@ export class IdempotencyKeys {
   readonly #space: KeySpace;
   /** Whether the writes to an etcd key need an idempotency key. */
   readonly #isNeeded: (key: Uint8Array) => boolean;
+  /** Whether every write needs one, so that a write without room for it must fail. */
+  readonly #isRequired: boolean;
   readonly #late = new LateWrites();
   #session: IdempotencySession | undefined;
   /** Resolves when the first lease request has finished, even if it failed. */
   #opening: Promise<void> | undefined;
 
-  constructor(connection: Connection, space: KeySpace, isNeeded: (key: Uint8Array) => boolean) {
+  constructor(
+    connection: Connection,
+    space: KeySpace,
+    needs: 'all' | ((key: Uint8Array) => boolean),
+  ) {
     this.#connection = connection;
     this.#space = space;
-    this.#isNeeded = isNeeded;
+    this.#isNeeded = needs === 'all' ? () => true : needs;
+    this.#isRequired = needs === 'all';
   }
 
   /** Whether a put of this etcd key can be sent at once and without an idempotency key. */
@@ -75,11 +82,12 @@ export class IdempotencyKeys {
     return this.#late.isEmpty && !this.#isNeeded(key);
   }
 
-  /** Whether a transaction needs an idempotency key, and has room for it. */
+  /** Whether a transaction needs an idempotency key, and has room for it or must have. */
   covers({ compare, success, failure }: EtcdTransaction): boolean {
     const conditions = Math.max(compare.length, failure.length);
     const conditionsMax = success.length < operationsMax ? operationsMax : operationsMax / 2;
-    return conditions < conditionsMax && success.length <= operationsMax && this.#needs(success);
+    const hasRoom = conditions < conditionsMax && success.length <= operationsMax;
+    return (hasRoom || this.#isRequired) && this.#needs(success);
   }
 
   /** Waits until no failed write that had an idempotency key can still be applied. */
