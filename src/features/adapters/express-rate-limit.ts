@@ -258,7 +258,7 @@ export class RateLimitStore {
   async #findWindow(opened: OpenedStore, name: string): Promise<Window | undefined> {
     const entry = await opened.store.entry(this.#windowKey(name));
     const window = entry && this.#windowOf(name, entry, opened);
-    // Check the time, because etcd deletes expired keys late.
+    // Check the time, because on etcd a key that balsa 0.7.0 or earlier wrote outlives its TTL.
     return window && window.endsAt > wallClockMs() ? window : undefined;
   }
 

@@ -155,8 +155,7 @@ export class KeyvStore extends EventEmitter {
       configurable: true,
       get: () => {
         // Only Keyv 4 and 5 read `opts`. Hide `has` and `hasMany` from them, so that they check the
-        // expiry time in the value, which is exact even on etcd, and handle failures according to
-        // their own options.
+        // expiry time in the value, and handle failures according to their own options.
         if (!this.#isKeyv6) Object.assign(this, { has: undefined, hasMany: undefined });
         return opts;
       },

@@ -39,7 +39,10 @@ export interface Session {
 /** The value stored at a session's key. */
 interface SessionRecord {
   readonly id: string;
-  /** The expiry time in ms since 1970. Reads check it, because etcd deletes expired keys late. */
+  /**
+   * The expiry time in ms since 1970. Reads check it, because on etcd a key that balsa 0.7.0 or
+   * earlier wrote outlives its TTL.
+   */
   readonly expiresAt: number;
   readonly session: Session;
 }

@@ -39,7 +39,7 @@ export interface Item {
   /** Binary content. In an ordinary store key it is Base64, unless the store's codec is `balsa`. */
   readonly bytes?: Uint8Array | string;
   readonly updatedAt: number;
-  /** Reads check this, because etcd deletes expired keys late. */
+  /** Reads check this, because on etcd a key that balsa 0.7.0 or earlier wrote outlives its TTL. */
   readonly expiresAt?: number;
 }
 
