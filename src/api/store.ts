@@ -307,9 +307,9 @@ export interface Store<V = Value> extends AsyncDisposable {
    * Reads a key synchronously, from any thread. The read is linearizable, like `get`.
    *
    * `peek` never blocks and never returns a stale value. It reads the leader's shared memory. If
-   * that is not possible, for example during an election, it throws `RAFT_TRY_GET`, and you should
-   * call `get` instead. On etcd, and in a client process of a shared store, it always throws. An
-   * expired key may still be returned until it is deleted, for at most half a second.
+   * that is not possible, for example during an election or for a key that has just expired, it
+   * throws `RAFT_TRY_GET`, and you should call `get` instead. On etcd, and in a client process of a
+   * shared store, it always throws.
    */
   peek<T = V>(key: Key): T | undefined;
 

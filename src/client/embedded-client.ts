@@ -185,7 +185,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   peek<T = Value>(key: Key): T | undefined {
     if (this.isClosed) throw stopped('rejected');
     this.common.outside.readKey(key);
-    const value = this.#core.memory.peek(key);
+    const value = this.#core.memory.value(key);
     if (value !== unreadable) return value as T | undefined;
     throw tryGet(this.#core.memory.unreadableReason);
   }

@@ -28,7 +28,7 @@ export const firstDeadlineId: number = 2 ** 32;
 /** The encoded size of a lease id that is an expiry time. */
 export const deadlineBytes = 8;
 
-/** A key that still exists this long after its expiry time is overdue, and `peek` throws for it. */
+/** A key that still exists this long after its expiry time is overdue. */
 export const overdueMs = 500;
 
 /**

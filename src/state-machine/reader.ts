@@ -111,8 +111,6 @@ export class StoreReader {
   revision = 0;
   /** The revision that `begin` proved to be current. */
   present = 0;
-  /** How long after its expiry time a key can still be read. */
-  graceMs = 0;
   /**
    * Whether a past revision serves as the current state, as in a transaction. If so, expired keys
    * are unreadable at that revision too.
@@ -302,7 +300,7 @@ export class StoreReader {
     const { leaseId } = this.head;
     if (length < 0 || leaseId < firstDeadlineId) return false;
     if (this.#isPast && !this.isForPresent) return false;
-    return this.#isDue(leader, deadlineOf(leaseId) + this.graceMs);
+    return this.#isDue(leader, deadlineOf(leaseId));
   }
 
   #isDue(leader: MemoryView, deadlineMs: number): boolean {

@@ -84,6 +84,8 @@ soak('the HTTP server keeps a session across a restart, and exits on SIGTERM', a
   const again = await second.visit(response.headers.get('set-cookie') ?? '');
 
   t.is(await again.text(), '2 visits, 2 hits of this page\n');
+  const chosen = await second.visit('session=chosen');
+  t.regex(chosen.headers.get('set-cookie'), /^session=[\w-]{36}; HttpOnly/);
   t.is(await second.stop(), 0);
 });
 

@@ -20,7 +20,7 @@ import type { ReadBudget } from '../../api/read-budget.js';
 import type { Key, StoreEntry } from '../../api/store.js';
 import { isThenable } from '../../base/runtime/promises.js';
 import { bufferCopyOf } from '../../protocol/bytes.js';
-import { leaseName, overdueMs } from '../../protocol/entry.js';
+import { leaseName } from '../../protocol/entry.js';
 import { writeUtf8 } from '../../protocol/text.js';
 import {
   isAbsent,
@@ -125,7 +125,7 @@ export class MemoryReads {
     if (!this.#reader.isOpen) return 'the keys are in the memory of another process';
     if (this.#reader.isCutOff)
       return 'an injected fault has disconnected this client from the nodes';
-    return 'no leader is available (an election is in progress, or a node has just started)';
+    return 'no leader is available (as during an election), or the key has just expired';
   }
 
   /** Returns the value of a key at revision `past`, or `unreadable`. */
@@ -133,20 +133,6 @@ export class MemoryReads {
     const reader = this.#reader;
     if (reader === undefined) return unreadable;
     const length = reader.read(this.#keyBuffer, 0, this.#writeKey(key), past);
-    return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
-  }
-
-  /**
-   * Like `value`, for the synchronous `peek`, which cannot wait for a due key to be deleted. Such a
-   * key stays readable for a grace period of `overdueMs`.
-   */
-  peek(key: Key): unknown {
-    const reader = this.#reader;
-    if (reader === undefined) return unreadable;
-    const keyEnd = this.#writeKey(key);
-    reader.graceMs = overdueMs;
-    const length = reader.read(this.#keyBuffer, 0, keyEnd);
-    reader.graceMs = 0;
     return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
   }
 

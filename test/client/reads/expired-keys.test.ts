@@ -175,8 +175,6 @@ test('only a read that touches an expired key waits for its delete', async (t) =
     t.is(await cluster.run(store.get('k', { consistency: 'stale' })), 1);
     await t.throwsAsync(cluster.run(store.get('k', lease)), { code: 'RAFT_TIMEOUT' });
   }
-  t.is(reader.peek('k'), 1);
-  await cluster.pass(500);
   t.throws(() => reader.peek('k'), { code: 'RAFT_TRY_GET' });
 });
 

@@ -106,5 +106,5 @@ test.serial('a key whose deadline has long passed is not read from a dead cluste
   };
 
   t.is(peekIn(0), 2);
-  t.throws(() => peekIn(hourMs + 600), { code: 'RAFT_TRY_GET' });
+  t.throws(() => peekIn(hourMs + 2), { code: 'RAFT_TRY_GET' });
 });

@@ -84,9 +84,10 @@ export function storeModel(facts: Facts): Model<State> {
   };
 }
 
-/** A store shows no key after its time, except to `peek`, or with a host before 0.4.0. */
+/** A store shows no key after its time, except with a host before 0.4.0. */
 function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
-  const mayBeLate = call.method === 'peek' || facts.hasPre060;
+  // The `peek` of an earlier release has a grace period.
+  const mayBeLate = (call.method === 'peek' && facts.isMixed) || facts.hasPre060;
   const latestMs = state.deadlines[key]?.[1] + (mayBeLate ? 500 : 0);
   return outcome.beginMs > latestMs;
 }

@@ -129,7 +129,13 @@ export const everyday: readonly Mutant[] = [
     title: 'a read from shared memory returns a key that has already expired',
     seen: 'balsa, release 30e91bd; jaredwray/keyv #949',
     scenario: running('deadlines'),
-    edits: [{ file: 'state-machine/reader.js', find: '+ this.graceMs', replace: '+ 500' }],
+    edits: [
+      {
+        file: 'state-machine/reader.js',
+        find: 'deadlineOf(leaseId))',
+        replace: 'deadlineOf(leaseId) + 500)',
+      },
+    ],
   },
   {
     id: 'deadline-follows-calendar',

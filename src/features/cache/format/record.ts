@@ -73,7 +73,7 @@ export function recordOf({ kind, expiresAt, links, payload }: RecordContent): St
 
 /**
  * Whether the record's expiry time has passed. The store also deletes expired records, but
- * `store.peek` may still return them, and so may etcd if balsa 0.7.0 or earlier wrote them.
+ * etcd may still return them if balsa 0.7.0 or earlier wrote them.
  */
 export function isExpired(record: StoredRecord): boolean {
   const expiresAt = readBase36(textOf(record), pageDigits, timeDigits);

@@ -11,7 +11,7 @@ const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 async function serve(store): Promise<() => Promise<string>> {
   let handle: (request: object, response: object) => void;
   await runFile('server.mjs', {
-    randomUUID: () => assert.fail('the request has a cookie'),
+    randomUUID: () => 'ann',
     openStore: () => store,
     createServer: (handler) => {
       handle = handler;
