@@ -14,12 +14,18 @@ function writing(marksOf: (call: Call, result) => string[]): Methods[string] {
   return (client, call) => {
     const { tx: ending, ...options } = call.options ?? {};
     if (!ending) return plain(client, call);
-    return client.store.transaction(async (tx) => {
-      const result = await plain(client, { ...call, options: { ...options, tx } });
+    let result: unknown;
+    const write = async (tx) => {
+      result = await plain(client, { ...call, options: { ...options, tx } });
       for (const mark of marksOf(call, result)) tx.increment(markPrefix + mark);
+    };
+    const code = async (tx) => {
+      // A call that the callback does not await must have the same effect, and the same error.
+      if (ending !== 'throws' && call.serial % 2 === 1) return void write(tx).catch(() => {});
+      await write(tx);
       if (ending === 'throws') throw ownError('thrown');
-      return result;
-    });
+    };
+    return client.store.transaction(code).then(() => result);
   };
 }
 
