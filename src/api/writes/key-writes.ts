@@ -188,7 +188,9 @@ export class KeyWrites {
       use: undefined,
       isOfTransaction: true,
     } as const;
-    return this.#admit(write);
+    const { outside } = this.#engine;
+    if (outside.isIdle) return this.send(write);
+    return outside.write(write, (fenced) => this.send({ ...write, call: fenced }));
   }
 
   encode(value: Value): Uint8Array {
@@ -218,14 +220,16 @@ export class KeyWrites {
     const use = isOnceKey(call.once)
       ? new IdempotentCall(call.once, { method, operations, codec: this.#engine.codec })
       : undefined;
-    const outcome = this.#admit({ method, operations, call, use });
-    return use ? use.after(outcome, resultIn) : outcome.then(resultIn);
+    const write = { method, operations, call, use };
+    const { outside } = this.#engine;
+    if (outside.isIdle) return this.#sendFor(write, resultIn);
+    // The caller must await this very promise, because Bun's stack traces end at a `then`.
+    return outside.write(write, (fenced) => this.#sendFor({ ...write, call: fenced }, resultIn));
   }
 
-  #admit(write: CalledWrite): Promise<Outcome> {
-    const { outside } = this.#engine;
-    if (outside.isIdle) return this.send(write);
-    return outside.write(write, (call) => this.send({ ...write, call }));
+  #sendFor<Result>(write: CalledWrite, resultIn: (outcome: Outcome) => Result): Promise<Result> {
+    const outcome = this.send(write);
+    return write.use ? write.use.after(outcome, resultIn) : outcome.then(resultIn);
   }
 
   /** Sends a write that has passed `OutsideCalls`. */

@@ -240,14 +240,21 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     return this.#parts.reader.find(key, store).then((found) => this.#recordLookup(valueIn(found)));
   }
 
-  #getOrLoad(key: string, load: (key: string) => Value, options: CheckedLoad): Promise<Value> {
-    return this.#loader.find(key, options.tags).then((found) => {
-      const value = this.#recordLookup(found && valueIn(found));
-      if (value !== undefined) return value;
-      const context = new LoadContext(this.#space, key);
-      const request = { key, load, context, ttlMs: this.#ttlOf(options), tags: options.tags };
-      return this.#loader.load(request, found).finally(() => this.#reporter.schedule());
-    });
+  async #getOrLoad(
+    key: string,
+    load: (key: string) => Value,
+    options: CheckedLoad,
+  ): Promise<Value> {
+    const found = await this.#loader.find(key, options.tags);
+    const value = this.#recordLookup(found && valueIn(found));
+    if (value !== undefined) return value;
+    const context = new LoadContext(this.#space, key);
+    const request = { key, load, context, ttlMs: this.#ttlOf(options), tags: options.tags };
+    try {
+      return await this.#loader.load(request, found);
+    } finally {
+      this.#reporter.schedule();
+    }
   }
 
   /** Records a hit, or a miss if `value` is `undefined`, and returns `value`. */

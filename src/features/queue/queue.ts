@@ -30,7 +30,7 @@ import {
   checkChangeOptions,
   nameOption,
 } from '../shared/arguments.js';
-import { outsideTransactions, withinTransaction } from '../shared/transactions.js';
+import { mayBeInCallback, outsideTransactions, withinTransaction } from '../shared/transactions.js';
 import { Adder, type NewJob } from './adder.js';
 import type {
   BalsaJobHandler,
@@ -111,7 +111,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     }
     const call = checkOption(optionsOf.add, '', options);
     const { id, replace, tx } = call;
-    if (!replace) return this.#add(this.#newJobs([data], call, id), call).then(first);
+    if (!replace) {
+      const adding = this.#add(this.#newJobs([data], call, id), call);
+      // `then` keeps no async frame alive in a burst of calls, but ends Bun's stack traces.
+      return mayBeInCallback(this.#jobStore.traits) ? first(await adding) : adding.then(first);
+    }
     if (id === undefined) {
       throw optionError(
         'id',

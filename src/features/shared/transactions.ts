@@ -23,6 +23,11 @@ export async function settle(tx: object): Promise<void> {
   await work?.settle();
 }
 
+/** Whether a callback of this store may be running, so that stack traces of a call matter. */
+export function mayBeInCallback({ client }: StoreTraits): boolean {
+  return thread.clients.get(client)?.isIdle === false;
+}
+
 /**
  * Makes a write that is not part of a transaction. Rejects if a transaction's callback awaits it,
  * with `advice` on what to do instead.
