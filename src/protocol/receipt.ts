@@ -3,7 +3,8 @@
  * machine. `state-machine/receipts.ts` creates and checks receipts, and `replica/node/receipt-file.ts`
  * stores them.
  *
- *     index f64 | term f64 | commands u32 | machine u32 | source u32 | results u32 | state u32 | crc u32
+ *     index f64 | term f64 | commands u32 | machine u32 | source u32 | results u32 | state u32 |
+ *     configuration u32 | crc u32
  */
 import { crc32 } from '../base/runtime/builtins.js';
 
@@ -16,12 +17,14 @@ export interface Receipt {
   readonly machine: number;
   /** The checksum of the state machine's source code. */
   readonly source: number;
+  /** The checksum of the environment variables and files that the source code names. */
+  readonly configuration: number;
   readonly results: number;
   /** The checksum of the state after the batch, or 0 if none was taken. */
   readonly state: number;
 }
 
-export const receiptBytes = 40;
+export const receiptBytes = 44;
 const crcAt = receiptBytes - 4;
 
 /** Encodes a receipt into the start of `bytes`. `seed` ties it to one cluster. */
@@ -33,6 +36,7 @@ export function writeReceipt(receipt: Receipt, bytes: Buffer, seed: number): voi
   bytes.writeUInt32LE(receipt.source, 24);
   bytes.writeUInt32LE(receipt.results, 28);
   bytes.writeUInt32LE(receipt.state, 32);
+  bytes.writeUInt32LE(receipt.configuration, 36);
   bytes.writeUInt32LE(crc32(bytes.subarray(0, crcAt), seed), crcAt);
 }
 
@@ -53,6 +57,7 @@ export function readReceipts(bytes: Buffer, seed: number, index: number): Receip
       source: bytes.readUInt32LE(at + 24),
       results: bytes.readUInt32LE(at + 28),
       state: bytes.readUInt32LE(at + 32),
+      configuration: bytes.readUInt32LE(at + 36),
     });
   }
   return receipts;

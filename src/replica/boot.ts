@@ -105,7 +105,8 @@ export interface Incarnation
   readonly onWarning?: UsageOptions['onWarning'];
   /**
    * Called for each versioned custom state machine that will replay commands logged without a
-   * version, and has no receipts to check them against. `slot` is the key under which the application registered that state machine.
+   * version, and has no receipts to check them against. `slot` is the key under which the
+   * application registered that state machine.
    */
   readonly onUnversioned?: (slot: string) => void;
   /** Counts the starts of this node within the run, from 1. */

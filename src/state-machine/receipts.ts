@@ -3,9 +3,11 @@
  * their code has changed without a new `version`.
  *
  * Before a node responds to a batch, it stores a _receipt_ for each state machine that had commands
- * in it: checksums of the source code, of the results and, if it is small, of the state. A node
- * that replays the batch with other code compares its own results and state with the receipt, and
- * throws if they differ. Receipts are not replicated, and never affect the state.
+ * in it: checksums of the source code, of its configuration, of the results and, if it is small, of
+ * the state. A node that replays the batch with other code or configuration compares its own results
+ * and state with the receipt, and throws if they differ. Unchanged code is not checked, because
+ * equal states need not give equal snapshots. Receipts are not replicated, and never affect the
+ * state.
  */
 import { RaftError } from '../base/errors.js';
 import { describe } from '../base/options/options.js';
@@ -17,7 +19,11 @@ import type { StoreSettings } from './settings.js';
 /** Identifies the code of a state machine. See `replica/node/machine-source.ts`. */
 export interface MachineSource {
   readonly checksum: number;
-  /** Whether the behaviour may depend on something that `checksum` does not cover. */
+  readonly configuration: number;
+  /**
+   * Whether the behaviour may depend on something that the checksums do not cover. The results of a
+   * replay are then always compared.
+   */
   readonly isPartial: boolean;
 }
 
@@ -43,10 +49,12 @@ export class Receipts {
   /** Whether this node is the leader. Only the leader takes checksums of the state. */
   isLeader: () => boolean = () => false;
   readonly #parts: ReceiptParts;
-  /** The stored receipts that have not been reached yet, by `nameOf`. */
+  /** The stored receipts that have yet to be checked, by `nameOf`. */
   readonly #ahead = new Map<string, Receipt>();
   /** The newest stored receipt of each state machine, by `Receipt.machine`. */
   readonly #newest = new Map<number, Receipt>();
+  /** Like `#newest`, among the receipts that are checked. */
+  readonly #lastToCheck = new Map<number, Receipt>();
   readonly #ids: ReadonlyMap<string, number>;
   /** The time before which the budget allows no state checksum. */
   #nextStateAtMs = Number.NEGATIVE_INFINITY;
@@ -54,12 +62,15 @@ export class Receipts {
   constructor(parts: ReceiptParts) {
     this.#parts = parts;
     this.#ids = new Map(Array.from(parts.sources.keys(), (slot) => [slot, crc32(slot)]));
+    const sources = new Map(Array.from(parts.sources, ([slot, source]) => [crc32(slot), source]));
     // Several nodes have a receipt for the same batch. The one with a state checksum sorts last.
-    const order = (a: Receipt, b: Receipt): number =>
-      a.index - b.index || a.term - b.term || a.commands - b.commands || a.state - b.state;
-    for (const receipt of parts.stored.toSorted(order)) {
-      this.#ahead.set(nameOf(receipt, receipt.machine), receipt);
-      this.#newest.set(receipt.machine, receipt);
+    for (const receipt of parts.stored.toSorted((a, b) => compare(a, b) || a.state - b.state)) {
+      const { machine } = receipt;
+      const source = sources.get(machine);
+      this.#newest.set(machine, receipt);
+      if (source === undefined || !(source.isPartial || hasChanged(source, receipt))) continue;
+      this.#ahead.set(nameOf(receipt, machine), receipt);
+      this.#lastToCheck.set(machine, receipt);
     }
   }
 
@@ -68,12 +79,9 @@ export class Receipts {
     return this.#newest.has(crc32(slot));
   }
 
-  /** The newest receipt of each state machine whose replay will be checked. */
+  /** The last receipt that will be checked, for each state machine that has one. */
   get lastToCheck(): Receipt[] {
-    return [...this.#parts.sources].flatMap(([slot, source]) => {
-      const newest = this.#newest.get(crc32(slot));
-      return newest && mayDiffer(source, newest) ? [newest] : [];
-    });
+    return [...this.#lastToCheck.values()];
   }
 
   /**
@@ -90,24 +98,26 @@ export class Receipts {
       const source = this.#parts.sources.get(slot) as MachineSource;
       const machine = this.#ids.get(slot) as number;
       const stored = this.#ahead.size > 0 ? this.#take(nameOf(batch, machine)) : undefined;
-      if (stored === undefined) {
-        const { index, term, commands } = batch;
-        const state = this.#stateChecksumIfCheap(host);
-        this.#parts.store({
-          index,
-          term,
-          commands,
-          machine,
-          source: source.checksum,
-          results,
-          state,
-        });
-        continue;
+      if (stored !== undefined) {
+        const version = settings.machines?.find(([name]) => name === slot)?.[2] ?? '';
+        if (host.vouchesFor(version)) continue;
+        const problem = this.#problemWith(stored, { host, source, results });
+        if (problem === undefined) continue;
+        const isKnown = hasChanged(source, stored);
+        throw changedCode({ slot, version, index: batch.index, isKnown }, problem);
       }
-      const version = settings.machines?.find(([name]) => name === slot)?.[2] ?? '';
-      if (!mayDiffer(source, stored) || host.vouchesFor(version)) continue;
-      const problem = this.#problemWith(stored, { host, source, results });
-      if (problem !== undefined) throw changedCode({ slot, version, index: batch.index }, problem);
+      const newest = this.#newest.get(machine);
+      if (newest !== undefined && compare(batch, newest) <= 0) continue;
+      this.#parts.store({
+        index: batch.index,
+        term: batch.term,
+        commands: batch.commands,
+        machine,
+        source: source.checksum,
+        configuration: source.configuration,
+        results,
+        state: this.#stateChecksumIfCheap(host),
+      });
     }
   }
 
@@ -122,12 +132,13 @@ export class Receipts {
     { host, source, results }: { host: MachineHost; source: MachineSource; results: number },
   ): string | undefined {
     if (results !== stored.results) return 'gives a different result than it originally did';
+    if (!hasChanged(source, stored)) return undefined;
     // There is no size limit here, so that a state that has become larger counts as different.
     const state = stored.state && host.checksumAtOnce(Number.POSITIVE_INFINITY);
     if (state && state !== stored.state) return 'gives a different snapshot than it originally did';
     // An unchanged version declares that the commands have the same effect. Without a version, only
     // the final state can show that.
-    const isLast = stored === this.#newest.get(stored.machine);
+    const isLast = stored === this.#lastToCheck.get(stored.machine);
     if (state || !isLast || host.version !== '' || source.checksum === stored.source) return;
     return 'may give a different state, which cannot be checked';
   }
@@ -143,25 +154,33 @@ export class Receipts {
   }
 }
 
-/** Whether the loaded code may behave differently from the code that a receipt was stored for. */
-function mayDiffer(source: MachineSource, receipt: Receipt): boolean {
-  return source.isPartial || source.checksum !== receipt.source;
+/** Whether a receipt was stored for other code or another configuration. */
+function hasChanged(source: MachineSource, receipt: Receipt): boolean {
+  return source.checksum !== receipt.source || source.configuration !== receipt.configuration;
+}
+
+/** Orders batches by age. The term comes first, because a power failure can undo entries. */
+function compare(a: BatchPosition, b: BatchPosition): number {
+  return a.term - b.term || a.index - b.index || a.commands - b.commands;
 }
 
 function nameOf({ index, term, commands }: BatchPosition, machine: number): string {
   return `${index} ${term} ${commands} ${machine}`;
 }
 
+/** `isKnown` says whether the checksums show a change, as opposed to only the replay. */
 function changedCode(
-  { slot, version, index }: { slot: string; version: string; index: number },
+  facts: { slot: string; version: string; index: number; isKnown: boolean },
   problem: string,
 ): RaftError {
+  const { slot, version, index, isKnown } = facts;
   const which = slot === '' ? "the 'stateMachine'" : `the state machine ${describe(slot)}`;
   const message =
-    `The code or configuration of ${which} has changed since its last snapshot, and ` +
-    `replaying log entry ${index} ${problem}. To keep the acknowledged state, open the store once ` +
-    'with the previous code, call close(), and then start the new code. To apply the old commands ' +
-    `with the new code instead, give it a new 'version' and add ${describe(version)} to its ` +
-    "'replays' list. If the other nodes are running, replace this node instead.";
+    `The code or configuration of ${which} has changed since its last snapshot` +
+    `${isKnown ? '' : ', or its apply() is not deterministic'}: replaying log entry ${index} ` +
+    `${problem}. To keep the acknowledged state, open the store once with the previous code and ` +
+    'configuration, call close(), and then start the new code. To apply the old commands with the ' +
+    `current code instead, give it a new 'version' and add ${describe(version)} to its 'replays' ` +
+    'list. If the other nodes are running, replace this node instead.';
   return new RaftError('RAFT_WRONG_MACHINE', message, { details: { index, machine: slot } });
 }

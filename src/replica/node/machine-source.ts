@@ -1,64 +1,102 @@
 /**
- * Computes a checksum of a custom state machine's source code: its module, the query of its URL,
- * and the files that it imports. File paths are left out, so a moved application has the same
- * checksum.
+ * Computes checksums of a custom state machine's code and configuration. The code is its module,
+ * the query of its URL, and the files that it imports. The configuration is the environment
+ * variables and the files that the code names. Paths are left out, so a moved application has the
+ * same checksums.
  *
- * The checksum only decides whether a replay is checked (`state-machine/receipts.ts`). Unchanged
- * code is not checked, because equal states need not give equal snapshots. Imports are therefore
- * found by a simple pattern, and whatever it cannot follow makes the checksum partial.
+ * The checksums only decide how a replay is checked (`state-machine/receipts.ts`), so simple
+ * patterns are enough. Whatever they cannot follow makes the source partial.
  */
-import { readFileSync, realpathSync } from 'node:fs';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
+import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { tryOrUndefined } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
 import type { MachineSource } from '../../state-machine/receipts.js';
 
-const importPattern = /\b(?:from|import|require)\s*\(?\s*['"]([^'"\n]+)['"]/g;
-/** Matches code that reads the environment or a file, or that imports a computed name. */
-const inputPattern =
-  /\b(?:env|argv|readFile\w*|getEnvironmentData|globalThis)\b|(?:import|require)\(\s*[^'"\s]/;
+/** Matches an import or a `require`, but not `Buffer.from('x')` or a sentence with "from 'x'". */
+const importPattern =
+  /(?:(?:[}*]|\b(?:import|as)\s+[\w$]+)\s*from|\bimport\s*\(?|\brequire\s*\()\s*['"]([^'"\n]+)['"]/g;
+/** Matches code whose input may have a computed name, or no name at all. */
+const hiddenInputPattern =
+  /\b(?:argv|readFile\w*|getEnvironmentData|globalThis)\b|\b(?:import\(|require\(|env\[)\s*[^'"\s]/;
+const fileNamePattern = /(?<=['"`])[\w./-]+\.\w+(?=['"`])/g;
 const packagePattern = /[\\/]node_modules[\\/]/;
+/** A larger file is data rather than configuration, and would slow down every start. */
+const fileBytesMax = 2 ** 24;
 
-/** The sources that this thread has read. Like an imported module, a source is read only once. */
-const sources = new Map<string, MachineSource>();
-
-export function sourceOf(url: string): MachineSource {
-  const source = sources.get(url) ?? tryOrUndefined(() => read(url));
-  sources.set(url, source ?? { checksum: 0, isPartial: true });
-  return sources.get(url) as MachineSource;
+interface Code extends MachineSource {
+  /** The words in the code that may be the names of environment variables. */
+  readonly words: ReadonlySet<string>;
 }
 
-function read(url: string): MachineSource {
+const unreadable: Code = { checksum: 0, configuration: 0, isPartial: true, words: new Set() };
+/** The code that this thread has read. Like an imported module, it is read only once. */
+const codes = new Map<string, Code>();
+
+export function sourceOf(url: string): MachineSource {
+  const code = codes.get(url) ?? tryOrUndefined(() => read(url)) ?? unreadable;
+  codes.set(url, code);
+  const { checksum, isPartial, words } = code;
+  // The module may set variables when it is imported, so their values are not cached.
+  const variables = words.size > 0 ? tryOrUndefined(() => Object.entries(process.env)) : undefined;
+  const named = (variables ?? []).filter(([name]) => words.has(name)).sort();
+  return { checksum, configuration: crc32(JSON.stringify(named), code.configuration), isPartial };
+}
+
+function read(url: string): Code {
   const { protocol, search, hash } = new URL(url);
-  if (protocol !== 'file:') return { checksum: crc32(url), isPartial: true };
+  if (protocol !== 'file:') return { ...unreadable, checksum: crc32(url) };
   const entry = realpathSync(fileURLToPath(url));
   const paths = new Set([entry]);
+  const ownTexts: string[] = [];
   let checksum = crc32(search + hash);
+  let configuration = 0;
   let isPartial = false;
   // The loop also visits the paths that it adds.
   for (const path of paths) {
     const text = readFileSync(path, 'latin1');
     checksum = crc32(text, checksum);
-    const isInPackage = path !== entry && packagePattern.test(path);
-    isPartial ||= !isInPackage && inputPattern.test(text);
+    const isOwn = path === entry || !packagePattern.test(path);
     for (const [, name = ''] of text.matchAll(importPattern)) {
       // A state machine imports only types from balsa.
       if (isBuiltin(name) || name === 'balsa') continue;
       const imported = resolveImport(name, path);
       if (imported !== undefined) paths.add(imported);
-      else isPartial ||= !isInPackage;
+      else isPartial ||= isOwn;
     }
+    if (!isOwn) continue;
+    ownTexts.push(text);
+    for (const bytes of filesReadBy(text, path)) configuration = crc32(bytes, configuration);
   }
-  return { checksum, isPartial };
+  const own = ownTexts.join('\n');
+  isPartial ||= hiddenInputPattern.test(own);
+  const words = new Set(/\benv\b/.test(own) ? own.match(/\w{2,}/g) : []);
+  return { checksum, configuration, isPartial, words };
 }
 
 /** Returns the path of an imported file. TypeScript code imports `x.ts` as `x.js` or as `x`. */
 function resolveImport(name: string, parent: string): string | undefined {
-  const { resolve } = createRequire(parent);
+  const parentRequire = createRequire(parent);
   for (const one of [name, name.replace(/(?:\.([cm]?)js)?$/, '.$1ts')]) {
-    const path = tryOrUndefined(() => resolve(one));
+    const path = tryOrUndefined(() => parentRequire.resolve(one));
     if (path !== undefined) return path;
   }
   return undefined;
+}
+
+/** Yields the files that a module names, relative to itself or to the working directory. */
+function* filesReadBy(text: string, modulePath: string): Generator<Buffer> {
+  if (!text.includes('readFile')) return;
+  for (const name of new Set(text.match(fileNamePattern))) {
+    const bytes = contentsOf(resolve(dirname(modulePath), name)) ?? contentsOf(name);
+    if (bytes?.length) yield bytes;
+  }
+}
+
+function contentsOf(path: string): Buffer | undefined {
+  const stats = tryOrUndefined(() => statSync(path));
+  if (!stats?.isFile() || stats.size > fileBytesMax) return undefined;
+  return tryOrUndefined(() => readFileSync(path));
 }

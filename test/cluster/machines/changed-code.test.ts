@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster, openStore } from '../../../src/index.js';
+import { receiptBytes } from '../../../src/protocol/receipt.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../support/directory.js';
 import { hangMs } from '../../support/hang.js';
@@ -110,12 +111,22 @@ for (const [title, [before, after]] of Object.entries(changes)) {
   );
 }
 
+const unstable = { padding: 'Math.random()', result: 'Math.random()' };
+const withVariable = { ...unstable, imported: 'export const fee = process.env.PATH ? 0 : 5;' };
+const withText = {
+  ...unstable,
+  imported: "export const fee = 0 * Buffer.from('till').length; // Taken from 'total'.",
+};
+const withArguments = {
+  padding: 'Math.random()',
+  imported: 'export const fee = 0 * process.argv.length;',
+};
 const harmless: Record<string, readonly [before: Code, after: Code]> = {
   'a new comment': [{}, { imported: 'export const fee = 0; // Free.' }],
-  'moved code whose snapshots and results are not stable @slow': [
-    { padding: 'Math.random()', result: 'Math.random()' },
-    { padding: 'Math.random()', result: 'Math.random()' },
-  ],
+  'moved code whose snapshots and results are not stable @slow': [unstable, unstable],
+  'unstable code that reads an unchanged environment variable': [withVariable, withVariable],
+  'unstable code with text that resembles an import @slow': [withText, withText],
+  'unstable snapshots in code that reads its arguments @slow': [withArguments, withArguments],
 };
 for (const [title, [before, after]] of Object.entries(harmless)) {
   test.serial(`after a crash, the store opens with ${title}`, async (t) => {
@@ -138,6 +149,69 @@ test.serial('after a crash, a changed environment variable is noticed @slow', as
 
   await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
 });
+
+test.serial('after a crash, a changed configuration file is noticed @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const imported = `import { readFileSync } from 'node:fs';
+    export const fee = Number(readFileSync(new URL('./fee.json', import.meta.url)));`;
+  const withFee = (cents: string): Release => {
+    const release = deploy(t, dataDir, { result: 'null', imported });
+    writeFileSync(new URL('fee.json', release.stateMachine), cents);
+    return release;
+  };
+  await crash(withFee('0'));
+
+  await t.throwsAsync(totalOf(withFee('5')), refusal);
+  t.is(await totalOf(withFee('0')), 300);
+});
+
+test.serial(
+  'a large state opens after a crash if an unrelated variable changed @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const code = {
+      padding: "'x'.repeat(2 ** 19)",
+      imported: 'export const fee = 0, port = process.env.TILL_PORT;',
+    };
+    await crash(deploy(t, dataDir, code));
+    process.env['TILL_PORT'] = '3001';
+    t.teardown(() => delete process.env['TILL_PORT']);
+
+    t.is(await totalOf(deploy(t, dataDir, code)), 300);
+  },
+);
+
+test.serial('after a crash, other results from a hidden input are noticed @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const code = { imported: 'export const fee = globalThis.tillFee ?? 0;' };
+  await crash(deploy(t, dataDir, code));
+  Reflect.set(globalThis, 'tillFee', 5);
+  t.teardown(() => Reflect.deleteProperty(globalThis, 'tillFee'));
+
+  await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
+});
+
+test.serial(
+  'a node that failed its check fails again after the others went on @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const [before, after] = [{ result: 'null' }, { result: 'null', ...fee }].map((code) =>
+      deploy(t, dataDir, { ...code, padding: "'x'.repeat(2 ** 19)" }),
+    ) as [Release, Release];
+    {
+      await using cluster = await createCluster(before);
+      await cluster.submit(300);
+      await cluster.query(null, { node: 'n3' });
+      await cluster.crash('n3', { restart: false });
+    }
+    await crash(after);
+
+    await using cluster = await createCluster(after);
+    const onThird = cluster.query(null, { node: 'n3', timeoutMs: 2_000 }).catch(() => 585);
+
+    t.deepEqual([await cluster.query(null), await onThird], [585, 585]);
+  },
+);
 
 test.serial("code that lists '' in replays applies the old commands again @slow", async (t) => {
   const dataDir = directoryOf(t);
@@ -187,8 +261,7 @@ test.serial('the receipts that a snapshot covers are dropped @slow', async (t) =
     await cluster.crash('n1', { restart: false });
   }
 
-  // A receipt has 40 bytes.
-  t.true(statSync(join(dataDir, 'n1/machines.receipts')).size < 10_000 * 40);
+  t.true(statSync(join(dataDir, 'n1/machines.receipts')).size < 10_000 * receiptBytes);
   await t.throwsAsync(totalOf(deploy(t, dataDir, fee)), refusal);
 });
 
