@@ -60,7 +60,7 @@ export class IdempotencyKeys {
   /** Whether the writes to an etcd key need an idempotency key. */
   readonly #isNeeded: (key: Uint8Array) => boolean;
   /** Whether every write needs one, so that a write without room for it must fail. */
-  readonly #isRequired: boolean;
+  readonly isRequired: boolean;
   readonly #late = new LateWrites();
   #session: IdempotencySession | undefined;
   /** Resolves when the first lease request has finished, even if it failed. */
@@ -74,7 +74,7 @@ export class IdempotencyKeys {
     this.#connection = connection;
     this.#space = space;
     this.#isNeeded = needs === 'all' ? () => true : needs;
-    this.#isRequired = needs === 'all';
+    this.isRequired = needs === 'all';
   }
 
   /** Whether a put of this etcd key can be sent at once and without an idempotency key. */
@@ -87,7 +87,7 @@ export class IdempotencyKeys {
     const conditions = Math.max(compare.length, failure.length);
     const conditionsMax = success.length < operationsMax ? operationsMax : operationsMax / 2;
     const hasRoom = conditions < conditionsMax && success.length <= operationsMax;
-    return (hasRoom || this.#isRequired) && this.#needs(success);
+    return (hasRoom || this.isRequired) && this.#needs(success);
   }
 
   /** Waits until no failed write that had an idempotency key can still be applied. */

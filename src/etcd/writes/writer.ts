@@ -155,8 +155,10 @@ export class Writer {
       return await idempotencyKeys.write(transaction, remaining, attempts);
     } catch (error) {
       // A full etcd accepts no idempotency key, but deletes must still work so that space can be
-      // freed.
-      if (etcdErrorIn(error) !== 'full' || success.some(({ put }) => put)) throw error;
+      // freed. An adapter's value may also leave no room for the key in etcd's largest request.
+      const isFull = etcdErrorIn(error) === 'full' && !success.some(({ put }) => put);
+      const isTight = etcdErrorIn(error) === 'tooLarge' && !idempotencyKeys.isRequired;
+      if (!isFull && !isTight) throw error;
       const revision = attempts.isInDoubt ? (await attempts.settle?.())?.revision : undefined;
       if (revision) return { succeeded: true, revision, responses: undefined };
       attempts.notDone();
