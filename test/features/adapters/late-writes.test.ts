@@ -209,7 +209,7 @@ withEtcd('a plain set beside an adapter is still a single put', async (t) => {
   t.deepEqual(relay.methods, ['Put']);
 });
 
-test('a simulated connection loss never applies the write of an adapter late', async (t) => {
+test('a simulated connection loss never applies the write of an adapter late @slow', async (t) => {
   let failures = 0;
   await simulate({ seeds: 20, faults: ['connection-loss'], shrink: false }, (sim) =>
     sim.run('app', async () => {

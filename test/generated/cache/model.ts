@@ -109,7 +109,10 @@ class Model {
       // The writes of one handle happen in the order of their calls.
       const isOrdered = made.call.handle === source.made.call.handle && !made.call.options?.tx;
       const isNext = isOrdered && made.call.serial > source.made.call.serial;
-      return beginMs > source.endMs || (isNext && source.made.outcome?.kind === 'ok');
+      // That includes a write that has failed, except in earlier releases and across a crash.
+      const { kind, code } = source.made.outcome ?? {};
+      const isSettled = kind === 'unknown' && code !== 'crashed' && !this.#facts.clients.isMixed;
+      return beginMs > source.endMs || (isNext && (kind === 'ok' || isSettled));
     };
     // Release 0.5.0 does not compare the tags of a call with those of the entry.
     const asked = this.#facts.clients.hasPre060 ? [] : (read.call.options?.tags ?? []);

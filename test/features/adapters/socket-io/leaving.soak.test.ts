@@ -231,7 +231,7 @@ test('a close reports its loss even just after another one', async (t) => {
   );
 });
 
-test('fetchSockets writes a handshake to disk, without what a middleware has removed', async (t) => {
+test('fetchSockets leaves no readable handshake on disk', async (t) => {
   const dataDir = directoryOf(t);
   const store = await storeOf(t, { dataDir });
   const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
@@ -247,10 +247,7 @@ test('fetchSockets writes a handshake to disk, without what a middleware has rem
     return paths.some((path) => statSync(path).isFile() && readFileSync(path).includes(token));
   };
 
-  t.true(await isOnDisk('first-secret'));
-  b.io.use((socket, next) => {
-    Object.assign(socket.handshake, { auth: {}, headers: {}, query: {}, url: '' });
-    next();
-  });
-  t.false(await isOnDisk('second-secret'));
+  t.false(await isOnDisk('a-secret'));
+  a.io.emit('a-broadcast');
+  t.true(await isOnDisk('a-broadcast'));
 });
