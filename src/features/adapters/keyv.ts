@@ -110,8 +110,8 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl } objects');
  *
  * Sharing one adapter between `Keyv` instances is not supported. With Keyv 6, creating the second
  * instance throws `RAFT_INVALID_OPTION`. With earlier versions, if the instances have different
- * namespaces, `clear` and `iterator` fail with that code, and so does any call on a key when
- * `useKeyPrefix` is off.
+ * namespaces, `clear` fails with that code, and so does any call on a key when `useKeyPrefix` is
+ * off. `iterator` then yields only the namespace of the instance that was created last.
  *
  * @example
  * const cache = new Keyv(new KeyvStore(store, { timeoutMs: 1_000 }), { namespace: 'pages' });
@@ -329,7 +329,6 @@ export class KeyvStore extends EventEmitter {
 
   async *#entries<T>(): AsyncGenerator<[string, Awaited<T>], void> {
     const layouts = this.#layouts;
-    if (layouts.shared) throw sharedAdapterError();
     const placement = await this.#opening;
     const store = this.#limit.forScans(placement.opened.store);
     const plain = new KeyvEntries({ ...placement.opened, store }, layouts);

@@ -29,14 +29,6 @@ onEachStore('clear and iterator stay within one namespace, or within none', asyn
   }
 });
 
-onEachStore('two Keyv on one adapter cannot list the entries of the other', async (t, store) => {
-  const adapter = new KeyvStore(store);
-  const [pages, tokens] = ['key', 'keys'].map((namespace) => new Keyv(adapter, { namespace }));
-  await tokens.set('ann', 'secret');
-
-  await t.throwsAsync(listOf(pages.iterator()), { message: /separate KeyvStore/ });
-});
-
 onEachStore('any text is a key, and comes back from the iterator', async (t, store) => {
   const keyv = keyvOn(store, { useKeyPrefix: false });
   const entries = oddKeys.map((key): [string, unknown] => [key, [key, Buffer.from([255])]]);
@@ -159,7 +151,7 @@ onEachStore('two Keyv on one adapter keep their entries, and cannot clear', asyn
     [await keyvOn(store, { namespace: 'pages' }).get('old'), await store.count()],
     ['new', 3],
   );
-  await t.throwsAsync(listOf(tokens.iterator()), refused);
+  t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);
   await t.throwsAsync(open({ useKeyPrefix: false }).set('home', 'whose?'), refused);
 });
 
