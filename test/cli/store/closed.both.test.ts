@@ -21,7 +21,8 @@ test.serial(
     const set = await place.run('set', 'a', '{"b":[1]}');
     const got = await place.run('get', 'a');
 
-    t.deepEqual(set, { exitCode: 0, stdout: '2\n', stderr: '' });
+    t.like(set, { exitCode: 0, stderr: '' });
+    t.regex(set.stdout, /^\d{15,}\n$/);
     t.deepEqual(got, { exitCode: 0, stdout: '{"b":[1]}\n', stderr: '' });
   },
 );

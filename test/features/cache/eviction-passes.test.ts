@@ -151,7 +151,8 @@ for (const codec of ['balsa', 'json', 'bytes']) {
       await store.delete(key);
     const entries = (range) => read.push(range.gt) && store.entries(range);
     const space = spaceOf(withEntries(store, entries), 'c');
-    const census = new EvictionScan(space, { epoch: 1_000, capacity: bytesMax, hits: [] });
+    const epoch = (await store.atomic().commit()).revision + 1;
+    const census = new EvictionScan(space, { epoch, capacity: bytesMax, hits: [] });
 
     for await (const _ of census.run());
 
