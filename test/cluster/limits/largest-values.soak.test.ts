@@ -7,7 +7,7 @@ const key = 'k'.repeat(1_024);
 const codecs = {
   balsa: (char: string, length: number) => char.repeat(length - 1),
   json: (char: string, length: number) => char.repeat(length - 2),
-  bytes: (char: string, length: number) => new Uint8Array(Buffer.alloc(length, char)),
+  bytes: (char: string, length: number) => Buffer.alloc(length, char),
 } as const;
 
 for (const codec of ['balsa', 'json', 'bytes'] as const) {
