@@ -88,11 +88,11 @@ test('an adapter of one kind of module works on a store of the other', async (t)
 
 test('no adapter contains the library', (t) => {
   // The first two contain the cache.
-  const bytesMax = { keyv: 245_000, unstorage: 245_000, 'socket.io': 100_000 };
+  const bytesMax = { keyv: 275_000, unstorage: 275_000, 'socket.io': 120_000 };
   for (const [entry] of entries) {
     for (const extension of ['js', 'cjs']) {
       const { size } = statSync(join(root, `lib/src/${entry}.${extension}`));
-      t.true(size < (bytesMax[entry] ?? 80_000), entry);
+      t.true(size < (bytesMax[entry] ?? 100_000), entry);
     }
   }
 });

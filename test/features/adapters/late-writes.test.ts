@@ -113,7 +113,13 @@ function withDelayedWrite(store) {
       if (name !== 'atomic') return /^(?:set|transaction)$/.test(name) ? delayed(method) : method;
       return () => {
         const write = method();
-        return Object.assign(write, { commit: delayed(write.commit.bind(write)) });
+        const [set, commit] = [write.set.bind(write), write.commit.bind(write)];
+        // A cache also commits in the background, so delay only the commit with the value.
+        write.set = (key, ...rest) => {
+          if (key.endsWith('/late')) write.commit = delayed(commit);
+          return set(key, ...rest);
+        };
+        return write;
       };
     },
   });
