@@ -44,12 +44,11 @@ export function writeReceipt(receipt: Receipt, bytes: Buffer, seed: number): voi
  * Decodes the receipts for the entries after `index`. Skips those that are damaged or were written
  * with another seed.
  */
-export function readReceipts(bytes: Buffer, seed: number, index: number): Receipt[] {
-  const receipts: Receipt[] = [];
+export function* readReceipts(bytes: Buffer, seed: number, index: number): Generator<Receipt> {
   for (let at = 0; at < bytes.length; at += receiptBytes) {
     if (bytes.readDoubleLE(at) <= index) continue;
     if (crc32(bytes.subarray(at, at + crcAt), seed) !== bytes.readUInt32LE(at + crcAt)) continue;
-    receipts.push({
+    yield {
       index: bytes.readDoubleLE(at),
       term: bytes.readDoubleLE(at + 8),
       commands: bytes.readUInt32LE(at + 16),
@@ -58,7 +57,6 @@ export function readReceipts(bytes: Buffer, seed: number, index: number): Receip
       results: bytes.readUInt32LE(at + 28),
       state: bytes.readUInt32LE(at + 32),
       configuration: bytes.readUInt32LE(at + 36),
-    });
+    };
   }
-  return receipts;
 }

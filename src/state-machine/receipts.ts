@@ -29,7 +29,7 @@ export interface MachineSource {
 
 export interface ReceiptParts {
   /** The receipts of all nodes for the entries that this node has yet to apply. */
-  readonly stored: readonly Receipt[];
+  readonly stored: Iterable<Receipt>;
   /** The source of each state machine, by the key under which it is registered. */
   readonly sources: ReadonlyMap<string, MachineSource>;
   readonly store: (receipt: Receipt) => void;
@@ -63,14 +63,14 @@ export class Receipts {
     this.#parts = parts;
     this.#ids = new Map(Array.from(parts.sources.keys(), (slot) => [slot, crc32(slot)]));
     const sources = new Map(Array.from(parts.sources, ([slot, source]) => [crc32(slot), source]));
-    // Several nodes have a receipt for the same batch. The one with a state checksum sorts last.
-    for (const receipt of parts.stored.toSorted((a, b) => compare(a, b) || a.state - b.state)) {
-      const { machine } = receipt;
-      const source = sources.get(machine);
-      this.#newest.set(machine, receipt);
+    for (const receipt of parts.stored) {
+      const source = sources.get(receipt.machine);
+      keepNewer(this.#newest, receipt);
       if (source === undefined || !(source.isPartial || hasChanged(source, receipt))) continue;
-      this.#ahead.set(nameOf(receipt, machine), receipt);
-      this.#lastToCheck.set(machine, receipt);
+      keepNewer(this.#lastToCheck, receipt);
+      // Several nodes have a receipt for the same batch. Prefer the one with a state checksum.
+      const name = nameOf(receipt, receipt.machine);
+      if (!this.#ahead.get(name)?.state) this.#ahead.set(name, receipt);
     }
   }
 
@@ -138,7 +138,7 @@ export class Receipts {
     if (state && state !== stored.state) return 'gives a different snapshot than it originally did';
     // An unchanged version declares that the commands have the same effect. Without a version, only
     // the final state can show that.
-    const isLast = stored === this.#lastToCheck.get(stored.machine);
+    const isLast = compare(stored, this.#lastToCheck.get(stored.machine) as Receipt) === 0;
     if (state || !isLast || host.version !== '' || source.checksum === stored.source) return;
     return 'may give a different state, which cannot be checked';
   }
@@ -162,6 +162,11 @@ function hasChanged(source: MachineSource, receipt: Receipt): boolean {
 /** Orders batches by age. The term comes first, because a power failure can undo entries. */
 function compare(a: BatchPosition, b: BatchPosition): number {
   return a.term - b.term || a.index - b.index || a.commands - b.commands;
+}
+
+function keepNewer(byMachine: Map<number, Receipt>, receipt: Receipt): void {
+  const kept = byMachine.get(receipt.machine);
+  if (kept === undefined || compare(receipt, kept) > 0) byMachine.set(receipt.machine, receipt);
 }
 
 function nameOf({ index, term, commands }: BatchPosition, machine: number): string {

@@ -46,13 +46,12 @@ export class ReceiptFile implements Disposable {
     this.#snapshotIndex = snapshotIndex;
   }
 
-  /** Returns the receipts of all nodes for the entries after this node's snapshot. */
-  readAll(): Receipt[] {
-    const snapshotIndex = this.#snapshotIndex();
-    return this.#places.all.flatMap((directory) => {
+  /** Yields the receipts of all nodes for the entries after this node's snapshot. */
+  *readAll(): Generator<Receipt> {
+    for (const directory of this.#places.all) {
       const bytes = tryOrUndefined(() => bytesIn(join(directory, fileName)));
-      return bytes ? readReceipts(bytes, this.#seed, snapshotIndex) : [];
-    });
+      if (bytes) yield* readReceipts(bytes, this.#seed, this.#snapshotIndex());
+    }
   }
 
   append(receipt: Receipt): void {
@@ -80,7 +79,7 @@ export class ReceiptFile implements Disposable {
   #trim(): void {
     const path = join(this.#places.own, fileName);
     this.#trimmedAt = this.#snapshotIndex();
-    const kept = readReceipts(bytesIn(path), this.#seed, this.#trimmedAt - spareEntries);
+    const kept = [...readReceipts(bytesIn(path), this.#seed, this.#trimmedAt - spareEntries)];
     const bytes = Buffer.alloc(kept.length * receiptBytes);
     for (const [at, receipt] of kept.entries()) {
       writeReceipt(receipt, bytes.subarray(at * receiptBytes), this.#seed);
