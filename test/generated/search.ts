@@ -98,13 +98,15 @@ export function deadEndOf<State>(
     const read = next.find((one) => one.isRead && statesAfter(one).length > 0);
     function* placesBy(steps: Operation[]): Generator<Place<State>> {
       for (const one of steps) {
-        for (const after of read ? [state] : statesAfter(one)) {
+        for (const after of one === read ? [state] : statesAfter(one)) {
           taken.add(one);
           yield { state: after, sinceMs: timeAfter(one) };
           taken.delete(one);
         }
       }
     }
+    // A read goes first, unless it would use up the last chance of a write with an unknown outcome.
+    if (read) yield* placesBy(next.filter((one) => !one.isRead && one.lastMs < timeAfter(read)));
     const writes = read ? [] : next.filter(({ isRead }) => !isRead);
     yield* placesBy(read ? [read] : writes.filter((one) => !isSpare(one)));
     // Even a read lets time pass, and a worker can be lost only during a fault.
