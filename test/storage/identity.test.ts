@@ -69,7 +69,7 @@ for (const [owner, comer, expected] of pairs) {
 test('an identity of a format that is not known is not claimed', (t) => {
   const directory = bootstrappedDirectory(t);
   const path = join(directory, 'identity.json');
-  writeFileSync(path, readFileSync(path, 'utf8').replace(/"format": \d+/, '"format": 40'));
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/"format": \d+/, '"format": 41'));
 
   t.is(claims(directory, none), 'RAFT_STORAGE_NEWER');
 });
