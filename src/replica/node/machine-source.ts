@@ -9,7 +9,7 @@
  */
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { tryOrUndefined } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
@@ -63,8 +63,8 @@ function read(url: string): Code {
       // A state machine imports only types from balsa.
       if (isBuiltin(name) || name === 'balsa') continue;
       const imported = resolveImport(name, path);
-      if (imported !== undefined) paths.add(imported);
-      else isPartial ||= isOwn;
+      for (const one of imported ? [imported] : packageFilesOf(name, path)) paths.add(one);
+      isPartial ||= isOwn && imported === undefined;
     }
     if (!isOwn) continue;
     ownTexts.push(text);
@@ -84,6 +84,26 @@ function resolveImport(name: string, parent: string): string | undefined {
     if (path !== undefined) return path;
   }
   return undefined;
+}
+
+/**
+ * Returns the files that stand for a package which only `import` can resolve: its manifest, and its
+ * entry points if it is a link to the application's own code.
+ */
+function packageFilesOf(name: string, parent: string): string[] {
+  const [packageName] = /^(?:@[\w.-]+\/)?\w[\w.-]*/.exec(name) ?? [];
+  if (packageName === undefined) return [];
+  const folders = createRequire(parent).resolve.paths(packageName) ?? [];
+  const [manifest] = existing(folders.map((folder) => join(folder, packageName, 'package.json')));
+  if (manifest === undefined) return [];
+  const text = packagePattern.test(manifest) ? '' : readFileSync(manifest, 'latin1');
+  const entries = text.match(/(?<=")\.\/[^"]+\.m?[jt]s(?=")/g) ?? [];
+  return [manifest, ...existing(entries.map((one) => join(dirname(manifest), one)))];
+}
+
+/** Returns the real paths of those files that exist. */
+function existing(paths: readonly string[]): string[] {
+  return paths.flatMap((path) => tryOrUndefined(() => realpathSync(path)) ?? []);
 }
 
 /** Yields the files that a module names, relative to itself or to the working directory. */

@@ -4,9 +4,9 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster, openStore } from '../../../src/index.js';
 import { receiptBytes } from '../../../src/protocol/receipt.js';
@@ -148,6 +148,23 @@ test.serial('after a crash, a changed environment variable is noticed @slow', as
   t.teardown(() => delete process.env['TILL_FEE']);
 
   await t.throwsAsync(totalOf(deploy(t, dataDir, code)), refusal);
+});
+
+test.serial('after a crash, a change in a linked ESM-only package is noticed @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  const withFee = (cents: number): Release => {
+    const release = deploy(t, dataDir, { result: 'null', imported: "export * from 'rules';" });
+    const [rules, packages] = [directoryOf(t), new URL('node_modules', release.stateMachine)];
+    writeFileSync(join(rules, 'package.json'), '{ "exports": { "import": "./index.mjs" } }');
+    writeFileSync(join(rules, 'index.mjs'), `export const fee = ${cents};`);
+    mkdirSync(packages);
+    symlinkSync(rules, join(fileURLToPath(packages), 'rules'), 'junction');
+    return release;
+  };
+  await crash(withFee(0));
+
+  await t.throwsAsync(totalOf(withFee(5)), refusal);
+  t.is(await totalOf(withFee(0)), 300);
 });
 
 test.serial('after a crash, a changed configuration file is noticed @slow', async (t) => {
