@@ -7,8 +7,8 @@
  * stack for those names. `AsyncLocalStorage` is not used because on Node.js 20 it slows down every
  * promise in the thread, and because background work that a callback starts would inherit it.
  *
- * A trace never names a callback that has nothing to do with the call, but it can miss one: it ends
- * at a timer, at an event and at a promise with several consumers.
+ * A trace names only callbacks that made the call or are waiting for it, even if other code started
+ * it. It can miss one: it ends at a timer, at an event and at a promise with several consumers.
  *
  * A stack trace costs more than a short transaction, so one is captured only if a callback could be
  * on the stack. Microtasks run in FIFO order, so a callback's continuations come after all
@@ -195,11 +195,17 @@ const framesMax = 200;
 function functionNames(): string[] {
   const { stackTraceLimit, prepareStackTrace } = Error;
   try {
-    Error.stackTraceLimit = framesMax;
-    Error.prepareStackTrace = (_, calls) => calls.map((call) => call.getFunctionName() ?? '');
-    return new Error().stack as unknown as string[];
+    // `Error` may be frozen. The trace is then the usual text, with fewer frames.
+    Reflect.set(Error, 'stackTraceLimit', framesMax);
+    Reflect.set(Error, 'prepareStackTrace', namesOfCalls);
+    const stack: unknown = new Error().stack;
+    return Array.isArray(stack) ? stack : String(stack).split(/\W+/);
   } finally {
-    Error.stackTraceLimit = stackTraceLimit;
-    Error.prepareStackTrace = prepareStackTrace;
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
   }
+}
+
+function namesOfCalls(_: Error, calls: readonly NodeJS.CallSite[]): string[] {
+  return calls.map((call) => call.getFunctionName() ?? '');
 }
