@@ -13,11 +13,12 @@ import { anyKey, keyBytes, spanOf } from './key-range.js';
 import type { Page, PageQuery } from './operation.js';
 import { fetchKey, observeLatest, type RunOwner } from './run-engine.js';
 import type { RangeGuard } from './transaction-range.js';
+import type { Write } from './transaction-writes.js';
 
 /** The part of a `TransactionRun` that the reads join. */
 interface JoinedRun {
   readonly reads: ReadonlyMap<string, Observation>;
-  readonly writes: ReadonlyMap<string, unknown>;
+  readonly writes: ReadonlyMap<string, Write>;
   isOutdated: boolean;
   addRead(key: string, observation: Observation, options: { isOptional: boolean }): void;
 }
@@ -44,12 +45,12 @@ export class JoinedReads {
 
   constructor(run: JoinedRun, owner: RunOwner) {
     const { engine, beganMs, runs } = owner;
-    const nowMs = runs === 0 ? beganMs : engine.clock.nowMs();
     this.#run = run;
     this.#owner = owner;
-    this.#serial = engine.outside.begin(nowMs);
+    this.#serial = engine.outside.begin();
     this.#startRevision = engine.outside.knownRevision();
-    this.#presumes = runs < 2 || (runs < presumption.runs && nowMs - beganMs < presumption.ms);
+    this.#presumes =
+      runs < 2 || (runs < presumption.runs && engine.clock.nowMs() - beganMs < presumption.ms);
   }
 
   has(key: string): boolean {
@@ -101,7 +102,9 @@ export class JoinedReads {
     const { writes } = this.#run;
     const { outside } = this.#owner.engine;
     if (outside.hasReads) {
-      for (const key of writes.keys()) if (outside.wasRead(key, this.#serial)) this.presume(key);
+      // An increment cannot lose an update, and concurrent increments must not conflict.
+      for (const [key, { kind }] of writes)
+        if (kind !== 'increment' && outside.wasRead(key, this.#serial)) this.presume(key);
     }
     return writes.size > 0 && (this.#keys ?? this.#presumed) !== undefined;
   }

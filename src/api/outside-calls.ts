@@ -16,7 +16,7 @@
  * Two rules that are exempt from the ration prevent lost updates:
  *
  * - All keys that are read while a callback is running are recorded, whoever reads them. If the
- *   transaction writes one of them without having read it through `tx`, that read joins it too.
+ *   transaction sets or deletes one of them without a read through `tx`, that read joins it too.
  * - A write to a key that a transaction has read through `tx` is always traced.
  */
 import { tryOrUndefined } from '../base/errors.js';
@@ -101,8 +101,7 @@ export class OutsideCalls implements WriteGate {
   }
 
   /** Registers a run whose callback is about to start, and returns its number for `wasRead`. */
-  begin(nowMs: number): number {
-    this.#refill(nowMs);
+  begin(): number {
     this.#open += 1;
     this.#runs += 1;
     return this.#runs;
@@ -145,7 +144,6 @@ export class OutsideCalls implements WriteGate {
       lost = 1;
       locks.lost += 1;
     });
-    this.#refill(this.#parts.clock.nowMs());
     locks.running += 1;
     try {
       return await runAs({ kind: 'lock', client: this.#parts.client, id, lock }, code, undefined);
@@ -252,21 +250,24 @@ export class OutsideCalls implements WriteGate {
     void inMicrotask(() => inMicrotask(forget));
   }
 
-  #refill(nowMs: number): void {
-    if (nowMs > this.#refilledMs && this.#traces < traces.burst) {
-      const earned = Math.floor((nowMs - this.#refilledMs) * traces.perMs);
-      this.#traces = Math.min(traces.burst, this.#traces + earned);
-      if (earned > 0) this.#refilledMs = nowMs;
-    }
+  /** Whether the ration has a trace left. Once it is used up, it is refilled for the time passed. */
+  #hasTraces(): boolean {
+    if (this.#traces > 0) return true;
+    const nowMs = this.#parts.clock.nowMs();
+    const earned = Math.floor((nowMs - this.#refilledMs) * traces.perMs);
+    if (earned <= 0) return false;
+    this.#traces = Math.min(traces.burst, earned);
+    this.#refilledMs = nowMs;
+    return true;
   }
 
   #mayTrace(): boolean {
-    return this.#traces > 0 || this.nesting.depth > 0;
+    return this.nesting.depth > 0 || this.#hasTraces();
   }
 
   #mayFence(): boolean {
     const { running, lost } = this.#locks;
-    return running > 0 && (this.#traces > 0 || lost > 0 || this.#parts.isRemote);
+    return running > 0 && (lost > 0 || this.#parts.isRemote || this.#hasTraces());
   }
 
   #trace(): Activity[] {
@@ -325,8 +326,8 @@ function nameOf(key: Key): string | undefined {
 function writeRefused(advice: string): Error {
   return optionError(
     'transaction',
-    "This write was made inside a transaction's callback, but is not part of the transaction. It " +
-      'would be repeated whenever the callback runs again, and would remain if the transaction ' +
-      `failed. ${advice}, or make the call after the transaction.`,
+    "A transaction's callback made or awaited this write, but the write is not part of the " +
+      'transaction. It could be repeated when the callback runs again, and would remain if the ' +
+      `transaction failed. ${advice}, or await the write before or after the transaction.`,
   );
 }

@@ -119,6 +119,32 @@ function testConcurrentCalls(fact: Fact): void {
     t.deepEqual([write, await store.get('n')], [refused, 11]);
   });
 
+  fact('a read is checked again soon after a flood of reads', async (t, stage) => {
+    const [store, other] = [stage.store, await stage.open()];
+
+    await store.transaction(async (tx) => {
+      await elsewhere(() => times(manyReads, (at) => store.get(`key/${at}`)));
+      await sleep(stage.supports.clock, 5);
+      if (await store.get('seat/bob')) return;
+      await elsewhere(() => other.set('seat/bob', true));
+      tx.set('seat/ann', true);
+    });
+
+    t.false(await store.has('seat/ann'));
+  });
+
+  fact('an increment does not rerun because others read its key', async (t, { store }) => {
+    let runs = 0;
+
+    await store.transaction(async (tx) => {
+      runs += 1;
+      await elsewhere(() => store.get('total').then(() => store.increment('total')));
+      tx.increment('total');
+    });
+
+    t.deepEqual([runs, await store.get('total')], [1, 2]);
+  });
+
   fact(
     'a blind write commits although others keep reading and writing its key',
     async (t, { store }) => {
