@@ -89,6 +89,8 @@ export interface ClientSetup {
    * Identifies the current run of the cluster. It is part of the owner name of the client's leases.
    */
   readonly run?: string | undefined;
+  /** Identifies the store among those of this thread, if `run` does not. */
+  readonly storeId?: string;
   /**
    * The nodes' tick length. The store's clock advances in steps of this length if the host runs
    * release 0.3.0 or earlier.

@@ -173,6 +173,7 @@ export class SimClient {
       ...(newestRevision && { newestRevision }),
       machines: [...(setup.machines?.keys() ?? [])],
       run: world.host.run,
+      storeId: storeIdOf(world),
       bounds,
       options: {
         batchMax: bounds.batchMax,
@@ -280,4 +281,14 @@ export class SimClient {
     this.#world.requestFlush();
     action();
   }
+}
+
+const storeIds = new WeakMap<object, string>();
+let worlds = 0;
+
+/** Worlds have equal run ids, but a lock that one leaves held must not affect the next. */
+function storeIdOf(world: object): string {
+  const id = storeIds.get(world) ?? `world ${worlds++}`;
+  storeIds.set(world, id);
+  return id;
 }

@@ -28,6 +28,22 @@ test('after a pause, ticks and promises run between two timers', async (t) => {
   });
 });
 
+test('a withLock callback that never finishes does not affect the next run', async (t) => {
+  const microtasksOfLock = async (): Promise<number> => {
+    let microtasks = 0;
+    await simulate({ seed: 1, faults: 'none' }, async ({ cluster }) => {
+      // An aborted call ends without a request, so only microtasks pass.
+      let isPending = true;
+      cluster.lock('left held', { signal: AbortSignal.abort() }).catch(() => (isPending = false));
+      for (microtasks = 0; isPending; microtasks += 1) await undefined;
+      await new Promise((held) => cluster.withLock('left held', () => new Promise(held)));
+    });
+    return microtasks;
+  };
+
+  t.is(await microtasksOfLock(), await microtasksOfLock());
+});
+
 test('random bytes follow the seed, and keep their ranges and their checks', async (t) => {
   const draw = async (seed: number) => {
     let drawn: string[] = [];
