@@ -37,6 +37,7 @@ export interface RunningTransaction {
   };
   delete(key: string): void;
   isCurrent(): Promise<boolean>;
+  shareKeys(): void;
 }
 
 /** Implemented by `PendingWork`. */
@@ -44,6 +45,7 @@ export interface TransactionWork {
   readonly reads: number;
   include<T>(call: () => Promise<T>): Promise<T>;
   settle(): Promise<void>;
+  committed(): Promise<boolean>;
 }
 
 /** Implemented by `OutsideCalls`. */

@@ -179,6 +179,11 @@ export class KeyLocker {
     this.#passToNext(lock);
   }
 
+  /** Like `share`, for every lock that this transaction holds. */
+  shareAll(): void {
+    for (const key of [...this.#held]) this.share(key);
+  }
+
   /** Releases all locks of this transaction. */
   end(): void {
     this.isFinished = true;

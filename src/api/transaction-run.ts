@@ -297,6 +297,11 @@ export class TransactionRun implements BalsaTransaction {
     return (await Promise.all(Array.from(this.reads, isSame))).every(Boolean);
   }
 
+  /** Gives up the key locks before a wait for work that might need them. */
+  shareKeys(): void {
+    this.#locker.shareAll();
+  }
+
   /** Drops the optional writes from a commit that is too large. Returns whether there were any. */
   dropOptionalWrites(): boolean {
     const hadWrites = this.optionalWrites !== undefined;

@@ -31,6 +31,8 @@ export class PendingWork {
   /** The number of cache loads that began before the run. */
   readonly #earlierLoads = thread.loads;
   #loadTraces = loadTraces;
+  #onOutcome: ((isCommitted: boolean) => void)[] | undefined;
+  #isCommitted: boolean | undefined;
 
   /**
    * Called when the callback has returned. `settle` would double the cost of a _lookup_, a callback
@@ -110,6 +112,21 @@ export class PendingWork {
       for (let left = quietMicrotasks; left > 0; left -= 1) await undefined;
     }
     if (this.#failure) throw this.#failure.reason;
+  }
+
+  /** Resolves to whether this run has committed. An unknown outcome counts as false. */
+  committed(): Promise<boolean> {
+    if (this.#isCommitted !== undefined) return Promise.resolve(this.#isCommitted);
+    return new Promise((resolve) => {
+      this.#onOutcome ??= [];
+      this.#onOutcome.push(resolve);
+    });
+  }
+
+  /** Records the outcome of the run. Only the first call counts. */
+  conclude({ isCommitted }: { readonly isCommitted: boolean }): void {
+    this.#isCommitted ??= isCommitted;
+    if (this.#onOutcome) for (const resolve of this.#onOutcome) resolve(this.#isCommitted);
   }
 
   #begin(): void {

@@ -188,6 +188,7 @@ class TransactionLoop<T> implements RunOwner {
       if (hasFailed) run.writes.clear();
       let step = this.#finish(run);
       if (isThenable(step)) step = await step;
+      run.work.conclude({ isCommitted: step === undefined && !hasFailed });
       if (step === undefined && hasFailed) throw result;
       if (step === undefined) return result as T;
       known = step;
@@ -230,6 +231,7 @@ class TransactionLoop<T> implements RunOwner {
     if (this.#runner) outside.nesting.abandon(this.#runner);
     this.#runner = undefined;
     this.#run?.end();
+    this.#run?.work.conclude({ isCommitted: false });
     this.#run?.release();
     this.#deadline[Symbol.dispose]();
     this.locker.end();

@@ -90,6 +90,49 @@ onTextStores(
   },
 );
 
+onTextStores('transactions that have read a key share one load', async (t, store) => {
+  const cache = cacheOf(store);
+  const done = gate();
+  let loads = 0;
+  const load = () => done.opened.then(() => ++loads);
+  const order = (id: number) =>
+    store.transaction(async (tx) => {
+      await tx.get(`order/${id}`);
+      return await cache.getOrLoad('rate', load);
+    });
+
+  const orders = Promise.all([1, 2, 3, 4].map(order));
+  while ((await cache.stats()).misses < 4) await store.increment('polls');
+  done.open();
+
+  t.deepEqual(await orders, [1, 1, 1, 1]);
+});
+
+onTextStores('a load after a write is cached when that write commits', async (t, store) => {
+  const cache = cacheOf(store);
+  const endings = {
+    commit: () => undefined,
+    failure: () => Promise.reject(new Error('mine')),
+    overwrite: (tx) => tx.set('price', 'other'),
+    removal: (tx) => cache.delete('removal', { tx }),
+    'second load': () => cache.getOrLoad('second load', () => 'inside'),
+  };
+
+  for (const [key, end] of Object.entries(endings)) {
+    await codeOf(() =>
+      store.transaction(async (tx) => {
+        tx.set('price', 'inside');
+        t.is(await cache.getOrLoad(key, () => 'inside'), 'inside');
+        t.is(await cache.get(key), undefined);
+        await end(tx);
+      }),
+    );
+
+    const isCached = key === 'commit' || key === 'second load';
+    t.is(await cache.getOrLoad(key, () => 'outside'), isCached ? 'inside' : 'outside', key);
+  }
+});
+
 onTextStores('an invalidation without tx also takes effect at the commit', async (t, store) => {
   const cache = cacheOf(store);
   const page = () => cache.getOrLoad('page', () => store.get('product'), { tags: ['product'] });

@@ -3,7 +3,8 @@
  *
  * A call inside a `load` function for the same entry is refused, because it would wait for itself.
  * Inside a transaction, the result of a load is _private_ if the function read through `tx`, or if
- * it could have captured data that the transaction has written or that is no longer current.
+ * it could have captured data that the transaction has written or that is no longer current. If
+ * the transaction then commits those writes, the result is valid after all, and can be cached.
  */
 
 import type { Load, RunningTransaction } from '../../../api/activity.js';
@@ -16,6 +17,8 @@ interface LoadOutcome {
   readonly value: Value;
   readonly failure: { readonly reason: unknown } | undefined;
   readonly isPrivate: boolean;
+  /** Present if a commit may still make a private result valid. Resolves to whether it has. */
+  readonly validated?: Promise<boolean> | undefined;
 }
 
 export class LoadContext {
@@ -40,9 +43,9 @@ export class LoadContext {
     return this.#runs.length > 0;
   }
 
-  /** Whether an enclosing transaction holds key locks, which another load might be waiting for. */
-  get holdsKeys(): boolean {
-    return this.#runs.some(({ work }) => work.reads > 0);
+  /** Called before a wait for another load, which might need the transactions' key locks. */
+  shareKeys(): void {
+    for (const run of this.#runs) run.shareKeys();
   }
 
   async run(load: (key: string) => Value, key: string): Promise<LoadOutcome> {
@@ -62,9 +65,19 @@ export class LoadContext {
       failure = { reason };
     }
     let isPrivate = own.hasUsedTransaction || this.#reads !== reads;
+    const validated = isPrivate || failure ? undefined : this.#validatedByCommit();
     for (const run of this.#runs) isPrivate ||= !(await run.isCurrent().catch(() => false));
     if (isPrivate) for (const outer of this.#loads) outer.hasUsedTransaction = true;
-    return { value, failure, isPrivate };
+    return { value, failure, isPrivate, validated };
+  }
+
+  /** A commit checks all reads of the run, and publishes the writes that it has not replaced. */
+  #validatedByCommit(): Promise<boolean> | undefined {
+    const [run, ...others] = this.#runs;
+    if (run === undefined || others.length > 0 || run.writes.size === 0) return undefined;
+    const written = [...run.writes];
+    const areKept = (): boolean => written.every(([key, write]) => run.writes.get(key) === write);
+    return run.work.committed().then((isCommitted) => isCommitted && areKept());
   }
 
   get #reads(): number {

@@ -14,7 +14,9 @@
  * after its own call.
  *
  * A result that may rest on a transaction's snapshot or uncommitted writes is _private_: it is
- * neither cached nor shared, and the callers that waited for it try again (`load-context.ts`).
+ * neither cached nor shared, and the callers that waited for it try again (`load-context.ts`). If
+ * the transaction's commit can make it valid, its lock is _parked_: it stays in the store until
+ * then, for at most `storeWaitMs`, and other callers in this handle do not wait for it.
  */
 
 import assert from 'node:assert';
@@ -51,6 +53,8 @@ interface Loaded {
   readonly packed: Packed | undefined;
   /** Present if only the caller that ran the load may see its value, or its error. */
   readonly own?: { readonly failure: { readonly reason: unknown } | undefined };
+  /** Resolves to whether a private value may be cached after all. */
+  readonly validated?: Promise<boolean> | undefined;
 }
 
 /** A load that this handle is running under a load lock. */
@@ -118,6 +122,8 @@ export class Loader {
   /** The running loads, by the token of their lock. */
   readonly #runs = new Map<string, Run>();
   readonly #polls = new Map<string, Promise<LockOutcome>>();
+  /** The tokens of the parked locks. */
+  readonly #parked = new Set<string>();
   #serial = 0;
 
   constructor(parts: LoaderParts) {
@@ -149,9 +155,8 @@ export class Loader {
     try {
       for (let found = first; ; found = await this.find(request.key, request.tags)) {
         if (found?.kind === 'hit') return found.value;
-        const isBusy = found?.kind === 'claim' || this.#attempts.has(request.key);
-        if (isAlone || (isBusy && request.context.holdsKeys))
-          return valueFor(request, await this.#callLoad(request));
+        if (isAlone) return valueFor(request, await this.#callLoad(request));
+        if (found?.kind === 'claim' || this.#attempts.has(request.key)) request.context.shareKeys();
         const loaded = await (found?.kind === 'claim'
           ? this.#handleLocked(request, found.claim, waiter)
           : this.#handleMiss(request, found, waiter));
@@ -204,7 +209,8 @@ export class Loader {
       );
       return await waitFor([run.result, hit], waiter);
     }
-    if (waiter.state !== 'any-load') return await this.#run(request, lock);
+    if (waiter.state !== 'any-load' || this.#parked.has(lock.token))
+      return await this.#run(request, lock);
     const end = await waitFor([this.#poll(request.key, lock)], waiter);
     if (end !== 'died' && end !== 'running' && waiter.state === 'any-load')
       advance(waiter, 'local-load');
@@ -271,9 +277,8 @@ export class Loader {
         loaded = await this.#callLoad(request);
         return loaded;
       } finally {
-        await this.#storeWaits.run(() =>
-          this.#locks.fill(request, lock, loaded?.own ? undefined : loaded?.packed),
-        );
+        if (loaded?.validated) void this.#park(lock, loaded);
+        else await this.#fill(request, lock, loaded?.own ? undefined : loaded?.packed);
         if (this.#runs.get(lock.token) === run) this.#runs.delete(lock.token);
       }
     };
@@ -284,14 +289,31 @@ export class Loader {
     return run.result;
   }
 
+  /** Keeps the lock until the transaction has ended, then stores the value if it is valid. */
+  async #park(lock: HeldLoadLock, { request, packed, validated }: Loaded): Promise<void> {
+    let isValid = false;
+    this.#parked.add(lock.token);
+    await this.#storeWaits.until(Promise.resolve(validated).then((is) => (isValid = is === true)));
+    this.#parked.delete(lock.token);
+    // Another caller may be loading under this lock, and needs it to store its value.
+    if (!isValid) await this.#runs.get(lock.token)?.result.catch(() => undefined);
+    await this.#fill(request, lock, isValid ? packed : undefined);
+  }
+
+  async #fill(request: LoadRequest, lock: HeldLoadLock, packed: Packed | undefined): Promise<void> {
+    await this.#storeWaits.run(() => this.#locks.fill(request, lock, packed));
+  }
+
   /** Calls the user's `load` function and serializes its result. */
   async #callLoad(request: LoadRequest): Promise<Loaded> {
     const { readLog, pack } = this.#parts;
     readLog.counts.loads += 1;
-    const { value, failure, isPrivate } = await request.context.run(request.load, request.key);
+    const { context, load, key } = request;
+    const { value, failure, isPrivate, validated } = await context.run(load, key);
     if (failure && !isPrivate) throw failure.reason;
     const packed = value === undefined ? undefined : pack(value);
-    return isPrivate ? { request, value, packed, own: { failure } } : { request, value, packed };
+    if (!isPrivate) return { request, value, packed };
+    return { request, value, packed, own: { failure }, validated };
   }
 
   /**
