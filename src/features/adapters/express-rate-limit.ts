@@ -37,7 +37,7 @@ import {
 } from './namespace.js';
 import { hasNamespace, NamespaceClaim } from './namespace-claim.js';
 import { type AdapterOptions, adapterOptions } from './options.js';
-import { isReload, type Origin, originOf } from './origin.js';
+import { isReload, type Origin, originOf, placeOf } from './origin.js';
 
 export type { AdapterOptions };
 
@@ -124,6 +124,7 @@ export class RateLimitStore {
   #windowMs: number | undefined;
   /** The code that called `init` last. */
   #origin: Origin | undefined;
+  #claim: NamespaceClaim | undefined;
 
   /**
    * Creates an express-rate-limit store backed by `store`. The adapter never closes `store`. Throws
@@ -162,8 +163,13 @@ export class RateLimitStore {
       if (this.#origin && windowMs !== this.#windowMs && !isReload(this.#origin, origin)) {
         throw reusedError();
       }
-      const claim = new NamespaceClaim(origin, `rate limiter with a 'windowMs' of ${windowMs}`);
+      const claim = new NamespaceClaim(origin, `rate limiter with a 'windowMs' of ${windowMs}`, {
+        // A limiter has no `close`, so any function that builds the routes again may replace it.
+        signature: `${placeOf(origin)} ${String(Object(options).limit)}`,
+        mayOverlap: false,
+      });
       if (!this.#hasNamespace) this.#opening = claim.takeIn(this.#store, this.#opening);
+      this.#claim = claim;
     } catch (error) {
       throwOnNextRead(this, 'resetKey', error);
       throw error;
@@ -177,6 +183,7 @@ export class RateLimitStore {
    * window.
    */
   async get(key: string): Promise<RateLimitHits | undefined> {
+    this.#claim?.use();
     return await this.#limit.run(async (call) => {
       const opened = bindToCall(call, await this.#opening);
       const window = await this.#findWindow(opened, clientKeyOf(key));
@@ -191,6 +198,7 @@ export class RateLimitStore {
    * a new window if the client has none. Concurrent requests get distinct counts.
    */
   async increment(key: string): Promise<RateLimitHits> {
+    this.#claim?.use();
     const name = clientKeyOf(key);
     const { total, endsAt, size, position } = await this.#addToBatch(
       `+${name}`,

@@ -2,9 +2,13 @@
  * Keeps two adapters from sharing the default namespace by accident.
  *
  * An adapter without a `namespace` option _claims_ the default namespace of its store, and a second
- * such adapter in the same thread is refused. The claim passes to a new adapter only if that one
- * comes from a hot reload (`origin.ts`). Nothing is written to the store, so the keys keep their
- * names, and other processes of the application share them.
+ * such adapter in the same thread is refused. Nothing is written to the store, so the keys keep
+ * their names, and other processes of the application share them.
+ *
+ * The claim passes to a new adapter that comes from a hot reload (`origin.ts`), or that _repeats_ the
+ * holder: the same code creates it after the holder has been used, as a request handler or a test
+ * hook does. A loop that creates and uses several adapters looks the same at that point, and is
+ * refused when it goes back to an earlier one.
  */
 import type { Store } from '../../api/store.js';
 import { infoOf } from '../../api/write-limits.js';
@@ -14,20 +18,36 @@ import { isThenable } from '../../base/runtime/promises.js';
 import type { OpenedStore } from './namespace.js';
 import { isReload, type Origin, originOf, placeOf } from './origin.js';
 
+/** How to recognize an adapter that is created again. */
+export interface Repetition {
+  /** A new adapter repeats an earlier one if both have the same signature. */
+  readonly signature: string;
+  /** Whether the earlier adapter may still be in use, for a request that has not finished. */
+  readonly mayOverlap: boolean;
+}
+
+interface Holder extends Repetition {
+  readonly origin: Origin;
+  /** Whether this adapter, or one that it repeats, has been used. */
+  isUsed: boolean;
+  /** The origin of the adapter that has repeated this one, unless the two may overlap. */
+  successor?: Origin;
+}
+
 /** The holder of each name, by scope. A scope is usually a store's client. */
-type Holders = WeakMap<object, Map<string, Origin>>;
+type Holders = WeakMap<object, Map<string, Holder>>;
 
 /** The holders are kept on `globalThis`, because a reload may evaluate balsa's own modules again. */
 const holdersKey = Symbol.for('balsa.namespace-claims');
 
 export class NamespaceClaim {
-  readonly #origin: Origin;
+  readonly #own: Holder;
   readonly #what: string;
-  readonly #taken: [Map<string, Origin>, string][] = [];
+  readonly #taken: [Map<string, Holder>, string][] = [];
 
   /** `what` describes the adapters that would share their keys, such as `Level database`. */
-  constructor(origin: Origin, what: string) {
-    this.#origin = origin;
+  constructor(origin: Origin, what: string, repetition: Repetition = sameStackAs(origin)) {
+    this.#own = { origin, isUsed: false, ...repetition };
     this.#what = what;
   }
 
@@ -52,28 +72,43 @@ export class NamespaceClaim {
 
   /** Claims a name among the adapters that are created together with this one. */
   takeAmongSiblings(name: string): void {
-    this.take(this.#origin.run, name);
+    this.take(this.#own.origin.run, name);
   }
 
   /** Claims a name within a scope. Throws `RAFT_INVALID_OPTION` if another adapter holds it. */
   take(scope: object, name = ''): void {
     const shared = globalThis as { [holdersKey]?: Holders };
     shared[holdersKey] ??= new WeakMap();
-    const holders = shared[holdersKey].get(scope) ?? new Map<string, Origin>();
+    const holders = shared[holdersKey].get(scope) ?? new Map<string, Holder>();
     shared[holdersKey].set(scope, holders);
     const key = `${this.#what}/${name}`;
     const holder = holders.get(key);
-    if (holder === this.#origin) return;
-    if (holder && !isReload(holder, this.#origin)) throw this.#sharedError(holder);
-    holders.set(key, this.#origin);
+    if (holder === this.#own) return;
+    if (holder && !isReload(holder.origin, this.#own.origin)) this.#repeat(holder);
+    holders.set(key, this.#own);
     this.#taken.push([holders, key]);
+  }
+
+  /** Records a call of the adapter. Throws `RAFT_INVALID_OPTION` if another has replaced it. */
+  use(): void {
+    if (this.#own.successor) throw this.#sharedError(this.#own.successor);
+    this.#own.isUsed = true;
   }
 
   /** Gives up everything that this adapter has claimed and still holds. */
   release(): void {
     for (const [holders, key] of this.#taken.splice(0)) {
-      if (holders.get(key) === this.#origin) holders.delete(key);
+      if (holders.get(key) === this.#own) holders.delete(key);
     }
+  }
+
+  #repeat(holder: Holder): void {
+    const { origin, signature } = this.#own;
+    if (!holder.isUsed || holder.signature !== signature || holder.origin.run === origin.run) {
+      throw this.#sharedError(holder.origin);
+    }
+    this.#own.isUsed = true;
+    if (!holder.mayOverlap) holder.successor = origin;
   }
 
   #sharedError(holder: Origin): RaftError {
@@ -102,4 +137,9 @@ export function claimFor(
 
 export function hasNamespace(options: unknown): boolean {
   return Object(options).namespace !== undefined;
+}
+
+/** An adapter that holds data is repeated only by the same stack, not by any caller of a helper. */
+function sameStackAs({ callers, isStartup }: Origin): Repetition {
+  return { signature: callers.join('\n'), mayOverlap: !isStartup };
 }

@@ -19,6 +19,10 @@ export interface Origin {
   readonly frames: readonly Frame[];
   /** The same object for all origins that are captured without an `await` in between. */
   readonly run: object;
+  /** The position of each caller, including asynchronous ones, down to a module's top level. */
+  readonly callers: readonly string[];
+  /** Whether the stack begins at the top level of a module, and so not in a request handler. */
+  readonly isStartup: boolean;
 }
 
 interface Frame {
@@ -50,7 +54,15 @@ export function originOf(entry: object): Origin {
   const loader = sites.findIndex((site, at) => isLoader(site, sites[at - 1]));
   const isBundled = sites.some((site) => bundlerFunction.test(site.getFunctionName() ?? ''));
   const own = sites.slice(0, loader < 0 ? undefined : loader).filter((site) => urlOf(site) !== '');
-  return { frames: own.map((site) => frameOf(site, { isBundled })), run };
+  const application = sites.filter((site) => !/^(?:node:|$)/.test(urlOf(site)));
+  const body = application.findIndex(isModuleBody);
+  const callers = body < 0 ? application : application.slice(0, body + 1);
+  return {
+    frames: own.map((site) => frameOf(site, { isBundled })),
+    run,
+    callers: callers.map((site) => `${urlOf(site)}:${positionOf(site)}`),
+    isStartup: body >= 0,
+  };
 }
 
 /** Whether `next` comes from a new evaluation of a module that `earlier` came from. */
@@ -94,9 +106,18 @@ function frameOf(site: NodeJS.CallSite, { isBundled }: { readonly isBundled: boo
     module: moduleOf(url),
     url,
     hash: site.getScriptHash?.() || undefined,
-    position: `${site.getLineNumber()}:${site.getColumnNumber()}`,
+    position: positionOf(site),
     evaluation: isNative ? loaded : undefined,
   };
+}
+
+function positionOf(site: NodeJS.CallSite): string {
+  return `${site.getLineNumber()}:${site.getColumnNumber()}`;
+}
+
+function isModuleBody(site: NodeJS.CallSite): boolean {
+  if (site.getFunctionName()) return false;
+  return site.getEnclosingLineNumber?.() === 1 && site.getEnclosingColumnNumber?.() === 1;
 }
 
 function moduleOf(url: string): string {

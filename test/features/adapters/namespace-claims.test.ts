@@ -23,10 +23,10 @@ async function storeOf(t: ExecutionContext): Promise<Store> {
 }
 
 /** Each function creates an adapter. The result adds one to a number that the adapter stores. */
-const kinds: Record<string, (store, options?: object) => () => Promise<number>> = {
-  'rate limiter'(store, options) {
+const kinds: Record<string, (store, options?: object, limit?: number) => () => Promise<number>> = {
+  'rate limiter'(store, options, limit = 5) {
     const counts = new RateLimitStore(store, options);
-    rateLimit({ store: counts, passOnStoreError: true, logger: silent });
+    rateLimit({ store: counts, limit, passOnStoreError: true, logger: silent });
     return async () => (await counts.increment('ann')).totalHits;
   },
   'unstorage driver'(store, options) {
@@ -74,10 +74,10 @@ for (const [kind, create] of Object.entries(kinds)) {
     const [store, other] = [await storeOf(t), await storeOf(t)];
     const first = create(store);
     t.throws(() => create(store), refused);
+    await t.throwsAsync(create(Promise.resolve(store))(), refused);
     await first();
 
-    t.throws(() => create(store), refused);
-    await t.throwsAsync(create(Promise.resolve(store))(), refused);
+    t.throws(() => create(store, {}, 1), refused);
     t.throws(() => [1, 2].map(() => create(other)), refused);
     t.is(await first(), 2);
   });
@@ -85,10 +85,34 @@ for (const [kind, create] of Object.entries(kinds)) {
   test(`a ${kind} in a loop that awaits is refused`, async (t) => {
     const store = await storeOf(t);
     const loop = async () => {
-      for (const _ of [1, 2]) await (await Promise.resolve(create))(store)();
+      for (const _ of [1, 2]) (await Promise.resolve(create))(store);
     };
 
     await t.throwsAsync(loop, refused);
+  });
+
+  test(`a ${kind} that each request creates and abandons keeps its data`, async (t) => {
+    const store = await storeOf(t);
+    const handle = () => new Promise((done) => setImmediate(() => done(create(store)())));
+
+    t.deepEqual([await handle(), await handle(), await handle()], [1, 2, 3]);
+  });
+
+  test(`a ${kind} that a startup loop has used and replaced is refused`, async (t) => {
+    const store = await storeOf(t);
+    globalThis[t.title] = () => create(store);
+    t.teardown(() => delete globalThis[t.title]);
+    const file = join(directoryOf(t), 'app.mjs');
+    writeFileSync(
+      file,
+      `export const all = [];
+      for (const at of [0, 1]) await (all[at] = globalThis[${JSON.stringify(t.title)}]())();`,
+    );
+
+    const { all } = await import(`${pathToFileURL(file)}`);
+
+    await t.throwsAsync(all[0], refused);
+    t.is(await all[1](), 3);
   });
 
   test(`a ${kind} with a namespace has its own keys, or shares on purpose`, async (t) => {

@@ -200,6 +200,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 
   #readKeys(keys: readonly Buffer[], options: Read): Promise<(Value | undefined)[]> {
+    this.#claim?.use();
     return this.#trackRead(this.#limit.run((call) => this.#valuesOf(call, keys, options)));
   }
 
@@ -238,6 +239,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 
   async #write(write: (store: Store) => Promise<unknown>): Promise<void> {
+    this.#claim?.use();
     const { store, late } = this.#space;
     const writing = this.#limit.run((call) =>
       this.#reads.then(() => late.run(() => write(call.bind(store)), call.signal)),

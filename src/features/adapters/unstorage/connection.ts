@@ -76,6 +76,8 @@ export class Connection {
 
   /** Returns the namespace's items, bound to one call's timeout and signal. */
   async items(call: Call): Promise<Entries<Item>> {
+    // A driver that opens its own store must be disposed of before it is created again.
+    if (!this.#ownsStore) this.#claim?.use();
     const placement = await this.open();
     return placement.entries(new Items(bindToCall(call, placement.opened), this.#namespace), call);
   }
