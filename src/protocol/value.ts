@@ -14,7 +14,7 @@ import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
-import { bufferCopyOf, bufferOf, copyBytes, copyOf, ownBufferOf } from './bytes.js';
+import { type ByteRange, bufferCopyOf, bufferOf, copyBytes, copyOf, ownBufferOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';
 import { ByteWriter } from './encoding/byte-writer.js';
 import { bytesOfView } from './encoding/kind.js';
@@ -81,6 +81,10 @@ export class EncodedValue {
 }
 
 const shortCharsMax = 256;
+/** V8 stores typed arrays up to this size on its heap, where they cost no more than pooled ones. */
+const inHeapMax = 64;
+const pooledMax = 1024;
+const bufferToJson = Buffer.prototype.toJSON;
 /** The maximum size of an encoded count: the tag, the MessagePack type byte and a 32-bit number. */
 const countBytesMax = 6;
 /** `null` in MessagePack. */
@@ -193,7 +197,7 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
     case tagBytes:
       return copyOf({ bytes, start: start + 1, end });
     case tagBuffer:
-      return ownBufferOf({ bytes, start: start + 1, end });
+      return bufferIn({ bytes, start: start + 1, end });
     default: {
       if (tag === tagPlain && end === start + 2 && bytes[start + 1] === nullMark) return null;
       const count = countAt(bytes, start, end);
@@ -310,14 +314,21 @@ function decodeParts(source: ByteReader): Value {
   }
 }
 
+/**
+ * Copies a `Buffer` value for the caller. An `ArrayBuffer` of its own would double the cost of
+ * reading a small one, so that comes from Node's pool, like the result of `Buffer.from`.
+ */
+function bufferIn(range: ByteRange): Buffer {
+  const length = range.end - range.start;
+  return length > inHeapMax && length <= pooledMax ? bufferCopyOf(range) : ownBufferOf(range);
+}
+
 function tagOfBytes(bytes: Uint8Array, rules: EncodingRules): number {
   const { toJSON } = bytes as Partial<Buffer>;
-  const isOrdinary =
-    bytes.constructor === Buffer
-      ? toJSON === Buffer.prototype.toJSON
-      : bytes.constructor === Uint8Array && !toJSON;
+  if (bytes.constructor === Uint8Array && !toJSON) return tagBytes;
+  if (bytes.constructor === Buffer && toJSON === bufferToJson && rules.isFormat8) return tagBuffer;
   try {
-    if (!isOrdinary) rules.check(bytes, 'view');
+    rules.check(bytes, 'view');
   } catch (cause) {
     throw notCloneable(cause);
   }

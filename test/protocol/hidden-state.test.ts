@@ -1,8 +1,10 @@
 /** Which objects the codecs reject because they would change in storage, and which they keep. */
 import { EventEmitter } from 'node:events';
+import { Socket } from 'node:net';
 import { runInNewContext, runInThisContext } from 'node:vm';
 import test from 'ava';
 import { transformSync } from 'esbuild';
+import { applyToJson } from '../../src/features/shared/to-json.js';
 import { codecs } from '../../src/protocol/codecs.js';
 import { copied } from './values.js';
 
@@ -30,6 +32,9 @@ const hidden = {
     map.set(made, { cents: 5 }); made`,
   'a symbol':
     'const c = Symbol(); new (class { unit = 1; [c] = 5; get cents() { return this[c]; } })()',
+  'only a symbol': 'new (class { [Symbol()] = 5 })()',
+  'a WeakMap with a list':
+    'const m = new WeakMap(); new (class { a = m.set(this, [1, 2],).size })()',
   'a non-enumerable property': `Object.defineProperty(
     new (class { unit = 1; get cents() { return this._cents; } })(), '_cents', { value: 5 })`,
   'a property that the class hides': `new (class { unit = 1;
@@ -68,6 +73,9 @@ const visible = {
   'a getter that passes this on':
     'new (class { a = 1; get text() { return JSON.stringify(this); } })()',
   'a symbol as a brand': 'new (class { [Symbol.for("immer-draftable")] = true; a = 1 })()',
+  'brands and computed keys': `new (class { [Symbol.for("immer-draftable")] = true;
+    [Symbol.toStringTag] = 'Row'; a = 1; field(name) { return this[name]; } })()`,
+  "lodash's set": 'new (class { a = 1; put(path, value) { _.set(this, path, value); } })()',
   'Reflect.set': 'new (class { constructor() { Reflect.set(this, "a", 1); } })()',
   'an ES5 class': 'function Row() { this.a = 1; } Row.prototype.m = function () {}; new Row()',
   'no prototype': 'Object.assign(Object.create(null), { a: 1 })',
@@ -104,6 +112,33 @@ test('an instance whose data is all visible is stored by both codecs', (t) => {
   t.deepEqual(copied(new (class {})()), {});
   t.deepEqual(copied({ toJSON: 'data' }), { toJSON: 'data' });
   t.like(copied(Object.assign(new (class extends EventEmitter {})(), { a: 1 })), { a: 1 });
+});
+
+test('an instance without fields is stored if its getters only compute from fields', (t) => {
+  const filter = `new (class { get isEmpty() { return this.query === undefined; }
+    get [Symbol.toStringTag]() { return 'Filter'; } })()`;
+
+  for (const value of instancesOf(filter)) t.deepEqual(copied(value), {});
+});
+
+test('an error is stored without the fields that are not data', (t) => {
+  const data = { status: 500, issues: [{ path: ['name'] }] };
+  const handles = { retry() {}, response: new Response(''), request: { socket: new Socket() } };
+  const error = Object.assign(new Error('failed'), handles, data);
+
+  for (const value of [error, applyToJson(error, Infinity)])
+    t.deepEqual({ ...copied(value) }, data);
+});
+
+test('a RaftError is stored with its code and details', (t) => {
+  const error = t.throws(() => codecs.balsa.encode(Symbol()));
+
+  t.like(copied(error), {
+    name: 'RaftError',
+    message: error.message,
+    code,
+    details: error.details,
+  });
 });
 
 test('a rejection names the path, in every kind of container', (t) => {

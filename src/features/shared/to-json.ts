@@ -19,7 +19,7 @@ import {
 import { kindOf, type ObjectKind } from '../../protocol/encoding/kind.js';
 import { errorOf, setHidden, setProperty } from '../../protocol/encoding/parts.js';
 import { errorNames } from '../../protocol/encoding/structured-format.js';
-import { hiddenFieldsOf } from '../../protocol/encoding/structured-writer.js';
+import { dataFieldsOf, hiddenFieldsOf } from '../../protocol/encoding/structured-writer.js';
 import {
   checkValueSize,
   mapKey,
@@ -178,7 +178,8 @@ class Copier {
       setHidden(copy, key, this.#convertChild(error, key, Reflect.get(error, key)));
     }
     setHidden(copy, 'stack', stack);
-    return this.#copyProperties(error, copy, Object.keys(error));
+    const fields = this.#resultDepth > 0 ? Object.keys(error) : dataFieldsOf(error, this.#bytesMax);
+    return this.#copyProperties(error, copy, fields);
   }
 
   #convertChild(parent: object, key: unknown, child: unknown): unknown {

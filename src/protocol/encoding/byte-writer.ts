@@ -39,7 +39,8 @@ export class ByteWriter {
     spare = undefined;
     out.at = 0;
     out.hasHugePart = false;
-    if (out.areBuffers.length > 0) out.areBuffers = [];
+    // `pop` keeps the array's capacity.
+    while (out.areBuffers.length > 0) out.areBuffers.pop();
     out.limitTo(bytesMax);
     return out;
   }

@@ -50,8 +50,7 @@ export function tokensOf(source: string): string[] {
 export function declaresPrivateField(tokens: readonly string[]): boolean {
   let depth = 0;
   return tokens.some((token, at) => {
-    if ('({['.includes(token)) depth += 1;
-    else if (')}]'.includes(token)) depth -= 1;
+    depth += depthChangeOf(token);
     if (depth !== 1 || !token.startsWith('#')) return false;
     const [before = '', after = ''] = [tokens[at - 1], tokens[at + 1]];
     return !['.', 'static'].includes(before) && !['(', 'in'].includes(after);
@@ -63,7 +62,23 @@ export function declaresPrivateField(tokens: readonly string[]): boolean {
  * when they compile private fields for an older target. `code` is the tokens, joined by spaces.
  */
 export function keepsStateInWeakMap(code: string): boolean {
-  return /(?<!Reflect) \. set \( this ,|private_?(?:field_?init\w*|[gs]et\d*) \( this ,/i.test(
-    code,
-  );
+  if (/private_?(?:field_?init\w*|[gs]et\d*) \( this ,/i.test(code)) return true;
+  // `Reflect.set` and lodash's `set` take one argument more than the method of a `WeakMap`.
+  const [, ...calls] = code.split(' . set ( this , ');
+  return calls.some((rest) => isLastArgument(rest.split(' ')));
+}
+
+/** Whether the argument at the start of `tokens` is the last one of its call. */
+function isLastArgument(tokens: readonly string[]): boolean {
+  let depth = 0;
+  for (const [at, token] of tokens.entries()) {
+    depth += depthChangeOf(token);
+    if (depth < 0) break;
+    if (depth === 0 && token === ',') return tokens[at + 1] === ')';
+  }
+  return true;
+}
+
+function depthChangeOf(token: string): number {
+  return Number('({['.includes(token)) - Number(')}]'.includes(token));
 }

@@ -13,7 +13,7 @@ import { Buffer } from 'node:buffer';
 import { isDate } from 'node:util/types';
 import { tryOrUndefined } from '../../base/errors.js';
 import { declaresPrivateField, keepsStateInWeakMap, tokensOf } from './class-source.js';
-import type { ObjectKind } from './kind.js';
+import { hasKey, type ObjectKind } from './kind.js';
 import { isNative } from './platform.js';
 
 type ToJson = (this: object, key: string) => unknown;
@@ -26,7 +26,8 @@ interface ClassFacts {
   readonly code: string;
   /** Whether the code contains `this[…]`, which is how it would use a symbol as a key. */
   readonly usesComputedKeys: boolean;
-  readonly hasGetters: boolean;
+  /** Whether a getter gets its result from somewhere other than the instance's properties. */
+  readonly hasOpaqueGetters: boolean;
   /** The getters that pass `this` to other code, which may look up hidden state. */
   readonly indirectGetters: readonly Getter[];
 }
@@ -57,9 +58,11 @@ const factsByPrototype = new WeakMap<object, ClassFacts | undefined>();
 /** Returns the `toJSON` method of an object, unless the codec's copy serializes the same way. */
 export function customToJsonOf(object: object): ToJson | undefined {
   const { toJSON } = object as { toJSON?: ToJson };
-  if (typeof toJSON !== 'function') return undefined;
+  if (typeof toJSON !== 'function' || toJSON === Buffer.prototype.toJSON) return undefined;
+  const isOrdinaryDate = Object.getPrototypeOf(object) === Date.prototype;
+  if (isOrdinaryDate && toJSON === Date.prototype.toJSON) return undefined;
   // A date may come from another realm, or its subclass may only override `toISOString`.
-  if (Object.getPrototypeOf(object) !== Date.prototype && isDate(object)) {
+  if (!isOrdinaryDate && isDate(object)) {
     const plainDate = new Date(Date.prototype.getTime.call(object));
     return toJSON.call(object, '') === plainDate.toJSON() ? undefined : toJSON;
   }
@@ -70,7 +73,7 @@ export function customToJsonOf(object: object): ToJson | undefined {
 
 /** Throws a `TypeError` with advice if the object has a `toJSON` that the codec would ignore. */
 export function rejectToJson(object: object): void {
-  if (!('toJSON' in object) || customToJsonOf(object) === undefined) return;
+  if (customToJsonOf(object) === undefined) return;
   throw new TypeError(
     `${subjectOf(object)} has a toJSON() method, and would be stored with the fields that the ` +
       'method hides. Pass the result of toJSON(), or a plain object with the fields to store.',
@@ -85,7 +88,8 @@ export function rejectHiddenState(
 ): void {
   const prototype: object | null = Object.getPrototypeOf(object);
   if (prototype === Object.prototype && kind === 'object') return;
-  if (prototype === Array.prototype || prototype === null) return;
+  if (prototype === Array.prototype || prototype === Buffer.prototype || prototype === null) return;
+  if (prototype === Date.prototype && !hasKey(object)) return;
   const place = placeOfHiddenState(object, kind, factsOf(prototype));
   if (place === undefined) return;
   throw new TypeError(
@@ -124,20 +128,28 @@ function placeOfHiddenState(
     return 'non-enumerable properties';
   }
   if (
-    facts.usesComputedKeys &&
-    Object.getOwnPropertySymbols(object).some((key) => holdsData(object, key))
+    (facts.usesComputedKeys || visible.length === 0) &&
+    Object.getOwnPropertySymbols(object).some(
+      (key) => holdsData(object, key) && !isBrand(object, key),
+    )
   ) {
     return 'symbol-keyed properties';
   }
   const isBehindGetters =
     visible.length === 0
-      ? facts.hasGetters
+      ? facts.hasOpaqueGetters
       : facts.indirectGetters.some((getter) => needsOriginal(getter, object));
   return isBehindGetters ? 'the getters of its class' : undefined;
 }
 
 function holdsData(object: object, key: string | symbol): boolean {
   return typeof Object.getOwnPropertyDescriptor(object, key)?.value !== 'function';
+}
+
+/** Whether a property only marks the kind of an object, as Immer's `[immerable] = true` does. */
+function isBrand(object: object, key: symbol): boolean {
+  if (key === Symbol.toStringTag) return true;
+  return Symbol.keyFor(key) !== undefined && Reflect.get(object, key) === true;
 }
 
 /** Whether a getter has a result for the object, but none for a copy of its visible properties. */
@@ -167,9 +179,9 @@ function inspectClass(prototype: object): ClassFacts | undefined {
   if (isClass && (isNative(maker) || platformBases.includes(maker.name))) return undefined;
   const parent: object | null = Object.getPrototypeOf(prototype);
   const base = parent === null ? undefined : factsOf(parent);
-  const members = Reflect.ownKeys(prototype).map(
-    (key) => Object.getOwnPropertyDescriptor(prototype, key) as PropertyDescriptor,
-  );
+  const members = Reflect.ownKeys(prototype)
+    .filter((key) => key !== Symbol.toStringTag)
+    .map((key) => Object.getOwnPropertyDescriptor(prototype, key) as PropertyDescriptor);
   const getters = members.flatMap(({ get }) => get ?? []);
   const functions = members
     .flatMap(({ value, get, set }) => [value, get, set])
@@ -181,12 +193,17 @@ function inspectClass(prototype: object): ClassFacts | undefined {
     hasPrivateFields: hasOwnFields || base?.hasPrivateFields === true,
     code: code + (base?.code ?? ''),
     usesComputedKeys: code.includes('this [') || base?.usesComputedKeys === true,
-    hasGetters: getters.length > 0 || base?.hasGetters === true,
-    indirectGetters: [
-      ...getters.filter((getter) => / this [,)]/.test(codeOf(getter))),
-      ...(base?.indirectGetters ?? []),
-    ],
+    hasOpaqueGetters: getters.some(isOpaque) || base?.hasOpaqueGetters === true,
+    indirectGetters: [...getters.filter(passesThis), ...(base?.indirectGetters ?? [])],
   };
+}
+
+function passesThis(getter: Getter): boolean {
+  return / this [,)]/.test(codeOf(getter));
+}
+
+function isOpaque(getter: Getter): boolean {
+  return passesThis(getter) || !codeOf(getter).includes(' this ');
 }
 
 function sourceOf(member: unknown): string {

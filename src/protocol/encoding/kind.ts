@@ -31,13 +31,14 @@ export function kindOf(value: object): ObjectKind {
   if (types.isProxy(value)) throw new TypeError('a Proxy cannot be copied');
   if (Array.isArray(value)) return 'array';
   const prototype = Object.getPrototypeOf(value);
-  const tag = tagOf.call(value);
   // A fast path for plain objects, because each `types` check is a call into C++.
-  if (prototype === Object.prototype && tag === '[object Object]' && hasKey(value)) return 'object';
+  if (prototype === Object.prototype && tagOf.call(value) === '[object Object]' && hasKey(value))
+    return 'object';
   if (ArrayBuffer.isView(value)) return 'view';
   if (types.isDate(value)) return 'date';
   if (types.isMap(value)) return 'map';
   if (types.isSet(value)) return 'set';
+  const tag = tagOf.call(value);
   // Check this before `isNativeError`: since Node.js 22, a DOMException is also a native error, but
   // has no own `message` property.
   if (
@@ -63,7 +64,7 @@ function extendsDomException(prototype: object | null): boolean {
   return false;
 }
 
-function hasKey(value: object): boolean {
+export function hasKey(value: object): boolean {
   for (const _ in value) return true;
   return false;
 }

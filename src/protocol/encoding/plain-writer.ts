@@ -21,6 +21,8 @@ import { isDense, kindOf } from './kind.js';
 import type { EncodingRules } from './rules.js';
 
 const plainLevelsMax = 64;
+/** Up to this many objects, searching a list is faster than building a `Set`. */
+const listedObjectsMax = 64;
 const int64Min = -(2n ** 63n);
 const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
@@ -30,13 +32,22 @@ const uint64Max = 2n ** 64n - 1n;
  * Throws the same errors as `kindOf` and `rules.check`.
  */
 export function writePlain(out: ByteWriter, value: unknown, rules: EncodingRules): boolean {
-  return writePart(out, value, { rules, seen: undefined }, 1);
+  return writePart(out, value, { rules, seen: [] }, 1);
 }
 
 interface Walk {
   readonly rules: EncodingRules;
-  /** The objects that have been written. A primitive value needs no set. */
-  seen: Set<object> | undefined;
+  /** The objects that have been written. */
+  seen: object[] | Set<object>;
+}
+
+/** Records an object, and returns false if it has been recorded before. */
+function isFirstVisit(walk: Walk, value: object): boolean {
+  const { seen } = walk;
+  if (!Array.isArray(seen)) return seen.size < seen.add(value).size;
+  if (seen.includes(value)) return false;
+  if (seen.push(value) > listedObjectsMax) walk.seen = new Set(seen);
+  return true;
 }
 
 function writePart(out: ByteWriter, value: unknown, walk: Walk, level: number): boolean {
@@ -70,10 +81,7 @@ function writePart(out: ByteWriter, value: unknown, walk: Walk, level: number): 
 }
 
 function writeObject(out: ByteWriter, value: object, walk: Walk, level: number): boolean {
-  walk.seen ??= new Set();
-  const { seen } = walk;
-  const { size } = seen;
-  if (level > plainLevelsMax || seen.add(value).size === size) return false;
+  if (level > plainLevelsMax || !isFirstVisit(walk, value)) return false;
   const kind = kindOf(value);
   walk.rules.check(value, kind);
   switch (kind) {

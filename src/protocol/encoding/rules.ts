@@ -1,4 +1,5 @@
 /** The sets of rules by which the `balsa` codec encodes a value. */
+import { RaftError } from '../../base/errors.js';
 import { rejectHiddenState, rejectToJson } from './hidden-state.js';
 import type { ObjectKind } from './kind.js';
 
@@ -15,6 +16,8 @@ export const userRulesFormat = 8;
 /** For the application's values, which must come back as they were given or be rejected. */
 export const userRules: EncodingRules = {
   check(object, kind) {
+    // The `toJSON` and the private field of balsa's own errors hide no data.
+    if (kind === 'error' && object instanceof RaftError) return;
     rejectToJson(object);
     rejectHiddenState(object, kind);
   },

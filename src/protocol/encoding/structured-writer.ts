@@ -13,12 +13,12 @@ import * as types from 'node:util/types';
 import { isRaftError } from '../../base/errors.js';
 import { keysOfArray } from './array-keys.js';
 import { levelsMax } from './byte-reader.js';
-import type { ByteWriter } from './byte-writer.js';
+import { ByteWriter } from './byte-writer.js';
 import { bytesOfView, hasElements, kindOf, type ObjectKind, viewNameOf } from './kind.js';
 import { Pattern } from './parts.js';
-import type { EncodingRules } from './rules.js';
+import { type EncodingRules, format7Rules } from './rules.js';
 import { errorNames, mark, viewNames } from './structured-format.js';
-import { mapKey, notCloneable, type PathStep } from './value-errors.js';
+import { anyValueBytesMax, mapKey, notCloneable, type PathStep } from './value-errors.js';
 
 export class StructuredWriter {
   /** Becomes false once the value is found to contain something that plain data cannot. */
@@ -141,7 +141,7 @@ export class StructuredWriter {
   #error(error: Error, kind: 'error' | 'domException'): void {
     const { isFormat8 } = this.#rules;
     const hidden = isFormat8 ? hiddenFieldsOf(error, kind) : [];
-    const visible = isFormat8 ? Object.keys(error) : [];
+    const visible = isFormat8 ? dataFieldsOf(error, this.#out.bytesMax) : [];
     if (hidden.length + visible.length === 0) {
       this.#bareError(error, kind);
       return;
@@ -183,6 +183,24 @@ export class StructuredWriter {
 type Properties = [keys: string[], parts: unknown[]];
 
 const plainKinds: readonly ObjectKind[] = ['object', 'array', 'date', 'view'];
+
+/**
+ * Returns the names of the enumerable properties of an error that hold data. Libraries also attach
+ * functions, sockets and responses to their errors, which must not keep the error from being stored.
+ */
+export function dataFieldsOf(error: Error, bytesMax: number): string[] {
+  return Object.keys(error).filter((key) => {
+    const out = ByteWriter.take(Math.min(bytesMax, anyValueBytesMax));
+    try {
+      new StructuredWriter(out, format7Rules).write(Reflect.get(error, key));
+      return true;
+    } catch (cause) {
+      return isRaftError(cause, 'RAFT_VALUE_TOO_LARGE');
+    } finally {
+      out.release();
+    }
+  });
+}
 
 /**
  * Returns the names of the properties that describe an error, but are neither enumerable nor

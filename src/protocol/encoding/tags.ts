@@ -34,13 +34,20 @@ export const tagErrorFields = 8;
 const tagBuffers = 16;
 export const tagBuffer: number = tagBuffers + tagBytes;
 
-const bufferTags: readonly number[] = [0, tagBytes, tagPlain, tagStructured, tagErrorFields].map(
-  (tag) => tagBuffers + tag,
-);
+function isBufferTag(byte: number): boolean {
+  const tag = byte - tagBuffers;
+  return (
+    tag === 0 ||
+    tag === tagBytes ||
+    tag === tagPlain ||
+    tag === tagStructured ||
+    tag === tagErrorFields
+  );
+}
 
 /** Whether a value in the `balsa` encoding can begin with this byte. */
 export function isValueTag(byte = 0): boolean {
-  return (byte >= tagAscii && byte <= tagErrorFields) || bufferTags.includes(byte);
+  return (byte >= tagAscii && byte <= tagErrorFields) || isBufferTag(byte);
 }
 
 /** Whether a value with this tag is unreadable for the releases before data format 8. */
@@ -72,7 +79,7 @@ export function markBuffers(out: ByteWriter): void {
 /** Reads the start of a value, tells `source` which byte arrays are Buffers, and returns tag 1 to 8. */
 export function readTag(source: ByteReader): number {
   const tag = source.uint8();
-  if (tag < tagBuffers || !bufferTags.includes(tag)) return tag;
+  if (!isBufferTag(tag)) return tag;
   source.buffers = tag === tagBuffers ? source.copy(source.varint()) : 'all';
   return tag === tagBuffers ? source.uint8() : tag - tagBuffers;
 }
@@ -82,7 +89,7 @@ export function readTag(source: ByteReader): number {
  * `encoded` itself if it has no Buffers, or is malformed.
  */
 export function withoutBufferMarks(encoded: Uint8Array): Uint8Array {
-  if (!bufferTags.includes(encoded[0] as number)) return encoded;
+  if (!isBufferTag(encoded[0] as number)) return encoded;
   const source = new ByteReader(bufferOf(encoded), 0, encoded.length);
   const tag = tryOrUndefined(() => readTag(source));
   if (tag === undefined) return encoded;
