@@ -72,11 +72,11 @@ export function enclosing(): Activity[] {
  * Resolves to the running callbacks that await the calling function, innermost first. A callback
  * that has only started that function in the background is not among them.
  */
-export async function awaiting(): Promise<Activity[]> {
+export async function awaiting(trace: () => Activity[] = enclosing): Promise<Activity[]> {
   // An async function that returns a promise takes another microtask to subscribe to it.
   await undefined;
   await undefined;
-  return enclosing();
+  return trace();
 }
 
 /** Runs a callback, and lets `enclosing` find `activity` until it has finished. */

@@ -54,8 +54,10 @@ export interface OutsideWrite<Call> {
 /**
  * The ration of stack traces: up to `burst` at once, and `perMs` on average. A trace that finds a
  * callback raises the ration to `afterFind`, because that program is likely to do the same again.
+ * Fencing slows a burst of writes, so it waits `fencePauseMs` for a refill. A holder that loses its
+ * lock by freezing has waited longer than that.
  */
-const traces = { burst: 256, perMs: 4, afterFind: 65_536 } as const;
+const traces = { burst: 256, perMs: 4, afterFind: 65_536, fencePauseMs: 250 } as const;
 
 /** The number of keys in each of the two generations of recorded reads. */
 const generationKeys = 32_768;
@@ -64,6 +66,8 @@ const generationKeys = 32_768;
 const featureKey = /^balsa-(queue|cache)\//;
 
 const writeAdvice = 'Use tx.set(), tx.delete() or tx.increment()';
+
+const noTrace = (): Activity[] => [];
 
 export class OutsideCalls implements WriteGate {
   readonly nesting: Nesting = new Nesting();
@@ -144,6 +148,7 @@ export class OutsideCalls implements WriteGate {
       lost = 1;
       locks.lost += 1;
     });
+    this.#refill(0);
     locks.running += 1;
     try {
       return await runAs({ kind: 'lock', client: this.#parts.client, id, lock }, code, undefined);
@@ -225,13 +230,16 @@ export class OutsideCalls implements WriteGate {
 
   /** Calls `send` after the writes that are being held, which preserves the order of the calls. */
   inOrder<T>(send: () => Promise<T>): Promise<T> {
-    return this.#held === 0 ? send() : this.#hold(() => send());
+    return this.#held === 0 ? send() : this.#hold(() => send(), noTrace);
   }
 
   /** Delays a write for the few microtasks that it takes to see which callbacks await it. */
-  async #hold<T>(send: (waiting: readonly Activity[]) => Promise<T>): Promise<T> {
+  async #hold<T>(
+    send: (waiting: readonly Activity[]) => Promise<T>,
+    trace = enclosing,
+  ): Promise<T> {
     this.#held += 1;
-    const waiting = await awaiting();
+    const waiting = await awaiting(trace);
     this.#held -= 1;
     return await send(waiting);
   }
@@ -250,15 +258,19 @@ export class OutsideCalls implements WriteGate {
     void inMicrotask(() => inMicrotask(forget));
   }
 
-  /** Whether the ration has a trace left. Once it is used up, it is refilled for the time passed. */
-  #hasTraces(): boolean {
-    if (this.#traces > 0) return true;
+  /** Whether the ration has a trace left. An empty one is refilled if `pauseMs` have passed. */
+  #hasTraces(pauseMs = 0): boolean {
+    if (this.#traces === 0) this.#refill(pauseMs);
+    return this.#traces > 0;
+  }
+
+  #refill(pauseMs: number): void {
     const nowMs = this.#parts.clock.nowMs();
-    const earned = Math.floor((nowMs - this.#refilledMs) * traces.perMs);
-    if (earned <= 0) return false;
-    this.#traces = Math.min(traces.burst, earned);
+    const passedMs = nowMs - this.#refilledMs;
+    const earned = Math.floor(passedMs * traces.perMs);
+    if (earned <= 0 || passedMs < pauseMs || this.#traces >= traces.burst) return;
+    this.#traces = Math.min(traces.burst, this.#traces + earned);
     this.#refilledMs = nowMs;
-    return true;
   }
 
   #mayTrace(): boolean {
@@ -267,7 +279,9 @@ export class OutsideCalls implements WriteGate {
 
   #mayFence(): boolean {
     const { running, lost } = this.#locks;
-    return running > 0 && (lost > 0 || this.#parts.isRemote || this.#hasTraces());
+    return (
+      running > 0 && (lost > 0 || this.#parts.isRemote || this.#hasTraces(traces.fencePauseMs))
+    );
   }
 
   #trace(): Activity[] {
