@@ -279,6 +279,7 @@ class CacheProgram implements Program {
       canFill: clients.storeBytesMax !== undefined,
       isFull: this.#isFull,
       hasHangingLoads: [...this.#loads].some(hangs),
+      isMixed: clients.isMixed ?? false,
     };
   }
 
