@@ -109,7 +109,7 @@ test.serial('the turns together run each job once, and each runs the fixed ones'
   );
   t.deepEqual(others.sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
-    ...['run.js 00f78ef', 'run.js bun', 'run.js deno', 'run.js node', 'run.js node'],
+    ...['run.js f4595cf', 'run.js bun', 'run.js deno', 'run.js node', 'run.js node'],
   ]);
 });
 
@@ -171,7 +171,7 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short', 'knip'],
     ...['npm cit', 'npm start'],
     ...['arm64', 'bun', 'deno', 'node', 'node', 'wine'].map((name) => `platforms/run.js ${name}`),
-    ...['releases/run.js 00f78ef', 'test:slow', 'tests/run.js 00f78ef'],
+    ...['releases/run.js f4595cf', 'test:slow', 'tests/run.js f4595cf'],
   ]);
 });
 

@@ -10,8 +10,8 @@ export const everyRun = ['quick', 'slow', 'checks', 'programs', 'seeds', 'mutant
 /** These jobs of every run are samples of the long jobs, so the release check leaves them out. */
 export const samples = ['seeds', 'mutants'];
 
-/** The releases whose processes can share a store with ours: 0.2.0 to 0.6.0. */
-const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013', '00f78ef'];
+/** The releases whose processes can share a store with ours: 0.2.0 to 0.7.0. */
+const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013', '00f78ef', 'f4595cf'];
 const previousRelease = sharingReleases.at(-1);
 
 /** These jobs are in no part, because they use an emulator or build an earlier release. */

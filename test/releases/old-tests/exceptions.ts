@@ -1,111 +1,126 @@
 /**
- * The titles of the last release's tests that cannot pass in a later one, by the reason. Only what
- * the promise excludes is a reason (docs/compatibility.md). Empty the lists after each release.
+ * What the last release's tests need in order to pass in a later one. Only what the promise
+ * excludes is a reason (docs/compatibility.md). Empty the three lists after each release.
  */
+import { elsewhere } from '../../support/elsewhere.js';
+
+/** The replacements in each compiled file. A file is named below test/, without its extension. */
+type Edits = Record<string, Record<string, string>>;
+
+/** Turns each call into that of a concurrent caller, which the test only pretends to be. */
+const concurrent = (...calls: string[]): Record<string, string> =>
+  Object.fromEntries(calls.map((call) => [`await ${call}`, `await (${elsewhere})(() => ${call})`]));
+
+/** The changelog's upgrade steps, applied to the old tests so that these still run. */
+export const upgradeSteps: Record<string, Edits> = {
+  "adapters that share the default namespace on purpose pass namespace: 'default'": {
+    'features/adapters/bounded.both.test': {
+      'balsaDriver({ store, bytesMax': "balsaDriver({ store, namespace: 'default', bytesMax",
+    },
+    'features/adapters/calls': {
+      'RateLimitStore(store, {': "RateLimitStore(store, { namespace: 'default',",
+      'balsaDriver({': "balsaDriver({ namespace: 'default',",
+      'BalsaLevel(store, {': "BalsaLevel(store, { namespace: 'default',",
+    },
+    'features/adapters/express-rate-limit.both.test': {
+      'hourMs, namespace) {': "hourMs, namespace = 'default') {",
+    },
+    'features/adapters/level.both.test': {
+      'BalsaLevel(store)': "BalsaLevel(store, { namespace: 'default' })",
+      'BalsaLevel(store, binary)': "BalsaLevel(store, { namespace: 'default', ...binary })",
+      '{ splitBatches: true }': "{ namespace: 'default', splitBatches: true }",
+    },
+  },
+  'an option that protects data is omitted instead of being undefined': {
+    'api/suite/once': {
+      '{ once }': '{ ...(once !== undefined && { once }) }',
+      '{ once, ': '{ ...(once !== undefined && { once }), ',
+    },
+    'cluster/machines/submit.test': {
+      "'a'].map((once) => cluster.submit(0, { once }))":
+        "'a'].map((once) => cluster.submit(0, once && { once }))",
+    },
+    'cluster/machines/synchronous.test': { 'submit(1, { once })': 'submit(1, once && { once })' },
+  },
+  'the retry of a submit has the same command as the first call': {
+    'cluster/machines/submit.test': {
+      "submit(9, { once: 'a' })": "submit(0, { once: 'a' })",
+      'restored.submit(0, { once })': 'restored.submit(chars, { once })',
+      'submit(0, options)': "submit('no', options)",
+      'of [4_096, 0]': 'of [4_096, 4_096]',
+      "submit(0, { once: '3' })": "submit(500_000, { once: '3' })",
+      "submit(0, { once: '7' })": "submit(4_000, { once: '7' })",
+    },
+  },
+  "delete({}) becomes delete({ prefix: '' })": {
+    'api/suite/ranges': {
+      '{ deleted } = await store.delete(range)':
+        "{ deleted } = await store.delete(JSON.stringify(range) === '{}' ? { prefix: '' } : range)",
+    },
+  },
+  'a callback no longer awaits a write outside its transaction, or the lock that it holds': {
+    'api/suite/fences': concurrent("other.lock('l')"),
+    'api/suite/transaction-ranges': concurrent(
+      'interference(other)',
+      "other.atomic().set('j', 2).set('k/a', 2).delete('k/f').set('l', 2).commit()",
+    ),
+    'api/suite/transaction-writes': concurrent(
+      'other.increment(key, 10)',
+      "other.atomic().set('kind', 'text').set('a', 'a').commit()",
+    ),
+    'api/suite/transactions': {
+      ...concurrent("other.set('a', 2)", "other.set('x', 2)"),
+      ...concurrent("other.delete('b')", "other.delete('c')"),
+      'await other.setMany([': `await ((pairs) => (${elsewhere})(() => other.setMany(pairs)))([`,
+    },
+  },
+  "a store in memory is opened with ':memory:' instead of undefined": {
+    'cluster/machines/versions.both.test': { 'open(undefined,': "open(':memory:'," },
+  },
+  'data directories have format 8, and receipts for their state machines': {
+    'releases/newer-files.test': {
+      'format: 8,': 'format: 9,',
+      'withVersion(bytes, 8)': 'withVersion(bytes, 9)',
+      'fill(10, 8, 9)': 'fill(30, 8, 9)',
+      'fill(8, 8, 9)': 'fill(9, 8, 9)',
+    },
+    'releases/stored-files.both.test': {
+      ', 7, file)': ', 8, file)',
+      '/\\.snapshot$|': '/\\.(snapshot|receipts)$|',
+    },
+  },
+  "a new store's first write no longer has revision 2": {
+    'cli/store/closed.both.test': {
+      "stdout: '2\\n', stderr": 'stdout: set.stdout.match(/^\\d{15,}\\n$/)?.[0], stderr',
+    },
+  },
+};
+
+/** The titles of the tests that check the very behavior that has changed, by the reason. */
 export const exceptions: Record<string, string[]> = {
-  'a wrong result: a cache ignored `toJSON` and warned about it, and now stores its result': [
-    'a toJSON that belongs to no class is named when it is lost',
+  'lost data: delete({}) deleted every key, and is now rejected': [
+    '*delete({}) deletes all keys, and warns once*',
   ],
-  'a wrong result: a follower that woke up started an election before its timeout had passed': [
-    'the sleep of a follower counts as a tick less than a heartbeat interval of its timeout',
+  'lost data: openStore(undefined) ran in memory, and is now rejected': [
+    'the program that opens a store runs without an etcd @slow',
+    'without a variable the program keeps its data in the process @slow',
   ],
-  'a wrong result: a heartbeat response proves no loss, so resending on it saturated slow links': [
-    'an answered heartbeat with a full window lets one empty probe through (etcd)',
-    'pitfall 26: a part that was lost is sent again, and not before its time',
+  'a wrong result: a wiped store reused its revisions, and these records contain small ones': [
+    'each write leaves the record that release 0.3.0 leaves',
   ],
-  'the same correction: these transcripts list each message, and retries leave with a heartbeat': [
-    'transcript: deposed leader rejoins',
-    'transcript: figure 8',
-    'transcript: leader removes itself',
-    'transcript: snapshot after compaction',
-    'transcript: snapshot carries members',
-    'transcript: snapshot part lost',
-    'transcript: uncommitted change undone',
-    'transcript: voter replaced',
-    'transcript: window full',
+  "a leak: the store rejects an object with toJSON, such as the probe of the old 'traitsOf'": [
+    'without info, the default sizes and the operations of etcd are assumed',
+  ],
+  'rewritten history: a replay by changed code was only warned of, and is now checked': [
+    'a first version replays the commands before it, with a warning @slow',
+  ],
+  'a wrong result: a failed write could land late, so the store now settles it while it can': [
+    'after idempotency keys end, writes go on and settle does not guess*',
   ],
 };
 
 /**
  * Today's wording for the texts that `wording.ts` cannot recognize as messages, usually because an
- * old test searches for them itself. The keys are test files. Empty this after each release, too.
+ * old test searches for them itself. The keys are test files, without `.test`.
  */
-export const searchedTexts: Record<string, Record<string, string>> = {
-  'actor/crash-warnings': {
-    'the actor a has crashed': 'Actor a crashed',
-    'the actor b has crashed': 'Actor b crashed',
-  },
-  'cache/simulate.both': {
-    "getOrLoad '/', { tags: [ 'price' ] }": "getOrLoad('/', { tags: [ 'price' ] })",
-    "get 'price'": "get('price')",
-    "invalidate 'price', { tx: '…' }": "invalidate('price', { tx: '…' })",
-    "transaction [set 'price', 2]": "transaction() [set('price', 2)]",
-    "pages.get '/'": "pages.get('/')",
-    "'pages.stats'": "'pages.stats()'",
-    "'pages.clear'": "'pages.clear()'",
-  },
-  'cli/directories/snapshot.both': {
-    'other has the state of .*backup: \\d+ bytes, 5 nodes':
-      'Restored .*backup to .*other \\(\\d+ bytes, 5 nodes\\)\\.',
-  },
-  // In the list of transcripts, a description now follows each name.
-  'cli/explain': { ".stdout.trim().split('\\n')": '.stdout.match(/^\\S+/gm)' },
-  'cli/start.both': {
-    "told('writes')": "told('resumed')",
-    "'back', 'cut off', 'healed', 'agreed'": "'restarted', 'isolated', 'healed', 'converged'",
-    'all are there': 'all present',
-  },
-  'cli/store/closed.both': {
-    'holds no cluster': 'does not contain a cluster',
-    '}, which $': '} $',
-  },
-  'cli/store/queue.both': { '1 to 256 bytes': 'limit is 256', '1 to 128 bytes': 'limit is 128' },
-  'cluster/faults/named-clients.both': { 'cut this client off': 'disconnected this client' },
-  'lab/check/alike-keys': {
-    ': U+0065 and U+00E9, in two forms of Unicode':
-      ' (U+0065 vs. U+00E9) because they use different Unicode normalization forms.',
-    ': U+0430 and U+0061': ' (U+0430 vs. U+0061).',
-    ': U+200B and the end': ' (U+200B vs. end of text).',
-    ': U+0032 and U+0031': ' (U+0032 vs. U+0031).',
-    "'(line 1)'": `"on line 1. Both events must have the same 'op' and 'key'."`,
-  },
-  'lab/check/history-page': {
-    'there is no place for it; in the order that the dots show':
-      'cannot be linearized: after the operations marked with dots,',
-    'during crash': 'active faults: crash',
-    'The cluster: ': 'Cluster events: ',
-    'takes effect as number 2 of 2': 'position 2 of 2 in the linearization',
-    'takes effect as number 3 of 3': 'position 3 of 3 in the linearization',
-    "'the value is 2'": "'value: 2'",
-    "'the value 1 ": "'value: 1 ",
-    'What was not placed': 'Go to where the check stopped',
-    "'not placed'": "'undecided'",
-    'An empty history': 'Empty history',
-  },
-  'lab/test/failures.both': {
-    "set 'key', { text: '</script>' }": "set('key', { text: '</script>' })",
-    "increment 'n': ": "increment('n'): ",
-    "get 'n': ": "get('n'): ",
-  },
-  'lab/test/features.both': {
-    "schedule 'digest', '0 3 1 1 *'": "schedule('digest', '0 3 1 1 *')",
-    "mails.add { to: 'ann' }": "mails.add({ to: 'ann' }",
-    'attemptsMax: 1 }"': 'attemptsMax: 1 })"',
-    "transaction [set 'order', 7]": "transaction() [set('order', 7)]",
-    "mails.retry 'm'": "mails.retry('m')",
-    "job.finish [set 'sent', 1]": "job.finish() [set('sent', 1)]",
-    'attempt 1 of 1 ends': 'attempt 1 of 1 completes',
-    "'worker.close'": "'worker.close()'",
-    "'listQueues'": "'listQueues()'",
-  },
-  'lab/test/machines/machines.both': {
-    "split('\\n  ').slice(1, 3)": "split('\\n  ').slice(2, 4)",
-    'A new instance restores the snapshot from':
-      'The second instance was recreated and restored a snapshot that the first took',
-    'Then a further apply': 'Then, on the second instance, an additional apply',
-    'returns 1; otherwise it returns 2': 'returned 1, but should have returned 2',
-  },
-  'lab/test/noted-repeats': { 'repeat, nothing changed': 'duplicate, nothing changed' },
-  'queue/attempts.both': { 'this worker no longer has the job': 'This worker no longer owns job' },
-  'raft/membership/recovery': { 'must have a configuration': "must have a 'configuration'" },
-};
+export const searchedTexts: Edits = {};

@@ -2,7 +2,8 @@
  * Runs the tests of public names that a release has, against the package of this checkout:
  * node dist/test/releases/old-tests/run.js COMMIT [FOLDER...]
  *
- * They are the tests of its `npm test`. They check everything except the wording of messages.
+ * They are the tests of its `npm test`. They check everything except the wording of messages,
+ * after the changelog's upgrade steps have been applied to them (`exceptions.ts`).
  */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -10,10 +11,12 @@ import { join } from 'node:path';
 import { buildRelease } from '../checkout.js';
 import { exceptions } from './exceptions.js';
 import { redirectTests } from './redirect.js';
+import { upgradeTests } from './upgrade.js';
 import { ignoreWordingIn } from './wording.js';
 
 const [commit, ...folders] = process.argv.slice(2);
 const older = buildRelease(commit);
+upgradeTests(older);
 ignoreWordingIn(older);
 const files = (await redirectTests(older))
   .filter((file) => !file.includes('.soak.'))

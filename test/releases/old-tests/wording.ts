@@ -10,17 +10,12 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { filesIn, root } from '../../package/project.js';
 import { searchedTexts } from './exceptions.js';
+import { replaceTexts } from './upgrade.js';
 
 /** Changes the built checkout `older`, while it still has its own package. */
 export function ignoreWordingIn(older: string): void {
   for (const [file, pairs] of Object.entries(searchedTexts)) {
-    const path = join(older, 'dist/test', `${file}.test.js`);
-    let text = readFileSync(path, 'utf8');
-    for (const [old, current] of Object.entries(pairs)) {
-      if (!text.includes(old)) throw new Error(`${file} does not contain ${old}`);
-      text = text.replaceAll(old, current);
-    }
-    writeFileSync(path, text);
+    replaceTexts(older, `${file}.test`, pairs);
   }
   const old = phrasesOfPackage(older).join('\n');
   const phrases = phrasesOfPackage(root).filter((phrase) => !old.includes(phrase));
