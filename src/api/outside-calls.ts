@@ -208,7 +208,7 @@ export class OutsideCalls implements WriteGate {
     return this.#hold((waiting) => {
       if (mayRefuse && this.#runIn(waiting)) throw writeRefused(writeAdvice);
       const lock = mayFence ? this.#locksIn(waiting) : [];
-      const guards = operations.filter(({ kind }) => !isWrite(kind)).length + lock.length;
+      const guards = operations.filter((one) => isGuard(one, this.#parts)).length + lock.length;
       return send(
         lock.length > 0 && guards <= this.#parts.operationsMax ? { ...call, lock } : call,
       );
@@ -328,8 +328,10 @@ function hasUsed({ reads, writes, joined }: RunningTransaction, key: string): bo
   return reads.has(key) || writes.has(key) || joined.has(key);
 }
 
-function isWrite(kind: StoreOperation['kind']): boolean {
-  return kind === 'set' || kind === 'delete' || kind === 'increment';
+/** Whether an operation counts as a check. On etcd, so does a write that depends on its key. */
+function isGuard(one: StoreOperation, { isRemote }: OutsideParts): boolean {
+  if (one.kind === 'set') return isRemote && one.keepTtl === true;
+  return one.kind === 'increment' ? isRemote : one.kind !== 'delete';
 }
 
 /** Returns `undefined` for an invalid key, which the method itself rejects. */

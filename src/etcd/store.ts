@@ -116,7 +116,7 @@ export class EtcdStore extends StoreMethods {
     options: ResolvedEtcdOptions,
   ) {
     // `limitClock` is the clock for timeouts. It stops while the process is frozen.
-    const { clock, limitClock } = environment;
+    const { clock, limitClock, network } = environment;
     const connection = new Connection(environment, addresses, options);
     const { codec, requestTimeoutMs, retry, exactlyOnce, valueBytesMax } = options;
     const share = options.callBudget && new BudgetShare(options.callBudget, 'writes');
@@ -135,7 +135,12 @@ export class EtcdStore extends StoreMethods {
       outstanding: new OutstandingBytes(options.outstandingBytesMax, share),
       operationsMax: keysMax,
       keysMax,
-      storeId: JSON.stringify([addresses.toSorted(), options.prefix, options.separateLocks]),
+      storeId: JSON.stringify([
+        network,
+        addresses.toSorted(),
+        options.prefix,
+        options.separateLocks,
+      ]),
     });
     this.#reads = retry || share ? new CallQueue({ ...this.common, clock: limitClock }) : undefined;
     this.#connection = connection;

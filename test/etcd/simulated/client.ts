@@ -59,6 +59,7 @@ export class SimulatedClient {
       limitClock: clock,
       wallOffsetMs: () => wallOriginMs + this.skewMs,
       limits,
+      network: etcd.network,
       seen: new Map(),
       dialerOf: (address, { answerBytesMax }) => ({
         dial: () => new SimulatedChannel(this, this.#members.get(address), answerBytesMax),

@@ -64,6 +64,9 @@ const writes: readonly MethodName[] = ['compact', 'leaseGrant', 'leaseRevoke'];
 const noLeader = (): object => refusal(14, 'no leader');
 
 export class SimulatedEtcd {
+  static #networks = 0;
+  /** Unique in this process, so that a lock that one run leaves held can't affect the next. */
+  readonly network = SimulatedEtcd.#networks++;
   readonly clock: Clock;
   readonly keys: Keys;
   readonly leases: Leases;

@@ -1,0 +1,36 @@
+/** `withLock` on the simulated etcd: writes at etcd's limit, and callbacks that never finish. */
+import test from 'ava';
+import { DrivenEtcd } from './simulated/driven.js';
+
+test.serial('a callback that never finished does not affect a later simulation', async (t) => {
+  const timersOfLock = async (): Promise<number[]> => {
+    const etcd = new DrivenEtcd();
+    const client = etcd.client();
+    const delaysMs = [];
+    const setTimer = (delayMs, ...rest) => {
+      delaysMs.push(delayMs);
+      return etcd.clock.setTimer(delayMs, ...rest);
+    };
+    const limitClock = { nowMs: () => etcd.clock.nowMs(), setTimer };
+    Object.assign(client.environment, { limitClock });
+    const store = client.store();
+    await etcd.until(
+      new Promise((held) => void store.withLock('l', () => new Promise(() => held(undefined)))),
+    );
+    return delaysMs;
+  };
+
+  t.deepEqual(await timersOfLock(), await timersOfLock());
+});
+
+test.serial('a write that needs all 128 comparisons also works inside withLock', async (t) => {
+  const etcd = new DrivenEtcd();
+  const store = etcd.client().store();
+  const entries = Array.from({ length: 128 }, (_, at): [string, number] => [`k${at}`, at]);
+  const keep = () => store.setMany(entries, { keepTtl: true });
+  const add = () => entries.reduce((write, [key]) => write.increment(key), store.atomic()).commit();
+
+  for (const write of [keep, add]) {
+    t.true((await etcd.until(store.withLock('m', async () => await write()))).succeeded);
+  }
+});
