@@ -77,16 +77,11 @@ export class Writer {
     const { connection, space, idempotencyKeys } = this.#parts;
     const [only] = operations.length === 1 ? operations : [];
     return withAttempts(async (attempts) => {
-      if (
-        only?.kind === 'set' &&
-        !only.ttlMs &&
-        !only.leaseId &&
-        !only.keepTtl &&
-        idempotencyKeys.isPlain(space.toEtcdKey(only.key))
-      ) {
+      const isPut = only?.kind === 'set' && !only.ttlMs && !only.leaseId && !only.keepTtl;
+      const put = isPut && { key: space.toEtcdKey(only.key), value: only.value };
+      if (put && idempotencyKeys.isPlain(put.key)) {
         // Fast path for a plain put, the most common write. The general path costs the client a
         // third more.
-        const put = { key: space.toEtcdKey(only.key), value: only.value };
         const { header } = await connection.call('put', put, call, attempts);
         const revision = header?.revision ?? 0;
         return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
