@@ -149,6 +149,60 @@ onEtcd('a client whose clock is an hour ahead deletes nothing by reading', async
   t.is(await store.count(), 2);
 });
 
+onEtcd('a client whose clock is far ahead leaves a short lease alone', async (t, stage) => {
+  const { etcd, store } = stage;
+  const ahead = Object.assign(etcd.client(), { skewMs: 3_600_000 }).store();
+  await store.set('a', 1, { ttlMs: 3_000 });
+
+  t.deepEqual([await ahead.get('a'), await store.get('a')], [undefined, 1]);
+});
+
+onEtcd('a scan does not ask about each lease that expired long ago', async (t, stage) => {
+  const { etcd, store, pass } = stage;
+  for (const [key, at] of entriesOf(20)) await store.set(key, at, { ttlMs: 600_000 + 1_000 * at });
+  await pass(590_000);
+  etcd.leases.restart();
+  await pass(300_000);
+  const methods = [];
+  etcd.before = (method) => void methods.push(method);
+
+  t.is(await store.count(), 0);
+  t.deepEqual(methods, ['range']);
+});
+
+onEtcd('steady writes with a short TTL share leases', async (t, { store, pass }) => {
+  const leases = new Set();
+  for (const [key, at] of entriesOf(160)) {
+    await store.set(key, at, { ttlMs: 100 });
+    leases.add((await store.entry(key)).leaseId);
+    await pass(1);
+  }
+
+  t.true(leases.size <= 12, `${leases.size} leases`);
+});
+
+onEtcd(
+  'a transaction finishes its scan although keys on a later page keep expiring',
+  async (t, { store, pass }) => {
+    await store.setMany(entriesOf(2, 'a'));
+    for (const [key, at] of entriesOf(100)) {
+      await store.set(key, at, minute);
+      await pass(64);
+    }
+    await pass(minute.ttlMs - 6_000);
+    let runs = 0;
+
+    await store.transaction(async (tx) => {
+      runs += 1;
+      await pass(100);
+      await all(tx.keys({}));
+    });
+
+    t.true(runs <= 3, `${runs} runs`);
+  },
+  { limits: { pageKeys: 2 } },
+);
+
 onEtcd('a stale read, and a read of an etcd without writes, omit the key', async (t, stage) => {
   const { etcd, store, pass } = stage;
   await store.set('a', 1, { ttlMs: 100 });

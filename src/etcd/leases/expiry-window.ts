@@ -25,8 +25,10 @@ export interface ExpiryWindow {
 
 /** The widths that a window can have. Their indexes are stored in lease ids. */
 export const widthsMs: readonly [number, ...number[]] = [4, 16, 64, 256];
-/** A window is at most this fraction of a TTL, unless it is the narrowest one. */
+/** A window is at most this fraction of a TTL, unless it is at most `busyWidthMsMin` wide. */
 const widthPart = 1 / 15;
+/** With narrower windows, four busy stores would grant leases faster than etcd expires them. */
+const busyWidthMsMin = 16;
 
 const firstMs = 1_704_067_200_000; // 2024-01-01
 const lastMs = firstMs + 2 ** 40 - 1;
@@ -36,7 +38,8 @@ const idsPerMs = serials * widthsMs.length;
 
 /** Returns the width of the widest window that a key with this TTL may share. */
 export function widthFor(ttlMs: number): number {
-  return widthsMs.findLast((widthMs) => widthMs <= ttlMs * widthPart) ?? widthsMs[0];
+  const widthMs = widthsMs.findLast((one) => one <= ttlMs * widthPart) ?? 0;
+  return Math.max(busyWidthMsMin, widthMs);
 }
 
 /**

@@ -33,6 +33,11 @@ import { firstDueId, windowOf } from './expiry-window.js';
  * window, because etcd grants whole seconds, and at least two.
  */
 const confirmingSeconds = 5;
+/**
+ * If a lease still exists this long after its window, etcd has restarted it or this machine's clock
+ * is wrong. Asking etcd about each such lease would only slow down every scan.
+ */
+const overdueMs = 60_000;
 
 /** Consecutive keys that were read at one revision, in either order. */
 export interface ReadKeys {
@@ -162,7 +167,9 @@ export class Expiry {
     if (this.#call.isStale) return due;
     this.#leases ??= new Map();
     const leases = this.#leases;
-    for (const { lease } of due) if (!leases.has(lease)) leases.set(lease, this.#revoke(lease));
+    for (const { lease } of due.filter((kv) => endOf(kv) + overdueMs > this.#wallMs)) {
+      if (!leases.has(lease)) leases.set(lease, this.#revoke(lease));
+    }
     const areGone = await Promise.all(due.map(({ lease }) => leases.get(lease)));
     this.hasDeleted ||= areGone.includes(true);
     return due.filter((_, at) => !areGone[at]);

@@ -59,7 +59,11 @@ export class PageReader {
   async #read(query: PageQuery, call: PageCall): Promise<Page> {
     const connection = this.#connection;
     const isLatest = query.revision === 0;
-    const atMs = query.latestAtMs ?? (isLatest ? connection.clock.nowMs() : call.beganMs);
+    // A transaction runs again if a later page has an expired key. The time for that must not
+    // advance from run to run, or a steady stream of expiries would keep it from finishing.
+    const atMs = isLatest
+      ? (query.latestAtMs ?? connection.clock.nowMs())
+      : (call.beganMs ?? query.latestAtMs);
     if (atMs === undefined) return await this.#filtered(query, call, undefined);
     // The timeout of a count applies to each of its requests.
     const remaining = query.what === 'count' ? () => call : connection.remainderOf(call);
