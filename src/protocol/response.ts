@@ -232,7 +232,10 @@ export class ResponseReader {
   count = 0;
   /** The log index of the batch, or of the state that was read. */
   index = 0;
-  /** The store's revision before the batch, or the revision that was read. */
+  /**
+   * The store's revision before the batch, or the revision that was read. A client that has settled
+   * the batch's writes advances it to the revision of the last one.
+   */
   revision = 0;
   /**
    * Whether every outcome is `ok` without a value, in which case there is no need to call `next`.

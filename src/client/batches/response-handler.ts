@@ -98,6 +98,7 @@ export class ResponseHandler {
       if (!this.#sender.expired(batch)) this.#loop.fail(batch, sessionExpired(batch));
       return;
     }
+    this.#loop.newestRevision = Math.max(this.#loop.newestRevision, reader.revision);
     if (hasRemainder(batch, reader.count)) {
       this.#loop.countCalls(-dropCompleted(batch, reader.count));
       if (batch.options.isRead) this.#sender.sendRemainder(batch);

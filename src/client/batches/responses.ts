@@ -90,6 +90,7 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
       revision += 1;
       resolve({ succeeded: true, revision, index } satisfies SetResult);
     }
+    reader.revision = revision;
     return true;
   }
   reader.next();
@@ -107,6 +108,7 @@ export function settleWrites(batch: Batch, reader: ResponseReader): boolean {
     } else settleWriteCall(batch, at, reader, revision);
     reader.next();
   }
+  reader.revision = revision;
   return true;
 }
 
