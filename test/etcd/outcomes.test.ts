@@ -315,3 +315,19 @@ withEtcd('an etcd that runs full leaves outcomes unknown, and settle finds them 
   t.deepEqual(await last.settle(), { done: false, revision: undefined });
   t.true((await store.delete({ prefix: '' })).deleted > 0);
 });
+
+withEtcd('a range delete that is aborted before its write reports its own outcome', async (t) => {
+  const { relay, store, direct } = await stage(t);
+  await direct.set('old/1', 1);
+  const lock = await store.lock('cleanup');
+  const controller = new AbortController();
+  const settle = async () => ({ done: true, revision: 1 });
+  const reason = new RaftError('RAFT_TIMEOUT', 'Another write timed out.', { ...unknown, settle });
+  void relay.next(/^(?:Range|Txn)$/, () => controller.abort(reason));
+
+  const options = { lock, signal: controller.signal };
+  const error = await t.throwsAsync<RaftError>(store.delete({ prefix: 'old/' }, options));
+
+  t.like(error, rejected);
+  t.deepEqual([await error.settle(), await direct.get('old/1')], [notDone, 1]);
+});

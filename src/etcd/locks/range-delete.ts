@@ -16,6 +16,7 @@
 
 import type { CheckedCall } from '../../api/call-options.js';
 import type { StoreOperation } from '../../api/operation.js';
+import { failureOf } from '../../api/write-outcome.js';
 import type { Connection } from '../connection/connection.js';
 import {
   type EtcdOperation,
@@ -56,7 +57,8 @@ export class RangeDelete {
     this.#writer = writer;
     this.#call = call;
     this.#remaining = connection.remainderOf(call);
-    this.#read = (request) => this.#connection.call('range', request, this.#remaining());
+    this.#read = (request) =>
+      this.#connection.call('range', request, this.#remaining()).catch(notWritten);
     const atMs = connection.clock.nowMs();
     this.#expiry = new Expiry(connection, { remaining: this.#remaining, atMs });
   }
@@ -87,7 +89,7 @@ export class RangeDelete {
    * many attempts that takes.
    */
   async runGuarded(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
-    await this.#expiry.deleteIn([span]);
+    await this.#expiry.deleteIn([span]).catch(notWritten);
     let pieces = {
       kind: 'pieces',
       spans: [span],
@@ -111,7 +113,7 @@ export class RangeDelete {
       failure: [{ range: { ...span, countOnly: true } }],
     });
     if (succeeded || responses?.[0]?.range?.count === 0) return;
-    await this.#expiry.deleteIn([span]);
+    await this.#expiry.deleteIn([span]).catch(notWritten);
     const { limits } = this.#connection;
     for (let attempts = 0; attempts < limits.strictAttemptsMax; attempts += 1) {
       const { revision, pieces } = await this.#piecesOf(span);
@@ -247,4 +249,9 @@ function deletesIn(
   return responses.flatMap(
     ({ deleteRange, txn }) => deleteRange ?? deletesIn(txn?.responses ?? []),
   );
+}
+
+/** Rethrows the error of a request that only prepares the delete, as a write that was not applied. */
+function notWritten(error: unknown): never {
+  throw failureOf(error, 'rejected');
 }
