@@ -27,6 +27,8 @@ export interface Program extends Listeners {
   mayWait(made: Made): boolean;
   /** What waits although it could go on. One that lasts must keep its words. */
   stalls(): Promise<string[]>;
+  /** The open workers, each with the name of its client. */
+  workers?(): readonly { readonly name: string }[];
   /** Nothing is left to do in this round. Returns false if the program cannot go on. */
   rest(): boolean;
   /** May add rounds without faults. Each makes these calls, and ends when they have. */
@@ -209,7 +211,8 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);
     // With tiny limits, the reads of calls and workers wait in one line. If anything is late, measure
     // that line and extend the deadline accordingly. Measure it again only if it was crowded.
-    const late = clients.hasSmallLimits && lasting.length > 0 ? history.pending : [];
+    const isLate = clients.hasSmallLimits && lasting.length > 0;
+    const late = isLate ? [...history.pending, ...(program.workers?.() ?? [])] : [];
     if (late.length > 0 && wasCrowded && lookMs >= graceEndMs) {
       const askedMs = nowMs();
       const reads = late.map(({ name }) =>

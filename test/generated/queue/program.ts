@@ -203,6 +203,10 @@ class QueueProgram implements Program {
     return [...stalls, ...unanswered.map(({ start }) => `no answer to a call of ${start.handle}`)];
   }
 
+  workers() {
+    return [...this.#workers.values()];
+  }
+
   rest(): boolean {
     const { history, clients } = this.#run;
     if (this.#upgrade.isBroken()) return false;
