@@ -82,6 +82,12 @@ export class Contents {
     return Math.max(quota.bytesMin, quota.bytesMax - keyOverheadOf(quota.keyBytes, this.records));
   }
 
+  /** Whether the keys can grow by this many bytes. Unlike `bytesMax`, it allocates no heap number. */
+  hasSpaceFor(bytes: number): boolean {
+    const wanted = this.records.countedBytes + bytes;
+    return wanted <= this.bytesMax && wanted <= stateBytesMax;
+  }
+
   /**
    * The approximate bytes of idempotency records of custom state machine commands that fit into
    * their separate allowance, and therefore do not help to fill the store.

@@ -5,7 +5,7 @@
 
 import type { BatchReader } from '../../protocol/batch-reader.js';
 import { commandFlag, op } from '../../protocol/command.js';
-import { type Contents, stateBytesMax } from '../contents.js';
+import type { Contents } from '../contents.js';
 import { leaseBytes } from './quota.js';
 
 /**
@@ -16,8 +16,7 @@ export function applyPlainSet(contents: Contents, command: BatchReader): boolean
   if (command.op !== op.set || command.has(commandFlag.hasArguments)) return false;
   const { records } = contents;
   const { keyStart, keyEnd, valueEnd } = command;
-  const wanted = records.countedBytes + valueEnd - keyStart + leaseBytes;
-  if (wanted > contents.bytesMax || wanted > stateBytesMax) return false;
+  if (!contents.hasSpaceFor(valueEnd - keyStart + leaseBytes)) return false;
   if (records.size >= contents.keysMax) return false;
   records.revision += 1;
   records.set(records.keyOf(command), command, keyStart, keyEnd, keyEnd, valueEnd, 0);
