@@ -26,11 +26,15 @@ export type ObjectKind =
 
 const tagOf = Object.prototype.toString;
 
-/** Returns the kind of an object. Throws a `TypeError` with the reason if it cannot be stored. */
-export function kindOf(value: object): ObjectKind {
+/** Returns the prototype of an object. Throws a `TypeError` for a proxy, without running its traps. */
+export function prototypeOf(value: object): object | null {
   if (types.isProxy(value)) throw new TypeError('a Proxy cannot be copied');
+  return Object.getPrototypeOf(value);
+}
+
+/** Returns the kind of an object. Throws a `TypeError` with the reason if it cannot be stored. */
+export function kindOf(value: object, prototype: object | null = prototypeOf(value)): ObjectKind {
   if (Array.isArray(value)) return 'array';
-  const prototype = Object.getPrototypeOf(value);
   // A fast path for plain objects, because each `types` check is a call into C++.
   if (prototype === Object.prototype && tagOf.call(value) === '[object Object]' && hasKey(value))
     return 'object';

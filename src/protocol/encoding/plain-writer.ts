@@ -17,7 +17,7 @@ import { isUint8Array } from 'node:util/types';
 import { writeWellFormed } from '../text.js';
 import { keysOfArray } from './array-keys.js';
 import type { ByteWriter } from './byte-writer.js';
-import { isDense, kindOf } from './kind.js';
+import { hasKey, isDense, kindOf, type ObjectKind, prototypeOf } from './kind.js';
 import type { EncodingRules } from './rules.js';
 
 const plainLevelsMax = 64;
@@ -82,8 +82,9 @@ function writePart(out: ByteWriter, value: unknown, walk: Walk, level: number): 
 
 function writeObject(out: ByteWriter, value: object, walk: Walk, level: number): boolean {
   if (level > plainLevelsMax || !isFirstVisit(walk, value)) return false;
-  const kind = kindOf(value);
-  walk.rules.check(value, kind);
+  const prototype = prototypeOf(value);
+  const kind = kindOf(value, prototype);
+  if (!isOrdinary(value, kind, prototype)) walk.rules.check(value, kind);
   switch (kind) {
     case 'object':
       return writeProperties(out, value as Record<string, unknown>, walk, level);
@@ -100,6 +101,14 @@ function writeObject(out: ByteWriter, value: object, walk: Walk, level: number):
     default:
       return false;
   }
+}
+
+/** Whether this is a plain object, array or date that no rule rejects. It saves the slower checks. */
+function isOrdinary(value: object, kind: ObjectKind, prototype: object | null): boolean {
+  const { toJSON } = value as { toJSON?: unknown };
+  if (prototype === Date.prototype) return toJSON === Date.prototype.toJSON && !hasKey(value);
+  const isPlain = prototype === Object.prototype && kind === 'object';
+  return toJSON === undefined && (isPlain || prototype === Array.prototype);
 }
 
 function writeProperties(
