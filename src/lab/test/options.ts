@@ -84,7 +84,8 @@ export interface SimulateOptions {
   readonly codec?: CodecName;
   /**
    * The module URLs of the custom state machines to run, by name. `simulate` also checks that each
-   * one is deterministic, and that its snapshots capture its whole state. Default: none.
+   * one is deterministic, and that its snapshots capture its whole state. State machines that the
+   * code under test passes when it opens a store are added automatically. Default: none.
    */
   readonly machines?: Readonly<Record<string, URL>>;
   /**

@@ -140,6 +140,8 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     });
   // Stores that the application opens get these methods too, because it may use `createCluster` and
   // then call `waitForLeader` or `status`.
-  bed.open = (thread, options, target) => extend(openSimulated(bed, thread, options, target));
+  bed.open = (thread, options, target) =>
+    bed.machines.waitIfMissing(options, thread) ??
+    extend(openSimulated(bed, thread, options, target));
   return extend(trackedStore(bed, bed.test));
 }

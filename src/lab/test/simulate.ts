@@ -10,17 +10,15 @@ import { isRaftError } from '../../base/errors.js';
 import { counted } from '../../base/format/figures.js';
 import { callback, checkOption, optionError } from '../../base/options/options.js';
 import { assertNodeJs } from '../../base/runtime/engine.js';
-import { untilAborted } from '../../base/time/call-deadline.js';
 import { mainProcess } from '../../base/time/clock.js';
-import { loadMachineFactory } from '../../replica/node/machine-module.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
 import { assertTimersAreVirtual } from './ambient/self-check.js';
 import { differenceOf, importOrderHint, pendingTimerHint } from './difference.js';
 import { drawnFaults, listedFaults } from './faults/draw.js';
 import type { FaultName } from './faults/names.js';
-import { MachineCheck } from './machines/machine-check.js';
-import { type SimulateOptions, type SimulateSettings, settingsOf } from './options.js';
+import { withMachineChecks } from './machines/machine-set.js';
+import { type SimulateOptions, settingsOf } from './options.js';
 import { writePage } from './page.js';
 import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
 import { shrinkFaults } from './shrink.js';
@@ -102,34 +100,11 @@ export async function simulateWith(
   const isShort = typeof first === 'function' && second === undefined;
   const settings = settingsOf(isShort ? {} : (first as SimulateOptions));
   const test = checkOption(callback, 'test', isShort ? first : second) as SimulatedTest;
-  const { signal } = settings;
-  const loading = machineChecksOf(settings);
-  const machineChecks = await (signal ? untilAborted(loading, signal) : loading);
-  const setup = { ...settings, machineChecks, ...internals };
-  const ambient = installAmbient();
-  try {
+  return await withMachineChecks(settings, async (machineChecks) => {
+    using _ambient = installAmbient();
     assertTimersAreVirtual();
-    return await runSeeds(setup, test);
-  } finally {
-    ambient[Symbol.dispose]();
-  }
-}
-
-/**
- * Loads each custom state machine and creates its determinism check. The unnamed one has the name
- * `''`.
- */
-async function machineChecksOf(settings: SimulateSettings): Promise<Map<string, MachineCheck>> {
-  const { machines, stateMachine } = settings;
-  const urls = stateMachine === undefined ? machines : { ...machines, '': stateMachine };
-  const checks = new Map<string, MachineCheck>();
-  for (const [name, url] of Object.entries(urls)) {
-    const check = new MachineCheck(name, url, await loadMachineFactory(url));
-    // Create one instance now, so that a broken module is not reported as the failure of a seed.
-    check.make();
-    checks.set(name, check);
-  }
-  return checks;
+    return await runSeeds({ ...settings, machineChecks, ...internals }, test);
+  });
 }
 
 async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<SimulationReport> {

@@ -52,13 +52,13 @@ const firstSnapshots = new Map<string, Buffer>();
 const replayNote = "simulate() found this by replaying the test's commands on two instances.";
 
 export class MachineCheck {
+  readonly url: string;
   readonly #make: () => Machine;
   #instanceCount = 0;
   #cost = 0;
   /** The inputs that the state machine has used in any trial. */
   readonly #usedInputs = new Set<Input>();
   readonly #title: string;
-  readonly #url: string;
   /**
    * An instance that never gets a command, and its initial snapshot. If its state changes,
    * instances share state.
@@ -84,7 +84,7 @@ export class MachineCheck {
   /** `name` is `''` for the unnamed state machine, and `url` identifies its module. */
   constructor(name: string, url: string, make: () => Machine) {
     this.#title = name === '' ? 'The state machine' : `The state machine ${describe(name)}`;
-    this.#url = url;
+    this.url = url;
     this.#make = make;
   }
 
@@ -112,7 +112,7 @@ export class MachineCheck {
     this.#witness ??= tryOrUndefined(() => {
       const instance = new Instance(this.#makerFor(history));
       const snapshot = instance.snapshot();
-      if (!firstSnapshots.has(this.#url)) firstSnapshots.set(this.#url, snapshot);
+      if (!firstSnapshots.has(this.url)) firstSnapshots.set(this.url, snapshot);
       return { instance, snapshot };
     });
   }
@@ -129,7 +129,7 @@ export class MachineCheck {
     if (this.#freshKinds.size === known) return;
     this.#freshLeft -= 1;
     try {
-      this.#sharing = await sharingInFreshModule(this.#url, scriptOf(history, 1, prng));
+      this.#sharing = await sharingInFreshModule(this.url, scriptOf(history, 1, prng));
     } catch {
       // Give up, because the next worker would fail too, perhaps only after its timeout.
       this.#freshLeft = 0;
@@ -264,7 +264,7 @@ export class MachineCheck {
    * already applied the commands, and applying them again might not change it.
    */
   #findSharing(replay: Replay): void {
-    const first = firstSnapshots.get(this.#url);
+    const first = firstSnapshots.get(this.url);
     if (first !== undefined) tryOrUndefined(() => replay.create().restore(first));
     if (!stayIdle(replay) || this.#witness === undefined) return;
     replay.event = idleText(replay);

@@ -13,9 +13,11 @@ import type { RaftError } from '../../../base/errors.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
 import type { SimNode } from '../../sim/node.js';
 import type { World } from '../../sim/world.js';
+import type { SimulationContext } from '../ambient/context.js';
 import { EarlySnapshots } from './early-snapshots.js';
 import { MachineHistory } from './history.js';
 import type { MachineCheck } from './machine-check.js';
+import { type MachineChecks, MissingMachines, missingMachinesOf } from './machine-set.js';
 import { unusedSequence } from './random-numbers.js';
 
 /** The virtual time to let followers catch up. They apply an entry within a few heartbeats. */
@@ -25,9 +27,12 @@ export class SeedMachines {
   /** The factories with which the nodes create their state machines, by name. */
   readonly makers: Map<string, (nodeId: string) => Machine> = new Map();
   readonly #histories = new Map<MachineCheck, MachineHistory>();
+  readonly #checks: MachineChecks;
+  #missing: MissingMachines | undefined;
   #snapshots: EarlySnapshots | undefined;
 
-  constructor(checks: ReadonlyMap<string, MachineCheck>, seed: number) {
+  constructor(checks: MachineChecks, seed: number) {
+    this.#checks = checks;
     const random = unusedSequence(seed);
     for (const [name, check] of checks) {
       const history = new MachineHistory(random);
@@ -47,6 +52,25 @@ export class SeedMachines {
       world.nodes.some((node) => node.id === id && this.#compare(node));
     if (hasMachines) this.#snapshots = new EarlySnapshots(world);
     for (const [check, history] of this.#histories) check.begin(history);
+  }
+
+  /**
+   * Called when `client` opens a store. If the nodes lack a state machine that `options` names,
+   * stops the run (see `machine-set.ts`), and returns a promise that never settles, so that the
+   * application sees no error. Invalid options fail the run even if the application catches the
+   * error.
+   */
+  waitIfMissing(options: unknown, client: SimulationContext): Promise<never> | undefined {
+    try {
+      const urls = missingMachinesOf(options, this.#checks);
+      if (urls.size === 0) return undefined;
+      this.#missing ??= new MissingMachines(urls);
+    } catch (error) {
+      client.fail(error);
+      throw error;
+    }
+    client.fail(this.#missing);
+    return new Promise(() => {});
   }
 
   /** Stops early snapshots from compacting the logs (see `EarlySnapshots.keepsLogs`). */
@@ -76,10 +100,11 @@ export class SeedMachines {
   }
 
   /**
-   * Looks for state that instances share, by loading each module in a worker thread (see
-   * `MachineCheck.tryFreshModule`). This takes real time, so it runs outside the simulation.
+   * Checks each module in worker threads (see `MachineCheck.tryFreshModule`). This takes real time,
+   * so it runs outside the simulation. Rejects with `MissingMachines` if the run was abandoned.
    */
   async tryFreshModules(world: World): Promise<void> {
+    if (this.#missing !== undefined) throw this.#missing;
     for (const [check, history] of this.#histories) {
       await check.tryFreshModule(history, world.prng.fork('fresh module'));
     }

@@ -1,0 +1,58 @@
+/** `simulate` runs and checks a state machine that the program passes when it opens a store. */
+import test from 'ava';
+import { createCluster, openStore } from '../../../../src/index.js';
+import { byHand, failureOf } from '../programs.js';
+
+const tableOf = (name: string) => new URL(`fixtures/tables.js?table=${name}`, import.meta.url);
+
+test('a store runs its own state machine, and the program sees no error', async (t) => {
+  const seen: unknown[] = [];
+
+  const report = await byHand(
+    (sim) =>
+      sim.run('a', async () => {
+        try {
+          const store = await openStore('./data', { machines: { table: tableOf('plain') } });
+          await store.machine('table').submit(['a', 5]);
+          seen.push(await store.machine('table').query(null));
+        } catch (error) {
+          seen.push(error);
+        }
+      }),
+    { seeds: 2 },
+  );
+
+  t.is(report.seeds, 2);
+  t.deepEqual(seen, [5, 5]);
+});
+
+test('a wrong state machine of a second store fails, even if errors are caught @slow', async (t) => {
+  const { message } = await failureOf({ faults: 'none' }, async () => {
+    await openStore({ machines: { table: tableOf('plain') } });
+    await createCluster({ stateMachine: tableOf('an empty restore') })
+      .then((cluster) => cluster.submit(['a', 1]))
+      .catch(() => {});
+  });
+
+  t.regex(message, /^Seed 1 failed: The state machine has a bug: snapshot\(\) omits/);
+});
+
+test('a store that gives another module the same name fails the seed', async (t) => {
+  const options = { machines: { table: tableOf('plain') }, faults: 'none', size: 1 } as const;
+
+  const { cause } = await failureOf(options, () =>
+    openStore({ machines: { table: tableOf('gzip') } }).catch(() => {}),
+  );
+
+  t.is(cause.code, 'RAFT_INVALID_OPTION');
+  t.regex(cause.message, /cannot run or check .*table=gzip, because it already runs .*table=plain/);
+});
+
+test("a store's missing module is reported as such", async (t) => {
+  const stateMachine = new URL('absent.js', import.meta.url);
+
+  await t.throwsAsync(
+    byHand(() => openStore({ stateMachine }).catch(() => {})),
+    { code: 'RAFT_MACHINE_FAILED', message: /Cannot load the state machine module/ },
+  );
+});
