@@ -1,0 +1,52 @@
+/** Lists the pairs of wrong and correct programs, and runs them on a build of balsa. */
+import type { SimulateOptions } from '../../../../src/lab/test/index.js';
+import { caches } from './caches.js';
+import { counters } from './counters.js';
+import { leases } from './leases.js';
+import { locks } from './locks.js';
+import { machines } from './machines.js';
+import { outboxes } from './outboxes.js';
+import type { Balsa, Pair } from './pair.js';
+import { payments } from './payments.js';
+import { queues } from './queues.js';
+import { watches } from './watches.js';
+
+const topics = { payments, counters, locks, leases, outboxes, queues, caches, watches, machines };
+
+export const pairs: readonly Pair[] = Object.entries(topics).flatMap(([topic, members]) =>
+  members.map((pair) => ({ ...pair, name: `${topic}: ${pair.name}` })),
+);
+
+export interface Verdict {
+  /** The number of seeds that ran, including one that failed. */
+  readonly seeds: number;
+  /** The message of the failure's cause, if a seed failed. */
+  readonly failure?: string;
+  /** The whole message of `simulate`, if a seed failed. */
+  readonly report?: string;
+}
+
+/** Simulates one program of a pair until a seed fails. */
+export async function judge(
+  balsa: Balsa,
+  pair: Pair,
+  side: 'wrong' | 'correct',
+  overrides: SimulateOptions,
+): Promise<Verdict> {
+  const code = pair[side];
+  const options = { ...pair.options, shrink: false, ...overrides };
+  // Release 0.7.0 crashes clients only if the fault is named.
+  if (options.faults === 'all') options.faults = ['all', 'client-crash'];
+  if (code instanceof URL) options.machines = { shop: code };
+  const seeds = new Set<number>();
+  try {
+    await balsa.simulate(options, (sim) => {
+      seeds.add(sim.seed);
+      return pair.test(sim, code, balsa);
+    });
+    return { seeds: seeds.size };
+  } catch (error) {
+    if (error.code !== 'RAFT_SIMULATION_FAILED') throw error;
+    return { seeds: seeds.size, failure: (error.cause ?? error).message, report: error.message };
+  }
+}
