@@ -89,7 +89,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     bounds,
     storeId: setup.storeId ?? peer?.directory ?? setup.run,
   };
-  const engine = { ...engineOptionsOf(requests), ...own };
+  const engine = { ...engineOptionsOf(requests), ...own, ...setup.engine };
   return {
     engine,
     requests,

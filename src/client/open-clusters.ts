@@ -25,7 +25,7 @@ import {
   text,
 } from '../base/options/options.js';
 import { openBroadcastChannel } from '../base/runtime/engine.js';
-import { simulatedStore } from '../base/runtime/simulated.js';
+import { runningStore, simulatedStore } from '../base/runtime/simulated.js';
 import { timeoutClock } from '../base/time/clock.js';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../base/time/waiting.js';
 import type { Client } from './client.js';
@@ -106,7 +106,7 @@ export async function connect(
     'options',
     typeof options === 'number' ? {} : options,
   );
-  const simulated = simulatedStore<Client>({ retry, ...target });
+  const simulated = simulatedStore<Client>({ retry, ...target }, runningStore);
   if (simulated !== undefined) return simulated;
   if ('guest' in checked) return openClient(checked, { id, retry });
   return openClusters().connect({

@@ -6,6 +6,7 @@
  */
 
 import type { CallBudget } from '../api/call-budget.js';
+import type { EngineOptions } from '../api/client-state.js';
 import type { CodecName } from '../api/codec.js';
 import type { MemberTable } from '../base/memory/member-table.js';
 import type { SizeBoard } from '../base/memory/size-board.js';
@@ -91,6 +92,8 @@ export interface ClientSetup {
   readonly run?: string | undefined;
   /** Identifies the store among those of this thread, if `run` does not. */
   readonly storeId?: string;
+  /** Replaces limits and capabilities of the store methods. `simulate` passes those of etcd. */
+  readonly engine?: Omit<Partial<EngineOptions>, 'bounds'> | undefined;
   /**
    * The nodes' tick length. The store's clock advances in steps of this length if the host runs
    * release 0.3.0 or earlier.

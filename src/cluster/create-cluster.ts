@@ -7,7 +7,7 @@
  */
 
 import { copyOptions, undefinedValue } from '../base/options/options.js';
-import { simulatedStore } from '../base/runtime/simulated.js';
+import { newCluster, simulatedStore } from '../base/runtime/simulated.js';
 import { Cluster } from './cluster.js';
 import { withoutMemoryName } from './data-dir-names.js';
 import { openWith } from './opening.js';
@@ -33,7 +33,7 @@ import type { ClusterOptions } from './public-options.js';
 export function createCluster(options?: ClusterOptions): Promise<Cluster>;
 export async function createCluster(...args: [options?: ClusterOptions]): Promise<Cluster> {
   const [options = {}] = args;
-  const simulated = simulatedStore<Cluster>(options);
+  const simulated = simulatedStore<Cluster>(options, newCluster);
   if (simulated !== undefined) return simulated;
   if (args.length > 0 && args[0] === undefined) {
     throw undefinedValue('options', "Pass the cluster's options, or {} for a cluster in memory.");

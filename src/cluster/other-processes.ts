@@ -34,6 +34,12 @@ export function rejectSharedOption(options: unknown): void {
   );
 }
 
+export function sharedWithoutDirectory(): RaftError {
+  const message =
+    "A shared store needs a 'dataDir'. Set it to the same directory in every process.";
+  return optionError('shared', message);
+}
+
 /**
  * Calls `open`. If a CLI command has locked the directory, asks it to release the directory and
  * retries, for up to `startTimeoutMs`. Rejects with `RAFT_STORAGE_LOCKED` if another kind of

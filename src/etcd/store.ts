@@ -42,14 +42,13 @@ import type {
 } from '../api/operation.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
-import { compacted, futureRevision, stopped, tryGet } from '../api/store-errors.js';
+import { compacted, futureRevision, stopped } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
 import { checkOption, integer } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
 import { stubClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
-import { operationsMax } from './connection/transaction-parts.js';
 import { changeOf, type EntryDecoding } from './entry.js';
 import { type EtcdEnvironment, loadEnvironment } from './environment.js';
 import { etcdErrorIn } from './failure.js';
@@ -67,12 +66,12 @@ import {
   resolveEtcdOptions,
 } from './options.js';
 import { PageReader } from './reads/page-reader.js';
+import { rejectPeek, storeLimitsOf } from './store-limits.js';
 import { failedWatch, oldestRevision, Watch } from './watches/watch.js';
 import { withAttempts } from './writes/attempts.js';
 import { IdempotencyKeys } from './writes/idempotency-keys.js';
 import { Writer, type Written } from './writes/writer.js';
 
-const keyBytesMax = 1_024;
 /**
  * How long `close` waits for the store's leases to be revoked. Any that remain are left to expire.
  */
@@ -118,10 +117,10 @@ export class EtcdStore extends StoreMethods {
     // `limitClock` is the clock for timeouts. It stops while the process is frozen.
     const { clock, limitClock, network } = environment;
     const connection = new Connection(environment, addresses, options);
-    const { codec, requestTimeoutMs, retry, exactlyOnce, valueBytesMax } = options;
+    const { codec, requestTimeoutMs, retry, exactlyOnce } = options;
     const share = options.callBudget && new BudgetShare(options.callBudget, 'writes');
-    // A write's idempotency key uses up one operation in each list of the transaction.
-    const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
+    const limits = storeLimitsOf(options);
+    const { keyBytesMax, keysMax } = limits;
     super({
       clock,
       limitClock,
@@ -129,12 +128,8 @@ export class EtcdStore extends StoreMethods {
       // With `retry`, a call has no default timeout: only its own `timeoutMs` or `signal` ends it.
       requestTimeoutMs: retry ? Number.POSITIVE_INFINITY : requestTimeoutMs,
       retry,
-      keyBytesMax,
-      valueBytesMax,
-      writeBytesMax: valueBytesMax,
+      ...limits,
       outstanding: new OutstandingBytes(options.outstandingBytesMax, share),
-      operationsMax: keysMax,
-      keysMax,
       storeId: JSON.stringify([
         network,
         addresses.toSorted(),
@@ -177,10 +172,8 @@ export class EtcdStore extends StoreMethods {
     return (await this.entry<T>(key, options))?.value;
   }
 
-  /** Always throws, because a synchronous read needs the data to be in this process's memory. */
   peek<T = Value>(key: Key): T | undefined {
-    keyBytes(key, this.common);
-    throw tryGet('the data is on an etcd server');
+    return rejectPeek(key, this.common);
   }
 
   /**

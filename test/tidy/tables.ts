@@ -219,6 +219,7 @@ export const importTable: ImportTable = {
     'api',
     'client',
     'cluster',
+    'etcd',
     'network',
     'protocol',
     'replica',

@@ -52,7 +52,7 @@ interface Others {
 }
 
 /** etcd's default request size limit (`--max-request-bytes`). */
-const requestBytesMax = 1.5 * 2 ** 20;
+export const requestBytesMax: number = 1.5 * 2 ** 20;
 
 export function executeMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
   if (write.call.once) {

@@ -23,6 +23,11 @@ export function storeClasses(): Set<object> {
   return shared[classesKey] as Set<object>;
 }
 
+/** The `target` with which `connect` asks for a store that is already open. */
+export const runningStore: unique symbol = Symbol.for('balsa.running-store');
+/** The `target` that `createCluster` passes. */
+export const newCluster: unique symbol = Symbol.for('balsa.new-cluster');
+
 /**
  * Returns the simulated store for these options and this directory or address. Returns `undefined`
  * unless the caller is running inside a simulation.

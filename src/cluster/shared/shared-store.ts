@@ -18,6 +18,7 @@ import { resolveStored } from '../directories/stored-nodes.js';
 import { settingsOf } from '../gateway-thread.js';
 import { openWith } from '../opening.js';
 import type { ResolvedOptions } from '../options.js';
+import { sharedWithoutDirectory } from '../other-processes.js';
 import type { ClusterOptions } from '../public-options.js';
 import { thisProcess } from '../this-process.js';
 import { checkHostEligibility, machineVersionsOf } from './host-eligibility.js';
@@ -29,12 +30,7 @@ import { ensureWorkingDirectory } from './working-directory.js';
 export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const options = resolveStored(given);
   const { dataDir, layout, statedCodec, requestTimeoutMs, startTimeoutMs, seed } = options;
-  if (layout === undefined) {
-    throw optionError(
-      'shared',
-      "A shared store needs a 'dataDir'. Set it to the same directory in every process.",
-    );
-  }
+  if (layout === undefined) throw sharedWithoutDirectory();
   checkSharedOptions(options);
   await checkNewStore(options);
   // Pin the paths and the initial members now, because the working directory and the membership may

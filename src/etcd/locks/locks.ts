@@ -47,6 +47,12 @@ const longestSuffix = `/${'f'.repeat(16)}`;
  */
 const unwatchedMs = 50;
 
+/** Validates and encodes a lock name. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
+export function lockNameBytes(name: string, limits: { readonly keyBytesMax: number }): Uint8Array {
+  const key = keyBytes(checkOption(lockName, 'name', name) + longestSuffix, limits);
+  return key.subarray(0, -longestSuffix.length);
+}
+
 export class EtcdLocks {
   readonly #parts: LockParts;
   /** Limits how many `lock` calls create their lease and key concurrently. */
@@ -142,8 +148,7 @@ export class EtcdLocks {
   }
 
   #stemOf(name: string): Uint8Array {
-    const key = keyBytes(checkOption(lockName, 'name', name) + longestSuffix, this.#parts);
-    return this.#parts.space.lockStem(key.subarray(0, -longestSuffix.length));
+    return this.#parts.space.lockStem(lockNameBytes(name, this.#parts));
   }
 
   /**

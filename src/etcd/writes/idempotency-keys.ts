@@ -182,21 +182,14 @@ export class IdempotencyKeys {
    */
   async #writeWith(
     idempotencyKey: IdempotencyKey,
-    { compare, success, failure }: EtcdTransaction,
+    transaction: EtcdTransaction,
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
   ): Promise<WriteResponse | undefined> {
     const { key, session } = idempotencyKey;
-    // A full list has no room for the key. etcd counts two nested halves as fewer operations.
-    const half = operationsMax / 2;
-    const isFull = success.length === operationsMax;
-    const halves = isFull ? [success.slice(0, half), success.slice(half)] : undefined;
-    const writes = halves?.map((one) => ({ txn: { success: one } })) ?? success;
-    const request = {
-      compare: [revisionIs(key, idempotencyKey.revision), ...compare],
-      success: [...writes, { put: { key, lease: session.lease.id } }],
-      failure: [{ range: { key } }, ...failure],
-    };
+    const mark = { key, revision: idempotencyKey.revision, lease: session.lease.id };
+    const request = withIdempotencyKey(transaction, mark);
+    const isFull = transaction.success.length === operationsMax;
     const use = new IdempotencyKeyUse(this.#connection, idempotencyKey, attempts);
     attempts.settle = () => use.settle();
     let response: Received<'TxnResponse'>;
@@ -254,4 +247,21 @@ function unsettledError(timeoutMs: number): RaftError {
     `The call timed out after ${timeoutMs} ms and was never sent, because etcd has not confirmed ` +
     'the outcome of an earlier write. Check that etcd is reachable and not overloaded.';
   return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
+}
+
+/** Makes a transaction require that the idempotency key is at `revision`, and write that key. */
+export function withIdempotencyKey(
+  { compare, success, failure }: EtcdTransaction,
+  { key, revision, lease }: { key: Uint8Array; revision: number; lease: string },
+): EtcdTransaction {
+  // A full list has no room for the key. etcd counts two nested halves as fewer operations.
+  const half = operationsMax / 2;
+  const isFull = success.length === operationsMax;
+  const halves = isFull ? [success.slice(0, half), success.slice(half)] : undefined;
+  const writes = halves?.map((one) => ({ txn: { success: one } })) ?? success;
+  return {
+    compare: [revisionIs(key, revision), ...compare],
+    success: [...writes, { put: { key, lease } }],
+    failure: [{ range: { key } }, ...failure],
+  };
 }

@@ -13,6 +13,7 @@ import type { Prng } from '../../base/prng.js';
 import type { Clock, Timer, TimerOptions } from '../../base/time/clock.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientOptions } from '../../client/options.js';
+import type { ClientSetup } from '../../client/setup.js';
 import type { MemorySource } from '../../state-machine/reader.js';
 import { boundsOf } from './bounds.js';
 import type { SimEnvironment } from './environment.js';
@@ -63,6 +64,8 @@ export interface SimClientOptions {
   readonly polls?: Pick<Clock, 'setTimer'>;
   /** Client options that override those derived from the scenario. Default: none. */
   readonly limits?: ClientOptions;
+  /** See `ClientSetup`. */
+  readonly engine?: ClientSetup['engine'];
 }
 
 /**
@@ -102,6 +105,11 @@ export class SimClient {
     };
     this.clock = Object.assign(clock, { [simulatedKey]: true });
     this.store = this.#connect();
+  }
+
+  /** The simulated cluster that this client is connected to. */
+  get world(): ClientWorld {
+    return this.#world;
   }
 
   /** Simulates the thread exiting abruptly, without releasing its leases, locks or watches. */
@@ -174,6 +182,7 @@ export class SimClient {
       machines: [...(setup.machines?.keys() ?? [])],
       run: world.host.run,
       storeId: storeIdOf(world),
+      engine: this.#options.engine,
       bounds,
       options: {
         batchMax: bounds.batchMax,

@@ -97,10 +97,19 @@ export class World implements NodeWorld, ClientWorld {
   #needsFlush = false;
   readonly #recorder: NodeRecorder;
   readonly #afterTurns = new Set<() => void>();
+  /** The world that owns the event loop: the parent, or this one. */
+  readonly #root: World;
+  /** In the root, all worlds that its event loop runs. */
+  readonly #worlds: World[] = [];
 
-  constructor(options: WorldOptions) {
+  /**
+   * `parent` is another world whose clock and event loop this one shares, so that one program can
+   * use both clusters.
+   */
+  constructor(options: WorldOptions, parent?: World) {
     this.setup = options;
-    this.time = options.time ?? new VirtualTime();
+    this.#root = parent ?? this;
+    this.time = parent?.time ?? options.time ?? new VirtualTime();
     this.host = new ProcessHost(this.time, options.seed);
     this.prng = new Prng(options.seed).fork('run');
     this.#notificationPrng = this.prng.fork('news');
@@ -127,11 +136,12 @@ export class World implements NodeWorld, ClientWorld {
       stepsMax: options.options.applyStepsMax,
     });
     this.operators = new Operators(this);
+    this.#root.#worlds.push(this);
   }
 
   /** The first invariant violation. Once there is one, no further events are processed. */
   get violation(): Violation | undefined {
-    return this.#violation;
+    return this.#root.#violation;
   }
 
   /** The number of frames delivered to a running actor. */
@@ -194,6 +204,7 @@ export class World implements NodeWorld, ClientWorld {
 
   /** Reports an invariant violation. The first one ends the run, and later ones are ignored. */
   report(invariant: string, text: string, error?: unknown): void {
+    if (this.#root !== this) this.#root.report(invariant, text, error);
     if (this.#violation !== undefined) return;
     this.#violation = { invariant, text, atMs: this.time.nowMs() };
     if (error !== undefined) Object.defineProperty(this.#violation, 'error', { value: error });
@@ -235,6 +246,7 @@ export class World implements NodeWorld, ClientWorld {
 
   /** Processes all events that are due up to the time `ms`, and then advances the clock to `ms`. */
   async runUntil(ms: number): Promise<void> {
+    if (this.#root !== this) return await this.#root.runUntil(ms);
     while (this.#processNextEvent(ms)) if (this.#needsFlush) await this.flushPromises();
     if (this.#violation === undefined) this.time.advanceTo(ms);
   }
@@ -261,7 +273,7 @@ export class World implements NodeWorld, ClientWorld {
    * Signals that promises may have been settled, so that their callbacks run before the next event.
    */
   requestFlush(): void {
-    this.#needsFlush = true;
+    this.#root.#needsFlush = true;
   }
 
   /**
@@ -272,20 +284,28 @@ export class World implements NodeWorld, ClientWorld {
     while (this.#needsFlush) {
       this.#needsFlush = false;
       await untilSettled();
-      for (const client of this.clients) if (client.endTick()) this.#needsFlush = true;
+      for (const { clients } of this.#worlds)
+        for (const client of clients) if (client.endTick()) this.#needsFlush = true;
     }
   }
 
   /** Releases the memory of all nodes for reuse by later runs. */
   discard(): void {
-    for (const node of this.slots.ever) node.discard();
+    for (const { slots } of this.#worlds) for (const node of slots.ever) node.discard();
   }
 
   /** Processes the next event if it is due by `untilMs`. Returns whether it did. */
   #processNextEvent(untilMs: number): boolean {
     if (this.#violation !== undefined) return false;
-    const { time, wiring } = this;
-    const arrivalMs = wiring.network.nextDueMs() ?? Number.POSITIVE_INFINITY;
+    const { time } = this;
+    let { wiring } = this;
+    let arrivalMs = Number.POSITIVE_INFINITY;
+    for (const world of this.#worlds) {
+      const dueMs = world.wiring.network.nextDueMs() ?? arrivalMs;
+      if (dueMs >= arrivalMs) continue;
+      arrivalMs = dueMs;
+      ({ wiring } = world);
+    }
     const { nextMs } = time;
     if (Math.min(arrivalMs, nextMs) > untilMs) return false;
     if (arrivalMs <= nextMs) {

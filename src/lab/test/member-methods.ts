@@ -17,6 +17,7 @@ import { newNodeName } from '../../cluster/membership/options.js';
 import type { Selector } from '../../network/selector.js';
 import { CoordinatorThread } from '../sim/coordinator/coordinator-thread.js';
 import { SimulatedHost } from '../sim/coordinator/simulated-host.js';
+import type { StoreCluster } from './stores/store-cluster.js';
 import type { TestBed } from './test-bed.js';
 
 /** The membership methods, which are documented on `SimCluster`. */
@@ -30,9 +31,12 @@ interface MemberMethods {
 /** Effectively no timeout: no simulation runs this long. */
 const limit = { timeoutMs: Number.MAX_SAFE_INTEGER };
 
-/** Builds the methods for one run, whose shared state is `bed`. */
-export function memberMethodsOf(bed: TestBed, resolver: FaultResolver): MemberMethods {
-  const { world, manuallyStoppedNodes } = bed;
+/** Builds the methods for a cluster of one run, whose shared state is `bed`. */
+export function memberMethodsOf(
+  bed: TestBed,
+  { world, manuallyStoppedNodes }: StoreCluster,
+  resolver: FaultResolver,
+): MemberMethods {
   const list = new MemberList({
     nodes: world.setup.nodes,
     isClient: (name) => bed.isReserved(name) || bed.named.has(name),

@@ -1,33 +1,80 @@
 /**
  * Creates the store that `openStore`, `createCluster` and `connect` return when application code
- * calls them inside `simulate`. Every directory and URL leads to the same simulated cluster, so the
- * application runs unchanged.
+ * calls them inside `simulate`. The arguments select a simulated cluster as they would select a real
+ * one (`stores/locations.ts`), so the application runs unchanged.
  */
 
+import { resolve } from 'node:path';
+import { isAddress } from '../../base/options/address.js';
 import { checkOption, flag, type Option, optionError } from '../../base/options/options.js';
+import { newCluster, runningStore } from '../../base/runtime/simulated.js';
 import type { Client } from '../../client/client.js';
+import { checkDirectoryName, withoutMemoryName } from '../../cluster/data-dir-names.js';
 import { clusterOptions } from '../../cluster/options.js';
+import { rejectSharedOption, sharedWithoutDirectory } from '../../cluster/other-processes.js';
+import type { ClusterOptions } from '../../cluster/public-options.js';
+import { membersOfUrl, resolveEtcdOptions } from '../../etcd/options.js';
 import { trackedStore } from './calls/tracked-store.js';
+import { requestedEtcd } from './stores/etcd-target.js';
+import type { EmbeddedRequest } from './stores/locations.js';
+import type { StoreCluster } from './stores/store-cluster.js';
 import type { TestBed } from './test-bed.js';
-import type { SimThread } from './thread.js';
+import type { SimThread, StoreSettings } from './thread.js';
+
+type Given = Readonly<Record<string, unknown>>;
+
+export interface OpenedStore {
+  readonly store: Client;
+  readonly settings: StoreSettings & { readonly cluster: StoreCluster };
+}
 
 /**
  * Opens a store for the simulated client `thread`. `bed` is the shared state of the current run,
- * and `target` is the first argument of `openStore`.
+ * and `target` is the first argument of `openStore`, or a symbol for the other two functions.
  *
- * Only the options that affect how calls complete are used: `retry`, `exactlyOnce` and
- * `requestTimeoutMs`. The others concern where data is stored or how nodes run, and are ignored,
- * except that `codec` must match the simulation's. The test function itself (`bed.test`) always
- * keeps its own settings.
+ * Options that concern how nodes run are ignored.
  */
 export function openSimulated(
   bed: TestBed,
   thread: SimThread,
   options: unknown,
   target: unknown,
-): Client {
+): OpenedStore {
   bed.assertRunning();
-  const given: Record<string, unknown> = Object(options);
+  const given: Given = typeof options === 'string' ? {} : Object(options);
+  const asked = settingsOf(bed, thread, given);
+  const { locations } = bed.stores;
+  const open = (cluster: StoreCluster, etcd = requestedEtcd(bed.setup, asked)): OpenedStore => {
+    // The calls of the test function always wait until the cluster responds.
+    const settings = { ...(thread === bed.test ? thread.settings : asked), cluster, etcd };
+    return { store: trackedStore(bed, thread, settings), settings };
+  };
+  if (typeof target === 'string' && isAddress(target)) {
+    const addresses = membersOfUrl(target);
+    const exactlyOnce = asked.retry || asked.exactlyOnce;
+    const etcd = { ...resolveEtcdOptions(given), addresses, exactlyOnce };
+    const cluster = locations.onEtcd(etcd);
+    bed.isOnEtcd = true;
+    if (cluster === bed) bed.stores.mainEtcd = etcd;
+    return open(cluster, etcd);
+  }
+  if (target === runningStore) {
+    const found = locations.find(thread, given['name'] as string | undefined);
+    const opened = open(found.cluster);
+    const close = (): void => thread.do(() => void opened.store.close());
+    if ('connections' in found) found.connections.push(close);
+    return opened;
+  }
+  if (target === newCluster) rejectSharedOption(given);
+  const opening = locations.open(thread, requestOf(given, target));
+  const opened = open(opening.cluster);
+  const { close } = opened.store;
+  opened.store.close = () => close().finally(() => locations.close(opening));
+  return opened;
+}
+
+/** Validates the options that affect how calls complete, and checks the codec. */
+function settingsOf(bed: TestBed, thread: SimThread, given: Given): StoreSettings {
   const { codec } = bed.setup;
   if (given['codec'] !== undefined && given['codec'] !== codec) {
     const message =
@@ -35,7 +82,7 @@ export function openSimulated(
       'Pass the same codec to simulate().';
     throw optionError('codec', message);
   }
-  const defaults = thread.settings;
+  const defaults = thread === bed.test ? bed.setup : thread.settings;
   const { retry, exactlyOnce, requestTimeoutMs = defaults.requestTimeoutMs } = given;
   const settings = {
     retry: checkOption(flag(defaults.retry), 'retry', retry),
@@ -46,10 +93,24 @@ export function openSimulated(
       requestTimeoutMs,
     ),
   };
-  const isAddress = typeof target === 'string' && target.startsWith('etcd://');
-  // These suggest that the application targets etcd, which enables the etcd-only faults. Check the
-  // given options and not `settings`, because the test's own store always has `exactlyOnce`.
-  if (isAddress || retry || exactlyOnce) bed.isOnEtcd = true;
+  // These suggest that the application targets etcd, which enables the etcd-only faults.
+  if (retry || exactlyOnce) bed.isOnEtcd = true;
   if (thread !== bed.test) bed.limits.recordTimeout(settings.requestTimeoutMs);
-  return trackedStore(bed, thread, thread === bed.test ? defaults : settings);
+  return settings;
+}
+
+/** Validates the options that say where an embedded store is. */
+function requestOf(given: Given, target: unknown): EmbeddedRequest {
+  const named = { dataDir: typeof target === 'string' ? target : given['dataDir'] };
+  const { dataDir } = withoutMemoryName(named as ClusterOptions);
+  const paths = typeof dataDir === 'object' ? Object.values(dataDir ?? {}) : [dataDir];
+  const directories = (dataDir === undefined ? [] : paths).map((path) => {
+    if (typeof path !== 'string' || path === '')
+      throw optionError('dataDir', "'dataDir' must be a path, or an object with a path per node.");
+    checkDirectoryName(path);
+    return resolve(path);
+  });
+  const isShared = checkOption(flag(false), 'shared', given['shared'] ?? undefined);
+  if (isShared && directories.length === 0) throw sharedWithoutDirectory();
+  return { directories, isShared, name: given['name'] as string | undefined };
 }

@@ -71,6 +71,8 @@ export interface SeedResult {
 const deadlockCheckEvery = 256;
 /** How often a run with a `signal` yields to the event loop, in real ms. */
 const yieldEveryMs = 20;
+/** The simulations that open a store in memory before their main store (see `Locations`). */
+const withMainReserved = new WeakSet<SimulationSetup>();
 
 /**
  * Runs the test once. A failure of the test is part of the result. If the signal is aborted,
@@ -83,13 +85,17 @@ export async function runSeed(
 ): Promise<SeedResult> {
   setup.signal?.throwIfAborted();
   const run = new SeedRun(setup, plan);
+  const { locations } = run.bed.stores;
+  locations.isMainReserved = withMainReserved.has(setup);
   try {
     const result = await run.execute(test);
     setup.signal?.throwIfAborted();
-    return result;
+    if (!locations.isMainMisplaced) return result;
   } finally {
     run.bed.end();
   }
+  withMainReserved.add(setup);
+  return await runSeed(setup, test, plan);
 }
 
 class SeedRun {
@@ -124,7 +130,7 @@ class SeedRun {
     await nextTurn();
     for (const error of bed.unhandled.values()) bed.fail(error);
     const own = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
-    await bed.machines.tryFreshModules(bed.world);
+    for (const { machines, world } of bed.stores.clusters) await machines.tryFreshModules(world);
     const { failure, notes } = await this.#withMachines(own);
     const call = this.#callOf(failure?.error);
     return {
@@ -150,9 +156,9 @@ class SeedRun {
   async #withMachines(
     own: SeedResult['failure'],
   ): Promise<Pick<SeedResult, 'failure'> & { notes: string[] }> {
-    const { machines, world, test } = this.bed;
+    const { machines, stores, world, test } = this.bed;
     const check = (): Promise<RaftError | undefined> =>
-      machines.check(world, own ? 'failed' : 'passed');
+      stores.checkMachines(own ? 'failed' : 'passed');
     const error = machines.makers.size > 0 ? await inside(test, check) : undefined;
     if (error === undefined) return { failure: own, notes: [] };
     if (isAvaFailure(own?.error))
@@ -190,7 +196,7 @@ class SeedRun {
     await this.#runProgram();
     if (this.#end !== 'passed' || bed.setup.machineChecks.size === 0) return;
     for (const thread of bed.threads) thread.halt();
-    await bed.machines.compareNodes(world);
+    for (const cluster of bed.stores.clusters) await cluster.machines.compareNodes(cluster.world);
     if (world.violation !== undefined) this.#end = undefined;
   }
 

@@ -19,6 +19,7 @@ import { ManualNetworkFaults } from './faults/manual-network-faults.js';
 import { ManualNodeFaults } from './faults/manual-node-faults.js';
 import { memberMethodsOf } from './member-methods.js';
 import { openSimulated } from './open-simulated.js';
+import type { StoreCluster } from './stores/store-cluster.js';
 import type { TestBed } from './test-bed.js';
 
 /**
@@ -103,21 +104,43 @@ export interface SimCluster extends Client {
  * test injects. Also sets `bed.open`, which creates the stores that the application opens.
  */
 export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
-  const { world, named } = bed;
+  const extend = extenderOf(bed, bed, log);
+  const extenders = new Map<StoreCluster, Extend>([[bed, extend]]);
+  // Stores that the application opens get these methods too, because it may use `createCluster` and
+  // then call `waitForLeader` or `status`.
+  bed.open = (thread, options, target) => {
+    const waiting = bed.machines.waitIfMissing(options, thread);
+    if (waiting) return waiting;
+    const { store, settings } = openSimulated(bed, thread, options, target);
+    const { cluster, etcd } = settings;
+    if (etcd) return store;
+    const own = extenders.get(cluster) ?? extenderOf(bed, cluster, log);
+    extenders.set(cluster, own);
+    return own(store);
+  };
+  return extend(trackedStore(bed, bed.test));
+}
+
+type Extend = (store: Client) => SimCluster;
+
+/** Returns a function that adds the fault and membership methods of a cluster to a store. */
+function extenderOf(bed: TestBed, cluster: StoreCluster, log: FaultLog): Extend {
+  const { named } = bed;
+  const { world, machines } = cluster;
   const resolver = new FaultResolver({
     nodes: () => world.members.ids,
-    clients: () => [...named.keys()],
+    clients: () => bed.stores.namesIn(world),
     leaderId: () => world.status().leaderId,
     ownerOf: (id) => named.get(id)?.store.owner,
     prng: world.prng.fork('by hand'),
   });
-  const nodes = new ManualNodeFaults(bed, log, resolver);
-  const network = new ManualNetworkFaults(bed, log, resolver);
+  const nodes = new ManualNodeFaults(bed, cluster, log, resolver);
+  const network = new ManualNetworkFaults(bed, cluster, log, resolver);
   const methods: Omit<SimCluster, keyof Client> = {
     nodes: [],
     status: () => world.status(),
     waitForLeader: () => nodes.waitForLeader(),
-    ...memberMethodsOf(bed, resolver),
+    ...memberMethodsOf(bed, cluster, resolver),
     crash: (who, options) => nodes.crash(who, options),
     restart: (who) => nodes.restart(who),
     pause: (who) => nodes.pause(who),
@@ -125,23 +148,17 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     isolate: (who, options) => network.partition({ kind: 'isolate', nodes: who }, options),
     partition: (shape, options) => network.partition(shape, options),
     link: (options) => {
-      bed.machines.keepLogs();
+      machines.keepLogs();
       return network.link(options);
     },
     rule: (rule) => {
-      bed.machines.keepLogs();
+      machines.keepLogs();
       return network.rule(rule);
     },
     heal: (options) => network.heal(options),
   };
-  const extend = (store: Client): SimCluster =>
+  return (store) =>
     Object.defineProperty(Object.assign(store, methods), 'nodes', {
       get: () => [...world.members.ids],
     });
-  // Stores that the application opens get these methods too, because it may use `createCluster` and
-  // then call `waitForLeader` or `status`.
-  bed.open = (thread, options, target) =>
-    bed.machines.waitIfMissing(options, thread) ??
-    extend(openSimulated(bed, thread, options, target));
-  return extend(trackedStore(bed, bed.test));
 }

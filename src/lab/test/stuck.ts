@@ -35,9 +35,10 @@ export function isDeadlocked(bed: TestBed): boolean {
   const nowMs = bed.world.time.nowMs();
   if (nowMs < bed.activeAtMs + bed.setup.requestTimeoutMs + responseTimeoutMs) return false;
   if (!bed.isSettled) return false;
-  const leases = bed.leader?.machine.leases;
-  if ((bed.leader?.machine.nextExpiryMs ?? Infinity) < Infinity) return false;
-  const ttlMs = leases?.rows.reduce((most, row) => Math.max(most, row.ttlMs), 0) ?? 0;
+  const { clusters, leases } = bed.stores;
+  if (clusters.some(({ leader }) => (leader?.machine.nextExpiryMs ?? Infinity) < Infinity))
+    return false;
+  const ttlMs = leases.reduce((most, row) => Math.max(most, row.ttlMs), 0);
   const mayExpire = nowMs < bed.activeAtMs + ttlMs + responseTimeoutMs;
   return bed.threads.every((thread) => {
     if (thread.isSilent && mayExpire) return false;
@@ -99,12 +100,19 @@ const unknownWait = 'is waiting for a promise that nothing in the simulation wil
  * If the call is waiting for a lock, returns a clause that names the holder, such as
  * `, which client 'a' has not released`.
  */
-function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): string {
-  const rows = method === 'lock' ? (leader?.machine.leases.rows ?? []) : [];
-  const line = rows.filter(isLockRequest).filter(({ lock }) => lock === args[0]);
-  const [first] = line.sort((one, other) => one.token - other.token);
-  const holder = first && threads.find((one) => one.owns(ownerOf(first.owner).actor));
-  return holder === undefined ? '' : `, which ${clientText(holder.id)} has not released`;
+function holderText({ method, args }: BegunCall, waiter: SimThread, bed: TestBed): string {
+  for (const { leader, world } of method === 'lock' ? bed.stores.clusters : []) {
+    const rows = leader?.machine.leases.rows ?? [];
+    const [holder, ...waiters] = rows
+      .filter(isLockRequest)
+      .filter(({ lock }) => lock === args[0])
+      .sort((one, other) => one.token - other.token)
+      .map(({ owner }) => bed.threads.find((one) => one.owns(ownerOf(owner).actor, world)));
+    // With several stores, the same name can denote several locks.
+    if (holder && (waiters.includes(waiter) || bed.stores.clusters.length === 1))
+      return `, which ${clientText(holder.id)} has not released`;
+  }
+  return '';
 }
 
 /**
@@ -118,7 +126,7 @@ function waitOf(thread: SimThread, bed: TestBed): string[] {
   if (hasCrashed) return [];
   const who = clientSubject(id);
   if (call !== undefined)
-    return [`${who} is waiting for ${callTextWithLine(call)}${holderText(call, bed)}.`];
+    return [`${who} is waiting for ${callTextWithLine(call)}${holderText(call, thread, bed)}.`];
   if (feature !== undefined) return [`${who} is waiting for an internal request of ${feature}.`];
   if (timers.size > 0) return [`${who} is waiting for a timer.`];
   return thread === bed.test || runs.size === 0 || realWork.size > 0

@@ -19,8 +19,6 @@ import {
 import { Prng } from '../../base/prng.js';
 import { clientIdOption } from '../../client/client-name.js';
 import { isRole } from '../../network/selector.js';
-import { batchField } from '../../protocol/command.js';
-import { clientFrame } from '../../protocol/frames.js';
 import type { BootedReplica } from '../../replica/boot.js';
 import { StoreReader } from '../../state-machine/reader.js';
 import { leaderOf } from '../sim/checks/agreement.js';
@@ -37,6 +35,9 @@ import { SeedMachines } from './machines/seed-machines.js';
 import type { SimulateSettings } from './options.js';
 import { Polls } from './polls.js';
 import { SecondClient } from './second-client.js';
+import { etcdEngineOptions } from './stores/etcd-client.js';
+import type { StoreCluster } from './stores/store-cluster.js';
+import { Stores } from './stores/stores.js';
 import { SimThread, type StoreSettings, type ThreadHost } from './thread.js';
 
 /** The configuration that all seeds of one `simulate` call share. */
@@ -84,7 +85,8 @@ const nodeOptions = {
   preVote: true,
   checkQuorum: true,
   leaseDriftTicks: 2,
-  entryBytesMax: mebibyte,
+  // Large enough for a write on etcd. Other clients send at most 1 MiB (`#optionsOf`).
+  entryBytesMax: 4 * mebibyte,
   logBytesMax: 64 * mebibyte,
   checkpointBytes: 16 * mebibyte,
   storeBytesMax: 64 * mebibyte,
@@ -110,8 +112,12 @@ const paces = [
   { latencyMs: { minMs: 0.1, maxMs: 4 }, busyMsMax: 0.1 },
 ];
 
-export class TestBed implements ThreadHost {
+export class TestBed implements ThreadHost, StoreCluster {
+  /** The nodes of the main store, which `sim.cluster` and `sim.run` use. */
   readonly world: SimulatedCluster;
+  readonly position = 0;
+  /** All stores of the run. The bed itself serves as the cluster of the main one. */
+  readonly stores: Stores;
   readonly setup: SimulationSetup;
   /**
    * The thread of the test function. Its calls wait until the cluster responds, and no random
@@ -172,7 +178,7 @@ export class TestBed implements ThreadHost {
   #operator: SimThread | undefined;
   #names = 0;
   readonly #busyMsMax: number;
-  readonly #reader: StoreReader;
+  readonly reader: StoreReader;
 
   constructor(setup: SimulationSetup, seed: number, keeps: RecordingLevel | undefined) {
     this.setup = setup;
@@ -202,15 +208,11 @@ export class TestBed implements ThreadHost {
     this.limits = new FaultDurations({
       requestTimeoutMs,
       wallClockMs: () => this.world.host.wallClockMs,
-      leases: () => this.leader?.machine.leases.rows ?? [],
+      leases: () => this.stores.leases,
       onFirstTtl: () => this.faults.firstUse(this.test, 'late-expiry'),
     });
-    this.#reader = new StoreReader(this.world.slots.createSource());
-    this.world.onClientFrame = ({ kind, source, bytes, start }) => {
-      // A batch without a session id only opens a session, so it does not count as a write.
-      if (kind !== clientFrame.write || !bytes.readDoubleLE(start + batchField.clientId)) return;
-      for (const thread of this.named.values()) if (thread.owns(source)) thread.runBeforeWrite();
-    };
+    this.reader = new StoreReader(this.world.slots.createSource());
+    this.stores = new Stores(this);
     this.test = this.#add(ownNames[0], longTimeoutSettings);
   }
 
@@ -233,9 +235,9 @@ export class TestBed implements ThreadHost {
   }
 
   /** Starts the nodes. As in a live cluster, one of them campaigns immediately. */
-  start(): void {
-    const { nodes, prng } = this.world;
-    this.machines.begin(this.world);
+  start({ world, machines }: StoreCluster = this): void {
+    const { nodes, prng } = world;
+    machines.begin(world);
     for (const node of nodes) node.start();
     const first = prng.fork('first').pick(nodes);
     for (const node of nodes) {
@@ -259,7 +261,10 @@ export class TestBed implements ThreadHost {
     }
     this.#countClient();
     const { retry, exactlyOnce, requestTimeoutMs } = this.setup;
-    const thread = this.#add(name, { retry, exactlyOnce, requestTimeoutMs });
+    const thread = this.#add(
+      name,
+      this.stores.withMainLimits({ retry, exactlyOnce, requestTimeoutMs }),
+    );
     if (known !== undefined) thread.takeOverFrom(known);
     this.named.set(name, thread);
     return thread;
@@ -267,10 +272,13 @@ export class TestBed implements ThreadHost {
 
   /** Creates an additional client for a thread, for a store with different settings. */
   addClient(thread: SimThread, settings: StoreSettings): SimClient {
-    const { world } = this;
+    const { world } = settings.cluster ?? this;
     const options = this.#optionsOf(thread.id, settings);
     this.#countClient();
-    return world.addClient(thread.id, (self) => new SecondClient(world, self, options, thread));
+    return world.addClient(thread.id, (self) => {
+      this.stores.addClient(thread.id, world);
+      return new SecondClient(world, self, options, thread);
+    });
   }
 
   /**
@@ -336,8 +344,11 @@ export class TestBed implements ThreadHost {
     return this.world.addClient(name, (self) => new SimThread(this, self, options, settings));
   }
 
-  #optionsOf(name: string, { retry, requestTimeoutMs }: StoreSettings): SimClientOptions {
-    const limits = { retry, requestTimeoutMs, codec: this.setup.codec };
+  #optionsOf(name: string, settings: StoreSettings): SimClientOptions {
+    const { retry, requestTimeoutMs, cluster = this, etcd } = settings;
+    const { codec, sizes } = this.setup;
+    const batchBytesMax = sizes?.entryBytesMax ?? (etcd ? nodeOptions.entryBytesMax : mebibyte);
+    const limits = { retry, requestTimeoutMs, codec, batchBytesMax };
     const prng = this.world.prng.fork('busy').fork(name);
     return {
       isMain: false,
@@ -345,9 +356,10 @@ export class TestBed implements ThreadHost {
       readsMemory: name === ownNames[1],
       polls: this.polls,
       limits,
+      engine: etcd && etcdEngineOptions(etcd),
       // Make a watch start at the current revision, as it does for a client that reads shared
       // memory.
-      newestRevision: () => this.#reader.newestRevision,
+      newestRevision: () => cluster.reader.newestRevision,
       drawWakeMs: () => this.#busyMsMax * prng.next() ** 4,
     };
   }

@@ -22,12 +22,18 @@ import type { World } from '../sim/world.js';
 import { inside, type SimulationContext } from './ambient/ambient.js';
 import type { BegunCall } from './calls/call.js';
 import { HeldCalls } from './calls/held-calls.js';
+import type { EtcdTarget } from './stores/etcd-target.js';
+import type { StoreCluster } from './stores/store-cluster.js';
 
-/** The store options that affect how calls complete. */
+/** The store options that affect how calls complete, and the store that the calls go to. */
 export interface StoreSettings {
   readonly retry: boolean;
   readonly exactlyOnce: boolean;
   readonly requestTimeoutMs: number;
+  /** Default: the main cluster. */
+  readonly cluster?: StoreCluster | undefined;
+  /** Set if the store has the limits of etcd. */
+  readonly etcd?: EtcdTarget | undefined;
 }
 
 /** What a thread needs from the run that it belongs to. `TestBed` implements this. */
@@ -157,9 +163,10 @@ export class SimThread extends SimClient implements SimulationContext {
     return sum;
   }
 
-  /** Whether the actor id belongs to one of the thread's clients. */
-  owns(actor: number): boolean {
-    for (const client of this.#clients.values()) if (client.actor === actor) return true;
+  /** Whether the actor id belongs to one of the thread's clients in that cluster. */
+  owns(actor: number, world: World): boolean {
+    for (const client of this.#clients.values())
+      if (client.actor === actor && client.world === world) return true;
     return false;
   }
 
@@ -243,8 +250,8 @@ export class SimThread extends SimClient implements SimulationContext {
     this.#pauses += 1;
     // A paused client is not waiting for the nodes, so they may become quiescent. The client
     // reverses this when it next runs.
-    for (const { actor } of this.#clients.values())
-      this.#host.world.wiring.space.setWaiting(actor, false);
+    for (const { actor, world } of this.#clients.values())
+      world.wiring.space.setWaiting(actor, false);
     return () => {
       this.#pauses -= 1;
       if (this.#pauses === 0) {
@@ -368,8 +375,9 @@ export class SimThread extends SimClient implements SimulationContext {
 
 /**
  * Identifies the client for these settings. `exactlyOnce` needs no separate client, because the
- * embedded client never applies a write twice.
+ * embedded client never applies a write twice, but on etcd it lowers a limit.
  */
-function clientKey({ retry, requestTimeoutMs }: StoreSettings): string {
-  return `${retry} ${requestTimeoutMs}`;
+function clientKey({ retry, requestTimeoutMs, cluster, etcd }: StoreSettings): string {
+  const limits = etcd && `${etcd.exactlyOnce} ${etcd.valueBytesMax}`;
+  return `${retry} ${requestTimeoutMs} ${cluster?.position ?? 0} ${limits}`;
 }

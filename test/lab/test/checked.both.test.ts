@@ -11,12 +11,12 @@ import { byHand, failureOf, twoCount } from './programs.js';
 
 const seeds = seedsOf('simulated programs', { quick: 3, full: 2_000 });
 
-test('every way to open a store gives the simulated one', async (t) => {
+test('every way to open a store gives a simulated one', async (t) => {
   const ways: (() => Promise<Store>)[] = [
     () => openStore(),
     () => openStore('./never-made'),
     () => openStore({ dataDir: './never-made', shared: true }),
-    () => openStore('etcd://no such host', { exactlyOnce: true }),
+    () => openStore('etcd://no-such-host', { exactlyOnce: true }),
     () => createCluster({ size: 5 }),
     () => connect(),
   ];
@@ -29,7 +29,6 @@ test('every way to open a store gives the simulated one', async (t) => {
       });
     }
 
-    t.is(await (await openStore()).get('n'), ways.length);
     await t.throwsAsync(openStore({ codec: 'json' }), {
       message: /Pass the same codec to simulate\(\)/,
     });
@@ -57,7 +56,8 @@ test('a store opened with custom options is subject to the faults of its client'
 });
 
 sized('with retry, no fault reaches a program, wherever the option is given @slow', async (t) => {
-  const open = async () => (await openStore({ retry: true })).increment('n');
+  const open = async () =>
+    (await openStore('./data', { shared: true, retry: true })).increment('n');
 
   await simulateEach(
     { seeds, retry: true },

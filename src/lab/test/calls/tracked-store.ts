@@ -18,6 +18,7 @@ import { isPlain } from '../../../base/options/fields.js';
 import { bindMethods } from '../../../client/bound-methods.js';
 import type { Client } from '../../../client/client.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
+import { EtcdLikeClient, removeEmbeddedMethods } from '../stores/etcd-client.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
 import type { Call, Step } from './call.js';
@@ -75,7 +76,9 @@ class TrackedStore {
   #isInside = false;
 
   constructor(bed: TestBed, thread: SimThread, settings: StoreSettings) {
-    const store = new EmbeddedClient(thread.storeWith(settings));
+    const { etcd, cluster = bed } = settings;
+    const client = thread.storeWith(settings);
+    const store = etcd ? new EtcdLikeClient(client, etcd) : new EmbeddedClient(client);
     const methods = store as unknown as Methods;
     this.store = store;
     this.#bed = bed;
@@ -105,12 +108,13 @@ class TrackedStore {
     // can occur between any two calls.
     replace(methods, 'peek', (peek) => (key) => {
       bed.assertRunning();
-      if (store.isClosed) return peek(key);
+      if (store.isClosed || etcd) return peek(key);
       this.#tracker.countPeek();
       if (thread.isSilent) throw tryGet('a fault has cut this client off from the nodes');
-      return bed.operator.store.peek(key as string);
+      return cluster.operator.store.peek(key as string);
     });
     bindMethods(store);
+    if (etcd) removeEmbeddedMethods(store);
   }
 
   /**

@@ -11,6 +11,7 @@ import { isolate } from '../../../network/partition.js';
 import { clientFrame } from '../../../protocol/frames.js';
 import { frameName } from '../../../replica/wire.js';
 import { clientSubject, clientText } from '../calls/call.js';
+import type { StoreCluster } from '../stores/store-cluster.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import { type FaultLog, type Heal, roundedText } from './fault-log.js';
@@ -36,8 +37,9 @@ export class ClientFaults {
    * nodes treat it as unreachable, so its leases expire.
    */
   cutOff(thread: SimThread, forMs: number): Heal {
-    const { wiring, members } = this.#bed.world;
-    const cut = wiring.network.partition(isolate(members.ids, [thread.id]), { mode: 'drop' });
+    const cut = this.#bed.stores.onEveryNetwork(thread.id, ({ wiring, members }) =>
+      wiring.network.partition(isolate(members.ids, [thread.id]), { mode: 'drop' }),
+    );
     const endSilence = thread.silenceName();
     const undo = (): void => {
       cut.release();
@@ -59,8 +61,9 @@ export class ClientFaults {
   loseReply(thread: SimThread): void {
     thread.beforeWrite.push(() => {
       const between = { from: 'nodes', to: thread.id };
-      const { network } = this.#bed.world.wiring;
-      const rule = network.install({ between, kinds: replies, effect: { kind: 'drop' } });
+      const rule = this.#bed.stores.onEveryNetwork(thread.id, ({ wiring }) =>
+        wiring.network.install({ between, kinds: replies, effect: { kind: 'drop' } }),
+      );
       const text = `the response to a write by ${clientText(thread.id)} is lost`;
       const heal = this.#log.begin(text, this.#bed.limits.longMs, () => rule.release(), {
         client: thread.id,
@@ -83,10 +86,13 @@ export class ClientFaults {
     thread.skewMs = byMs;
   }
 
-  /** Discards the store's change history up to the current revision. */
+  /** Discards the change history of every store up to its current revision. */
   async compact(): Promise<void> {
-    const { operator, leader } = this.#bed;
     this.#log.recordInstant("the store's change history is compacted");
+    await Promise.all(this.#bed.stores.clusters.map((cluster) => this.#compact(cluster)));
+  }
+
+  async #compact({ operator, leader }: StoreCluster): Promise<void> {
     const { store } = operator;
     const revision = leader?.machine.revision ?? (await store.atomic().commit()).revision;
     try {
@@ -106,6 +112,7 @@ export class ClientFaults {
     this.#log.recordInstant(`${clientText(thread.id)} crashes`, thread.id);
     thread.pause();
     thread.hasCrashed = true;
+    this.#bed.stores.locations.closeAllOf(thread);
     const text =
       `${clientSubject(thread.id)} was crashed by a ` +
       'simulated fault before its sim.run() finished.';

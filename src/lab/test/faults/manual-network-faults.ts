@@ -23,6 +23,7 @@ import { cutOffClients } from '../../../network/reachability.js';
 import type { LinkOptions, Rule } from '../../../network/rule.js';
 import type { FaultEffect } from '../../../status/network-status.js';
 import { faultSentence } from '../../faults/sentence.js';
+import type { StoreCluster } from '../stores/store-cluster.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import type { FaultLog, Heal } from './fault-log.js';
@@ -30,6 +31,7 @@ import type { FaultLog, Heal } from './fault-log.js';
 export class ManualNetworkFaults {
   /** The shared state of the current run. */
   readonly #bed: TestBed;
+  readonly #cluster: StoreCluster;
   readonly #log: FaultLog;
   /** Resolves selectors, such as a role or a client object, to names. */
   readonly #resolver: FaultResolver;
@@ -42,8 +44,9 @@ export class ManualNetworkFaults {
    */
   #watch: Disposable | undefined;
 
-  constructor(bed: TestBed, log: FaultLog, resolver: FaultResolver) {
+  constructor(bed: TestBed, cluster: StoreCluster, log: FaultLog, resolver: FaultResolver) {
     this.#bed = bed;
+    this.#cluster = cluster;
     this.#log = log;
     this.#resolver = resolver;
   }
@@ -81,7 +84,7 @@ export class ManualNetworkFaults {
 
   get #network(): TestBed['world']['wiring']['network'] {
     this.#bed.assertRunning();
-    return this.#bed.world.wiring.network;
+    return this.#cluster.world.wiring.network;
   }
 
   /**
@@ -94,7 +97,7 @@ export class ManualNetworkFaults {
     text: string,
     cut: readonly Link[] = [],
   ): Fault {
-    const { ids } = this.#bed.world.members;
+    const { ids } = this.#cluster.world.members;
     const links = cut
       .filter(({ source, destination }) => ids.includes(source) && ids.includes(destination))
       .map(({ source, destination }) => [source, destination] as const);
@@ -117,16 +120,17 @@ export class ManualNetworkFaults {
       [Symbol.dispose]: () => release(),
     };
     this.#faults.add(fault);
-    this.#watch ??= this.#bed.world.afterEachTurn(() => this.#updateSilences());
+    this.#watch ??= this.#cluster.world.afterEachTurn(() => this.#updateSilences());
     this.#updateSilences();
     return fault;
   }
 
   /** Recomputes which clients are cut off, and updates their silence. */
   #updateSilences(): void {
-    const { world, named } = this.#bed;
+    const { named } = this.#bed;
+    const { world } = this.#cluster;
     const { leaderId, nodes } = world.status();
-    const cutOff = cutOffClients(this.#faults.size === 0 ? [] : named.keys(), {
+    const cutOff = cutOffClients(this.#faults.size === 0 ? [] : this.#bed.stores.namesIn(world), {
       nodes: world.members.ids,
       running: nodes.filter(({ state }) => state === 'running').map(({ id }) => id),
       leaderId,

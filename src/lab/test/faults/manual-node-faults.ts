@@ -14,6 +14,7 @@ import type { FaultResolver } from '../../../cluster/faults/fault-resolver.js';
 import { crashOptions } from '../../../cluster/faults/node-faults.js';
 import { needsLeader, type Selector } from '../../../network/selector.js';
 import { faultSentence } from '../../faults/sentence.js';
+import type { StoreCluster } from '../stores/store-cluster.js';
 import type { TestBed } from '../test-bed.js';
 import type { FaultLog, Heal } from './fault-log.js';
 
@@ -24,14 +25,16 @@ const pollMs = 10;
 export class ManualNodeFaults {
   /** The shared state of the current run. */
   readonly #bed: TestBed;
+  readonly #cluster: StoreCluster;
   readonly #log: FaultLog;
   /** The function that ends each node's crash or pause, by node id. */
   readonly #heals = { crash: new Map<string, Heal>(), pause: new Map<string, Heal>() };
   readonly #resolver: FaultResolver;
 
-  constructor(bed: TestBed, log: FaultLog, resolver: FaultResolver) {
+  constructor(bed: TestBed, cluster: StoreCluster, log: FaultLog, resolver: FaultResolver) {
     this.#resolver = resolver;
     this.#bed = bed;
+    this.#cluster = cluster;
     this.#log = log;
   }
 
@@ -40,7 +43,8 @@ export class ManualNodeFaults {
    * has had time to recover from all temporary faults.
    */
   async waitForLeader(): Promise<string> {
-    const { world, test, setup } = this.#bed;
+    const { test, setup } = this.#bed;
+    const { world } = this.#cluster;
     const untilMs = world.time.nowMs() + setup.requestTimeoutMs;
     for (;;) {
       this.#bed.assertRunning();
@@ -88,25 +92,25 @@ export class ManualNodeFaults {
     forMs: number,
     { announce } = { announce: true },
   ): Promise<string[]> {
-    const { world } = this.#bed;
+    const { world } = this.#cluster;
     const isLeaderless = world.status().leaderId === undefined;
     if (isLeaderless && needsLeader(who, world.members.ids)) await this.waitForLeader();
     const ids = this.#resolve(who);
     for (const node of world.nodes.filter(({ id }) => ids.includes(id))) {
       const { id } = node;
-      if (kind === 'pause' && this.#bed.manuallyStoppedNodes.has(id)) continue;
+      if (kind === 'pause' && this.#cluster.manuallyStoppedNodes.has(id)) continue;
       for (const heals of Object.values(this.#heals)) heals.get(id)?.();
       node[kind]({ announce });
       const sentence = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
       const text = announce ? sentence : `${sentence}, and the other nodes are not notified`;
       const undo = (): void => {
-        this.#bed.manuallyStoppedNodes.delete(id);
+        this.#cluster.manuallyStoppedNodes.delete(id);
         node.resume();
         // A random fault may have crashed the node earlier, and then not restarted it because the
         // test held it.
         node.start();
       };
-      this.#bed.manuallyStoppedNodes.add(id);
+      this.#cluster.manuallyStoppedNodes.add(id);
       this.#heals[kind].set(id, this.#log.begin(text, forMs, undo, { nodes: [id] }));
     }
     return ids;

@@ -1,0 +1,35 @@
+/**
+ * The limits that a store on etcd puts on the arguments of its methods. `simulate` applies the same
+ * limits to a program that targets etcd.
+ */
+import { type KeyOptions, keyBytes } from '../api/key-range.js';
+import type { Key } from '../api/store.js';
+import { tryGet } from '../api/store-errors.js';
+import { operationsMax } from './connection/transaction-parts.js';
+import type { ResolvedEtcdOptions } from './options.js';
+
+/** The part of `EngineOptions` that follows from etcd's limits. */
+export type StoreLimits = Readonly<
+  Record<'keyBytesMax' | 'valueBytesMax' | 'writeBytesMax' | 'operationsMax' | 'keysMax', number>
+>;
+
+export function storeLimitsOf(
+  options: Pick<ResolvedEtcdOptions, 'exactlyOnce' | 'valueBytesMax'>,
+): StoreLimits {
+  const { exactlyOnce, valueBytesMax } = options;
+  // A write's idempotency key uses up one operation in each list of the transaction.
+  const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
+  return {
+    keyBytesMax: 1_024,
+    valueBytesMax,
+    writeBytesMax: valueBytesMax,
+    operationsMax: keysMax,
+    keysMax,
+  };
+}
+
+/** Implements `peek`, which always throws because it needs the data in this process's memory. */
+export function rejectPeek(key: Key, limits: KeyOptions): never {
+  keyBytes(key, limits);
+  throw tryGet('the data is on an etcd server');
+}

@@ -1,0 +1,93 @@
+/**
+ * Checks a commit in `simulate` against the limits that an etcd server has by default. The etcd
+ * engine's own code builds the request, and turns the server's refusal into the error.
+ */
+import type { StoreOperation } from '../../../api/operation.js';
+import { requestBytesMax } from '../../../api/writes/move-plan.js';
+import {
+  type EtcdTransaction,
+  type OperationOf,
+  type Sum,
+  operationsMax as serverOperationsMax,
+  sumOf,
+  writesOf,
+} from '../../../etcd/connection/transaction-parts.js';
+import { classifyFailure } from '../../../etcd/failure.js';
+import type { KeySpace } from '../../../etcd/key-space.js';
+import { HeldLock } from '../../../etcd/locks/held-lock.js';
+import type { KeyValue } from '../../../etcd/locks/lock-keys.js';
+import type { Outgoing } from '../../../etcd/protobuf/messages.js';
+import { encode } from '../../../etcd/protobuf/wire.js';
+import { Conditions } from '../../../etcd/writes/conditions.js';
+import { withIdempotencyKey } from '../../../etcd/writes/idempotency-keys.js';
+import { checkComparisons } from '../../../etcd/writes/range-guards.js';
+import type { EtcdTarget } from './etcd-target.js';
+
+/** A range that a transaction has read, with the keys in it. */
+export interface GuardedRange {
+  readonly guard: OperationOf<'range'>;
+  readonly keys: readonly Uint8Array[];
+}
+
+export interface RequestContext {
+  readonly etcd: EtcdTarget;
+  readonly space: KeySpace;
+  /** The store's limit, which leaves room for an idempotency key. */
+  readonly operationsMax: number;
+  readonly ranges: readonly GuardedRange[];
+}
+
+/** The request is only measured, so any lease id of the usual length will do. */
+const lease = '7'.repeat(16);
+
+/** Throws the error that this commit would get on etcd, if there is one. */
+export function checkRequest(operations: readonly StoreOperation[], context: RequestContext): void {
+  const { etcd, space, operationsMax, ranges } = context;
+  let request = requestOf(operations, context);
+  if (ranges.length > 0) checkComparisons(request.compare.length, operationsMax);
+  if (etcd.exactlyOnce && request.success.length > 0) {
+    const key = space.internalKey(`${lease}/1`);
+    request = withIdempotencyKey(request, { key, revision: 1, lease });
+  }
+  let refusal: string | undefined;
+  if (encode('TxnRequest', request).length > requestBytesMax) refusal = 'request is too large';
+  if (operationsIn(request) > serverOperationsMax) refusal = 'too many operations in txn request';
+  if (refusal === undefined) return;
+  const [address = ''] = etcd.addresses;
+  throw classifyFailure({ address }, { code: 3, details: `etcdserver: ${refusal}` }).error;
+}
+
+function requestOf(given: readonly StoreOperation[], context: RequestContext): EtcdTransaction {
+  const { space } = context;
+  const operations = given.map((one) => (one.kind === 'lock' ? withLockKey(one, space) : one));
+  const sums = operations
+    .filter((one) => one.kind === 'increment')
+    .map((one) => sumOf({ ...one, by: 0 }, { value: undefined, revision: 0 }, false) as Sum);
+  const ranges = context.ranges.map(({ guard: { span, revision }, keys }) => ({
+    span: space.span(span),
+    revision,
+    keys: keys.map((key) => ({ key: space.toEtcdKey(key), modRevision: revision }) as KeyValue),
+  }));
+  const conditions = new Conditions(operations, space, { sums, ranges, found: undefined });
+  const exists = (key: Uint8Array): boolean => conditions.exists(key);
+  const success = writesOf(operations, { space, sums, exists, leases: new Map() });
+  return { compare: conditions.compare, success, failure: conditions.failure };
+}
+
+/** Replaces the lock in a guard with one that has a key in etcd. */
+function withLockKey({ lock }: OperationOf<'lock'>, space: KeySpace): StoreOperation {
+  const key = space.lockStem(Buffer.from(`${lock.name}/${lease}`));
+  const held = new HeldLock(lock.name, { key, createRevision: lock.token }, lock as never);
+  return { kind: 'lock', lock: held };
+}
+
+/** Counts as etcd does: the longest list of a transaction, plus that of a nested one. */
+function operationsIn({
+  compare = [],
+  success = [],
+  failure = [],
+}: Outgoing<'TxnRequest'>): number {
+  const nested = success.map(({ txn }) => (txn ? operationsIn(txn) : 0));
+  const own = Math.max(compare.length, success.length, failure.length);
+  return own + nested.reduce((most, count) => Math.max(most, count), 0);
+}

@@ -1,0 +1,161 @@
+/** A program that targets etcd meets the same limits and errors in `simulate` as on a real etcd. */
+import { openStore } from '../../../src/index.js';
+import type { SimulateOptions } from '../../../src/lab/test/index.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
+import { test } from '../../support/soak.js';
+import { byHand } from './programs.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const keys = (count: number, prefix = 'k') => Array.from({ length: count }, (_, at) => prefix + at);
+const pairs = (count: number, prefix?: string) => keys(count, prefix).map((key) => [key, 1]);
+const bytes = (mebibytes: number) => new Uint8Array(mebibytes * 2 ** 20);
+
+async function fill(store, count: number): Promise<void> {
+  for (let at = 0; at < count; at += 100) await store.setMany(pairs(count).slice(at, at + 100));
+}
+
+/** Calls whose size is `n`, and the largest `n` that etcd accepts without `exactlyOnce`. */
+const sizedCalls: Record<string, [most: number, (store, n: number) => Promise<unknown>]> = {
+  setMany: [128, (store, n) => store.setMany(pairs(n))],
+  'setMany with once': [127, (store, n) => store.setMany(pairs(n), { once: 'id' })],
+  deleteMany: [128, (store, n) => store.deleteMany(keys(n))],
+  'deleteMany with once': [127, (store, n) => store.deleteMany(keys(n), { once: 'id' })],
+  writes: [128, (store, n) => store.transaction((tx) => void keys(n).map((key) => tx.set(key, 1)))],
+  reads: [
+    128,
+    (store, n) =>
+      store.transaction(async (tx) => {
+        for (const key of keys(n)) await tx.get(key);
+        tx.set('sum', 1);
+      }),
+  ],
+  'a range and one of its keys': [
+    127,
+    async (store, n) => {
+      await fill(store, n);
+      await store.transaction(async (tx) => {
+        await tx.get('k0');
+        tx.set('sum', await tx.count({ prefix: 'k' }));
+      });
+    },
+  ],
+  'increments under a lock': [
+    127,
+    async (store, n) => {
+      const write = store.atomic();
+      for (const key of keys(n)) write.increment(key, 1);
+      await write.commit({ lock: await store.lock('x') });
+    },
+  ],
+  'lock name': [1_007, (store, n) => store.lock('x'.repeat(n))],
+};
+
+const otherCalls: Record<string, [outcome: unknown, (store) => unknown]> = {
+  '1.4 MiB': [true, async (store) => (await store.set('k', bytes(1.4))) && (await store.has('k'))],
+  '1.6 MiB': ['RAFT_VALUE_TOO_LARGE', (store) => store.set('k', bytes(1.6))],
+  '11 MiB': ['RAFT_VALUE_TOO_LARGE', (store) => store.set('k', bytes(11))],
+  'two values': [
+    'RAFT_VALUE_TOO_LARGE',
+    (store) => store.setMany(keys(2).map((key) => [key, bytes(0.8)])),
+  ],
+  'large cas': [
+    true,
+    async (store) => {
+      await store.set('k', bytes(1));
+      return (await store.cas('k', bytes(1), bytes(1.25))).succeeded;
+    },
+  ],
+  move: [
+    63,
+    async (store) => {
+      await fill(store, 100);
+      return (await store.atomic().move({ prefix: 'k', limit: 100 }, 'to/').commit()).moved.length;
+    },
+  ],
+  'set of the empty key': ['RAFT_INVALID_OPTION', (store) => store.set('', 1)],
+  'get of the empty key': ['RAFT_INVALID_OPTION', (store) => store.get('')],
+  'getMany of the empty key': ['RAFT_INVALID_OPTION', (store) => store.getMany(['a', ''])],
+  'reserved key': ['RAFT_INVALID_OPTION', (store) => store.set(Uint8Array.of(255, 255, 255, 1), 1)],
+  session: [
+    'RAFT_INVALID_OPTION',
+    (store) => store.set('k', 1, { once: { session: 's', serial: 1 } }),
+  ],
+  peek: ['RAFT_TRY_GET', (store) => store.peek('k')],
+  status: ['RAFT_WRONG_SERVER', (store) => store.status()],
+  machine: ['undefined', (store) => typeof store.machine],
+  info: ['etcd 128', (store) => `${store.info().engine} ${store.info().operationsMax}`],
+};
+
+const cases: [title: string, outcome: unknown, (store) => unknown][] = [
+  ...Object.entries(otherCalls).map(([title, rest]) => [title, ...rest]),
+  ...Object.entries(sizedCalls).flatMap(([title, [most, call]]) =>
+    [most - 1, most, most + 1].map((n) => [
+      `${title}: ${n}`,
+      n <= most ? true : title === 'lock name' ? 'RAFT_KEY_TOO_LONG' : 'RAFT_INVALID_OPTION',
+      (store) => call(store, n).then(() => true),
+    ]),
+  ),
+] as never;
+
+/** Runs each case on a store of its own. */
+async function outcomesOn(url: string, options: object) {
+  const outcomes = {};
+  for (const [at, [title, , call]] of cases.entries()) {
+    await using store = await openStore(url, {
+      ...options,
+      prefix: `${at}/${Object.keys(options)}/`,
+    });
+    outcomes[title] = await (async () => call(store))().then(
+      (value) => ({ value }),
+      ({ code, message, details }) => ({ value: code, message, details }),
+    );
+  }
+  return outcomes;
+}
+
+async function simulatedOutcomesOn(url: string, options: object) {
+  let outcomes = {};
+  const run = async (sim) => {
+    outcomes = await sim.run('a', () => outcomesOn(url, options));
+  };
+  await byHand(run, { seeds: 1, size: 1 });
+  return outcomes;
+}
+
+test('a store with an etcd address has the limits of etcd', async (t) => {
+  const outcomes = await simulatedOutcomesOn('etcd://db', {});
+
+  for (const [title, expected] of cases) t.is(outcomes[title].value, expected, title);
+});
+
+for (const options of [{}, { exactlyOnce: true }, { valueBytesMax: 2 ** 20 }]) {
+  soakWithEtcd(
+    `results and errors are those of etcd with ${JSON.stringify(options)}`,
+    async (t) => {
+      const url = urlOf(await etcd());
+
+      t.deepEqual(await simulatedOutcomesOn(url, options), await outcomesOn(url, options));
+    },
+  );
+}
+
+test('the etcd faults turn on its limits for every client, and retry does not', async (t) => {
+  const occasions: [SimulateOptions, number][] = [
+    [{ faults: ['etcd'] }, 128],
+    [{ faults: ['etcd'], faultsExcept: ['clock-skew'], retry: true }, 127],
+    [{ faults: ['clock-skew'] }, 1_024],
+    [{ retry: true }, 1_024],
+  ];
+
+  for (const [options, most] of occasions) {
+    await byHand(
+      async (sim) => {
+        const stores = await sim.run('a', async (store) => [store, await openStore('./data')]);
+        for (const store of stores) t.is(store.info().operationsMax, most);
+        await sim.run('a', (store) => store.get('k').catch(() => {}));
+        await sim.cluster.setMany(pairs(200) as never);
+      },
+      { ...options, seeds: 1 },
+    );
+  }
+});
