@@ -23,6 +23,8 @@ import type { SimThread } from './thread.js';
 /** The virtual time within which a fault-free cluster responds, if it is ever going to. */
 const responseTimeoutMs = 30_000;
 const threadsShownMax = 8;
+/** For each run that has seemed deadlocked, the time of its last activity before that. */
+const suspected = new WeakMap<TestBed, number>();
 
 /**
  * Whether nothing is left that could wake the application: it has been inactive for a long time,
@@ -32,6 +34,14 @@ const threadsShownMax = 8;
  * forever.
  */
 export function isDeadlocked(bed: TestBed): boolean {
+  if (!seemsDeadlocked(bed)) return false;
+  // A lock may have just expired, with the news still on its way. Wait for one more check.
+  const isConfirmed = suspected.get(bed) === bed.activeAtMs;
+  suspected.set(bed, bed.activeAtMs);
+  return isConfirmed;
+}
+
+function seemsDeadlocked(bed: TestBed): boolean {
   const nowMs = bed.world.time.nowMs();
   if (nowMs < bed.activeAtMs + bed.setup.requestTimeoutMs + responseTimeoutMs) return false;
   if (!bed.isSettled) return false;

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
+import { openQueue } from '../../../src/features/queue/index.js';
 import { connect, createCluster, openStore, type Store } from '../../../src/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
-import { openQueue } from '../../../src/features/queue/index.js';
 import { byHand, failureOf } from './programs.js';
 
 type Open = () => Promise<Store>;
@@ -151,14 +151,17 @@ test('sim.cluster and the store of sim.run are the first store that is opened', 
 });
 
 test('a store in memory does not become sim.cluster if the program has a directory', async (t) => {
-  const report = await byHand(async (sim) => {
-    await sim.cluster.set('n', 1);
-    await sim.run('a', async () => {
-      await (await openStore()).increment('n', 10);
-      await (await openStore('./data')).increment('n');
-    });
-    assert.equal(await sim.cluster.get('n'), 2);
-  }, { checkRepeat: true });
+  const report = await byHand(
+    async (sim) => {
+      await sim.cluster.set('n', 1);
+      await sim.run('a', async () => {
+        await (await openStore()).increment('n', 10);
+        await (await openStore('./data')).increment('n');
+      });
+      assert.equal(await sim.cluster.get('n'), 2);
+    },
+    { checkRepeat: true },
+  );
 
   t.is(report.seeds, 3);
 });
