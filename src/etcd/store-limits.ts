@@ -8,6 +8,8 @@ import { tryGet } from '../api/store-errors.js';
 import { operationsMax } from './connection/transaction-parts.js';
 import type { ResolvedEtcdOptions } from './options.js';
 
+const keyBytesMax = 1_024;
+
 /** The part of `EngineOptions` that follows from etcd's limits. */
 export type StoreLimits = Readonly<
   Record<'keyBytesMax' | 'valueBytesMax' | 'writeBytesMax' | 'operationsMax' | 'keysMax', number>
@@ -20,7 +22,7 @@ export function storeLimitsOf(
   // A write's idempotency key uses up one operation in each list of the transaction.
   const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
   return {
-    keyBytesMax: 1_024,
+    keyBytesMax,
     valueBytesMax,
     writeBytesMax: valueBytesMax,
     operationsMax: keysMax,

@@ -22,7 +22,7 @@ export const promised = {
   'cluster/assembly actorsMax': 'Nodes, clients and internal actors',
   'cluster/membership/plan votersMax': 'Voting nodes',
   'cluster/operators/operator-sessions sessionsMax': 'Commands attached to a running cluster',
-  'etcd/store keyBytesMax': 'Length of a key',
+  'etcd/store-limits keyBytesMax': 'Length of a key',
   'etcd/connection/transaction-parts operationsMax': 'Keys in one atomic write or transaction',
   'protocol/custom-machine resultBytesMax': 'Encoded result of a command',
   'protocol/encoding/byte-reader levelsMax': 'Levels of nesting in a value',

@@ -37,7 +37,7 @@ const bugs: readonly Mutant[] = [
     id: 'idempotency-key-unchecked',
     title: 'a retried write to etcd does not check whether its idempotency key was already used',
     seen: danger,
-    edits: [editOf('writes/idempotency-keys')('revisionIs(key, idempotencyKey.revision), ', '')],
+    edits: [editOf('writes/idempotency-keys')('revisionIs(key, revision), ', '')],
   },
   {
     id: 'watch-resumes-at-present',
