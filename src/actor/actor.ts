@@ -16,11 +16,12 @@
  */
 
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { type ErrorRecord, packError } from '../base/errors.js';
-import { afterInput } from '../base/time/clock.js';
+import { type ErrorRecord, packError, tryOrUndefined } from '../base/errors.js';
+import { afterInput, mainProcess } from '../base/time/clock.js';
 import type { ActorContext, StartActor } from './behavior.js';
 import { exposeControl } from './control.js';
 import { Loop } from './loop.js';
+import { packThrown } from './messages/thrown.js';
 import { type ActorRecord, RunningActor } from './running-actor.js';
 import { Space } from './space.js';
 
@@ -81,9 +82,8 @@ export async function runActor<Data = unknown>(
   const context = new RunningActor(record, {
     loop: new Loop(new Space(record.space), record.id, { canBlock }),
     exit(reason) {
-      // An uncaught error terminates the thread, and the supervisor receives it as the cause.
       if (reason === undefined) void context.close().then(() => process.exit(0));
-      else throwUncaught(reason);
+      else afterInput(() => terminateThread(reason));
     },
   });
   await beginIncarnation(context, control, begin);
@@ -106,7 +106,7 @@ export function startHosted(
   const context = new RunningActor(record, {
     loop,
     exit(reason) {
-      if (reason) void leave({ error: packError(reason) });
+      if (reason) void leave({ error: packDeath(reason) });
       else void context.close().then(() => leave({}));
     },
   });
@@ -139,6 +139,21 @@ async function beginIncarnation(
     close: () => context.close(),
   });
   await starting;
+}
+
+/**
+ * Ends this thread with an uncaught error, which the supervisor receives as the cause. A listener,
+ * such as a logger's, would keep the thread alive without its actor, so the listeners are removed.
+ */
+function terminateThread(error: unknown): never {
+  mainProcess.removeAllListeners('uncaughtException');
+  tryOrUndefined(() => mainProcess.setUncaughtExceptionCaptureCallback(null));
+  throw error;
+}
+
+/** Packs the error that terminated an actor, so that posting it to the supervisor cannot fail. */
+export function packDeath(reason: unknown): ErrorRecord {
+  return tryOrUndefined(() => structuredClone(packError(reason))) ?? packThrown(reason).record;
 }
 
 /** Rethrows an error as an uncaught exception, so that the thread's owner decides what happens. */

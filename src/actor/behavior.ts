@@ -70,8 +70,9 @@ export interface ActorContext<Data = unknown> {
    */
   wake(): void;
   /**
-   * Terminates this actor. If you pass a `reason`, the actor fails with that error, which is
-   * reported to its supervisor and to any listeners registered with `monitor`.
+   * Terminates this actor, which handles no further messages. If you pass a `reason`, the actor
+   * fails with that error, which is reported to its supervisor and to any listeners registered with
+   * `monitor`.
    */
   exit(reason?: Error): void;
 }

@@ -11,9 +11,10 @@
 import type { MessagePort } from 'node:worker_threads';
 import { expose, type Remote, wrap } from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
-import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
+import { RaftError } from '../base/errors.js';
 import { describe, nameAdvice } from '../base/options/options.js';
 import { type Clock, systemClock } from '../base/time/clock.js';
+import { type PackedError, packThrown, unpackThrown } from './messages/thrown.js';
 import { type AskOptions, Wait } from './messages/wait.js';
 import { nodeDown, rejected } from './request-errors.js';
 
@@ -45,7 +46,7 @@ const callsMax = 1024;
 /**
  * The outcome of a call. A thrown error would lose its code in transit, so it is returned as data.
  */
-type ControlResponse = { readonly value: unknown } | { readonly error: ErrorRecord };
+type ControlResponse = { readonly value: unknown } | { readonly error: PackedError };
 
 interface Server {
   call(method: string, ...args: unknown[]): Promise<ControlResponse>;
@@ -61,7 +62,7 @@ export function exposeControl(port: MessagePort, methods: ControlMethods): void 
       try {
         return { value: await callMethod(methods, method, args) };
       } catch (error) {
-        return { error: packError(error) };
+        return { error: packThrown(error) };
       }
     },
   };
@@ -117,7 +118,7 @@ export class ControlClient {
     if (this.#closed) throw this.#closed;
     options.signal?.throwIfAborted();
     if (!isUpdate && this.#pending.size >= callsMax) {
-      throw new RaftError(
+      throw rejected(
         'RAFT_OVERLOADED',
         `Too many calls to ${this.#name} are pending (the limit is ${callsMax}). ` +
           'Await some of them before making more.',
@@ -136,15 +137,17 @@ export class ControlClient {
     this.#port.ref();
     this.#remote.call(method, ...args).then(
       (response) => {
-        if ('error' in response) wait.reject(unpackError(response.error));
+        if ('error' in response) wait.reject(unpackThrown(response.error));
         else wait.resolve(response.value);
       },
       // Comlink itself rejects only when an argument or a result cannot be cloned.
       (cause: unknown) => {
+        const hasRun = Object(cause).message === 'Unserializable return value';
         const message =
-          `An argument or the result of the control method '${method}' cannot be cloned. ` +
+          `${hasRun ? 'The result' : 'An argument'} of the control method cannot be cloned. ` +
           'Use only values that structuredClone() supports.';
-        wait.reject(new RaftError('RAFT_VALUE_NOT_CLONEABLE', message, { cause }));
+        const details = { outcome: hasRun ? 'unknown' : 'rejected' } as const;
+        wait.reject(new RaftError('RAFT_VALUE_NOT_CLONEABLE', message, { cause, details }));
       },
     );
     return wait.promise;

@@ -26,7 +26,7 @@ import {
 import { type ErrorRecord, packError, unpackError } from '../base/errors.js';
 import { checkOption, type Option } from '../base/options/options.js';
 import { type Clock, mainProcess, systemClock } from '../base/time/clock.js';
-import { throwUncaught } from './actor.js';
+import { packDeath, throwUncaught } from './actor.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { exposeControl } from './control.js';
 import type { Loop } from './loop.js';
@@ -84,8 +84,12 @@ export interface Guest extends AsyncDisposable {
  */
 export type StartGuest = (context: ActorContext) => Behavior;
 
-/** The last message of a guest that closes normally. If it is missing, the guest's thread died. */
-export const guestLeft = 'guest-left';
+/** The last message of a guest that closes. If it is missing, the guest's thread died. */
+export interface GuestEnd {
+  readonly hasLeft: true;
+  /** The error that terminated the guest, if any. */
+  readonly error?: ErrorRecord;
+}
 
 /**
  * Connects the current thread to the actors (message-driven workers) that a `Supervisor` runs, so
@@ -215,10 +219,11 @@ function startGuest(
   record: ActorRecord,
   { start, loop, clock }: GuestSetup,
 ): Guest {
+  let end: GuestEnd = { hasLeft: true };
   const close = (): Promise<void> =>
     context.close().finally(() => {
       context.release();
-      control.postMessage(guestLeft);
+      control.postMessage(end);
       control.close();
     });
   const context = new RunningActor(record, {
@@ -227,7 +232,10 @@ function startGuest(
     // A guest does not own its thread, so an error closes the guest and is rethrown as an uncaught
     // exception for the thread's owner.
     exit(reason) {
-      if (reason) throwUncaught(reason);
+      if (reason) {
+        end = { hasLeft: true, error: packDeath(reason) };
+        throwUncaught(reason);
+      }
       void close();
     },
   });

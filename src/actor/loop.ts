@@ -61,6 +61,8 @@ export class Loop {
    * as a control call, so the thread must stop blocking.
    */
   #mustYield = false;
+  /** How many more times the current run may block. */
+  #blocksLeft = 0;
   #localWakes = 0;
   #cancelPoll: Cancel | undefined;
   /** The thread's exit hook, which is registered while the loop has actors. */
@@ -132,8 +134,9 @@ export class Loop {
     if (this.#registrations.size === 0) return;
     this.#isRunning = true;
     this.space.announceAwake(this.#bell);
-    let blocksLeft = this.#canBlock ? blocksMax : 0;
-    for (this.#work(); blocksLeft > 0 && this.#blockBriefly(); blocksLeft -= 1) this.#work();
+    this.#blocksLeft = this.#canBlock ? blocksMax : 0;
+    this.#work();
+    for (; this.#blocksLeft > 0 && this.#blockBriefly(); this.#blocksLeft -= 1) this.#work();
     this.#isRunning = false;
     this.#sleep();
     this.#setTimer();
@@ -158,6 +161,8 @@ export class Loop {
       const { mailbox } = runnable;
       mailbox.isDrained = false;
       const hasMore = runnable.turn();
+      // A suspended mailbox waits for the microtasks, which cannot run while the thread blocks.
+      if (mailbox.suspensions > 0) this.#blocksLeft = 0;
       // After a complete drain there is no need to check the mailbox: a new frame rings the
       // doorbell.
       if (hasMore || (!mailbox.isDrained && !mailbox.isEmpty)) registration.isReady = true;

@@ -11,7 +11,7 @@
 
 import { callback, checkOption } from '../base/options/options.js';
 import { EventHub } from '../base/runtime/events.js';
-import { type Clock, systemClock } from '../base/time/clock.js';
+import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
 import { adoptTime } from '../base/time/thread-time.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { type ControlMethods, callMethod } from './control.js';
@@ -82,6 +82,7 @@ export class RunningActor implements ActorContext {
   #closedBehavior: Behavior | undefined;
   #registration: Disposable | undefined;
   #closing: Promise<void> | undefined;
+  #isHalted = false;
   #resumed = Promise.resolve();
 
   constructor(record: ActorRecord, { loop, exit, clock = systemClock }: RunningActorOptions) {
@@ -89,12 +90,23 @@ export class RunningActor implements ActorContext {
     this.id = record.id;
     this.incarnation = record.incarnation;
     this.data = record.data;
-    this.exit = exit;
+    this.exit = (reason) => {
+      // The supervisor cannot be restarted, so it only reports the error and keeps working.
+      if (this.id !== supervisorId) this.#halt();
+      // A normal exit first lets the async handler that requested it respond.
+      if (reason === undefined) afterInput(() => exit());
+      else exit(reason);
+    };
     this.#router = record.router ?? supervisorId;
     this.#loop = loop ?? new Loop(new Space(record.space), record.id);
     this.space = this.#loop.space;
     this.mailbox = new Mailbox(this.space, this.id, this.incarnation);
-    this.messenger = new Messenger(clock, (peer) => this.link(peer));
+    this.messenger = new Messenger({
+      clock,
+      mailbox: this.mailbox,
+      linkTo: (peer) => this.link(peer),
+      crash: (error) => this.#fail(error),
+    });
     // Bind the methods, because an actor may destructure its context.
     this.link = this.link.bind(this);
     this.peers = this.peers.bind(this);
@@ -134,12 +146,21 @@ export class RunningActor implements ActorContext {
 
   /**
    * Exits with an error. A falsy value is replaced, because `exit` would treat it as a normal exit.
+   * An actor that is already exiting ignores the error, so the first cause is the one reported.
    */
   #fail(thrown: unknown): void {
+    if (this.#isHalted || this.#closing) return;
     this.exit(
       (thrown as Error) ||
         new Error(`One of the actor's handlers threw ${String(thrown)} instead of an Error.`),
     );
+  }
+
+  /** Handles no further messages, although the actor takes a moment to terminate. */
+  #halt(): void {
+    this.#isHalted = true;
+    this.mailbox.suspend();
+    this.#registration?.[Symbol.dispose]();
   }
 
   isMonitoring(actor: ActorId): boolean {
@@ -192,7 +213,10 @@ export class RunningActor implements ActorContext {
     }
     this.#registration = this.#loop.enter({
       mailbox: this.mailbox,
-      turn: () => behavior.turn(),
+      turn: () => {
+        this.messenger.flush();
+        return behavior.turn();
+      },
       dueMs: () => behavior.dueMs?.() ?? Number.POSITIVE_INFINITY,
       fail: (error) => this.#fail(error),
     });
@@ -207,6 +231,7 @@ export class RunningActor implements ActorContext {
   /** Kills the actor in a thread that keeps running. Does not wait for a `close` in progress. */
   async abandon(): Promise<void> {
     this.#closing ??= this.#close({ isKilled: true });
+    this.#seal();
     await this.#closedBehavior?.abandon?.();
   }
 
@@ -216,7 +241,7 @@ export class RunningActor implements ActorContext {
    */
   release(): void {
     this.mailbox.close();
-    for (const writer of this.#writers.values()) writer.detach();
+    this.#seal();
     this.#writers.clear();
     this.data = undefined;
   }
@@ -230,6 +255,7 @@ export class RunningActor implements ActorContext {
   }
 
   detach(peer: ActorId): void {
+    this.messenger.peerDetached(peer);
     this.mailbox.detach(peer);
     this.#writers.get(peer)?.detach();
     this.#writers.delete(peer);
@@ -239,9 +265,22 @@ export class RunningActor implements ActorContext {
 
   peerDown(notice: DownNotice): void {
     this.messenger.peerDown(notice);
-    this.#behavior?.peerDown?.(notice);
+    try {
+      this.#behavior?.peerDown?.(notice);
+    } catch (error) {
+      this.#fail(error);
+    }
     this.#deaths.emit(notice);
     this.wake();
+  }
+
+  /**
+   * Stops this incarnation from sending. In a thread that keeps running, an async handler can
+   * outlive its actor, and must not write to the rings that the next incarnation writes to.
+   */
+  #seal(): void {
+    this.messenger.close(stopped(`actor ${this.id}`));
+    for (const writer of this.#writers.values()) writer.detach();
   }
 
   #isPeer(actor: ActorId): boolean {
@@ -265,12 +304,11 @@ export class RunningActor implements ActorContext {
     this.#closedBehavior = this.#behavior;
     this.#behavior = undefined;
     this.#registration?.[Symbol.dispose]();
-    const error = stopped(`actor ${this.id}`);
     try {
       if (!isKilled) await this.#closedBehavior?.close?.();
     } finally {
-      this.messenger.close(error);
-      this.#deaths.close(error);
+      this.#seal();
+      this.#deaths.close(stopped(`actor ${this.id}`));
       this.#monitors.clear();
     }
   }

@@ -317,6 +317,18 @@ for (const order of ['exit', 'throw', 'idle', 'terminate'] as const) {
   });
 }
 
+test.serial('a guest that fails in a tell is reported with its error', async (t) => {
+  await using supervisor = new Supervisor();
+  const thread = await GuestThread.start(supervisor.openPort([]));
+  const thrown = once(thread.worker, 'error');
+  const death = deathOf(supervisor, thread.id);
+
+  supervisor.tell(actorRef(thread.id), { kind: 'misspelt' });
+
+  t.like(await thrown, [{ code: 'RAFT_CONTROL_FAILED' }]);
+  t.like(await death, { reason: 'error', error: { code: 'RAFT_CONTROL_FAILED' } });
+});
+
 test.serial('a thread that exits while opening a port holds no actor id', async (t) => {
   await using supervisor = new Supervisor({ actorsMax: 2 });
   const hasCalled = new Int32Array(new SharedArrayBuffer(4));

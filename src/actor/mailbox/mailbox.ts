@@ -5,16 +5,17 @@
  *
  * `drain` first reads every control lane. It then reads the bulk lanes within a budget, starting at
  * a different link each time for fairness. It drops frames that are corrupt, and frames from or to
- * an incarnation (one run of an actor) that has died.
+ * an incarnation (one run of an actor) that has died. The exception is a response to `ask`, which
+ * still counts if its sender has died since.
  *
  * Frames are not copied. They stay in shared memory until `release`, so a handler may keep views of
  * them until then, but no longer.
  */
 
 import type { ActorId, Space } from '../space.js';
-import { envelopeBytes, isIntact } from './envelope.js';
+import { envelopeBytes, isIntact, messageKinds, readEnvelope } from './envelope.js';
 import { type Lane, type LinkBuffers, LinkReader } from './link.js';
-import type { RingReader } from './ring.js';
+import { RingReader } from './ring.js';
 
 /**
  * A binary message that an actor has received, as passed to the handler of `Mailbox.drain`. The
@@ -115,6 +116,8 @@ export class Mailbox {
    * @internal Whether the last drain left no frames behind. The loop resets it before each turn.
    */
   isDrained = false;
+  /** @internal The number of `suspend` calls that are in effect. */
+  suspensions = 0;
 
   /**
    * An owner that the supervisor may mark as dead at any moment must pass its own `incarnation`
@@ -168,8 +171,37 @@ export class Mailbox {
     this.#space.ring(this.owner);
   }
 
+  /**
+   * @internal Stops delivering bulk frames from all senders, even in the middle of a drain, until
+   * the result is called.
+   */
+  suspend(): () => void {
+    this.suspensions += 1;
+    return () => {
+      this.suspensions -= 1;
+      this.#space.ring(this.owner);
+    };
+  }
+
+  /** @internal Shows `handler` the unread responses from `source`, and leaves them in the ring. */
+  peekResponses(source: ActorId, handler: (frame: Frame) => void): void {
+    const link = this.#linkOf(source);
+    if (link === undefined) return;
+    const reader = new RingReader(link.memory, link.memory.bulk);
+    for (let at = reader.take(); at >= 0; at = reader.take()) {
+      const { bytes, words } = reader.memory;
+      const { destinationIncarnation, ...fields } = readEnvelope(bytes.subarray(at));
+      const isOurs = fields.destination === this.owner && fields.source === source;
+      if (!isOurs || destinationIncarnation !== this.#incarnation) continue;
+      if (!isResponse(words, at >> 2)) continue;
+      const end = at + reader.byteLengthAt(at);
+      handler({ ...fields, lane: 'bulk', bytes, start: at + envelopeBytes, end });
+    }
+  }
+
   /** Whether the mailbox has no messages waiting to be delivered. */
   get isEmpty(): boolean {
+    if (this.suspensions > 0) return true;
     const links = this.#links;
     for (let at = 0; at < links.length; at += 1) if (links[at]?.isEmpty === false) return false;
     return true;
@@ -236,7 +268,7 @@ export class Mailbox {
     let bytesLeft = Math.min(bytesMax, reader.capacity >> 1);
     this.#recordTaken(link);
     for (let taken = 0; taken < framesMax && bytesLeft > 0; taken += 1) {
-      if (lane === 'bulk' && link.isHeld) return;
+      if (lane === 'bulk' && (link.isHeld || this.suspensions > 0)) return;
       const at = reader.take();
       if (at < 0) return;
       bytesLeft -= reader.byteLengthAt(at);
@@ -310,8 +342,13 @@ export class Mailbox {
    * (word 3). `envelope.ts` has the layout.
    */
   #isStale(words: Int32Array, word: number, source: ActorId): boolean {
-    return (
-      words[word + 3] !== this.#incarnation || words[word + 2] !== this.#space.incarnation(source)
-    );
+    if (words[word + 3] !== this.#incarnation) return true;
+    return words[word + 2] !== this.#space.incarnation(source) && !isResponse(words, word);
   }
+}
+
+/** Whether the frame that starts at `word` is a response to `ask`. */
+function isResponse(words: Int32Array, word: number): boolean {
+  const kind = (words[word + 4] ?? 0) & 0xff;
+  return kind === messageKinds.answer || kind === messageKinds.failure;
 }

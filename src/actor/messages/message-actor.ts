@@ -32,7 +32,7 @@ export type MessageActorOptions = Omit<Behavior, 'turn'>;
  * For a request sent with `ask`, the value that the handler returns or resolves to is the response,
  * and an error rejects the request. For a one-way message sent with `tell`, no sender is waiting,
  * so an error or an unknown kind terminates the actor, and its supervisor decides whether to
- * restart it.
+ * restart it. An async handler that rejects is treated like one that throws.
  *
  * @example
  * await runActor(messageActor(() => {
@@ -51,7 +51,6 @@ export function messageActor<Data = unknown>(
     return {
       ...options,
       turn() {
-        messenger.flush();
         mailbox.drain((frame) => {
           if (!messenger.accept(frame)) messenger.countUnhandled();
         });
@@ -62,26 +61,27 @@ export function messageActor<Data = unknown>(
   };
 }
 
-function handle(handlers: Handlers, delivered: Delivered): void {
-  const { message, sender, isAsked, answer, fail } = delivered;
-  try {
-    const handler = handlerOf(handlers, message);
-    const result = handler(message, { sender: actorRef(sender), isAsked });
-    if (!isThenable(result)) answer(result);
-    else if (isAsked) result.then(answer, fail);
-  } catch (error) {
-    if (!isAsked) throw error;
-    fail(error);
-  }
-}
-
-function handlerOf(handlers: Handlers, message: unknown): NonNullable<Handlers[string]> {
+/** Calls the handler. The messenger deals with whatever this function throws or rejects with. */
+function handle(handlers: Handlers, delivered: Delivered): Promise<void> | void {
+  const { message, sender, isAsked, answer, relay } = delivered;
   const { kind } = (message ?? {}) as { readonly kind?: unknown };
   const isKnown = typeof kind === 'string' && Object.hasOwn(handlers, kind);
   const handler = isKnown ? handlers[kind] : undefined;
-  if (handler) return handler;
+  if (typeof handler !== 'function') {
+    if (isAsked) return relay(unknownKind(handlers, kind));
+    throw unknownKind(handlers, kind);
+  }
+  const result = handler(message, { sender: actorRef(sender), isAsked });
+  return isThenable(result) ? answerLater(result, answer) : answer(result);
+}
+
+async function answerLater(result: unknown, answer: Delivered['answer']): Promise<void> {
+  answer(await result);
+}
+
+function unknownKind(handlers: Handlers, kind: unknown): Error {
   const advice = nameAdvice(typeof kind === 'string' ? kind : '', Object.keys(handlers));
-  throw rejected(
+  return rejected(
     'RAFT_CONTROL_FAILED',
     `The actor has no handler for messages of kind ${describe(kind)}. ${advice}`,
   );

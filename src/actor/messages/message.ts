@@ -9,8 +9,7 @@
  *     type Counter = { add(message: { by: number }): number; read(): number };
  *     const total = await supervisor.ask(counter, { kind: 'add', by: 2 });   // a number
  */
-import { deserialize, serialize } from 'node:v8';
-import { packError, RaftError } from '../../base/errors.js';
+import { deserialize } from 'node:v8';
 import type { Frame } from '../mailbox/mailbox.js';
 import type { ActorId } from '../space.js';
 
@@ -76,40 +75,6 @@ export type AnswerTo<H, M> = M extends { readonly kind: infer K extends keyof H 
 // biome-ignore lint/suspicious/noExplicitAny: as for the record itself.
 export function actorRef<H = any>(actor: ActorId): ActorRef<H> {
   return { actor };
-}
-
-/**
- * The frame kinds reserved for `Messenger`. Behaviors can use kinds 0 to 239 for their own frames.
- * `answer` is the successful response to an `ask`, and `failure` is an error response.
- */
-export const messageKinds = { tell: 240, ask: 241, answer: 242, failure: 243 } as const;
-
-/** Serializes a message or a response. Throws `RAFT_VALUE_NOT_CLONEABLE` if that is impossible. */
-export function encode(message: unknown): Buffer {
-  try {
-    return serialize(message);
-  } catch (cause) {
-    const why = `${cause}`.replace(/^Error: |\.$/g, '');
-    throw new RaftError(
-      'RAFT_VALUE_NOT_CLONEABLE',
-      `Cannot send the message to the actor, because it cannot be cloned (${why}). ` +
-        'Send only plain data, without functions or symbols.',
-      {
-        cause,
-        details: { outcome: 'rejected' },
-      },
-    );
-  }
-}
-
-export function encodeFailure(error: unknown): Buffer {
-  const record = packError(error);
-  try {
-    return serialize(record);
-  } catch {
-    // Only `details` can hold values that cannot be cloned, so send the error without them.
-    return serialize({ ...record, details: {} });
-  }
 }
 
 /**

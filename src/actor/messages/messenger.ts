@@ -4,13 +4,14 @@
  *
  * Every actor has one `Messenger`. It gives each request a correlation id, and remembers which
  * incarnation (run) of the peer the request went to. Each request settles exactly once: by its
- * response, a timeout, an abort, or the peer's death.
+ * response, a timeout, an abort, or the peer's death or disconnection.
  *
- * If the peer's ring buffer is full, a new message is rejected immediately. A response is instead
- * queued, up to a limit, and `flush` sends it on a later turn.
+ * If the peer's ring buffer is full, a new message is rejected immediately. A response instead
+ * waits in the `Outbox`. The errors are in `failure.ts`.
  */
 
-import { type ErrorRecord, type RaftError, unpackError } from '../../base/errors.js';
+import { serialize } from 'node:v8';
+import type { RaftError } from '../../base/errors.js';
 import {
   abortSignal,
   checkOptions,
@@ -18,21 +19,24 @@ import {
   type OptionTable,
   optional,
 } from '../../base/options/options.js';
-import type { Clock } from '../../base/time/clock.js';
+import { inMicrotask, isThenable } from '../../base/runtime/promises.js';
+import { type Clock, nextTick } from '../../base/time/clock.js';
 import type { DownNotice } from '../down-notice.js';
+import { messageKinds } from '../mailbox/envelope.js';
 import type { LinkWriter } from '../mailbox/link.js';
-import type { Frame } from '../mailbox/mailbox.js';
+import type { Frame, Mailbox } from '../mailbox/mailbox.js';
 import { nodeDown, rejected } from '../request-errors.js';
 import type { ActorId } from '../space.js';
 import {
-  type ActorRef,
-  type AnswerTo,
-  decode,
-  encode,
-  encodeFailure,
-  type MessageTo,
-  messageKinds,
-} from './message.js';
+  type Failure,
+  failureError,
+  problemError,
+  refusalError,
+  unreachableError,
+} from './failure.js';
+import { type ActorRef, type AnswerTo, decode, type MessageTo } from './message.js';
+import { Outbox } from './outbox.js';
+import { packThrown } from './thrown.js';
 import { type AskOptions, Wait } from './wait.js';
 
 /**
@@ -49,8 +53,13 @@ export interface Delivered {
   readonly isAsked: boolean;
   /** Responds to this request, so that the sender's call to `ask` resolves to `value`. */
   answer(value: unknown): void;
-  /** Responds to this request, so that the sender's call to `ask` rejects with `error`. */
+  /**
+   * Responds to this request, so that the sender's call to `ask` rejects with `error`. If that is a
+   * `RaftError`, the sender sees the outcome `unknown`, because the request has been delivered.
+   */
   fail(error: unknown): void;
+  /** @internal Like `fail`, for an error whose outcome is that of this very request. */
+  relay(error: unknown): void;
 }
 
 /** The counts of an actor's pending `ask` requests, and of its queued and dropped messages. */
@@ -60,8 +69,8 @@ export interface MessengerCounters {
   /** The number of responses to `ask` that are queued because the recipient's buffer is full. */
   readonly answersWaiting: number;
   /**
-   * The number of responses to `ask` requests that this actor dropped instead of sending. A
-   * response is dropped if too many are already waiting to be sent. Its request then times out.
+   * The number of responses to `ask` requests that this actor dropped, because the requester had
+   * died or been disconnected.
    */
   readonly answersDropped: number;
   /**
@@ -78,18 +87,17 @@ interface PendingRequest {
   readonly wait: Wait;
 }
 
-interface OutgoingResponse {
-  readonly peer: ActorId;
-  readonly incarnation: number;
-  readonly kind: number;
-  readonly correlationId: number;
-  readonly body: Buffer;
+/** What a messenger needs from its actor. */
+export interface MessengerSetup {
+  readonly clock: Clock;
+  readonly mailbox: Mailbox;
+  readonly linkTo: (peer: ActorId) => LinkWriter | undefined;
+  /** Terminates the actor because of an error that no sender is waiting for. */
+  readonly crash: (error: unknown) => void;
 }
 
 /** The maximum number of pending requests per actor. */
 const asksMax = 65_536;
-/** The maximum number of responses per actor that can wait for space in a full ring. */
-const responsesWaitingMax = 4_096;
 
 export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | undefined }> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 5_000 }),
@@ -101,24 +109,26 @@ export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | 
  * (`tell`) and requests (`ask`), and matches each response to its request.
  */
 export class Messenger {
-  readonly #clock: Clock;
-  readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
+  readonly #setup: MessengerSetup;
+  readonly #outbox: Outbox;
   readonly #pendingRequests = new Map<number, PendingRequest>();
-  readonly #waiting = new Map<ActorId, OutgoingResponse[]>();
-  #receive: ((delivered: Delivered) => void) | undefined;
-  #responsesWaiting = 0;
-  #responsesDropped = 0;
+  #receive: ((delivered: Delivered) => unknown) | undefined;
   #unhandled = 0;
   #lastId = 0;
+  /** The error for messages that are sent after `close`. */
   #closed: RaftError | undefined;
 
-  constructor(clock: Clock, linkTo: (peer: ActorId) => LinkWriter | undefined) {
-    this.#clock = clock;
-    this.#linkTo = linkTo;
+  /** @internal */
+  constructor(setup: MessengerSetup) {
+    this.#setup = setup;
+    this.#outbox = new Outbox(setup.linkTo);
   }
 
   /**
    * Sets the callback for incoming `tell` and `ask` messages. Without one, every `ask` is rejected.
+   *
+   * If the callback throws or returns a promise that rejects, an `ask` rejects with the error, and
+   * a `tell` terminates the actor.
    */
   onReceive(receive: (delivered: Delivered) => void): void {
     this.#receive = receive;
@@ -128,8 +138,8 @@ export class Messenger {
   get counters(): MessengerCounters {
     return {
       asksPending: this.#pendingRequests.size,
-      answersWaiting: this.#responsesWaiting,
-      answersDropped: this.#responsesDropped,
+      answersWaiting: this.#outbox.waiting,
+      answersDropped: this.#outbox.dropped,
       unhandled: this.#unhandled,
     };
   }
@@ -144,21 +154,25 @@ export class Messenger {
   tell<H>(ref: ActorRef<H>, message: MessageTo<H>): boolean {
     if (this.#closed) throw this.#closed;
     const link = this.#connectedTo(ref?.actor);
-    if (link.send('bulk', messageKinds.tell, encode(message))) return true;
-    if (link.refusal === 'too-large') throw rejectionError(link);
+    if (link.send('bulk', messageKinds.tell, encode(message, link))) return true;
+    if (link.refusal === 'too-large') throw refusalError(link);
     return false;
   }
 
   /**
    * Sends a request to an actor, and resolves to its response.
    *
-   * Rejects with the handler's error if it throws, with the signal's reason on abort, or with:
+   * Rejects with a copy of the handler's error, including its name, code, cause and own fields.
+   * Also rejects with the signal's reason on abort, or with one of the following codes. The outcome
+   * of a `RaftError` is `rejected` only if the handler did not run.
    *
-   * - `RAFT_NODE_DOWN` as soon as the recipient is down or dies.
-   * - `RAFT_OVERLOADED` if its message buffer is full or too many requests are pending.
+   * - `RAFT_NODE_DOWN` as soon as the recipient is down, dies or is disconnected.
+   * - `RAFT_OVERLOADED` if its message buffer is full, or too many requests are unanswered.
    * - `RAFT_TIMEOUT` after `timeoutMs` (default 5,000).
    * - `RAFT_STOPPED` if the sender is disposed.
-   * - `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE` if the message cannot be sent.
+   * - `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE` if the message or the response cannot be
+   *   sent.
+   * - `RAFT_CONTROL_FAILED` if the recipient has no handler for the message.
    * - `RAFT_UNKNOWN_NODE` if the two actors are not connected.
    */
   async ask<H, const M extends MessageTo<H>>(
@@ -172,11 +186,11 @@ export class Messenger {
     const link = this.#connectedTo(ref?.actor);
     const peer = link.destination;
     const id = this.#nextId();
-    if (!link.send('bulk', messageKinds.ask, encode(message), id)) throw rejectionError(link);
+    if (!link.send('bulk', messageKinds.ask, encode(message, link), id)) throw refusalError(link);
     const wait = new Wait({
       ...options,
       timeoutMs,
-      clock: this.#clock,
+      clock: this.#setup.clock,
       name: `actor ${peer}`,
       onEnd: () => this.#pendingRequests.delete(id),
     });
@@ -198,10 +212,8 @@ export class Messenger {
         this.#deliver(frame);
         return true;
       case messageKinds.answer:
-        this.#waitOf(frame)?.resolve(decode(frame));
-        return true;
       case messageKinds.failure:
-        this.#waitOf(frame)?.reject(unpackError(decode(frame) as ErrorRecord));
+        this.#settle(frame);
         return true;
       default:
         return false;
@@ -218,49 +230,44 @@ export class Messenger {
 
   /**
    * Retries sending the responses that were queued because the recipient's buffer was full. Returns
-   * true if any was sent.
+   * true if any was sent. The runtime calls this method before each turn of the actor.
    */
   flush(): boolean {
-    if (this.#responsesWaiting === 0) return false;
-    let sent = 0;
-    for (const [peer, waiting] of this.#waiting) {
-      const left = waiting.findIndex((answer) => !this.#send(answer));
-      sent += left < 0 ? waiting.length : left;
-      if (left < 0) this.#waiting.delete(peer);
-      else waiting.splice(0, left);
-    }
-    this.#responsesWaiting -= sent;
-    return sent > 0;
+    return this.#outbox.flush();
   }
 
   /** Rejects the pending `ask` requests to an actor that has died, with `RAFT_NODE_DOWN`. */
   peerDown({ actor, incarnation }: DownNotice): void {
-    for (const pendingRequest of [...this.#pendingRequests.values()]) {
-      if (pendingRequest.peer !== actor || pendingRequest.incarnation > incarnation) continue;
-      pendingRequest.wait.reject(nodeDown(`actor ${actor}`));
-    }
+    this.#giveUp(actor, incarnation, () => nodeDown(`actor ${actor}`));
+  }
+
+  /** @internal Rejects the pending requests to an actor. Call it before detaching the link. */
+  peerDetached(actor: ActorId): void {
+    this.#giveUp(actor, Number.POSITIVE_INFINITY, () => problemError('disconnected', actor));
   }
 
   /** Closes the messenger, so that pending and future `ask` requests reject with `error`. */
   close(error: RaftError): void {
     if (this.#closed) return;
-    this.#closed = error;
+    this.#closed = rejected(error.code, error.message, { ...error.details, outcome: 'rejected' });
     for (const { wait } of [...this.#pendingRequests.values()]) wait.reject(error);
-    this.#waiting.clear();
-    this.#responsesWaiting = 0;
+    this.#outbox.clear();
+  }
+
+  /** Rejects the requests to a peer's incarnations up to `last`, unless it has responded. */
+  #giveUp(actor: ActorId, last: number, errorOf: () => RaftError): void {
+    if (this.#pendingRequests.size === 0) return;
+    // The notice comes through the control channel, so it can overtake the peer's last responses.
+    this.#setup.mailbox.peekResponses(actor, (frame) => this.#settle(frame));
+    for (const { peer, incarnation, wait } of [...this.#pendingRequests.values()]) {
+      if (peer === actor && incarnation <= last) wait.reject(errorOf());
+    }
   }
 
   #connectedTo(peer: ActorId): LinkWriter {
-    const link = this.#linkTo(peer);
+    const link = this.#setup.linkTo(peer);
     if (link) return link;
-    throw rejected(
-      'RAFT_UNKNOWN_NODE',
-      `The sender is not connected to actor ${peer}. ` +
-        'Connect the two actors with supervisor.connect() first.',
-      {
-        nodeId: `actor ${peer}`,
-      },
-    );
+    throw unreachableError(peer, this.#setup.mailbox.owner);
   }
 
   #nextId(): number {
@@ -276,89 +283,66 @@ export class Messenger {
     return this.#lastId;
   }
 
-  /** Finds the pending request that a response belongs to, unless it has already been settled. */
-  #waitOf({ correlationId, source }: Frame): Wait | undefined {
-    const pendingRequest = this.#pendingRequests.get(correlationId);
-    return pendingRequest?.peer === source ? pendingRequest.wait : undefined;
+  /** Settles the request that a response belongs to, unless it has already been settled. */
+  #settle(frame: Frame): void {
+    const { correlationId, source, kind } = frame;
+    const request = this.#pendingRequests.get(correlationId);
+    if (request?.peer !== source) return;
+    try {
+      if (kind === messageKinds.answer) request.wait.resolve(decode(frame));
+      else request.wait.reject(failureError(decode(frame) as Failure, source));
+    } catch (error) {
+      // For example, a worker thread has a larger stack, so it can encode deeper nesting.
+      request.wait.reject(problemError('answer-not-cloneable', source, error));
+    }
   }
 
   #deliver(frame: Frame): void {
     const { source: sender, sourceIncarnation: incarnation, correlationId } = frame;
     const isAsked = frame.kind === messageKinds.ask;
-    const send = (kind: number, body: Buffer): void => {
-      if (isAsked) this.#respond({ peer: sender, incarnation, kind, correlationId, body });
-    };
-    const fail = (error: unknown): void => send(messageKinds.failure, encodeFailure(error));
-    const answer = (value: unknown): void => {
-      try {
-        send(messageKinds.answer, encode(value));
-      } catch (error) {
-        fail(error);
-      }
-    };
-    if (this.#receive) this.#receive({ message: decode(frame), sender, isAsked, answer, fail });
-    else
-      fail(
-        rejected(
-          'RAFT_CONTROL_FAILED',
-          'The receiving actor has no message handlers. ' +
-            'Define it with messageActor(), or call messenger.onReceive() in it.',
-        ),
-      );
-  }
-
-  /** Sends a response, or queues it if the ring is full. Responses to one peer keep their order. */
-  #respond(answer: OutgoingResponse): void {
-    const waiting = this.#waiting.get(answer.peer);
-    if (waiting === undefined && this.#send(answer)) return;
-    if (this.#responsesWaiting >= responsesWaitingMax) {
-      this.#responsesDropped += 1;
+    const to = { peer: sender, incarnation, correlationId };
+    const outbox = this.#outbox;
+    const { mailbox, crash } = this.#setup;
+    const receive = this.#receive;
+    if (receive === undefined || (isAsked && outbox.isBacklogged(sender))) {
+      if (isAsked) outbox.fail(to, { kind: receive ? 'backlog' : 'no-handlers' });
+      else this.countUnhandled();
       return;
     }
-    this.#responsesWaiting += 1;
-    if (waiting) waiting.push(answer);
-    else this.#waiting.set(answer.peer, [answer]);
-  }
-
-  /** Tries to send a response. Returns false if the ring is full and it must be retried. */
-  #send(answer: OutgoingResponse): boolean {
-    const { peer, incarnation, kind, correlationId, body } = answer;
-    const link = this.#linkTo(peer);
-    // The requester is gone, so drop the response. Its successor must not receive it.
-    if (link === undefined) return true;
-    if (link.begin('bulk', kind, body.length, correlationId, incarnation)) {
-      link.bytes.set(body, link.offset);
-      link.end(body.length);
-      return true;
+    let message: unknown;
+    try {
+      message = decode(frame);
+    } catch (error) {
+      if (isAsked) outbox.fail(to, { kind: 'not-cloneable', error: packThrown(error) });
+      else crash(problemError('not-cloneable', mailbox.owner, error));
+      return;
     }
-    if (link.refusal === 'too-large' && kind === messageKinds.answer) {
-      const failure = encodeFailure(rejectionError(link));
-      return this.#send({ ...answer, kind: messageKinds.failure, body: failure });
+    const failAs = (kind: 'thrown' | 'relayed') => (error: unknown) => {
+      if (isAsked) outbox.fail(to, { kind, error: packThrown(error) });
+    };
+    const answer = (value: unknown): void => {
+      if (isAsked) outbox.answer(to, value);
+    };
+    const fail = failAs('thrown');
+    const onError = isAsked ? fail : crash;
+    try {
+      const result = receive({ message, sender, isAsked, answer, fail, relay: failAs('relayed') });
+      if (!isThenable(result)) return;
+      result.then(undefined, onError);
+      // Run the microtasks before the next message, as a `MessagePort` does. An async handler that
+      // does not wait for anything external then finishes or fails like a synchronous one.
+      const resume = mailbox.suspend();
+      void inMicrotask(() => void nextTick(resume));
+    } catch (error) {
+      onError(error);
     }
-    return link.refusal !== 'full';
   }
 }
 
-/** Creates the error that explains why a link rejected a frame. */
-function rejectionError({ refusal, destination }: LinkWriter): RaftError {
-  const name = `actor ${destination}`;
-  if (refusal === 'dead') {
-    const message =
-      `The message was not sent because ${name} is down. ` +
-      'If the actor is restarted, send the message again.';
-    return rejected('RAFT_NODE_DOWN', message, { nodeId: name });
+function encode(message: unknown, { destination }: LinkWriter): Buffer {
+  try {
+    return serialize(message);
+  } catch (error) {
+    throw problemError('not-cloneable', destination, error);
   }
-  if (refusal === 'full') {
-    return rejected(
-      'RAFT_OVERLOADED',
-      `The message was not sent because the message buffer for ${name} is full. ` +
-        'Try again once the actor has caught up.',
-    );
-  }
-  return rejected(
-    'RAFT_VALUE_TOO_LARGE',
-    `The message is too large for the buffer of the link to ${name}. ` +
-      "Send a smaller message, or raise 'bulkBytes' in the supervisor's 'linkOptions' " +
-      'or in connect().',
-  );
 }

@@ -11,7 +11,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { Clock } from '../../base/time/clock.js';
 import { ControlClient } from '../control.js';
 import type { DownNotice } from '../down-notice.js';
-import { guestLeft } from '../guest.js';
+import type { GuestEnd } from '../guest.js';
 import { stopped } from '../request-errors.js';
 import type { ActorRecord } from '../running-actor.js';
 import type { ActorId, Space } from '../space.js';
@@ -52,16 +52,17 @@ export class Guests {
   add(control: MessagePort, { id: actor, incarnation }: ActorRecord): void {
     const { space, clock, onDown } = this.#setup;
     this.#controls.set(actor, new ControlClient(control, `actor ${actor}`, clock));
-    let hasLeft = false;
-    control.on('message', (message: unknown) => {
-      hasLeft ||= message === guestLeft;
+    let end: GuestEnd | undefined;
+    control.on('message', (message: GuestEnd) => {
+      if (message.hasLeft) end = message;
     });
     control.unref();
     control.once('close', () => {
       space.setIncarnation(actor, 0);
       this.#controls.delete(actor);
-      const reason = hasLeft ? 'normal' : 'crashed';
-      onDown({ kind: 'down', actor, incarnation, reason });
+      const death = { kind: 'down', actor, incarnation } as const;
+      if (end?.error) onDown({ ...death, reason: 'error', error: end.error });
+      else onDown({ ...death, reason: end ? 'normal' : 'crashed' });
     });
   }
 

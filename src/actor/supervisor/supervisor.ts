@@ -385,7 +385,10 @@ export class Supervisor implements AsyncDisposable {
     await Promise.all([from, to].map((actor) => this.#call(actor, 'attach', links)));
   }
 
-  /** Disconnects two actors from each other. Unread messages between them are lost. */
+  /**
+   * Disconnects two actors from each other. Unread messages between them are lost, and their
+   * pending requests to each other reject with `RAFT_NODE_DOWN`.
+   */
   async disconnect(a: ActorName, b: ActorName): Promise<void> {
     const from = this.#actorOf(a);
     const to = this.#actorOf(b);
@@ -499,7 +502,6 @@ export class Supervisor implements AsyncDisposable {
   }
 
   #turn(): boolean {
-    this.messenger.flush();
     const hasMore = this.onTurn?.() ?? false;
     const frames = this.mailbox.drain((frame) => {
       if (frame.destination !== supervisorId) this.#route(frame);

@@ -59,8 +59,8 @@ export class OperatorSessions {
    * Handles a request from the gateway. Errors go back in the response, so no request can crash the
    * application.
    */
-  receive({ message, answer, fail }: Delivered): void {
-    this.#handle(message as MessageTo<OperatorHandlers>).then(answer, fail);
+  receive({ message, answer, relay }: Delivered): void {
+    this.#handle(message as MessageTo<OperatorHandlers>).then(answer, relay);
   }
 
   async #handle(message: MessageTo<OperatorHandlers>): Promise<unknown> {

@@ -39,7 +39,7 @@ export class FailedNode implements Behavior {
   constructor(context: ActorContext<Identified>, error: ErrorRecord) {
     this.#context = context;
     this.control = { refusal: () => error };
-    context.messenger.onReceive(({ fail }) => fail(unpackError(error)));
+    context.messenger.onReceive(({ relay }) => relay(unpackError(error)));
     const nodeId = context.data.self.id;
     const { incarnation } = context;
     const notice: StorageNotice = { kind: 'storage', nodeId, incarnation, error };

@@ -97,13 +97,13 @@ export type NodeHandlers = {
 };
 
 /** Executes a call that arrived as a mailbox message, and responds with its result or error. */
-export function handleCall(calls: ControlMethods, { message, answer, fail }: Delivered): void {
+export function handleCall(calls: ControlMethods, { message, answer, relay }: Delivered): void {
   try {
     const [name, ...args] = (message as Parameters<NodeHandlers['call']>[0]).call;
     const result = callMethod(calls, name, args);
-    if (isThenable(result)) result.then(answer, fail);
+    if (isThenable(result)) result.then(answer, relay);
     else answer(result);
   } catch (error) {
-    fail(error);
+    relay(error);
   }
 }

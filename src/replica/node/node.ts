@@ -193,9 +193,8 @@ class Node implements Behavior {
   }
 
   #work(): boolean {
-    const { mailbox, messenger } = this.#context;
+    const { mailbox } = this.#context;
     const beganMs = this.#latency.isMeasuring ? systemClock.nowMs() : undefined;
-    messenger.flush();
     if (this.#pendingCallbacks.length > 0)
       for (const work of this.#pendingCallbacks.splice(0)) work();
     const time = this.#time.turn(this.#drain);

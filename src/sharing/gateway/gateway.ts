@@ -191,11 +191,10 @@ class Gateway implements Behavior, ConnectionOwner {
   }
 
   turn(): boolean {
-    const { mailbox, messenger, space } = this.#context;
+    const { mailbox, space } = this.#context;
     this.#broadcastNodeChanges();
     mailbox.drain(this.#receive);
     mailbox.release();
-    messenger.flush();
     this.#links.flush();
     if (this.#checkAtMs > 0 && space.clock.nowMs() >= this.#checkAtMs) this.#reportWait();
     for (const connection of this.#blocked.size > 0 ? [...this.#blocked] : []) {

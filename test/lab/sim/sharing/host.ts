@@ -110,7 +110,7 @@ export class SimulatedHost implements Hosted {
     });
     const incarnation = world.wiring.space.incarnation(gatewayActor);
     // Only the calls of operators need the rest of a context, and no seed makes them.
-    const messenger = { accept: () => false, flush: () => {} };
+    const messenger = { accept: () => false };
     const { space: shared } = world.wiring;
     const space = {
       clock: world.time,

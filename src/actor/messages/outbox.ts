@@ -1,0 +1,128 @@
+/**
+ * Sends an actor's responses to `ask` requests. A response that finds the requester's ring buffer
+ * full waits here, in order, until `flush` can send it. A response is dropped only if its requester
+ * is gone, and one that can never fit is replaced by a failure that says so.
+ *
+ * The messenger bounds the queue by refusing new requests (`isBacklogged`). It cannot simply stop
+ * reading them: responses arrive in the same ring, so two actors that ask each other would
+ * deadlock.
+ */
+import { deserialize, serialize } from 'node:v8';
+import { messageKinds } from '../mailbox/envelope.js';
+import type { LinkWriter } from '../mailbox/link.js';
+import type { ActorId } from '../space.js';
+import { type Failure, summaryOf } from './failure.js';
+import { packThrown } from './thrown.js';
+
+/** The request that a response belongs to. */
+export interface ReturnAddress {
+  readonly peer: ActorId;
+  readonly incarnation: number;
+  readonly correlationId: number;
+}
+
+interface Response {
+  readonly to: ReturnAddress;
+  readonly kind: number;
+  readonly body: Buffer;
+}
+
+interface Queue {
+  readonly responses: Response[];
+  bytes: number;
+}
+
+/** How many bytes of responses may wait for one requester before its requests are refused. */
+const backlogBytesMax = 128 * 2 ** 20;
+/** The approximate memory that a waiting response needs in addition to its body. */
+const overheadBytes = 256;
+
+export class Outbox {
+  /** The number of responses that are waiting for space. */
+  waiting = 0;
+  /** The number of responses whose requester had died or been disconnected. */
+  dropped = 0;
+  readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
+  readonly #queues = new Map<ActorId, Queue>();
+
+  constructor(linkTo: (peer: ActorId) => LinkWriter | undefined) {
+    this.#linkTo = linkTo;
+  }
+
+  isBacklogged(peer: ActorId): boolean {
+    return (this.#queues.get(peer)?.bytes ?? 0) >= backlogBytesMax;
+  }
+
+  answer(to: ReturnAddress, value: unknown): void {
+    let body: Buffer;
+    try {
+      body = serialize(value);
+    } catch (error) {
+      this.fail(to, { kind: 'answer-not-cloneable', error: summaryOf(packThrown(error)) });
+      return;
+    }
+    this.#post({ to, kind: messageKinds.answer, body });
+  }
+
+  fail(to: ReturnAddress, failure: Failure): void {
+    this.#post({ to, kind: messageKinds.failure, body: serialize(failure) });
+  }
+
+  /** Sends as many waiting responses as fit. Returns true if any has left the queue. */
+  flush(): boolean {
+    const before = this.waiting;
+    if (before === 0) return false;
+    for (const [peer, queue] of this.#queues) {
+      const { responses } = queue;
+      const left = responses.findIndex((response) => !this.#send(response));
+      for (const { body } of responses.splice(0, left < 0 ? responses.length : left)) {
+        queue.bytes -= body.length + overheadBytes;
+        this.waiting -= 1;
+      }
+      if (left < 0) this.#queues.delete(peer);
+    }
+    return this.waiting < before;
+  }
+
+  clear(): void {
+    this.#queues.clear();
+    this.waiting = 0;
+  }
+
+  #post(response: Response): void {
+    const { peer } = response.to;
+    if (!this.#queues.has(peer) && this.#send(response)) return;
+    const queue = this.#queues.get(peer) ?? { responses: [], bytes: 0 };
+    this.#queues.set(peer, queue);
+    queue.responses.push(response);
+    queue.bytes += response.body.length + overheadBytes;
+    this.waiting += 1;
+  }
+
+  /** Tries to send a response. Returns false if the ring is full and it must be retried. */
+  #send(response: Response): boolean {
+    const { to, kind, body } = response;
+    const link = this.#linkTo(to.peer);
+    // The incarnation keeps the response from reaching a successor of the requester.
+    if (link?.begin('bulk', kind, body.length, to.correlationId, to.incarnation)) {
+      link.bytes.set(body, link.offset);
+      link.end(body.length);
+      return true;
+    }
+    if (link?.refusal === 'full') return false;
+    if (link?.refusal === 'too-large') {
+      return this.#send({ to, kind: messageKinds.failure, body: serialize(smaller(response)) });
+    }
+    this.dropped += 1;
+    return true;
+  }
+}
+
+/** Returns the failure to send instead of a response that is too large. */
+function smaller({ kind, body }: Response): Failure {
+  if (kind === messageKinds.answer) return { kind: 'answer-too-large' };
+  const failure: Failure = deserialize(body);
+  return failure.kind === 'thrown' || failure.kind === 'relayed'
+    ? { kind: 'error-too-large', error: summaryOf(failure.error) }
+    : { kind: failure.kind };
+}

@@ -1,0 +1,323 @@
+/**
+ * How `ask` and `tell` fail: what arrives of an error, what the outcome says, and what happens to
+ * responses in a burst, at an exit and at a disconnection. Most actors run in the test's thread.
+ */
+import test, { type ExecutionContext } from 'ava';
+import type { ActorContext } from '../../src/actor/behavior.js';
+import { openGuest } from '../../src/actor/guest.js';
+import { currentThreadHost } from '../../src/actor/host.js';
+import { actorRef } from '../../src/actor/messages/message.js';
+import { messageActor } from '../../src/actor/messages/message-actor.js';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
+import { RaftError } from '../../src/base/errors.js';
+import { until } from '../support/until.js';
+import { Journal, perform, type Send } from './fixtures/party.js';
+import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
+
+function supervise(t: ExecutionContext, bulkBytes = 2 ** 22): Supervisor {
+  const supervisor = new Supervisor({ backoff: { initialMs: 0 }, linkOptions: { bulkBytes } });
+  t.teardown(() => supervisor[Symbol.asyncDispose]());
+  return supervisor;
+}
+
+/** Starts a child in this thread. */
+function start(supervisor: Supervisor, id: string, ...actor: Parameters<typeof messageActor>) {
+  const host = currentThreadHost(supervisor.loop, async () => messageActor(...actor));
+  return supervisor.start({ id, worker, host });
+}
+
+/** The error with which an `ask` rejects if `run` is its handler. */
+async function errorOf(t: ExecutionContext, run: () => unknown, bulkBytes?: number) {
+  const supervisor = supervise(t, bulkBytes);
+  const { ref } = await start(supervisor, 'a', () => ({ run }));
+  return await t.throwsAsync<RaftError>(supervisor.ask(ref, { kind: 'run' }));
+}
+
+const throwing = (thrown: unknown) => (): never => {
+  throw thrown;
+};
+
+const summaryOf = ({ code, details }: RaftError): string => `${code} ${details.outcome}`;
+
+test.serial('an error arrives with its name, built-in class, code, cause and fields', async (t) => {
+  const inner = Object.assign(new SyntaxError('inner', { cause: { row: 3 } }), { errno: -2 });
+  const fields = { code: 11_000, status: 409, keys: new Set(['name']), missing: undefined };
+  const thrown = Object.assign(new TypeError('taken', { cause: inner }), fields, { name: 'Own' });
+  const supervisor = supervise(t);
+  const run = throwing(thrown);
+  const child = await start(supervisor, 'a', () => ({ run }), { control: { run } });
+
+  for (const call of [() => supervisor.ask(child.ref, { kind: 'run' }), () => child.call('run')]) {
+    const error = await t.throwsAsync(call, { instanceOf: TypeError, name: 'Own' });
+    t.deepEqual({ ...error }, { ...fields, name: 'Own' });
+    t.is(error.stack, thrown.stack);
+    t.true(error.cause instanceof SyntaxError);
+    t.like(error.cause, { message: 'inner', errno: -2, cause: { row: 3 } });
+  }
+});
+
+test.serial(
+  'an AggregateError keeps the fields of its errors, and a cycle stays one',
+  async (t) => {
+    const part = Object.assign(new Error('part'), { code: 'E_PART' });
+    const thrown = new AggregateError([part, 'text'], 'all failed');
+    part.cause = thrown;
+
+    const error = await errorOf(t, throwing(thrown));
+
+    t.true(error instanceof AggregateError);
+    t.like(error.errors, [{ code: 'E_PART' }, 'text']);
+    t.is(error.errors[0].cause, error);
+  },
+);
+
+test.serial('an error loses only the values that cannot be cloned or read', async (t) => {
+  const response = { status: 502, json() {}, headers: [Symbol('x'), 'kept'] };
+  const thrown = Object.assign(new Error('bad gateway'), { response, retry() {}, tries: 2 });
+  Object.defineProperty(thrown, 'broken', { get: throwing(new Error('getter')), enumerable: true });
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+
+  const error = await errorOf(t, throwing(thrown));
+
+  t.deepEqual(Object.keys(error), ['response', 'tries']);
+  t.like(error.response, { status: 502, json: undefined, headers: [undefined, 'kept'] });
+  t.regex((await errorOf(t, () => Promise.reject(proxy))).message, /cannot be read/);
+});
+
+test.serial('a DOMException and a thrown object or string arrive as errors', async (t) => {
+  const aborted = new DOMException('enough', 'AbortError');
+  const object = { message: 'not found', status: 404 };
+
+  t.like(await errorOf(t, throwing(aborted)), { name: 'AbortError', message: 'enough', code: 20 });
+  t.like(await errorOf(t, throwing(object)), object);
+  t.like(await errorOf(t, throwing('text')), { name: 'Error', message: 'text' });
+});
+
+test.serial(
+  "a handler that passes on another call's rejection has an unknown outcome",
+  async (t) => {
+    const details = { outcome: 'rejected', nodeId: 'n2' } as const;
+
+    const error = await errorOf(t, throwing(new RaftError('RAFT_OVERLOADED', 'full', { details })));
+
+    t.deepEqual(error.details, { outcome: 'unknown', nodeId: 'n2' });
+    t.false(error.retryable);
+    await t.throwsAsync(error.settle(), { message: /cannot determine/ });
+  },
+);
+
+test.serial('an error that is too large is reported with its beginning', async (t) => {
+  const thrown = Object.assign(new Error(`cannot parse ${'x'.repeat(1_200_000)}`), { code: 'BAD' });
+
+  const error = await errorOf(t, throwing(thrown));
+
+  t.is(summaryOf(error), 'RAFT_VALUE_TOO_LARGE unknown');
+  t.regex(error.message, /too large to send back \(cannot parse x{187}…\)/);
+  t.like(error.cause, { code: 'BAD' });
+});
+
+test.serial(
+  'a response that cannot be sent is reported even through the smallest ring',
+  async (t) => {
+    const large = 'x'.repeat(300);
+    const cases = [
+      [() => large, 'RAFT_VALUE_TOO_LARGE unknown'],
+      [throwing(new Error(large)), 'RAFT_VALUE_TOO_LARGE unknown'],
+      [() => errorOf, 'RAFT_VALUE_NOT_CLONEABLE unknown'],
+    ] as const;
+
+    for (const [run, expected] of cases) t.is(summaryOf(await errorOf(t, run, 2 ** 8)), expected);
+  },
+);
+
+test.serial(
+  'a message that cannot be decoded rejects its ask and harms neither actor',
+  async (t) => {
+    // V8 writes nothing for this value without complaint, and then fails to read it.
+    const value = new WebAssembly.Module(Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0));
+    const supervisor = supervise(t);
+    const child = await start(supervisor, 'a', () => ({ get: () => ({ value }), ping: () => 1 }));
+    const failure = (message: object) => supervisor.ask(child.ref, message).catch(summaryOf);
+
+    t.is(await failure({ kind: 'ping', value }), 'RAFT_VALUE_NOT_CLONEABLE rejected');
+    t.is(await failure({ kind: 'get' }), 'RAFT_VALUE_NOT_CLONEABLE unknown');
+    t.is(await supervisor.ask(child.ref, { kind: 'ping' }), 1);
+    t.is(child.incarnation, 1);
+  },
+);
+
+test.serial(
+  'a control call says whether its argument or its result cannot be cloned',
+  async (t) => {
+    const child = await start(supervise(t), 'a', () => ({}), { control: { get: () => errorOf } });
+
+    t.is(await child.call('get', [errorOf]).catch(summaryOf), 'RAFT_VALUE_NOT_CLONEABLE rejected');
+    t.is(await child.call('get').catch(summaryOf), 'RAFT_VALUE_NOT_CLONEABLE unknown');
+  },
+);
+
+test.serial('two actors that flood each other with asks get every answer', async (t) => {
+  // The requests just fit into the ring, and their responses are twenty times its size.
+  const count = 5_000;
+  const supervisor = supervise(t, 2 ** 19);
+  const row = ({ at }): string => `${at}`.padEnd(2_000);
+  const guest = await openGuest(
+    supervisor.openPort([]),
+    messageActor(() => ({ row })),
+  );
+  supervisor.messenger.onReceive(({ message, answer }) => answer(row(message)));
+  const flood = ({ ask }, actor: number): Promise<boolean>[] =>
+    Array.from({ length: count }, async (_, at) => {
+      return (
+        (await ask(actorRef(actor), { kind: 'row', at }, { timeoutMs: 60_000 })) === row({ at })
+      );
+    });
+
+  const all = await Promise.all([
+    ...flood(supervisor, guest.context.id),
+    ...flood(guest.context, 0),
+  ]);
+
+  t.is(all.filter(Boolean).length, 2 * count);
+});
+
+test.serial(
+  'a burst whose responses exceed the backlog is refused before it runs @slow',
+  async (t) => {
+    const supervisor = supervise(t);
+    const bytes = new Uint8Array(2 ** 20);
+    let runs = 0;
+    const get = (): Uint8Array => {
+      runs += 1;
+      return bytes;
+    };
+    const { ref } = await start(supervisor, 'a', () => ({ get }));
+    const ask = () =>
+      supervisor.ask(ref, { kind: 'get' }, { timeoutMs: 60_000 }).then(() => 'answer', summaryOf);
+
+    // The backlog holds 128 of these responses.
+    const results = await Promise.all(Array.from({ length: 200 }, ask));
+
+    t.deepEqual([...new Set(results)], ['answer', 'RAFT_OVERLOADED rejected']);
+    t.is(results.filter((result) => result === 'answer').length, runs);
+    t.is(await ask(), 'answer');
+  },
+);
+
+for (const timing of ['sync', 'microtask'] as const) {
+  test.serial(`a failed tell ends a thread that listens for errors (${timing})`, async (t) => {
+    const supervisor = supervise(t);
+    const journal = new Journal();
+    const worker = new URL('./fixtures/party-thread.js', import.meta.url);
+    const { actor } = await supervisor.start({
+      id: 'a',
+      worker,
+      data: journal.memory,
+      restart: 'temporary',
+    });
+    const death = deathOf(supervisor, 'a');
+    const send = (fields: Partial<Send>) =>
+      perform(supervisor, actor, { timing, request: 0, response: 0, ...fields } as Send);
+
+    await send({ serial: 1, method: 'tell', act: 'throw' });
+
+    t.is(await send({ serial: 2, method: 'ask', act: 'return' }), 'RAFT_NODE_DOWN unknown');
+    t.is(journal.of(2).runs, 0, 'the next message does not see the half-changed state');
+    t.like(await death, { reason: 'error', error: { name: 'RangeError', message: '1' } });
+  });
+}
+
+test.serial('an error in peerDown terminates that actor, not its supervisor', async (t) => {
+  const supervisor = supervise(t);
+  await start(supervisor, 'a', () => ({}), { peerDown: throwing(new Error('by design')) });
+  await start(supervisor, 'b', () => ({}));
+  await supervisor.connect('a', 'b');
+  const death = deathOf(supervisor, 'a');
+
+  await supervisor.stop('b');
+
+  t.like(await death, { reason: 'error', error: { message: 'by design' } });
+});
+
+test.serial('a handler that exits still responds, and is the last one to run @slow', async (t) => {
+  const supervisor = supervise(t);
+  const { ref } = await supervisor.start({ id: 'a', worker, restart: 'temporary' });
+  const asks = [{ kind: 'add', by: 1 }, { kind: 'exit' }, { kind: 'read' }].map((message) =>
+    supervisor.ask(ref, message).catch(summaryOf),
+  );
+
+  // The responses stay unread until the actor is dead.
+  supervisor.mailbox.hold(ref.actor);
+
+  t.deepEqual(await Promise.all(asks), [1, undefined, 'RAFT_NODE_DOWN unknown']);
+});
+
+test.serial('a response is delivered if it is read between a crash and its notice', async (t) => {
+  const supervisor = supervise(t);
+  const { ref } = await start(supervisor, 'a', () => ({
+    get() {
+      process.nextTick(() => supervisor.crash('a'));
+      supervisor.mailbox.hold(ref.actor);
+      process.nextTick(() => supervisor.mailbox.unhold(ref.actor));
+      return 'last';
+    },
+  }));
+
+  t.is(await supervisor.ask(ref, { kind: 'get' }), 'last');
+});
+
+test.serial('a handler that outlives its actor sends nothing', async (t) => {
+  const supervisor = supervise(t);
+  const contexts: ActorContext[] = [];
+  let finish: ((value: string) => void) | undefined;
+  const { ref } = await start(supervisor, 'a', (context) => {
+    contexts.push(context);
+    const wait = () =>
+      new Promise((resolve) => {
+        finish = resolve;
+      });
+    return { wait, echo: ({ value }) => value };
+  });
+  const waiting = supervisor.ask(ref, { kind: 'wait' }).catch(summaryOf);
+  await until(() => finish);
+  const ready = eventOf(supervisor, 'ready', 'a');
+  await supervisor.crash('a');
+  await ready;
+  t.is(await supervisor.ask(ref, { kind: 'echo', value: 1 }), 1);
+
+  finish('late');
+
+  t.is(await waiting, 'RAFT_NODE_DOWN unknown');
+  t.is(await supervisor.ask(ref, { kind: 'echo', value: 2 }), 2);
+  t.is(contexts[0].messenger.counters.answersDropped, 1);
+});
+
+test.serial('a disconnection rejects the pending asks at once', async (t) => {
+  const supervisor = supervise(t);
+  const { ref } = await start(supervisor, 'a', () => ({ never: () => new Promise(() => {}) }));
+  const { context } = await openGuest(supervisor.openPort(['a']));
+  const asked = context.ask(ref, { kind: 'never' }).catch(summaryOf);
+
+  await supervisor.disconnect('a', context.id);
+
+  t.is(await asked, 'RAFT_NODE_DOWN unknown');
+});
+
+test.serial('an ask after a close is rejected, and one before it is unknown', async (t) => {
+  const supervisor = supervise(t);
+  const { ref } = await start(supervisor, 'a', () => ({ never: () => new Promise(() => {}) }));
+  const ask = () => supervisor.ask(ref, { kind: 'never' }).catch(summaryOf);
+  const before = ask();
+
+  await supervisor[Symbol.asyncDispose]();
+
+  t.deepEqual([await before, await ask()], ['RAFT_STOPPED unknown', 'RAFT_STOPPED rejected']);
+});
+
+test.serial('an ask to a name or to the sender itself says what to do instead', async (t) => {
+  const { ask } = supervise(t);
+
+  await t.throwsAsync(ask('a', { kind: 'x' }), { code: 'RAFT_UNKNOWN_NODE', message: /'ref'/ });
+  await t.throwsAsync(ask(actorRef(0), { kind: 'x' }), { message: /to itself/ });
+});
