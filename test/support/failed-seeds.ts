@@ -6,6 +6,7 @@
  * (lab/sim/failed-seeds.soak.test.ts).
  */
 export const failedSeeds = {
+  'generated actors': [],
   'bad networks': [],
   'virtual bench': [],
   swarm: [

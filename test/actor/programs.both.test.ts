@@ -1,0 +1,44 @@
+/**
+ * Generated programs for actors: random messages between a supervisor, its children and a guest,
+ * with crashes, restarts, full mailboxes and large messages, checked against `programs/model.ts`.
+ */
+import { seedsOf } from '../support/seeds.js';
+import { sized, times } from '../support/soak.js';
+import { runProgram } from './programs/program.js';
+
+sized(
+  'generated programs for actors in one thread have only the results of the model',
+  async (t) => {
+    const seen = new Set<string>();
+    for (const seed of seedsOf('generated actors', { quick: 3, full: 2_000 })) {
+      for (const kind of await runProgram(seed, 'inline', 15)) seen.add(kind);
+    }
+
+    const wanted = [
+      'answer',
+      'error',
+      'false',
+      'RAFT_NODE_DOWN unknown',
+      'RAFT_OVERLOADED rejected',
+      'RAFT_VALUE_TOO_LARGE rejected',
+      'RAFT_VALUE_TOO_LARGE unknown',
+    ];
+    t.deepEqual(
+      wanted.filter((kind) => !seen.has(kind)),
+      [],
+      'the seeds reach every main kind of result',
+    );
+  },
+);
+
+for (const placement of ['hosted', 'threads'] as const) {
+  const where = placement === 'hosted' ? 'that share a worker' : 'with a worker each';
+  sized(
+    `generated programs for actors ${where} have only the results of the model @slow`,
+    async (t) => {
+      for (const seed of seedsOf('generated actors', { quick: 2, full: 200 })) {
+        await t.notThrowsAsync(runProgram(seed, placement, times(10, 20)));
+      }
+    },
+  );
+}
