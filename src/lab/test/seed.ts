@@ -14,6 +14,7 @@ import type { Recording } from '../recording/recording.js';
 import { inside } from './ambient/ambient.js';
 import type { BegunCall, EndedCall } from './calls/call.js';
 import type { DrawnFault, FaultSource } from './faults/draw.js';
+import { noFaults } from './faults/fault-hooks.js';
 import { FaultLog } from './faults/fault-log.js';
 import { SeededFaults } from './faults/seeded-faults.js';
 import { recordingOf } from './page.js';
@@ -194,10 +195,31 @@ class SeedRun {
       }
     });
     await this.#runProgram();
+    if (this.#end === 'passed' && bed.uncaught === undefined) await this.#findForgottenWork();
     if (this.#end !== 'passed' || bed.setup.machineChecks.size === 0) return;
     for (const thread of bed.threads) thread.halt();
     for (const cluster of bed.stores.clusters) await cluster.machines.compareNodes(cluster.world);
     if (world.violation !== undefined) this.#end = undefined;
+  }
+
+  /** Fails the run if the test has returned without awaiting some of its work. */
+  async #findForgottenWork(): Promise<void> {
+    const { bed } = this;
+    const { test, setup, faults, calls } = bed;
+    const hadFaults = this.#randomFaults.begun.length > 0;
+    const suspects = bed.work.suspects({ hadFaults, simulation: setup });
+    if (suspects.length === 0) return;
+    // Collect the test's own unhandled rejections first, because what follows is not part of it.
+    await nextTurn();
+    if (bed.unhandled.size > 0) return;
+    const callCount = calls.length;
+    bed.faults = noFaults;
+    const error = await bed.work.finish(suspects, { test, simulation: setup });
+    await nextTurn();
+    Object.assign(bed, { faults, uncaught: undefined });
+    bed.unhandled.clear();
+    calls.length = callCount;
+    if (error !== undefined) this.#end = { error };
   }
 
   /**

@@ -18,6 +18,7 @@ import {
 import { isThenable } from '../../base/runtime/promises.js';
 import type { Client } from '../../client/client.js';
 import { inside } from './ambient/ambient.js';
+import { type CallSite, callSiteOf } from './calls/call-site.js';
 import { trackedStore } from './calls/tracked-store.js';
 import { ClientFaults } from './faults/client-faults.js';
 import type { FaultLog, Heal } from './faults/fault-log.js';
@@ -47,6 +48,8 @@ export interface Sim {
    *
    * Runs with the same name share one client, including its leases and its faults. A lock that
    * `work` does not release stays held after `work` returns.
+   *
+   * Await the result. The seed fails if the test returns before a run that would have finished.
    */
   run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
   /**
@@ -143,10 +146,11 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
       return { release, [Symbol.dispose]: release };
     };
   };
+  const runEntry: Sim['run'] = (name, work) => run(bed, name, work, callSiteOf(runEntry));
   return {
     seed: bed.world.setup.seed,
     cluster: simClusterOf(bed, log),
-    run: (name, work) => run(bed, name, work),
+    run: runEntry,
     cutOff: lasting((thread, forMs) => faults.cutOff(thread, forMs)),
     pause: lasting((thread, forMs) => faults.pause(thread, forMs)),
     loseReply: (name) => faults.loseReply(threadOf(name)),
@@ -178,11 +182,17 @@ function run<T>(
   bed: TestBed,
   name: string,
   work: (store: Client) => T | PromiseLike<T>,
+  site: CallSite,
 ): Promise<T> {
-  const result = new Promise<T>((resolve, reject) => {
+  let thread: SimThread;
+  try {
     bed.assertRunning();
     checkOption(callback, 'work', work);
-    const thread = bed.threadFor(name);
+    thread = bed.threadFor(name);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+  const running = new Promise<T>((resolve, reject) => {
     const crashed = (error: unknown): void => {
       thread.runs.delete(crashed);
       // Avoid an unhandled rejection: a test need not await a client that has crashed.
@@ -204,5 +214,6 @@ function run<T>(
     };
     void start();
   });
+  const result = bed.work.watch(thread, site, running);
   return result;
 }

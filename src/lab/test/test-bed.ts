@@ -28,6 +28,7 @@ import { Probe } from '../sim/recording/probe.js';
 import type { ScenarioOptions } from '../sim/scenario.js';
 import { type BegunCall, type EndedCall, ownNames } from './calls/call.js';
 import { Features } from './calls/features.js';
+import { ForgottenWork } from './calls/forgotten-work.js';
 import { FaultDurations } from './faults/fault-durations.js';
 import { type FaultHooks, noFaults } from './faults/fault-hooks.js';
 import type { MachineCheck } from './machines/machine-check.js';
@@ -136,6 +137,8 @@ export class TestBed implements ThreadHost, StoreCluster {
   /** Observes the libraries on top of the store, such as the queue and the cache. */
   readonly features: Features;
   readonly machines: SeedMachines;
+  /** Watches for runs and calls that the test does not await. */
+  readonly work: ForgottenWork;
   /** Whether completed calls are recorded in `calls`. */
   readonly isTraced: boolean;
   readonly calls: EndedCall[] = [];
@@ -212,6 +215,7 @@ export class TestBed implements ThreadHost, StoreCluster {
       onFirstTtl: () => this.faults.firstUse(this.test, 'late-expiry'),
     });
     this.reader = new StoreReader(this.world.slots.createSource());
+    this.work = new ForgottenWork(this.world);
     this.stores = new Stores(this);
     this.test = this.#add(ownNames[0], longTimeoutSettings);
   }

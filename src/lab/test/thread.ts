@@ -21,6 +21,7 @@ import type { Endpoint } from '../sim/wire.js';
 import type { World } from '../sim/world.js';
 import { inside, type SimulationContext } from './ambient/ambient.js';
 import type { BegunCall } from './calls/call.js';
+import type { ForgottenWork } from './calls/forgotten-work.js';
 import { HeldCalls } from './calls/held-calls.js';
 import type { EtcdTarget } from './stores/etcd-target.js';
 import type { StoreCluster } from './stores/store-cluster.js';
@@ -56,6 +57,7 @@ export interface ThreadHost {
   /** Returns the store that the application gets when it opens one. */
   readonly open: (thread: SimThread, options: unknown, target: unknown) => unknown;
   readonly features: { observerOf(thread: SimThread, feature: Feature): FeatureObserver };
+  readonly work: ForgottenWork;
   addClient(thread: SimThread, settings: StoreSettings): SimClient;
   fail(error: unknown): void;
 }
@@ -122,6 +124,8 @@ export class SimThread extends SimClient implements SimulationContext {
   /** One-shot callbacks, which are all called as soon as no store call is pending. */
   readonly whenIdle: (() => void)[] = [];
   hasCrashed = false;
+  /** Whether the callback of one of the application's timers is on the call stack. */
+  isInTimer = false;
   readonly #host: ThreadHost;
   /** The thread's clients, keyed by their settings. The first is the thread itself. */
   readonly #clients = new Map<string, SimClient>();
@@ -185,7 +189,8 @@ export class SimThread extends SimClient implements SimulationContext {
   }
 
   observe(feature: unknown): FeatureObserver {
-    return this.#host.features.observerOf(this, feature as Feature);
+    const { features, work } = this.#host;
+    return work.observing(this, features.observerOf(this, feature as Feature));
   }
 
   nowMs(): number {
@@ -210,7 +215,12 @@ export class SimThread extends SimClient implements SimulationContext {
     const timer = this.clock.setTimer(delayMs || immediateMs, () => {
       this.timers.delete(entry);
       if (isRef()) this.#host.activeAtMs = this.nowMs();
-      callback();
+      this.isInTimer = true;
+      try {
+        callback();
+      } finally {
+        this.isInTimer = false;
+      }
     });
     return {
       [Symbol.dispose]: () => {

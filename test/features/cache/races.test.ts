@@ -51,9 +51,10 @@ test.serial('a caller that has shared the claim of a load waits only for loadWai
   await simulate(quietly, async ({ cluster }) => {
     const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
 
-    void cache.getOrLoad('k', () => sleep(2_000, 'first'));
+    const first = cache.getOrLoad('k', () => sleep(2_000, 'first'));
 
     t.is(await cache.getOrLoad('k', () => 'second'), 'second');
+    await first;
   });
 });
 
@@ -62,13 +63,14 @@ test.serial(
   async (t) => {
     await simulate(quietly, async ({ cluster }) => {
       const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
-      void cache.getOrLoad('k', () => sleep(2_000, 'first'), { tags: ['a'] });
+      const first = cache.getOrLoad('k', () => sleep(2_000, 'first'), { tags: ['a'] });
       await sleep(100);
       t.is(await cache.getOrLoad('k', () => 'second', { tags: ['a', 'b'] }), 'second');
 
       await cache.invalidate('b');
 
       t.is(await cache.get('k'), undefined);
+      await first;
     });
   },
 );

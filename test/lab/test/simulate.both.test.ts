@@ -186,7 +186,7 @@ test('work that a seed leaves running is dropped, and its retained handles rejec
   let kept!: Sim;
   await simulate({ seed: 1, faults: 'none' }, async (sim) => {
     kept = sim;
-    void sim.run('server', () => new Promise(() => setInterval(() => rounds++, 10)));
+    sim.run('server', () => new Promise(() => setInterval(() => rounds++, 10))).catch(() => {});
     await sleep(105);
   });
   await byHand(() => sleep(1_000));

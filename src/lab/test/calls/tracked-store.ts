@@ -133,12 +133,15 @@ class TrackedStore {
         if (this.#isInside) return original(...given);
         const made = this.#bed.features.mark(callOf(given));
         const call = hasOwnArguments ? made : this.#withTtl(made);
-        return this.#tracker.track(call, callSiteOf(entry), (args) => {
+        const site = callSiteOf(entry);
+        const tracked = this.#tracker.track(call, site, (args) => {
           const result = this.#as({ isInside: true }, () =>
             original(...(hasOwnArguments ? given : args)),
           );
           return this.#finish(call, result as Promise<unknown>);
         });
+        // A pending `next` is how an iterator waits, for example in a watch.
+        return name === 'next' ? tracked : this.#bed.work.watch(this.#thread, site, tracked, call);
       };
       return entry;
     });

@@ -1,0 +1,136 @@
+/** Work that a test forgets to await fails its seed, and deliberate background work does not. */
+import { EventEmitter, once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openCache } from '../../../src/features/cache/index.js';
+import { openQueue } from '../../../src/features/queue/index.js';
+import type { Client } from '../../../src/index.js';
+import { type SimulatedTest, simulate } from '../../../src/lab/test/index.js';
+import { failureOf } from './programs.js';
+
+async function save(store: Client): Promise<void> {
+  await store.set('a', 1);
+  await sleep(3_600_000);
+  await store.set('b', 2);
+}
+
+async function beat(store: Client): Promise<never> {
+  for (;;) {
+    await store.set('alive', true, { ttlMs: 3_000 });
+    await sleep(1_000);
+  }
+}
+
+const inShop =
+  (work: (store: Client) => unknown): SimulatedTest =>
+  (sim) =>
+    sim.run('shop', work);
+const line = String.raw`\(at forgotten-work\.test\.\w+:\d+\)`;
+const ofRun = `The sim.run\\(\\) of client 'shop' ${line} was still running`;
+const ofCall = (call: string) => `Client 'shop' had called ${call}\\(.*${line}, which was still`;
+
+const wrong: Record<string, [message: string, SimulatedTest]> = {
+  'a run': [ofRun, (sim) => void sim.run('shop', save)],
+  'a run that throws': [
+    ofRun,
+    (sim) =>
+      void sim.run('shop', (store) => store.get('k').then(() => Promise.reject(new Error()))),
+  ],
+  'runs in Promise.all': [ofRun, (sim) => void Promise.all([sim.run('shop', save)])],
+  'a run in an async callback, before a read': [
+    ofRun,
+    async (sim) => {
+      ['shop'].forEach(async (name) => await sim.run(name, save));
+      await sim.cluster.get('a');
+    },
+  ],
+  'a run beside a worker': [
+    ofRun,
+    (sim) => void [sim.run('worker', beat), sim.run('shop', () => sleep(5_000))],
+  ],
+  'a write': [ofCall('set'), inShop((store) => void store.set('k', 1))],
+  'a write beside a heartbeat': [
+    ofCall('delete'),
+    inShop((store) => void [beat(store), store.delete('k')]),
+  ],
+  'a commit': [ofCall('commit'), inShop((store) => void store.atomic().set('k', 1).commit())],
+  'a transaction, before a short sleep': [
+    ofCall('transaction'),
+    inShop(async (store) => {
+      void store.transaction(() => sleep(100));
+      await sleep(10);
+    }),
+  ],
+  'an async function': [ofCall('set'), inShop((store) => void save(store))],
+  'a job': [ofCall('jobs.add'), inShop((store) => void openQueue(store, 'jobs').add(1))],
+  'a cache write': [
+    ofCall('pages.set'),
+    inShop((store) => void openCache(store, 'pages', { bytesMax: 2 ** 20 }).set('k', 1)),
+  ],
+  "the test's own write": [
+    `The test had called set.*${line}`,
+    (sim) => void sim.cluster.set('k', 1),
+  ],
+};
+
+for (const [title, [message, run]] of Object.entries(wrong)) {
+  test(`forgetting to await ${title} fails the test, and names the line`, async (t) => {
+    const error = await failureOf({ seeds: 3, size: 1, faults: 'none' }, run);
+
+    t.is(error.cause.code, 'RAFT_SIMULATION_STUCK');
+    t.regex(error.message, new RegExp(message));
+    t.notRegex(error.message, /not deterministic|client 'worker'|'alive'/);
+  });
+}
+
+const correct: Record<string, SimulatedTest> = {
+  'a heartbeat in a run': (sim) => void sim.run('a', beat),
+  'a heartbeat that outlives its run': inShop((store) => void beat(store)),
+  'an interval that fires as the test ends': inShop(async (store) => {
+    const timer = setInterval(() => store.set('alive', true), 1_000);
+    await sleep(1_000);
+    clearInterval(timer);
+  }),
+  'a watch': (sim) =>
+    void sim.run('a', async (store) => {
+      for await (const _ of store.watch('k')) await store.increment('seen');
+    }),
+  'a queue worker': async (sim) => {
+    const events = new EventEmitter();
+    const started = once(events, 'start');
+    await sim.run('worker', (store) => {
+      const worker = openQueue(store, 'jobs').work(async () => {
+        events.emit('start');
+        await store.set('done', true);
+      });
+      worker.on('error', () => {});
+    });
+    await sim.run('shop', (store) => openQueue(store, 'jobs').add(1, { attemptsMax: 100 }));
+    await started;
+  },
+  'a crashed client': (sim) => {
+    void sim.run('a', save);
+    sim.crash('a');
+  },
+  'a paused client': (sim) => {
+    void sim.run('a', save);
+    sim.pause('a', { forMs: 100 });
+  },
+  'a run that loses a race': (sim) => Promise.race([sim.run('a', save), sleep(1)]),
+  'a function that loses a race': inShop((store) => Promise.race([save(store), sleep(1)])),
+  'a wait for a lock that stays held': async (sim) => {
+    await sim.cluster.lock('x');
+    void sim.run('a', (store) => store.lock('x'));
+  },
+  'a write with a catch': inShop((store) => void store.set('k', 1).catch(() => {})),
+  'a write that only a fault can keep pending': async (sim) => {
+    await sim.run('a', (store) => void store.set('k', 1));
+    await sleep(500);
+  },
+};
+
+for (const [title, run] of Object.entries(correct)) {
+  test(`${title} may be left unfinished`, async (t) => {
+    t.like(await simulate({ seeds: 8, retry: true }, run), { seeds: 8 });
+  });
+}
