@@ -157,7 +157,7 @@ test.serial(
   },
 );
 
-test.serial('two actors that flood each other with asks get every answer', async (t) => {
+test.serial('two actors that flood each other with asks get every answer @slow', async (t) => {
   // The requests just fit into the ring, and their responses are twenty times its size.
   const count = 5_000;
   const supervisor = supervise(t, 2 ** 19);

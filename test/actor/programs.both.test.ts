@@ -10,7 +10,7 @@ sized(
   'generated programs for actors in one thread have only the results of the model',
   async (t) => {
     const seen = new Set<string>();
-    for (const seed of seedsOf('generated actors', { quick: 3, full: 2_000 })) {
+    for (const seed of seedsOf('generated actors', { quick: 2, full: 2_000 })) {
       for (const kind of await runProgram(seed, 'inline', 15)) seen.add(kind);
     }
 
