@@ -444,8 +444,12 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /**
    * Transfers leadership to the node `to`, and resolves when that node is the leader.
    *
+   * The call first waits for a node that is starting or catching up. Writes then wait during the
+   * transfer, which the leader abandons after one election timeout.
+   *
    * Rejects with `RAFT_UNKNOWN_NODE`, with `RAFT_INVALID_OPTION` if the node is a learner, and with
-   * `RAFT_TIMEOUT` after `timeoutMs` (default 10,000).
+   * `RAFT_NODE_DOWN` if it is down. Rejects with `RAFT_TIMEOUT` if the transfer is abandoned, or
+   * after `timeoutMs` (default 10,000).
    */
   transferLeadership(to: NodeId, options: WaitOptions = {}): Promise<void> {
     const parts = { assembly: this.#assembly, observer: this.#observer, waits: this.#waits };

@@ -1,12 +1,17 @@
 /**
- * Implements `Cluster.transferLeadership`. It asks the current leader to hand over to the target
- * node, and repeats the request with whichever node leads next, until the target is the leader or
- * the call times out.
+ * Implements `Cluster.transferLeadership` (dissertation §3.10).
+ *
+ * A leader accepts no writes during a transfer, and abandons the transfer after an election
+ * timeout. So that writes are held up only once, this waits until the target is ready, and then
+ * makes a single attempt.
  */
-import { isRaftError } from '../base/errors.js';
+import { isRaftError, RaftError } from '../base/errors.js';
 import { checkOptions, describe, optionError } from '../base/options/options.js';
+import { CallDeadline } from '../base/time/call-deadline.js';
+import { sleep } from '../base/time/clock.js';
 import { timedOut, type WaitOptions, waitOptions } from '../base/time/waiting.js';
 import type { NodeId, TransferResult } from '../raft/index.js';
+import type { NodeStatus } from '../status/status.js';
 import type { Assembly } from './assembly.js';
 import type { ClusterObserver } from './observer.js';
 import type { Waits } from './waits.js';
@@ -18,42 +23,47 @@ interface TransferParts {
 }
 
 export async function transferLeadership(
-  { assembly, observer, waits }: TransferParts,
+  parts: TransferParts,
   to: NodeId,
   options: WaitOptions,
 ): Promise<void> {
-  checkSuccessor(assembly, to);
-  const limit = checkOptions(waitOptions, options);
-  const { signal } = limit;
+  const { assembly, observer, waits } = parts;
   const { clock } = assembly;
-  const deadlineMs = clock.nowMs() + limit.timeoutMs;
-  while (observer.status().leaderId !== to) {
-    // Check again on every attempt, because a membership change may have happened in between.
-    checkSuccessor(assembly, to);
-    if (clock.nowMs() > deadlineMs) throw timedOut(`${to} to become the leader`, limit.timeoutMs);
-    const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
-    const left = { timeoutMs, ...(signal && { signal }) };
-    const leader = await waits.waitForLeader(left);
-    if (leader === to) return;
-    const isRequested = await requestTransfer(assembly, leader, to, left);
-    if (!isRequested) continue;
-    const { electionTimeout } = assembly.options;
-    // The leader abandons a failed transfer after an election timeout, and can then be asked again.
-    const attemptTimeoutMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);
-    const isDone = await waits
-      .until(`${to} to become the leader`, { signal, timeoutMs: attemptTimeoutMs }, () =>
-        observer.status().leaderId === to ? true : undefined,
-      )
-      .catch((error: unknown) => {
-        if (isRaftError(error, 'RAFT_TIMEOUT') && clock.nowMs() < deadlineMs) return false;
-        throw error;
-      });
-    if (isDone) return;
+  checkSuccessor(parts, to);
+  const { timeoutMs, signal } = checkOptions(waitOptions, options);
+  if (observer.status().leaderId === to) return;
+  const what = `${to} to become the leader`;
+  const late = (): RaftError => timedOut(what, timeoutMs);
+  using deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late });
+  // The deadline began before any of the waits, so it ends them before their own timeouts do.
+  const limit = { timeoutMs, signal: deadline.signal };
+  const committed = Math.max(...observer.status().nodes.map(({ commitIndex }) => commitIndex));
+
+  for (;;) {
+    const leader = await waits.until(what, limit, () =>
+      isCatchingUp(checkSuccessor(parts, to), committed) ? undefined : observer.status().leaderId,
+    );
+    if (leader === to || (await requestTransfer(assembly, leader, to, limit))) break;
+    await sleep(clock, assembly.options.heartbeatMs, limit);
   }
+
+  // The leader may tell the target to campaign until it abandons the transfer, and the election
+  // then takes at most another timeout.
+  const { minMs, maxMs } = assembly.options.electionTimeout;
+  const endMs = clock.nowMs() + minMs + maxMs;
+  await waits.until(what, limit, () => {
+    if (observer.status().leaderId === to) return true;
+    checkSuccessor(parts, to);
+    if (clock.nowMs() > endMs) throw abandoned(to);
+    return undefined;
+  });
 }
 
-/** Throws unless `to` is a member of the cluster and not a learner. */
-function checkSuccessor({ members }: Assembly, to: NodeId): void {
+/** Returns the status of `to`. Throws unless it is a voting member of the cluster and not down. */
+function checkSuccessor(
+  { assembly: { members }, observer }: TransferParts,
+  to: NodeId,
+): NodeStatus {
   members.node(to);
   if (members.table.configuration.learners.includes(to)) {
     throw optionError(
@@ -62,12 +72,26 @@ function checkSuccessor({ members }: Assembly, to: NodeId): void {
         'promoteNode() first.',
     );
   }
+  const status = observer.status().nodes.find(({ id }) => id === to);
+  if (status !== undefined && status.state !== 'down') return status;
+  throw new RaftError(
+    'RAFT_NODE_DOWN',
+    `Cannot transfer leadership to ${to}, because it is down. Restart it first.`,
+    { details: { outcome: 'rejected', nodeId: to } },
+  );
 }
 
 /**
- * Asks the leader to hand over. Resolves to true if the caller should wait for a new leader, and to
- * false if the leader rejected the request.
+ * Whether a node is on its way to having the log up to `index`. A node that does not hear from the
+ * leader soon stops being a follower.
  */
+function isCatchingUp({ state, role, lastLogIndex }: NodeStatus, index: number): boolean {
+  return (
+    state === 'starting' || (state === 'running' && role === 'follower' && lastLogIndex < index)
+  );
+}
+
+/** Asks a node to hand over. Resolves to false if it no longer leads or rejects the request. */
 async function requestTransfer(
   assembly: Assembly,
   leader: NodeId,
@@ -76,12 +100,19 @@ async function requestTransfer(
 ): Promise<boolean> {
   const child = assembly.supervisor.child(leader);
   try {
-    const result = (await child.call('transferLeadership', [to], limit)) as TransferResult;
-    return result.accepted || result.reason === 'not-leader';
+    return ((await child.call('transferLeadership', [to], limit)) as TransferResult).accepted;
   } catch (error) {
-    if (!isRaftError(error, 'RAFT_NODE_DOWN')) throw error;
-    // A node that is down no longer leads, so the caller waits for the next leader as if this one
-    // had agreed.
-    return true;
+    if (isRaftError(error, 'RAFT_NODE_DOWN')) return false;
+    throw error;
   }
+}
+
+/** The outcome is unknown, because the leader's request to campaign may still reach the target. */
+function abandoned(to: NodeId): RaftError {
+  return new RaftError(
+    'RAFT_TIMEOUT',
+    `The leadership transfer to ${to} was abandoned, because ${to} did not take over within an ` +
+      'election timeout. Check that it is not paused or cut off from the other nodes, and try again.',
+    { details: { outcome: 'unknown', nodeId: to } },
+  );
 }

@@ -1,0 +1,88 @@
+/** `transferLeadership` to a node that is down, unreachable or behind (dissertation §3.10). */
+import test from 'ava';
+import { type Cluster, createCluster } from '../../../src/index.js';
+import { hangMs } from '../../support/hang.js';
+
+/** No election timeout ends while a test runs, so a transfer that has begun blocks all writes. */
+const patient = { threads: 0, electionTimeout: { minMs: 3_600_000, maxMs: 7_200_000 } };
+const limit = { timeoutMs: hangMs };
+
+async function followerOf(cluster: Cluster): Promise<string> {
+  await cluster.set('k', 1, limit);
+  return cluster.nodes.find((id) => id !== cluster.leaderId) as string;
+}
+
+test('a transfer to a node that is down is refused, and holds up no write', async (t) => {
+  await using cluster = await createCluster(patient);
+  const nodeId = await followerOf(cluster);
+  await cluster.crash(nodeId, { restart: false });
+
+  const error = await t.throwsAsync(cluster.transferLeadership(nodeId));
+
+  t.like(error, { code: 'RAFT_NODE_DOWN', details: { outcome: 'rejected', nodeId } });
+  await t.notThrowsAsync(cluster.set('k', 2, limit));
+});
+
+test('a transfer ends when its target goes down', async (t) => {
+  await using cluster = await createCluster(patient);
+  const to = await followerOf(cluster);
+  await cluster.pause(to);
+  const transfer = t.throwsAsync(cluster.transferLeadership(to), { code: 'RAFT_NODE_DOWN' });
+
+  await cluster.crash(to, { restart: false });
+
+  await transfer;
+});
+
+for (const fault of ['pause', 'isolate']) {
+  test(`after ${fault}(), a transfer is abandoned instead of repeated`, async (t) => {
+    const electionTimeout = { minMs: 60, maxMs: 120 };
+    await using cluster = await createCluster({ threads: 0, electionTimeout, heartbeatMs: 15 });
+    const nodeId = await followerOf(cluster);
+    await cluster[fault](nodeId);
+
+    const error = await t.throwsAsync(cluster.transferLeadership(nodeId), {
+      code: 'RAFT_TIMEOUT',
+      message: /was abandoned, because n\d did not take over within an election timeout/,
+    });
+
+    t.like(error, { details: { outcome: 'unknown', nodeId } });
+    await t.notThrowsAsync(cluster.set('k', 2, limit));
+  });
+}
+
+test('a transfer that reaches its timeoutMs reports that time', async (t) => {
+  await using cluster = await createCluster(patient);
+  const to = await followerOf(cluster);
+  await cluster.pause('leader');
+
+  await t.throwsAsync(cluster.transferLeadership(to, { timeoutMs: 50 }), {
+    code: 'RAFT_TIMEOUT',
+    message: `Timed out after 50 ms waiting for ${to} to become the leader.`,
+  });
+});
+
+test('writes continue while the target of a transfer is catching up', async (t) => {
+  await using cluster = await createCluster(patient);
+  const to = await followerOf(cluster);
+  const held = cluster.rule({ between: { to }, effect: { kind: 'hold' } });
+  await cluster.set('missed', 1, limit);
+
+  const transfer = cluster.transferLeadership(to, limit);
+  await cluster.metrics();
+  await cluster.set('meanwhile', 1);
+  held.release();
+  await transfer;
+
+  t.is(cluster.leaderId, to);
+});
+
+test('a transfer waits for a node that restarts automatically', async (t) => {
+  await using cluster = await createCluster(patient);
+  const to = await followerOf(cluster);
+  await cluster.crash(to);
+
+  await cluster.transferLeadership(to, limit);
+
+  t.is(cluster.leaderId, to);
+});
