@@ -13,7 +13,7 @@
 
 import type { BalsaAtomic, BalsaTransaction } from '../../api/balsa-store.js';
 import { optionalRead } from '../../api/optional-access.js';
-import type { Value } from '../../api/store.js';
+import type { Value, WriteResult } from '../../api/store.js';
 import { checkSameStore } from '../shared/arguments.js';
 import { reserve, shrinkToFit, writeChange } from './changes.js';
 import { raiseHintsFor } from './groups/hints.js';
@@ -51,6 +51,15 @@ export function removalsOf(...jobs: (StoredJob | undefined)[]): Change[] {
  * Resolves to whether anything was written.
  */
 export async function edit(jobStore: JobStore, id: string, decide: Decide): Promise<boolean> {
+  return (await commitEdit(jobStore, id, decide)).succeeded;
+}
+
+/** Like `edit`, but also resolves to the revision of the commit, or 0 if nothing was written. */
+export async function commitEdit(
+  jobStore: JobStore,
+  id: string,
+  decide: Decide,
+): Promise<Pick<WriteResult, 'succeeded' | 'revision'>> {
   for (;;) {
     const checks = await Promise.all(
       [`id/${id}`, successorPath + id].map((one) => jobStore.read(one)),
@@ -60,8 +69,8 @@ export async function edit(jobStore: JobStore, id: string, decide: Decide): Prom
     const successor = next.value ? await jobStore.at(next.value as string) : undefined;
     const decided = await decide({ job, successor });
     if (decided === undefined) {
-      if ((await jobStore.read(successorPath + id)).revision === next.revision) return false;
-      continue;
+      if ((await jobStore.read(successorPath + id)).revision !== next.revision) continue;
+      return { succeeded: false, revision: 0 };
     }
     const { changes, add } = decided;
     await raiseHintsFor(jobStore, changes);
@@ -75,12 +84,8 @@ export async function edit(jobStore: JobStore, id: string, decide: Decide): Prom
     add?.(writer);
     writer.flush();
     const commit = write.commit(add ? undefined : reserve);
-    const { succeeded } = await observedCommit(
-      jobStore,
-      { changes, count: changes.length },
-      commit,
-    );
-    if (succeeded) return true;
+    const result = await observedCommit(jobStore, { changes, count: changes.length }, commit);
+    if (result.succeeded) return result;
   }
 }
 

@@ -9,16 +9,18 @@
 
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
-import { failureOf } from '../../api/write-outcome.js';
+import { failureOf, type Settle, settledBy } from '../../api/write-outcome.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { Adder, NewJob } from './adder.js';
-import { type Decide, edit, editWithin, removalsOf } from './edits.js';
+import { commitEdit, type Decide, editWithin, removalsOf } from './edits.js';
 import type { JobStore } from './job-store.js';
 
 interface Waiting {
   readonly job: NewJob;
   readonly resolve: () => void;
   readonly reject: (reason: unknown) => void;
+  /** Set once the call's job, or a later one that supersedes it, is being written. */
+  settle?: Settle;
 }
 
 export class Replacer {
@@ -45,12 +47,14 @@ export class Replacer {
     }
     let listener: Disposable | undefined;
     const done = new Promise<void>((resolve, reject) => {
-      const waiting = { job, resolve, reject };
+      const waiting: Waiting = { job, resolve, reject };
       const waitingCalls = this.#waitingById.get(id) ?? new Set();
       waitingCalls.add(waiting);
       if (!this.#waitingById.has(id)) void this.#sendAll(id, waitingCalls);
-      const abortCall = (): void =>
-        reject(failureOf(signal?.reason, waitingCalls.delete(waiting) ? 'rejected' : 'unknown'));
+      const abortCall = (): void => {
+        const outcome = waitingCalls.delete(waiting) ? 'rejected' : 'unknown';
+        reject(failureOf(signal?.reason, outcome, waiting.settle));
+      };
       listener = signal && onAbort(signal, abortCall);
     });
     await call.track(done).finally(() => listener?.[Symbol.dispose]());
@@ -63,8 +67,10 @@ export class Replacer {
     while (waitingCalls.size > 0) {
       const calls = [...waitingCalls];
       waitingCalls.clear();
+      const commit = commitEdit(this.#jobStore, id, this.#decide((calls.at(-1) as Waiting).job));
+      for (const call of calls) call.settle = () => settledBy(commit);
       try {
-        await edit(this.#jobStore, id, this.#decide((calls.at(-1) as Waiting).job));
+        await commit;
         for (const { resolve } of calls) resolve();
       } catch (error) {
         for (const { reject } of calls) reject(error);

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import * as queueEntry from '../../../src/features/queue/index.js';
-import { openStore } from '../../../src/index.js';
+import { openStore, RaftError } from '../../../src/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
 import {
   adapters,
@@ -269,6 +269,34 @@ test.serial('adds that share a commit do not share an abort or a timeout', async
     t.true((await (await sent).settle()).done);
     const stored = (await jobs.jobs('waiting')).jobs.map(({ data }) => data);
     t.deepEqual(stored, ['sent', 'beside', 'last']);
+  });
+});
+
+test.serial('settle() tells whether a replacing add that timed out was applied', async (t) => {
+  await withRetry(async (store) => {
+    let isFull = false;
+    const full = new RaftError('RAFT_OVERLOADED', 'Full.', { details: { outcome: 'rejected' } });
+    const slow = wrapped(store, ['commit'], (call) =>
+      sleep(2_000).then(() => (isFull ? Promise.reject(full) : call())),
+    );
+    const jobs = openQueue(slow, 'q');
+    const replace = (data) =>
+      jobs.add(data, { id: 'a', replace: true, callTimeoutMs: 500 }).catch((error) => error);
+    await jobs.add('first', { id: 'a' });
+
+    const sent = [replace('superseded'), replace('sent')];
+    await sleep(100);
+    const errors = await Promise.all([...sent, replace('behind')]);
+    const settled = await Promise.all(errors.map((error) => error.settle()));
+    const { revision } = await store.set('next', 1);
+    isFull = true;
+    const failed = await replace('failed');
+
+    const applied = { done: true, revision: revision - 1 };
+    t.deepEqual(settled, [applied, applied, { done: false, revision: undefined }]);
+    t.is(failed.details.outcome, 'unknown');
+    t.false((await failed.settle()).done);
+    t.is((await jobs.job('a')).data, 'sent');
   });
 });
 
