@@ -157,7 +157,7 @@ export interface AtomicResult extends WriteResult {
   /**
    * The current entries of the keys named in the atomic write's `check()` conditions. Present only
    * if one of those conditions failed. An element is `undefined` if its key does not exist. After
-   * the first 16 MiB of entries, the remaining entries have no values.
+   * the first 12 MiB of entries, the remaining entries may have no values.
    */
   readonly entries?: readonly (StoreEntry | undefined)[];
 }

@@ -28,7 +28,7 @@ import { applyPlainSet } from './commands/plain-set.js';
 import { trackReserve } from './commands/reserve.js';
 import { expire, nextExpiryMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
-import { capacityFor, ResponseMeter } from './sessions/deferral.js';
+import { capacityFor, isResponseLong, ResponseMeter } from './sessions/deferral.js';
 import { assertNeedsNoMarker } from './sessions/deferral-markers.js';
 import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
@@ -57,7 +57,7 @@ interface OpenEntry extends EntryPosition {
   session: Session | undefined;
   /**
    * Measures the response, to stop the batch early. Set only if there is little space for the
-   * response, or if it may contain long results.
+   * response, or if it is long or may contain long results.
    */
   meter: ResponseMeter | undefined;
   /**
@@ -298,6 +298,10 @@ export class EntryApplier {
     const response = this.#response;
     const state = this.#state;
     while (batch.nextCommand()) {
+      if (isResponseLong(response, batch, session)) {
+        entry.meter ??= new ResponseMeter(state, response, Infinity);
+        break;
+      }
       if (hasLongResult(batch) && session?.name === '') {
         entry.meter ??= new ResponseMeter(
           state,

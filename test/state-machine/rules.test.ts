@@ -155,3 +155,17 @@ test('the first entry of this release makes all commands known, and an older log
   t.is(outcomeOf(4, ...commit), 'ok');
   t.is(last, 'deferral', 'a new command needs its line in lastOpOf');
 });
+
+test('a batch with a long response is applied whole in data format 7, and in part since', (t) => {
+  const applied = [7, currentRules].map((rules) => {
+    const machine = new StateMachine();
+    apply(machine, 1, { commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
+    apply(machine, 2, { commands: [{ kind: 'register', key: '', value: 'thread' }] });
+    apply(machine, 3, { commands: [set('k', new Uint8Array(500_000))] });
+    // Each of these fails and returns the value, so the ninth takes the response beyond 4 MiB.
+    const commands = Array(10).fill(set('k', 1, [0, 0, 0]));
+    return apply(machine, 4, { clientId: 1, firstSerial: 1, commands }).length;
+  });
+
+  t.deepEqual(applied, [10, 9]);
+});

@@ -232,8 +232,8 @@ function settle(
 export function mismatchedEntry({ bytes }: DecodedResponse, codec: Codec): StoreEntry | undefined {
   const [entry] = entriesOf(bytes, codec);
   if (entry === undefined || entry.value !== undefined) return entry;
-  // The node left the value out, which happens when many conditions on large values fail in one
-  // batch.
+  // The node left the value out, which a host of release 0.7.0 or earlier does when many
+  // conditions on large values fail in one batch.
   const message =
     `The key '${entry.key}' was not changed because the write's condition failed, and its current ` +
     'value did not fit into the response. Make fewer concurrent calls.';

@@ -7,7 +7,7 @@
  * its response has filled its session's share. The response then has fewer outcomes than the batch
  * has commands, and the rest counts as a deferred batch. This way, only the actual size of a
  * response makes a call wait. Commands for custom state machines are always applied like this,
- * because even a short one may have a long result.
+ * because even a short one may have a long result. Any other batch stops once its response is long.
  */
 
 import type { BatchReader } from '../../protocol/batch-reader.js';
@@ -39,6 +39,29 @@ export function capacityFor(session: Session, batch: BatchReader, state: State):
   // response and defer all of the batch or none.
   if (session.owner !== '') return capacity;
   return valueBytesFor(batch, contents) > capacity ? -1 : Infinity;
+}
+
+/** The first rules version in which every batch stops once its response is long. */
+const longResponseRules = 8;
+
+/**
+ * A response omits values after 16 MiB (`queries/failure-response.ts`). A call that starts below
+ * this size therefore has space for the largest value, which is 8 MiB.
+ */
+const longResponseBytes = 4 << 20;
+
+/** Whether the rest of a batch must be deferred, so that its failed conditions get their values. */
+export function isResponseLong(
+  response: ResponseWriter,
+  batch: BatchReader,
+  session: Session | undefined,
+): boolean {
+  return (
+    response.byteLength > longResponseBytes &&
+    batch.format >= longResponseRules &&
+    session !== undefined &&
+    session.owner !== ''
+  );
 }
 
 /** Measures a response while its batch is being applied, and decides where the batch stops. */

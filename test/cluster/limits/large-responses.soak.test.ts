@@ -40,24 +40,18 @@ test('a transaction that has read much runs again with what is there now', async
   t.is(runs, 2);
 });
 
-test("a response holds at most 16 MiB of values, and does not evict another client's session", async (t) => {
+test('failed conditions and a transaction get more than 16 MiB of values', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
   const keys = range.map((at) => `k${at}`);
   const large = new Uint8Array(500_000);
   for (const key of keys) await cluster.set(key, large);
 
-  const results = await Promise.allSettled(
-    keys.map((key) => cluster.set(key, 0, { ifAbsent: true })),
-  );
+  const results = await Promise.all(keys.map((key) => cluster.set(key, 0, { ifAbsent: true })));
 
-  const [told, untold] = ['fulfilled', 'rejected'].map((how) =>
-    results.filter(({ status }) => status === how),
+  t.deepEqual(
+    results.map(({ entry }) => entry.value.length),
+    keys.map(() => large.length),
   );
-  t.is(told?.length, 34);
-  for (const result of untold ?? []) {
-    const { reason } = result as PromiseRejectedResult;
-    t.like(reason, { code: 'RAFT_VALUE_TOO_LARGE', details: { outcome: 'rejected' } });
-  }
   let runs = 0;
   const sum = await cluster.transaction(async (tx) => {
     runs += 1;
