@@ -14,7 +14,7 @@ export default {
     'test/runner/{groups.js,shared-process.ts}',
     'test/generated/releases/{child,run}.ts',
     'test/lab/test/pairs/compare.ts',
-    'test/{mutation/cache-seeds,mutation/etcd-seeds,mutation/network-seeds,mutation/queue-seeds,mutation/score,platforms/run,releases/add-names,releases/largest/raise,releases/old-tests/run,tidy/count,web/take-pictures}.ts',
+    'test/{mutation/cache-seeds,mutation/etcd-seeds,mutation/network-seeds,mutation/queue-seeds,mutation/score,package/managers,platforms/run,releases/add-names,releases/largest/raise,releases/old-tests/run,tidy/count,web/take-pictures}.ts',
   ],
   project: [
     'src/**/*.ts',

@@ -1,9 +1,10 @@
 /** The two ways to install balsa, as the docs show them, and what an installation contains. */
-import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { soak, test } from '../support/soak.js';
 import { embeddedIn } from './embedded.js';
+import { commandsFor, follow, freshClone, packCommands } from './instructions.js';
 import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
 import { sourcesOf } from './sources.js';
 
@@ -40,8 +41,7 @@ soak('the package and its dependencies have less than 30 MB and no install scrip
     dependencies.filter(([, { hasInstallScript }]) => hasInstallScript),
     [],
   );
-  // npm counts `prepare` as an install script of a package that is not from a registry.
-  for (const name of ['preinstall', 'install', 'postinstall', 'prepare']) t.false(name in scripts);
+  for (const name of ['preinstall', 'install', 'postinstall']) t.false(name in scripts);
 });
 
 for (const extension of ['js', 'cjs']) {
@@ -88,31 +88,7 @@ test('the lock file names no registry', (t) => {
   );
 });
 
-/** A repository with the files of the checkout as they are now, and nothing that is built. */
-async function freshClone(t: ExecutionContext): Promise<string> {
-  const clone = join(emptyProject(t), '../balsa');
-  const listed = await run(root, 'git', 'ls-files', '-z', '-co', '--exclude-standard');
-  for (const path of listed.stdout.split('\0').filter(Boolean)) {
-    if (existsSync(join(root, path))) cpSync(join(root, path), join(clone, path));
-  }
-  const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
-  await run(clone, 'git', 'init');
-  await run(clone, 'git', 'add', '.');
-  await run(clone, 'git', ...author, 'commit', '--no-gpg-sign', '--no-verify', '-m', 'all');
-  return clone;
-}
-
-/** Runs the command of docs/install.md that begins with these words, with the real path in it. */
-async function follow(cwd: string, start: string, clone: string): Promise<string> {
-  const lines = readFileSync(join(root, 'docs/install.md'), 'utf8').split('\n');
-  const command = lines.find((line) => line.startsWith(start));
-  if (command === undefined) throw new Error(`docs/install.md has no command '${start}'`);
-  const { stderr } = await run(cwd, 'sh', '-c', command.replace('/path/to/balsa', clone));
-  return stderr;
-}
-
-async function checkInstallation(t: ExecutionContext, cwd: string, said: string): Promise<void> {
-  t.notRegex(said, /install.script/);
+async function checkInstallation(t: ExecutionContext, cwd: string): Promise<void> {
   t.false(lockOf(cwd).some(([, { hasInstallScript }]) => hasInstallScript));
   t.true(bytesIn(join(cwd, 'node_modules')) < bytesMax);
   for (const app of Object.keys(apps)) {
@@ -127,9 +103,9 @@ soak('balsa installs from a git URL, and runs the demonstration', async (t) => {
   t.timeout(600_000);
   const cwd = emptyProject(t, apps);
 
-  const said = await follow(cwd, 'npm install git+file://', await freshClone(t));
+  await follow(cwd, commandsFor('npm', 'git', await freshClone(t)));
 
-  await checkInstallation(t, cwd, said);
+  await checkInstallation(t, cwd);
 });
 
 soak('balsa installs from the archive of npm pack, and runs the demonstration', async (t) => {
@@ -137,10 +113,14 @@ soak('balsa installs from the archive of npm pack, and runs the demonstration', 
   const cwd = emptyProject(t, apps);
   const clone = await freshClone(t);
 
-  await follow(clone, 'npm ci && npm pack', clone);
-  const said = await follow(cwd, 'npm install /path/to/balsa/', clone);
+  await follow(clone, packCommands);
+  const said = await follow(cwd, commandsFor('npm', 'archive', clone));
 
-  await checkInstallation(t, cwd, said);
+  t.is((await run(clone, 'git', 'status', '--porcelain')).stdout, '', 'packing changes no file');
+  t.notRegex(said, /install.script/);
+  // npm counts `prepare` as an install script of a package that is not from a registry.
+  t.notRegex(readFileSync(join(cwd, 'node_modules/balsa/package.json'), 'utf8'), /"prepare"/);
+  await checkInstallation(t, cwd);
 });
 
 test('the main entry loads none of the code that applies commands', (t) => {

@@ -132,6 +132,7 @@ export type LockedProject =
   | 'engines'
   | 'frameworks'
   | 'machines'
+  | 'managers'
   | 'next'
   | 'nitro'
   | 'orms'

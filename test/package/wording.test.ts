@@ -5,7 +5,8 @@ import test from 'ava';
 import { readSources } from '../tidy/source.js';
 import { manifest, root } from './project.js';
 
-const installs = /\b(?:npm|pnpm|yarn|bun)\s+(?:-\S+\s+)*(?:i|install|add)\s+(?:-\S+\s+)*balsa\b/;
+const installs =
+  /\b(?:npm|pnpm|yarn|bun)\s+(?:-\S+\s+)*(?:i|install|add)\s+(?:-\S+\s+)*balsa\b(?!@https:)/;
 const downloads = /\b(?:npx|bunx|pnpx|dlx|npm\s+exec)\s+(?:-\S*\s+)*balsa\b/;
 
 /** A page may use npx from the line that says where. Code may not: it prints anywhere. */
@@ -39,8 +40,10 @@ test('the rule knows the ways to install and to run a package', (t) => {
 });
 
 test('the docs name the archive of this version, and package.json names no address', (t) => {
-  const page = readFileSync(join(root, 'docs/install.md'), 'utf8');
+  const pages = readSources(new URL('../../../', import.meta.url), /\.md$/);
 
-  t.true(page.includes(`/balsa-${manifest.version}.tgz`));
+  const archives = pages.flatMap(({ text }) => text.match(/\/balsa-[\d.]+tgz/g) ?? []);
+
+  t.deepEqual([...new Set(archives)], [`/balsa-${manifest.version}.tgz`]);
   t.notRegex(readFileSync(join(root, 'package.json'), 'utf8'), /https?:/);
 });

@@ -166,10 +166,11 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
   t.regex(output, /commit \w{40} has passed the release check\n\d+ passed, 0 failed\n$/);
   t.deepEqual(soaked.sort(), soakFiles);
   t.notRegex(called, /\[full|pinned/);
-  const kinds = /npm cit|test:slow|knip|npm start|--shard \S+|\w+\/run\.js \w+|\[short/g;
+  const kinds =
+    /npm cit|test:slow|knip|managers\.js|npm start|--shard \S+|\w+\/run\.js \w+|\[short/g;
   t.deepEqual(called.match(kinds).sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short', 'knip'],
-    ...['npm cit', 'npm start'],
+    ...['managers.js', 'npm cit', 'npm start'],
     ...['arm64', 'bun', 'deno', 'node', 'node', 'wine'].map((name) => `platforms/run.js ${name}`),
     ...['releases/run.js f4595cf', 'test:slow', 'tests/run.js f4595cf'],
   ]);

@@ -14,8 +14,13 @@ export const samples = ['seeds', 'mutants'];
 const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013', '00f78ef', 'f4595cf'];
 const previousRelease = sharingReleases.at(-1);
 
-/** These jobs are in no part, because they use an emulator or build an earlier release. */
-export const releaseOnly = ['platforms:wine', 'platforms:arm64', `mixed:${previousRelease}`];
+/** These jobs are in no part, because they use an emulator, or build balsa again. */
+export const releaseOnly = [
+  'managers',
+  'platforms:wine',
+  'platforms:arm64',
+  `mixed:${previousRelease}`,
+];
 
 /** Only the deep run mixes the current code with releases before the previous one. */
 export const deepOnly = sharingReleases.slice(0, -1).map((commit) => `mixed:${commit}`);
