@@ -209,7 +209,8 @@ export interface MovingAtomic<V = Value, T = V> extends Atomic<V> {
 
 /**
  * The key-value store that `openStore` returns, whether it is embedded, shared between processes or
- * backed by etcd. `V` is the type of its values, and is checked only at compile time.
+ * backed by etcd. Use this type to annotate a store in your code. `V` is the type of its values,
+ * and is checked only at compile time.
  */
 export interface BalsaStore<V = Value> extends Store<V> {
   /** Resolves to whether a key exists, without decoding its value. */

@@ -202,8 +202,10 @@ export interface Atomic<V = Value> {
 }
 
 /**
- * The `tx` argument of a `store.transaction()` callback, which reads and writes within the
- * transaction. Each attempt of the transaction gets a new one.
+ * The basic methods of the `tx` argument of a `store.transaction()` callback. To annotate `tx`, use
+ * `BalsaTransaction`, which also has `count`, `entries`, `keys` and `increment`.
+ *
+ * Each attempt of the transaction gets a new `tx`.
  *
  * The methods can be destructured: `store.transaction(async ({ get, set }) => …)`.
  */
@@ -260,7 +262,8 @@ export interface RevisionChanges<T = Value> {
 }
 
 /**
- * A replicated key-value store. Open one with `openStore`.
+ * The basic methods of a store, which are all that an adapter needs. To annotate a parameter or a
+ * variable, use `BalsaStore`, which also has `withLock`, `has`, `ttl` and the other methods.
  *
  * Keys can be up to 1,024 bytes long. docs/guide/keys.md lists the supported values. A value can
  * have at most 1,000 levels of nesting and `valueBytesMax` encoded bytes. Values are encoded before
