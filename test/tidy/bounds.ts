@@ -39,7 +39,7 @@ export const promised = {
   'state-machine/machine-host messageMax': 'Message of an error',
   'state-machine/memory/memory memoryBytesMax': 'Memory for one node',
   'state-machine/memory/published slotsMax': 'Nodes including learners',
-  'state-machine/queries/failure-response valuesBytesMax': 'failed conditions of one batch',
+  'state-machine/queries/failure-response valuesBytesMax': 'failed checks of one atomic write',
   'state-machine/queries/query readBytesMax': 'read in a single response',
 };
 
