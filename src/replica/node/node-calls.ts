@@ -97,7 +97,8 @@ export type NodeHandlers = {
 };
 
 /** Executes a call that arrived as a mailbox message, and responds with its result or error. */
-export function handleCall(calls: ControlMethods, { message, answer, relay }: Delivered): void {
+export function handleCall(calls: ControlMethods, delivered: Delivered): void {
+  const { message, answer, relay } = delivered;
   try {
     const [name, ...args] = (message as Parameters<NodeHandlers['call']>[0]).call;
     const result = callMethod(calls, name, args);
