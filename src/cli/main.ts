@@ -3,13 +3,21 @@
  * Entry point of the `balsa` executable. Sets up signal handling and the terminal, runs the command
  * that the arguments name, and sets the process's exit code.
  */
+import { exitCode, failureOf } from './command.js';
 import { runCommandLine } from './command-line.js';
 import { Interruption } from './terminal/interruption.js';
 import { createTerminal } from './terminal/terminal.js';
 
-using interruption = new Interruption();
-const terminal = createTerminal(interruption.signal);
 const args = process.argv.slice(2);
+// For `balsa check`, exit code 1 means that a history is illegal, so no failure may end with it.
+const isCheck = args[0] === 'check';
+if (isCheck) {
+  process.on('uncaughtException', (error) => {
+    process.stderr.write(`${failureOf(error).text}\n`, () => process.exit(exitCode.unknown));
+  });
+}
+using interruption = new Interruption(isCheck ? exitCode.badInput : exitCode.failed);
+const terminal = createTerminal(interruption.signal);
 process.exitCode = await runCommandLine(args, { terminal, interruption });
 // A user's benchmark workload may leave a timer or socket open, so flush the output and then exit
 // explicitly.

@@ -12,14 +12,14 @@ import { basename } from 'node:path';
 import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { decimal, type Option, optional, text } from '../../base/options/options.js';
 import { setting, type ValuesOf } from '../../base/options/setting.js';
-import { readHistory } from '../../lab/check/history.js';
+import { readHistoryFile } from '../../lab/check/history.js';
 import { checkHistory } from '../../lab/check/history-check.js';
 import { withInitialValue } from '../../lab/check/initial-value.js';
 import { type Json, parseJson } from '../../lab/check/json.js';
 import type { Operation } from '../../lab/check/operation.js';
 import type { PageHistory } from '../../lab/check/page/history-page.js';
 import { stopwatch } from '../../lab/measure/stopwatch.js';
-import type { CommandMaker } from '../command.js';
+import { type CommandMaker, exitCode, failureOf } from '../command.js';
 import { define } from '../define-command.js';
 import { readFaultsAndLeaders } from '../fault-list.js';
 import { rejectSpecialFile } from '../input-file.js';
@@ -71,7 +71,7 @@ Exit codes:
   1    at least one history is illegal
   2    no history is illegal, but a file cannot be read or written
   3    no history is illegal, but a check was inconclusive: it ran out of time or memory,
-       or no operation succeeded`,
+       no operation succeeded, or the checker itself failed`,
   run,
 });
 
@@ -80,31 +80,65 @@ async function run(
   terminal: Terminal,
   files: readonly string[],
 ): Promise<number> {
-  const { stdout, signal } = terminal;
+  const { stdout, stderr, signal } = terminal;
   const codes: number[] = [];
   const histories: PageHistory[] = [];
   const names = files.map((file) => basename(file));
   const isOnly = (name: string): boolean => names.indexOf(name) === names.lastIndexOf(name);
   const nameOf = (file: string): string => (isOnly(basename(file)) ? basename(file) : file);
+  const step = async (about: string, work: () => Promise<number>): Promise<void> => {
+    try {
+      codes.push(await runStep(terminal, about, work));
+    } catch (error) {
+      if (signal.aborted) throw error;
+      // The usual exit code for a crash would mean that a history is illegal.
+      stderr.write(`${stderr.colours.red(`${failureOf(error).text}${about}`)}\n`);
+      codes.push(exitCode.unknown);
+    }
+  };
   for (const file of files) {
     signal.throwIfAborted();
-    const code = await runStep(terminal, ` (${file})`, async () => {
-      const operations = withInitialValue(await read(file), initial);
+    await step(` (${file})`, async () => {
+      const history = await read(file);
+      const operations = withInitialValue(history.operations, initial);
       const checked = await check(file, operations, seconds, signal);
-      stdout.write(`${verdictLine(checked)}\n`);
       const { result } = checked;
-      if (html !== undefined)
+      codes.push(exitCodeOf[result.verdict]);
+      stdout.write(`${verdictLine(checked)}\n`);
+      if (history.isJepsen && (await dependsOnNilReads(checked, seconds, signal))) {
+        stderr.write(`${nilReadHint} (${file})\n`);
+      }
+      if (html !== undefined) {
         histories.push({
           name: nameOf(file),
           result,
-          ...(await readFaultsAndLeaders(file, terminal.stderr)),
+          ...(await readFaultsAndLeaders(file, stderr)),
         });
-      return exitCodeOf[result.verdict];
+      }
+      return exitCode.ok;
     });
-    codes.push(code);
   }
-  if (html !== undefined) codes.push(await runStep(terminal, '', () => writePage(html, histories)));
+  if (html !== undefined) await step('', () => writePage(html, histories));
   return worstOf(codes);
+}
+
+const nilReadHint =
+  'balsa: This verdict depends on a read that returned nil. balsa takes nil to mean that the key ' +
+  'does not exist, whereas Knossos accepts it as an unknown value. If these reads got no value, ' +
+  'record them as :fail.';
+
+/** Whether an illegal history is no longer found illegal without its reads that returned nil. */
+async function dependsOnNilReads(
+  { result, seconds }: CheckedHistory,
+  timeoutSeconds: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const blamed = result.keys.flatMap((key) => (key.verdict === 'illegal' ? key.operations : []));
+  const others = blamed.filter(({ op, result: read }) => op !== 'get' || read !== null);
+  if (others.length === blamed.length || seconds >= timeoutSeconds) return false;
+  const timeoutMs = (timeoutSeconds - seconds) * 1_000;
+  const { keys } = await checkHistory(others, { timeoutMs, signal });
+  return keys.every(({ verdict }) => verdict === 'linearizable');
 }
 
 /**
@@ -122,11 +156,11 @@ export async function check(
   return { file, operations, result, seconds: elapsed().ms / 1_000 };
 }
 
-async function read(file: string): Promise<Operation[]> {
+async function read(file: string): ReturnType<typeof readHistoryFile> {
   try {
-    if (file === '-') return await readHistory(process.stdin);
+    if (file === '-') return await readHistoryFile(process.stdin);
     await rejectSpecialFile(file);
-    return await readHistory(createReadStream(file, { highWaterMark: 2 ** 20 }));
+    return await readHistoryFile(createReadStream(file, { highWaterMark: 2 ** 20 }));
   } catch (error) {
     if (error instanceof RaftError) throw error;
     const why = error instanceof Error ? error.message : String(error);

@@ -63,10 +63,13 @@ export function interruptSelf(): void {
  */
 export class Interruption implements Disposable {
   readonly #abort = new AbortController();
+  readonly #outputErrorCode: number;
   readonly #clock: Clock;
   #exitCode: number | undefined;
 
-  constructor(clock: Clock = systemClock) {
+  /** `outputErrorCode` is the exit code if standard output cannot be written. */
+  constructor(outputErrorCode: number = exitCode.failed, clock: Clock = systemClock) {
+    this.#outputErrorCode = outputErrorCode;
     this.#clock = clock;
     for (const name of signals) process.on(name, this.#onSignal);
     // These listeners are never removed, because a write can also fail after the command has
@@ -101,12 +104,12 @@ export class Interruption implements Disposable {
     if (this.#exitCode !== undefined) return;
     const why = `Cannot write to standard output: ${error.message}`;
     const isBrokenPipe = error.code === 'EPIPE';
-    this.#interrupt(isBrokenPipe ? exitCode.brokenPipe : exitCode.failed, why);
+    this.#interrupt(isBrokenPipe ? exitCode.brokenPipe : this.#outputErrorCode, why);
     if (isBrokenPipe) return;
     process.stderr.write(`balsa: ${why}\n`);
     // The command may already have returned a successful exit code, so override it at exit.
     process.once('exit', () => {
-      process.exitCode ||= exitCode.failed;
+      process.exitCode ||= this.#outputErrorCode;
     });
   }
 

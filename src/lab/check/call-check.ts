@@ -24,8 +24,10 @@ import {
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import { EntryList, type Positions, positionsOf, stuckAfter } from './entry-list.js';
 import type { Nanoseconds } from './event.js';
-import type { Call, Model } from './model.js';
+import { memoryGauge, searchBytesMax } from './memory-limit.js';
+import { type Call, inputFormats, type Model } from './model.js';
 import { compareTimes } from './operation.js';
+import { annotations, findOther, unknownFieldAdvice } from './operation-fields.js';
 import { type Exhausted, type SearchSpace, search, type Verdict } from './search.js';
 
 /** Limits on the time and memory that a linearizability check may use. */
@@ -36,9 +38,9 @@ export interface CheckOptions {
    */
   readonly timeoutMs?: number;
   /**
-   * The maximum number of search states that the checker caches, at about 100 bytes each. When the
-   * cache is full, the check gives up with the verdict `unknown`. Must not be negative.
-   * Default: 4,000,000.
+   * The maximum number of search states that the checker caches. The check gives up with the
+   * verdict `unknown` when the cache is full, or when the search has used a quarter of Node.js's
+   * heap limit. Must not be negative. Default: 4,000,000.
    */
   readonly cacheMax?: number;
   /** The clock that measures `timeoutMs`. Default: the system clock. */
@@ -90,8 +92,8 @@ export interface CallsResult {
  *
  * If no call has the outcome `ok`, there is nothing to check, and the verdict is `unknown`.
  *
- * Throws `RAFT_INVALID_HISTORY` if a call lacks an outcome or a time, or returned before it was
- * invoked. Throws `RAFT_INVALID_OPTION` if an option is out of range.
+ * Throws `RAFT_INVALID_HISTORY` if a call lacks an outcome or a time, has an unknown field, or
+ * returned before it was invoked. Throws `RAFT_INVALID_OPTION` if an option is out of range.
  *
  * @example
  * const { verdict } = checkCalls(appendModel, [
@@ -107,7 +109,10 @@ export function checkCalls<State, Input, Output>(
   const table = { ...checkLimitOptions, clock: clockOption };
   const { timeoutMs, cacheMax, clock } = checkOptions<Required<CheckOptions>>(table, options);
   const list = checkOption(anyList<Call<Input, Output>>('calls'), 'calls', calls);
-  for (const [number, call] of list.entries()) checkCall(call ?? {}, number);
+  for (const [number, call] of list.entries()) {
+    checkCall(call ?? {}, number);
+    checkInput(model.step, call.input, number);
+  }
   const numbered = list.map((call, number) => ({ call, number }));
   const ordered = numbered.toSorted((a, b) => compareTimes(a.call.invokedAt, b.call.invokedAt));
   const required = ordered.filter(({ call }) => call.outcome === 'ok');
@@ -124,18 +129,28 @@ export function checkCalls<State, Input, Output>(
   const sorted = all.map(({ call }) => call);
   const space = new ModelSpace(model, sorted, positions);
   const deadlineMs = clock.nowMs() + timeoutMs;
-  const limits = { clock, deadlineMs, cacheMax, stepsMax: Number.POSITIVE_INFINITY };
+  const isMemoryFull = memoryGauge(searchBytesMax());
+  const limits = { clock, deadlineMs, cacheMax, stepsMax: Number.POSITIVE_INFINITY, isMemoryFull };
   const { verdict, exhausted, order } = search(space, limits);
   const numberOf = (operation: number): number => all[operation]?.number ?? -1;
   const stuck = verdict === 'linearizable' ? [] : stuckAfter(positions, required.length, order);
   return { verdict, exhausted, order: Array.from(order, numberOf), stuck: stuck.map(numberOf) };
 }
 
+const callFields = [
+  ...['input', 'output', 'outcome', 'invokedAt', 'completedAt'],
+  ...['process', 'error', ...annotations],
+];
+
 /** Throws if a call is malformed. Ignoring such a call could make an incorrect history pass. */
 function checkCall(call: Partial<Call<unknown, unknown>>, at: number): void {
   const { outcome, invokedAt, completedAt } = call;
-  const invalid = (problem: string): RaftError =>
-    new RaftError('RAFT_INVALID_HISTORY', `calls[${at}] ${problem}`);
+  const invalid = (problem: string): RaftError => invalidCall(at, problem);
+  const stray = findOther(call, callFields)?.name;
+  if (stray !== undefined) {
+    const advice = unknownFieldAdvice(stray, callFields);
+    throw invalid(`has the unsupported field ${describe(stray)}. ${advice}`);
+  }
   if (outcome !== 'ok' && outcome !== 'fail' && outcome !== 'info') {
     throw invalid(`has an invalid 'outcome' (${describe(outcome)}). Expected ok, fail or info.`);
   }
@@ -149,6 +164,28 @@ function checkCall(call: Partial<Call<unknown, unknown>>, at: number): void {
     `has an invalid 'completedAt' (${describe(completedAt)}). A successful call needs a ` +
       `timestamp that is not earlier than its 'invokedAt' (${invokedAt}).`,
   );
+}
+
+/** Throws if a built-in model would skip part of an input. */
+function checkInput(step: object, input: unknown, at: number): void {
+  const format = inputFormats.get(step);
+  if (format === undefined) return;
+  const { tag, kinds } = format;
+  const fields = Object(input);
+  const names = Object.hasOwn(kinds, fields[tag]) ? kinds[fields[tag]] : undefined;
+  if (names === undefined) {
+    const expected = `Expected one of ${Object.keys(kinds).join(', ')}.`;
+    throw invalidCall(at, `has an invalid 'input.${tag}' (${describe(fields[tag])}). ${expected}`);
+  }
+  for (const name in fields) {
+    if (name === tag || names.includes(name) || fields[name] == null) continue;
+    const advice = `Expected only ${[tag, ...names].join(', ')}.`;
+    throw invalidCall(at, `has the unsupported field ${describe(`input.${name}`)}. ${advice}`);
+  }
+}
+
+function invalidCall(at: number, problem: string): RaftError {
+  return new RaftError('RAFT_INVALID_HISTORY', `calls[${at}] ${problem}`);
 }
 
 function isTime(time: unknown): time is Nanoseconds {

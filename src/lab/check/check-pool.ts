@@ -14,6 +14,7 @@ import { CallDeadline } from '../../base/time/call-deadline.js';
 import { systemClock } from '../../base/time/clock.js';
 import { builtFile, embeddedText } from '../../built-file.js';
 import type { CheckTask } from './check-task.js';
+import { searchBytesMax } from './memory-limit.js';
 import type { PartResult } from './part.js';
 
 /** The worker's embedded source code. Defined by the package build (`build/embedded.js`). */
@@ -24,36 +25,79 @@ export interface PoolOptions {
   readonly signal: AbortSignal | undefined;
 }
 
+/** A task with its index, which identifies its result. */
+type NumberedTask = CheckTask & { readonly at: number };
+
 /**
- * Runs the tasks on worker threads. Results are in completion order, and each carries the `at`
- * (index) of its task. All threads have exited by the time the promise settles.
+ * Runs the tasks on worker threads, and returns their results by `at`. All threads have exited by
+ * the time the promise settles.
+ *
+ * The threads have equal shares of the memory limit. A task that exhausts its share is tried again
+ * with fewer threads, until it has had all of the memory or the time is up.
  */
 export async function checkInThreads(
-  tasks: readonly (CheckTask & { readonly at: number })[],
+  tasks: readonly NumberedTask[],
   { threads = Math.floor(1.5 * availableParallelism()), signal }: PoolOptions,
-): Promise<{ readonly at: number; readonly result: PartResult }[]> {
-  if (tasks.length === 0) return [];
-  const results: { at: number; result: PartResult }[] = [];
+): Promise<Map<number, PartResult>> {
+  const results = new Map<number, PartResult>();
+  let left = tasks;
+  for (let count = threads; left.length > 0; count = Math.ceil(count / 4)) {
+    count = Math.min(count, left.length);
+    await runRound(left, results, { threads: count, signal });
+    if (count === 1) break;
+    left = left.filter(({ at, deadlineMs }) => {
+      return results.get(at)?.exhausted === 'memory' && systemClock.nowMs() < deadlineMs;
+    });
+  }
+  return results;
+}
+
+async function runRound(
+  tasks: readonly NumberedTask[],
+  results: Map<number, PartResult>,
+  { threads, signal }: PoolOptions & { readonly threads: number },
+): Promise<void> {
   const workers: Worker[] = [];
+  const bytesMax = searchBytesMax() / threads;
+  let isOver = false;
   // All threads take their next task from this shared iterator.
   const waiting = tasks.values();
   const work = async (): Promise<void> => {
-    const worker = newThread(threadUrl(), { execArgv: [] });
-    // The no-op listener absorbs errors that a thread emits after we stop waiting for it.
-    workers.push(worker.on('error', () => {}));
+    let worker: Worker | undefined;
     for (const { at, ...task } of waiting) {
-      worker.postMessage(task);
-      const [result] = await once(worker, 'message');
-      results.push({ at, result });
+      if (isOver) return;
+      if (worker === undefined) {
+        worker = newThread(threadUrl(), { execArgv: [] });
+        // The no-op listener absorbs errors that a thread emits after we stop waiting for it.
+        workers.push(worker.on('error', () => {}));
+      }
+      worker.postMessage({ ...task, bytesMax });
+      const result = await resultOf(worker);
+      // An attempt that merely ran out of time says less than the one before it.
+      if (result.exhausted !== 'time' || !results.has(at)) results.set(at, result);
+      if (result.exhausted !== 'memory') continue;
+      // A new thread starts without the garbage of this search.
+      await worker.terminate();
+      worker = undefined;
     }
   };
   const never = { clock: systemClock, timeoutMs: undefined, late: () => {} };
   using aborted = new CallDeadline({ ...never, signals: [signal] });
   try {
-    await aborted.race(Promise.all(Array.from({ length: Math.min(threads, tasks.length) }, work)));
-    return results;
+    await aborted.race(Promise.all(Array.from({ length: threads }, work)));
   } finally {
+    isOver = true;
     await Promise.all(workers.map((worker) => worker.terminate()));
+  }
+}
+
+/** A thread can also run out of memory before its search starts, on a very long history. */
+async function resultOf(worker: Worker): Promise<PartResult> {
+  try {
+    return (await once(worker, 'message'))[0];
+  } catch (error) {
+    if (Object(error).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
+    return { verdict: 'unknown', exhausted: 'memory', order: [], stuck: [] };
   }
 }
 

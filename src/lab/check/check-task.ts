@@ -4,6 +4,7 @@
  * search steps. The task and its result are plain data, so they can be sent between threads.
  */
 import { systemClock } from '../../base/time/clock.js';
+import { memoryGauge } from './memory-limit.js';
 import { checkPart, type PartProblem, type PartResult } from './part.js';
 
 export interface CheckTask {
@@ -13,7 +14,13 @@ export interface CheckTask {
   readonly cacheMax: number;
 }
 
-export function runCheckTask({ problem, deadlineMs, cacheMax }: CheckTask): PartResult {
+/** `bytesMax` is this thread's share of the check's memory. */
+export function runCheckTask({
+  problem,
+  bytesMax,
+  ...limits
+}: CheckTask & { readonly bytesMax: number }): PartResult {
   const stepsMax = Number.POSITIVE_INFINITY;
-  return checkPart(problem, { clock: systemClock, deadlineMs, cacheMax, stepsMax });
+  const isMemoryFull = memoryGauge(bytesMax);
+  return checkPart(problem, { ...limits, clock: systemClock, stepsMax, isMemoryFull });
 }

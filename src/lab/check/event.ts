@@ -21,8 +21,14 @@ import { describe, nameAdvice } from '../../base/options/options.js';
 import { jsonText } from '../../base/print/json-text.js';
 import { withoutStrings } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
-import { findInvalidField, type StoreFields } from './fields.js';
-import { formatJson, type Json, parseJson } from './json.js';
+import {
+  findInvalidField,
+  type OperationName,
+  operationNames,
+  type StoreFields,
+} from './fields.js';
+import { findDuplicateField, formatJson, type Json, parseJson } from './json.js';
+import { findStrayField, type StrayField } from './operation-fields.js';
 
 export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
 /**
@@ -33,29 +39,6 @@ export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
  * did not, and with `info` if the outcome is unknown.
  */
 export type EventType = (typeof eventTypes)[number];
-
-export const operationNames = [
-  'get',
-  'set',
-  'cas',
-  'delete',
-  'increment',
-  'entries',
-  'count',
-  'transaction',
-  'watch',
-  'revoke',
-  'lock',
-  'unlock',
-  'expire',
-  'persist',
-  'ttl',
-] as const;
-/**
- * The name of a store operation, such as `get`, `set` or `cas` (compare-and-set). It is the `op`
- * field of the events that you record for the linearizability checker.
- */
-export type OperationName = (typeof operationNames)[number];
 
 /**
  * The name of an operation on a single key: `get`, `set`, `cas` (compare-and-set) or `delete`. The
@@ -122,10 +105,16 @@ export interface HistoryEvent extends StoreFields {
   readonly error?: string;
   /** When the event happened, in integer nanoseconds from any fixed origin. */
   readonly time: Nanoseconds;
+  /**
+   * Your own notes on the event, such as a request id. The checker does not read this field. It
+   * rejects fields that it does not know, because they might affect the result.
+   */
+  readonly meta?: Json;
 }
 
 /**
- * Validates an event, including the fields that its type and operation require. Throws
+ * Validates an event: it must have the fields that its type and operation require, and none that
+ * the checker would skip. Returns the event without the optional fields that are null. Throws
  * `RAFT_INVALID_HISTORY`, citing `line`, which counts from 1.
  */
 export function validateEvent(event: Json, line: number): HistoryEvent {
@@ -150,12 +139,39 @@ export function validateEvent(event: Json, line: number): HistoryEvent {
     throw invalidField(line, 'error', error, 'a string');
   }
   checkValues(fields, line);
+  if (key !== '' && keylessOperations.includes(op)) {
+    throw invalidOperationField(line, fields, 'key', '"", since the operation has no single key');
+  }
   const needed = type === 'invoke' || type === 'ok' ? (requiredFields[`${op} ${type}`] ?? []) : [];
   const found = findInvalidField(fields, needed);
   if (found !== undefined) {
     throw invalidOperationField(line, fields, found.name, found.expected);
   }
-  return fields as unknown as HistoryEvent;
+  const valid = withoutNulls(fields) as unknown as HistoryEvent;
+  const stray = findStrayField(fields);
+  if (stray !== undefined) throw strayFieldError(line, valid, stray);
+  return valid;
+}
+
+/** Drops the fields that are null, except where null means that a key does not exist. */
+function withoutNulls(fields: { readonly [name: string]: Json }): object {
+  let kept = fields;
+  for (const name in fields) {
+    if (fields[name] !== null || name === 'value' || name === 'expected') continue;
+    const { [name]: _dropped, ...others } = kept;
+    kept = others;
+  }
+  return kept;
+}
+
+/** Creates the error for a field that the checker cannot take into account. */
+export function strayFieldError(
+  line: number,
+  { op, type }: { readonly op: string; readonly type: Json | undefined },
+  { name, advice }: StrayField,
+): RaftError {
+  const where = `in the ${type} event of its ${op} operation`;
+  return invalidHistory(line, `has the unsupported field ${formatValue(name)} ${where}. ${advice}`);
 }
 
 /**
@@ -192,13 +208,17 @@ const formattedLengthMax = 60;
 
 /** Parses the JSON of one event. `line` counts from 1. Throws `RAFT_INVALID_HISTORY`. */
 export function parseLine(text: string, line: number): Json {
+  let event: Json;
   try {
-    return parseLargeTime(text) ?? parseJson(text);
+    event = parseLargeTime(text) ?? parseJson(text);
   } catch (error) {
     const lookalike = lookalikeIn(withoutStrings(text));
     const why = lookalike ? `it has ${lookalike}` : (error as Error).message;
     throw invalidHistory(line, `is not valid JSON: ${why}.`);
   }
+  const duplicate = findDuplicateField(text, event);
+  if (duplicate === undefined) return event;
+  throw invalidHistory(line, `has the field ${formatValue(duplicate)} twice. Remove one of them.`);
 }
 
 const largeTime = /"time":\s?(-?\d{16,})(?=[,}])/;
@@ -218,6 +238,8 @@ function parseLargeTime(text: string): Json | undefined {
   event.time = BigInt(found[1] as string);
   return event as Json;
 }
+
+const keylessOperations: readonly OperationName[] = ['entries', 'count', 'transaction', 'watch'];
 
 /** The extra fields that an event requires, keyed by its operation and type. */
 const requiredFields: { readonly [event: string]: readonly string[] } = {
@@ -247,6 +269,9 @@ function checkValues(fields: { readonly [name: string]: Json }, line: number): v
     }
     if (op === 'increment' && typeof value !== 'number') {
       throw invalidOperationField(line, fields, 'value', 'the number to add');
+    }
+    if (op === 'unlock' && !Number.isSafeInteger(value)) {
+      throw invalidOperationField(line, fields, 'value', "the lock's fencing token");
     }
   } else if (type === 'ok') {
     if ((op === 'count' || op === 'lock') && !Number.isSafeInteger(value)) {

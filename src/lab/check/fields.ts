@@ -8,6 +8,29 @@
  */
 import type { Json } from './json.js';
 
+export const operationNames = [
+  'get',
+  'set',
+  'cas',
+  'delete',
+  'increment',
+  'entries',
+  'count',
+  'transaction',
+  'watch',
+  'revoke',
+  'lock',
+  'unlock',
+  'expire',
+  'persist',
+  'ttl',
+] as const;
+/**
+ * The name of a store operation, such as `get`, `set` or `cas` (compare-and-set). It is the `op`
+ * field of the events that you record for the linearizability checker.
+ */
+export type OperationName = (typeof operationNames)[number];
+
 /**
  * A range of keys, given by a prefix, bounds, or both. `{}` matches all keys. Use it to describe an
  * operation such as a range read when you record operations for `checkHistory`.
@@ -113,6 +136,8 @@ export interface StoreFields {
   readonly keepTtl?: boolean;
   /** Whether this `set` operation takes effect only if the key already exists. */
   readonly ifPresent?: boolean;
+  /** Whether this `set` operation takes effect only if the key does not exist. */
+  readonly ifAbsent?: boolean;
   /** The key range that the operation lists (`entries`), counts (`count`) or watches (`watch`). */
   readonly range?: SeenRange;
   /** The maximum number of entries that a range read may return. */
@@ -227,6 +252,7 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
   },
   keepTtl: flag,
   ifPresent: flag,
+  ifAbsent: flag,
   range,
   limit: whole,
   reverse: flag,
@@ -249,29 +275,26 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
   isSettled: flag,
 };
 
-const fieldList = Object.entries(fields);
+const fieldsByName: ReadonlyMap<string, Field> = new Map(Object.entries(fields));
 
 /** Returns the first field that is invalid, or that is listed in `needed` but missing. */
 export function findInvalidField(
   event: { readonly [name: string]: Json },
   needed: readonly string[],
 ): { readonly name: string; readonly expected: string } | undefined {
-  for (const [name, field] of fieldList) {
-    const value = event[name];
-    if (value === undefined && needed.length === 0) continue;
-    const isValid = needed.includes(name)
-      ? value !== undefined && value !== null && field.accepts(value)
-      : isMissingOr(field, value);
-    if (!isValid) return { name, expected: field.expected };
+  for (const name in event) {
+    const field = fieldsByName.get(name);
+    if (field && !isMissingOr(field, event[name])) return { name, expected: field.expected };
   }
-  return undefined;
+  const name = needed.find((one) => event[one] == null);
+  return name ? { name, expected: fields[name as keyof StoreFields].expected } : undefined;
 }
 
 function isMissingOr({ accepts }: Field, value: Json | undefined): boolean {
   return value === undefined || value === null || accepts(value);
 }
 
-function isRecord(value: Json | undefined): value is { readonly [name: string]: Json } {
+export function isRecord(value: Json | undefined): value is { readonly [name: string]: Json } {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 

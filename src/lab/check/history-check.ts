@@ -29,6 +29,7 @@ import { systemClock } from '../../base/time/clock.js';
 import { type CheckLimits, checkLimitOptions } from './call-check.js';
 import { checkInThreads, type PoolOptions } from './check-pool.js';
 import type { CheckTask } from './check-task.js';
+import { memoryGauge, searchBytesMax } from './memory-limit.js';
 import { hasKnownOutcome, type Operation } from './operation.js';
 import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
 import type { Exhausted, Verdict } from './search.js';
@@ -117,7 +118,9 @@ const inlineStepsMax = 20_000;
  * `set`, `cas` and `delete`, without revisions, each key is checked independently. The verdict is
  * `linearizable`, `illegal`, or `unknown` if the check reached a limit or had nothing to check.
  *
- * Rejects with `RAFT_INVALID_HISTORY` if a value is nested too deeply, and with
+ * The search uses at most a quarter of Node.js's heap limit, in all threads together.
+ *
+ * Rejects with `RAFT_INVALID_HISTORY` if a value is not JSON or is nested too deeply, and with
  * `RAFT_INVALID_OPTION` if an option is out of range.
  *
  * @example
@@ -134,21 +137,22 @@ export async function checkHistory(
   const keys: (KeyResult | undefined)[] = [];
   const hard: (CheckTask & { readonly at: number })[] = [];
   const parts = partsOf(list);
+  const bytesMax = searchBytesMax();
   for (const [at, part] of parts.entries()) {
     signal?.throwIfAborted();
     const { length } = part.operations;
     const problem = problemOf(part);
     const stepsMax = part.key === undefined ? inlineStepsMax : inlineStepsMax + 2 * length;
+    const isMemoryFull = memoryGauge(bytesMax);
+    const limits = { clock: systemClock, deadlineMs, cacheMax, stepsMax, isMemoryFull };
     // Each operation takes at least one step, so a longer part goes straight to the pool.
-    const result =
-      length > stepsMax
-        ? undefined
-        : checkPart(problem, { clock: systemClock, deadlineMs, cacheMax, stepsMax });
-    if (result === undefined || result.exhausted === 'steps') {
+    const result = length > stepsMax ? undefined : checkPart(problem, limits);
+    // A worker thread has a heap of its own, which may have more room than this one.
+    if (result === undefined || result.exhausted === 'steps' || result.exhausted === 'memory') {
       hard.push({ at, problem, deadlineMs, cacheMax });
     } else keys[at] = keyResult(part, result);
   }
-  for (const { at, result } of await checkInThreads(hard, { threads, signal })) {
+  for (const [at, result] of await checkInThreads(hard, { threads, signal })) {
     keys[at] = keyResult(parts[at] as Part, result);
   }
   const results = keys as KeyResult[];

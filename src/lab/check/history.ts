@@ -18,8 +18,9 @@ import { type Operation, pairEvents } from './operation.js';
  * The input is either JSON events, one per line or all in an array, or a Jepsen register history in
  * EDN, JSON or log form. The encoding can be UTF-8, UTF-16 or Windows-1252.
  *
- * Rejects with `RAFT_INVALID_HISTORY` if the history is malformed, with `RAFT_INVALID_OPTION` if
- * `chunks` does not yield bytes, or with any error that `chunks` throws.
+ * Rejects with `RAFT_INVALID_HISTORY` if the history is malformed or has a field that the checker
+ * does not know, with `RAFT_INVALID_OPTION` if `chunks` does not yield bytes, or with any error that
+ * `chunks` throws.
  *
  * @example
  * const operations = await readHistory(createReadStream('history.jsonl'));
@@ -27,6 +28,13 @@ import { type Operation, pairEvents } from './operation.js';
 export async function readHistory(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<Operation[]> {
+  return (await readHistoryFile(chunks)).operations;
+}
+
+/** Like `readHistory`, but also says whether the history is in one of Jepsen's formats. */
+export async function readHistoryFile(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<{ readonly operations: Operation[]; readonly isJepsen: boolean }> {
   const expected = 'a stream or an iterable of Uint8Array chunks';
   const isRead = Symbol.asyncIterator in Object(chunks) || Symbol.iterator in Object(chunks);
   if (!isRead) throw invalidValue('chunks', chunks, expected);
@@ -42,7 +50,7 @@ export async function readHistory(
   } catch (error) {
     throw error instanceof TextError ? invalidHistory(error.line, error.problem) : error;
   }
-  return pairEvents(events.end());
+  return { operations: pairEvents(events.end()), isJepsen: events.isJepsen };
 }
 
 function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {

@@ -14,8 +14,7 @@ export function withInitialValue(operations: readonly Operation[], value: Json):
   const first = operations.map(({ invokedAt }) => invokedAt).reduce(earlier);
   const time = typeof first === 'bigint' ? first - 1n : first - 1;
   const process = operations.reduce((least, { process }) => Math.min(least, process), 0) - 1;
-  const onKeys = operations.filter(({ op }) => onOneKey.includes(op));
-  const events = [...new Set(onKeys.map(({ key }) => key))].flatMap((key) =>
+  const events = [...new Set(operations.flatMap(keysOf))].flatMap((key) =>
     (['invoke', 'ok'] as const).map((type) => {
       return { event: { process, type, op: 'set' as const, key, value, time }, line: 0 };
     }),
@@ -23,7 +22,14 @@ export function withInitialValue(operations: readonly Operation[], value: Json):
   return [...pairEvents(events), ...operations];
 }
 
-const onOneKey: readonly string[] = ['get', 'set', 'cas', 'delete', 'increment'];
+/** Returns the keys that an operation names, in its arguments or in the entries that it saw. */
+function keysOf({ op, key, invocation, completion }: Operation): string[] {
+  if (op === 'lock' || op === 'unlock' || op === 'revoke') return [];
+  const { steps, range } = invocation;
+  if (steps === undefined && range === undefined) return [key];
+  const parts = [...(steps ?? []), ...(completion?.entries ?? [])];
+  return parts.flatMap((part) => ('key' in part ? part.key : []));
+}
 
 function earlier<T extends number | bigint>(one: T, other: T): T {
   return compareTimes(one, other) <= 0 ? one : other;

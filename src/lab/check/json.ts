@@ -6,7 +6,8 @@
  * timestamps in nanoseconds since 1970. Such integers are parsed as `bigint` here. A number with an
  * exponent or a fraction that is too large for a double would become infinite, so it is rejected.
  */
-import { mapOutsideStrings, withoutStrings } from '../text/scanning.js';
+import { RaftError } from '../../base/errors.js';
+import { mapOutsideStrings, splitAtStrings, withoutStrings } from '../text/scanning.js';
 
 /**
  * A JSON value, such as an argument or result in a recorded history of client calls. Integers
@@ -68,12 +69,54 @@ function rejectInfinite(text: string): void {
   }
 }
 
+/**
+ * Finds a name that occurs twice in one object, of which `JSON.parse` keeps only the last. `value`
+ * is the result of parsing `text`.
+ */
+export function findDuplicateField(text: string, value: Json): string | undefined {
+  // Each name is followed by a colon, so nothing was dropped if there are no colons to spare.
+  let colons = 0;
+  for (let at = text.indexOf(':'); at !== -1; at = text.indexOf(':', at + 1)) {
+    // Only a quote (34) or whitespace can come between a name and its colon.
+    if (text.charCodeAt(at - 1) <= 34) colons += 1;
+  }
+  if (colons === fieldCountOf(value)) return undefined;
+  const objects: Set<string>[] = [];
+  const pieces = splitAtStrings(text);
+  for (let at = 0; at < pieces.length; at += 2) {
+    const piece = pieces[at] as string;
+    if (/^\s*:/.test(piece)) {
+      const name: string = JSON.parse(pieces[at - 1] as string);
+      if (objects.at(-1)?.has(name)) return name;
+      objects.at(-1)?.add(name);
+    }
+    for (const [brace] of piece.matchAll(/[{}]/g)) {
+      if (brace === '{') objects.push(new Set());
+      else objects.pop();
+    }
+  }
+  return undefined;
+}
+
+/** Counts the fields of all objects in a value, without recursion, since it may be very deep. */
+function fieldCountOf(value: Json): number {
+  let count = 0;
+  const open = [value];
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    if (typeof next !== 'object' || next === null) continue;
+    const items = isList(next) ? next : Object.values(next);
+    if (items !== next) count += items.length;
+    for (const item of items) if (typeof item === 'object') open.push(item);
+  }
+  return count;
+}
+
 /** Formats a value as JSON on one line. The inverse of `parseJson`. */
 export function formatJson(value: Json): string {
   if (typeof value === 'bigint') return value.toString();
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (isList(value)) return `[${value.map(formatJson).join(',')}]`;
-  const fields = Object.keys(value).map(
+  const fields = namesOf(value).map(
     (name) => `${JSON.stringify(name)}:${formatJson(value[name] as Json)}`,
   );
   return `{${fields.join(',')}}`;
@@ -88,7 +131,7 @@ export function canonicalJson(value: Json): string {
   if (typeof value === 'string') return JSON.stringify(value);
   if (typeof value !== 'object' || value === null) return canonicalNumber(value);
   if (isList(value)) return `[${value.map(canonicalJson).join(',')}]`;
-  const fields = Object.keys(value)
+  const fields = namesOf(value)
     .sort()
     .map((name) => `${JSON.stringify(name)}:${canonicalJson(value[name] as Json)}`);
   return `{${fields.join(',')}}`;
@@ -99,6 +142,22 @@ function canonicalNumber(value: null | boolean | number | bigint): string {
   const isLarge =
     typeof value === 'number' && Number.isInteger(value) && Math.abs(value) >= 2 ** 53;
   return String(isLarge ? BigInt(value) : value);
+}
+
+/**
+ * Returns the names of an object's fields, except those that are `undefined`. Throws
+ * `RAFT_INVALID_HISTORY` for an object such as a `Date` or a `Map`, whose content is not in fields.
+ */
+function namesOf(value: { readonly [name: string]: Json }): string[] {
+  const kind = Object.prototype.toString.call(value);
+  if (kind === '[object Object]' || ArrayBuffer.isView(value)) {
+    return Object.keys(value).filter((name) => value[name] !== undefined);
+  }
+  throw new RaftError(
+    'RAFT_INVALID_HISTORY',
+    `The history has a value of type ${kind.slice(8, -1)}, which the checker cannot compare. ` +
+      'Convert it to JSON data, such as a string or an array.',
+  );
 }
 
 function isList(value: object): value is readonly Json[] {

@@ -52,6 +52,8 @@ export interface Call<Input, Output> {
   readonly invokedAt: Nanoseconds;
   /** When the call returned, in nanoseconds. Required if the outcome is `ok`. */
   readonly completedAt?: Nanoseconds | undefined;
+  /** Your own notes on the call, such as a request id. The checker does not read this field. */
+  readonly meta?: unknown;
 }
 
 /**
@@ -178,22 +180,48 @@ export type BankInput =
  * returns all balances.
  */
 export function bankModel(initial: Accounts): Model<Accounts, BankInput, boolean | Accounts> {
-  return {
-    name: 'bank',
-    initial,
-    step: (state, input, output) => {
-      if (input.kind === 'read') {
-        return output === undefined || isEqual(state, output) ? state : undefined;
-      }
-      const { from, to, amount } = input;
-      const isCovered = (state[from] ?? 0) >= amount;
-      if (output !== undefined && output !== isCovered) return undefined;
-      if (!isCovered || from === to) return state;
-      return { ...state, [from]: (state[from] ?? 0) - amount, [to]: (state[to] ?? 0) + amount };
-    },
-    keyOf: canonicalJson,
-  };
+  return { name: 'bank', initial, step: bankStep, keyOf: canonicalJson };
 }
+
+function bankStep(
+  state: Accounts,
+  input: BankInput,
+  output: boolean | Accounts | undefined,
+): Accounts | undefined {
+  if (input.kind === 'read') {
+    return output === undefined || isEqual(state, output) ? state : undefined;
+  }
+  const { from, to, amount } = input;
+  const isCovered = (state[from] ?? 0) >= amount;
+  if (output !== undefined && output !== isCovered) return undefined;
+  if (!isCovered || from === to) return state;
+  return { ...state, [from]: (state[from] ?? 0) - amount, [to]: (state[to] ?? 0) + amount };
+}
+
+/** The inputs that a model understands. */
+interface InputFormat {
+  /** The field that names the kind of input. */
+  readonly tag: string;
+  /** The other fields of each kind. */
+  readonly kinds: { readonly [kind: string]: readonly string[] };
+}
+
+/**
+ * The inputs of the built-in models, for `checkCalls` to validate. They are found by the `step`
+ * function, which a copy such as `{ ...casModel, initial: 1 }` keeps.
+ */
+export const inputFormats: ReadonlyMap<object, InputFormat> = new Map<object, InputFormat>([
+  [
+    registerModel.step,
+    { tag: 'op', kinds: { get: [], set: ['value'], cas: ['expected', 'value'], delete: [] } },
+  ],
+  [
+    casModel.step,
+    { tag: 'kind', kinds: { read: [], write: ['value'], cas: ['expected', 'value'] } },
+  ],
+  [appendModel.step, { tag: 'kind', kinds: { read: [], append: ['value'] } }],
+  [bankStep, { tag: 'kind', kinds: { read: [], transfer: ['from', 'to', 'amount'] } }],
+]);
 
 function isEqual(a: Json, b: Json): boolean {
   return a === b || canonicalJson(a) === canonicalJson(b);

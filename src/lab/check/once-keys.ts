@@ -11,9 +11,8 @@
  */
 import { keyUsed, precondition } from './event.js';
 import { groupBy } from './groups.js';
-import { canonicalJson, type Json } from './json.js';
 import { fullLabelOf, locationOf } from './label.js';
-import { compareTimes, type Operation } from './operation.js';
+import { compareTimes, type Operation, requestOf } from './operation.js';
 import {
   byCompletion,
   type Contradiction,
@@ -116,9 +115,8 @@ function byKey(operations: Iterable<Operation>): Iterable<Operation[]> {
 }
 
 /** Returns a string that is equal for two calls exactly if they are the same write. */
-function writeIdentityOf({ op, key, value, expected, invocation }: Operation): string {
-  const parts = [op, key, value, expected, invocation.steps, invocation.onceFingerprint];
-  return canonicalJson(parts.map((part) => part ?? null) as Json);
+function writeIdentityOf({ invocation }: Operation): string {
+  return requestOf(invocation);
 }
 
 /** Whether a call is a transaction whose check failed, which does not consume the key. */

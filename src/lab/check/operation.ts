@@ -7,17 +7,18 @@
  * recorders can therefore be concatenated in any order.
  */
 import { anyList, checkOption } from '../../base/options/options.js';
-import { firstDifference } from '../text/typography.js';
+import { checkCompletion } from './completion.js';
 import {
   formatValue,
   type HistoryEvent,
   invalidHistory,
   type Nanoseconds,
-  type OperationName,
   precondition,
   validateEvent,
 } from './event.js';
-import type { Json } from './json.js';
+import type { OperationName } from './fields.js';
+import { canonicalJson, type Json } from './json.js';
+import { argumentsOf } from './operation-fields.js';
 
 /**
  * One client call in a recorded history, as returned by `readHistory` and `operationsOf`. It pairs
@@ -66,6 +67,18 @@ export function hasKnownOutcome({ outcome, error }: Operation): boolean {
   return outcome === 'ok' || (outcome === 'fail' && error === precondition);
 }
 
+/**
+ * Returns a string that is equal for two `invoke` events exactly if they ask for the same write. A
+ * retry may be guarded by a different lock.
+ */
+export function requestOf(invocation: HistoryEvent): string {
+  const fields = invocation as unknown as { readonly [name: string]: Json | undefined };
+  const values = argumentsOf[invocation.op]
+    .filter((name) => name !== 'fencedBy' && name !== 'writeName')
+    .map((name) => fields[name] ?? (name === 'value' || name === 'expected' ? null : false));
+  return canonicalJson([invocation.op, invocation.key, ...values]);
+}
+
 /** An event and its line number, from 1. */
 export interface NumberedEvent {
   readonly event: HistoryEvent;
@@ -76,18 +89,25 @@ export interface NumberedEvent {
  * Pairs events, given in any order, into operations, which are returned in invocation order.
  *
  * Throws `RAFT_INVALID_HISTORY` if a process has two operations in progress, if a completion has no
- * invocation, or if a completion's `op` or `key` differs from that of its invocation.
+ * invocation or does not match it, or if the attempts of one write have different arguments.
  */
 export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
   const operations: (Operation | NumberedEvent)[] = [];
   /** For each process, the index in `operations` of its operation in progress. */
   const open = new Map<number, number>();
+  /** For each `writeName`, its first invocation. */
+  const writes = new Map<string, NumberedEvent>();
   for (const numbered of inOrder(events)) {
     const { event, line } = numbered;
     const index = open.get(event.process);
     const invocation = index === undefined ? undefined : (operations[index] as NumberedEvent);
     if (event.type === 'invoke') {
       if (invocation !== undefined) throw overlappingInvocationError(event, line, invocation);
+      if (event.writeName !== undefined) {
+        const first = writes.get(event.writeName);
+        if (first === undefined) writes.set(event.writeName, numbered);
+        else if (requestOf(first.event) !== requestOf(event)) throw changedRetryError(line, first);
+      }
       open.set(event.process, operations.length);
       operations.push(numbered);
     } else {
@@ -166,19 +186,6 @@ function toOperation(
   };
 }
 
-function checkCompletion(event: HistoryEvent, line: number, invocation: NumberedEvent): void {
-  const { op, key } = invocation.event;
-  if (event.op === op && event.key === key) return;
-  const isPlain = formatValue(event.key) !== formatValue(key) && /^[ -~]*$/.test(event.key + key);
-  const difference = isPlain ? undefined : firstDifference(event.key, key);
-  throw invalidHistory(
-    line,
-    `completes ${event.op} ${formatValue(event.key)}, but process ${event.process} invoked ` +
-      `${op} ${formatValue(key)} on line ${invocation.line}. ` +
-      (difference ? `The keys ${difference}.` : "Both events must have the same 'op' and 'key'."),
-  );
-}
-
 function overlappingInvocationError(
   event: HistoryEvent,
   line: number,
@@ -190,6 +197,14 @@ function overlappingInvocationError(
     `invokes an operation at time ${event.time}, while process ${event.process} is still running ` +
       `${op} ${formatValue(key)} (line ${invocation.line}). A process can have only one ` +
       'operation in progress.',
+  );
+}
+
+function changedRetryError(line: number, first: NumberedEvent): Error {
+  return invalidHistory(
+    line,
+    `has the same 'writeName' as line ${first.line}, but different arguments. Give each write its ` +
+      'own name, and use it again only for retries.',
   );
 }
 

@@ -77,9 +77,10 @@ const storeFields = [
 
 /**
  * Whether an operation forces a whole-store check, because it is not a plain register operation or
- * because it reports a revision.
+ * because it reports a revision or entries.
  */
 function needsWholeStore({ op, invocation, completion }: Operation): boolean {
-  const fields = [...storeFields.map((name) => invocation[name]), completion?.revision];
-  return !['get', 'set', 'cas', 'delete'].includes(op) || fields.some((field) => field != null);
+  if (!['get', 'set', 'cas', 'delete'].includes(op)) return true;
+  if (completion?.revision !== undefined || completion?.entries !== undefined) return true;
+  return storeFields.some((name) => invocation[name] !== undefined);
 }

@@ -48,6 +48,8 @@ export interface SearchLimits {
   readonly cacheMax: number;
   /** The maximum number of placements, including those undone by backtracking. */
   readonly stepsMax: number;
+  /** Called before each attempt to place an operation (see `memoryGauge`). Default: never full. */
+  readonly isMemoryFull?: () => boolean;
 }
 
 /**
@@ -60,7 +62,8 @@ export type Verdict = 'linearizable' | 'illegal' | 'unknown';
 
 /**
  * The limit that made a linearizability check give up with the verdict `unknown`: `time` for
- * `timeoutMs`, `memory` for `cacheMax`, or `steps` for an internal limit on search steps.
+ * `timeoutMs`, `memory` for `cacheMax` or a quarter of Node.js's heap limit, or `steps` for an
+ * internal limit on search steps.
  */
 export type Exhausted = 'time' | 'memory' | 'steps';
 
@@ -109,6 +112,17 @@ class Search {
   }
 
   run(): SearchResult {
+    try {
+      return this.#explore();
+    } catch (error) {
+      // A Map or a Set holds at most 2^24 entries, however much memory is left.
+      const isFull = error instanceof RangeError && /maximum size exceeded/.test(error.message);
+      if (!isFull) throw error;
+      return this.#end('unknown', 'memory');
+    }
+  }
+
+  #explore(): SearchResult {
     this.#enter(this.#space.initial);
     while (this.#requiredLeft > 0) {
       const exhausted = this.#exhausted();
@@ -181,9 +195,9 @@ class Search {
   }
 
   #exhausted(): Exhausted | undefined {
-    const { clock, deadlineMs, cacheMax, stepsMax } = this.#limits;
+    const { clock, deadlineMs, cacheMax, stepsMax, isMemoryFull } = this.#limits;
     if (this.#steps >= stepsMax) return 'steps';
-    if (this.#deadEnds.size >= cacheMax) return 'memory';
+    if (this.#deadEnds.size >= cacheMax || isMemoryFull?.()) return 'memory';
     const isDue = this.#steps % stepsPerClockCheck === 0;
     return isDue && clock.nowMs() >= deadlineMs ? 'time' : undefined;
   }

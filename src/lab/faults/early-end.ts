@@ -7,7 +7,7 @@
  */
 import { RaftError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
-import type { OperationName } from '../check/event.js';
+import type { OperationName } from '../check/fields.js';
 
 /**
  * The kind of error that the workload throws or aborts with.

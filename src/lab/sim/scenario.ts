@@ -10,7 +10,7 @@
 import type { Consistency } from '../../protocol/frames.js';
 import type { ReplicaRecord, StoreOptions } from '../../replica/boot.js';
 import { snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
-import type { OperationName } from '../check/event.js';
+import type { OperationName } from '../check/fields.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
 import type { Request } from '../faults/request.js';

@@ -179,3 +179,29 @@ test('--initial gives every key its first value', async (t) => {
     t.is((await balsaHere(['check', '--initial', 'zero', ...files])).exitCode, 2);
   });
 });
+
+test('a Jepsen history gets a hint about Knossos only if its nil reads make it illegal', async (t) => {
+  const rows = (...reads: string[]): string =>
+    ['0 :invoke :write 1\n0 :ok :write 1']
+      .concat(reads.map((read) => `0 :invoke :read nil\n0 :ok :read ${read}`))
+      .join('\n');
+  const ours = text(new Recorder().set([0, 1], 1).get([2, 3], null).events);
+
+  await withFiles([rows('nil'), rows('nil', '2'), rows('2'), ours], async (files) => {
+    const ended = await balsaHere(['check', ...files]);
+
+    t.is(ended.exitCode, 1);
+    t.deepEqual(firstWords(ended.stdout), ['illegal', 'illegal', 'illegal', 'illegal']);
+    t.regex(ended.stderr, /^balsa: .* read that returned nil.* Knossos .*0\.jsonl\)\n$/);
+  });
+});
+
+for (const [failure, code] of Object.entries({ throw: 3, uncaught: 3, output: 2 })) {
+  soak(`a failure of the command (${failure}) gives exit code ${code}, not 1`, async (t) => {
+    const env = { FAILURE: failure };
+    const ended = await balsa(['check', '-'], { input: good, preload: 'failing-check', env });
+
+    t.regex(ended.stderr, /a planted failure/);
+    t.is(ended.exitCode, code);
+  });
+}

@@ -14,7 +14,8 @@ import { drawHistory, drawShape } from './random-history.js';
 function callOf(operation: Operation): Parameters<typeof checkCalls>[1][number] {
   const { outcome, error, invokedAt, completedAt } = operation;
   const isMismatch = outcome === 'fail' && error === 'precondition';
-  const input = operation as RegisterInput;
+  const { op, value, expected } = operation;
+  const input = { op, value, expected } as RegisterInput;
   const output = outputOf(operation);
   return { input, output, outcome: isMismatch ? 'ok' : outcome, invokedAt, completedAt };
 }

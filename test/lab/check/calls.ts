@@ -8,7 +8,7 @@ export type Call = readonly [Fields, Fields];
 
 export function historyOf(calls: readonly Call[]): HistoryEvent[] {
   return calls.flatMap(([request, answer], process): HistoryEvent[] => {
-    const { op = 'get', key = 'x' } = request;
+    const { op = 'get', key = request.range || request.steps ? '' : 'x' } = request;
     return [
       { process, type: 'invoke', op, key, ...request, time: 10 * process },
       { process, type: 'ok', op, key, time: 10 * process + 5, ...answer },

@@ -29,7 +29,7 @@ test.serial('two threads check five parts, and end', async (t) => {
 
   const results = await checkInThreads(tasks, { threads: 2, signal: undefined });
 
-  t.deepEqual(results.map(({ at, result }) => `${at} ${result.verdict}`).sort(), [
+  t.deepEqual(Array.from(results, ([at, result]) => `${at} ${result.verdict}`).sort(), [
     ...['0 linearizable', '1 illegal', '2 linearizable', '3 linearizable', '4 illegal'],
   ]);
   t.deepEqual(

@@ -48,6 +48,12 @@ const forms: Readonly<Record<string, (entries: readonly Entry[]) => string>> = {
   'a list with comments': (entries) => `; {\n(${lines(entries, (one) => `${map(one)} ; "`)})`,
   'maps over several lines': (entries) => lines(entries, map).replaceAll(', ', '\n '),
   records: (entries) => lines(entries, (entry) => `#jepsen.history.Op${map(entry)}`),
+  'maps between discarded elements': (entries) =>
+    `#_ ${map([9, 'ok', 'read', 9])} [${lines(entries, (one) => `#_#_ [(1) \\] "]"]\n#a/b c #_"\n{" ${map(one)}`)} #_ #{}]`,
+  'maps with diagnostics': (entries) =>
+    lines(entries, (entry, at) =>
+      map(entry).replace(/}$/, `, :index ${at}, :node "n1", :exception {:via []}, :error :late}`),
+    ),
   'times that go back': (entries) =>
     lines(entries, (entry, at) => map(entry).replace(/}$/, `, :time ${1_000 - at}}`)),
   'JSON lines': (entries) => lines(entries, (entry) => JSON.stringify(object(entry))),
@@ -108,6 +114,13 @@ test('a register may hold pairs, and a write of nil empties it', async (t) => {
 
   t.is(await verdictOf(`${text}nil`), 'linearizable');
   t.is(await verdictOf(`${text}[1 2]`), 'illegal');
+});
+
+test('the keys true and "true" are different registers', async (t) => {
+  const rows = ['0 :invoke :write [true 1]', '0 :ok :write [true 1]'];
+  const read = ['0 :invoke :read ["true" nil]', '0 :ok :read ["true" 1]'];
+
+  t.is(await verdictOf([...rows, ...read].join('\n')), 'illegal');
 });
 
 test('values of EDN are equal only if they are the same', (t) => {
@@ -181,6 +194,32 @@ const refused: readonly (readonly [what: string, text: string, message: RegExp])
     'process,type,f\n0,invoke,read',
     /^Line 1 is not in a known format: "process,type,f"\. Expected a JSON or EDN event/,
   ],
+  ['an unknown field', write.replace('}', ' :if-absent true}'), /^Line 1 .* field "if-absent"/],
+  ['a misspelt result', '{:process 0 :type :ok :f :read :val 1}', /^Line 1 .* field "val"/],
+  [
+    'a write that completes with another value',
+    `${write}\n${map([0, 'ok', 'write', 2])}`,
+    /^Line 2 .* field "value" .* It is 2 here, but 1 in the invoke event/,
+  ],
+  [
+    'a cas that completes with another old value',
+    '0 :invoke :cas [1 2]\n0 :ok :cas [3 2]',
+    /^Line 2 .* field "expected"/,
+  ],
+  [
+    'two different keys in one entry',
+    '{:process 0 :type :invoke :f :read :key 1 :value [2 nil]}',
+    /^Line 1 has the key 1 in its 'key' field, but 2 in its value/,
+  ],
+  ['an unknown tag', `#my/Retracted ${write}`, /^Line 1 .* "#my\/Retracted .* only have the tag/],
+  ['a discard at the end', `[${write}\n#_]`, /^Line 2 has "#_" without an event after it/],
+  ['an invalid discarded element', `${write}\n#_ {:a}`, /^Line 2 is not valid EDN/],
+  ['a row with two values', '0 :invoke :write 1 2', /^Line 1 has text after its value: "2"/],
+  [
+    'a damaged line of a log',
+    'INFO  jepsen.util - 0 :invoke :read nil\nINFO  jepsen.util - 0 ok :read 1',
+    /^Line 2 is not a complete Jepsen operation/,
+  ],
   ['endless brackets', `{:a ${'['.repeat(100_000)}}`, /^Line 1 .* nested more than 500/],
 ];
 
@@ -191,7 +230,7 @@ for (const [what, text, message] of refused) {
 }
 
 test('calls of which none is ok prove nothing', (t) => {
-  const input = { kind: 'get' } as never;
+  const input = { op: 'get' } as const;
 
   t.is(checkCalls(registerModel, []).verdict, 'unknown');
   t.is(checkCalls(registerModel, [{ input, outcome: 'info', invokedAt: 0 }]).verdict, 'unknown');

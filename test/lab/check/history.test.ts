@@ -172,12 +172,12 @@ const wrong: readonly (readonly [problem: string, text: string, message: RegExp]
   ],
   [
     'a get that gives nothing',
-    `${invoke.replace('set', 'get')}\n${ok.replace('set', 'get')}`,
+    `${invoke.replace('set', 'get').replace('"value":1,', '')}\n${ok.replace('set', 'get')}`,
     /^Line 2 has no 'value' field in its get event/,
   ],
   [
     'a delete that gives a number',
-    `${invoke.replace('set', 'delete')}\n${ok.replace('"set"', '"delete","value":7')}`,
+    `${invoke.replace('set', 'delete').replace('"value":1,', '')}\n${ok.replace('"set"', '"delete","value":7')}`,
     /^Line 2 has an invalid 'value' field \(7\) in its delete event/,
   ],
   [

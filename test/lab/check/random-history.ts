@@ -1,7 +1,8 @@
 /** Small random histories of one key: some of a real register, some with results that are off. */
 
 import type { Prng } from '../../../src/base/prng.js';
-import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.js';
+import type { HistoryEvent } from '../../../src/lab/check/event.js';
+import type { OperationName } from '../../../src/lab/check/fields.js';
 import type { Json } from '../../../src/lab/check/json.js';
 
 export interface Shape {

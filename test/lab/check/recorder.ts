@@ -1,5 +1,6 @@
 /** Writes histories by hand: each operation is a process of its own unless told otherwise. */
-import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.js';
+import type { HistoryEvent } from '../../../src/lab/check/event.js';
+import type { OperationName } from '../../../src/lab/check/fields.js';
 import { checkHistory, type HistoryResult } from '../../../src/lab/check/history-check.js';
 import type { Json } from '../../../src/lab/check/json.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';

@@ -60,7 +60,12 @@ const right: Readonly<Record<string, readonly Call[]>> = {
     get(5),
   ],
   'a fenced write ends after its lock': [lock(1), [fenced, { time: 99 }], broken, lock(2), get(5)],
-  'a broken lock is also released': [lock(1), broken, lock(2), [unlock, {}]],
+  'a broken lock is also released': [
+    lock(1),
+    broken,
+    lock(2),
+    [{ ...unlock, process: 0 }, { process: 0 }],
+  ],
   'keepTtl keeps a TTL': [lasting, set(2, { keepTtl: true }), ttl(hourMs)],
   'expire and persist keep the value': [
     lasting,
@@ -76,17 +81,17 @@ const right: Readonly<Record<string, readonly Call[]>> = {
     [{ op: 'expire', ttlMs: 2 * hourMs }, unknown],
     [
       { op: 'watch', range: {}, since: 1 },
-      { revision: 2, entries: [write] },
+      { revision: 2, entries: [{ key: 'x', value: 5 }] },
     ],
     [
       { op: 'watch', range: {}, since: 2 },
-      { revision: 3, entries: [write] },
+      { revision: 3, entries: [{ key: 'x', value: 5 }] },
     ],
     ttl(2 * hourMs),
     [write, { revision: 4 }],
     [
       { op: 'watch', range: {}, since: 3 },
-      { revision: 4, entries: [write] },
+      { revision: 4, entries: [{ key: 'x', value: 5 }] },
     ],
   ],
   'an absent key gets no value and no TTL': [
@@ -133,7 +138,10 @@ const wrong: Readonly<Record<string, readonly Call[]>> = {
   'a fenced write lands after its lock': [lock(1), [fenced, { time: 99 }], broken, get(null)],
   'a fenced write in doubt lands after its lock': [
     lock(1),
-    [unlock, unknown],
+    [
+      { ...unlock, process: 0 },
+      { ...unknown, process: 0 },
+    ],
     lock(2),
     [fenced, unknown],
     get(5),

@@ -1,6 +1,7 @@
 import { Prng } from '../../../src/base/prng.js';
 import { systemClock } from '../../../src/base/time/clock.js';
-import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.js';
+import type { HistoryEvent } from '../../../src/lab/check/event.js';
+import type { OperationName } from '../../../src/lab/check/fields.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
 import { seedsOf } from '../../support/seeds.js';
@@ -145,7 +146,7 @@ const wrong: Readonly<Record<string, readonly Line[]>> = {
   'two holders of one lock': [
     [0, 1, 'lock', { key: 'l' }, { value: 2 }],
     [2, 3, 'lock', { key: 'l' }, { value: 4 }],
-    [4, 5, 'unlock', { key: 'l', value: 2 }, {}],
+    [4, 5, 'unlock', { key: 'l', value: 2, process: 0 }, { process: 0 }],
   ],
 };
 
@@ -176,7 +177,7 @@ const right: Readonly<Record<string, readonly Line[]>> = {
   'one holder of a lock after the other': [
     [0, 1, 'lock', { key: 'l' }, { value: 2 }],
     [0, 9, 'lock', { key: 'l' }, { value: 4 }],
-    [4, 5, 'unlock', { key: 'l', value: 2 }, {}],
+    [4, 5, 'unlock', { key: 'l', value: 2, process: 0 }, { process: 0 }],
   ],
 };
 

@@ -1,37 +1,44 @@
 /**
- * Parses EDN, Clojure's data notation, into JSON values, so that the linearizability checker can
- * read Jepsen's histories.
+ * Parses EDN, Clojure's data notation (https://github.com/edn-format/edn), into JSON values, so that
+ * the linearizability checker can read Jepsen's histories. Two results are equal as JSON exactly if
+ * the elements are equal in EDN:
  *
- * A keyword becomes a string that starts with its colon, except that map keys lose the colon. Lists
- * and vectors become arrays, and a record becomes its map. Sets and symbols become objects with the
- * single field `#set` or `#symbol`. Integers stay exact.
+ *     :a                ":a"                    (1 2) or [1 2]    [1, 2]
+ *     "a"               "a"                     {:a 1, "a" 2}     {"a": 1, "\"a\"": 2}
+ *     ":a"              {"(string)": ":a"}      #{1}              {"(set)": ["1"]}
+ *     1 or 1N           1                       a                 {"(symbol)": "a"}
+ *     1.0               {"(float)": 1}          #my/Tag 1         {"#my/Tag": 1}
  *
  * The existing EDN packages round large numbers and accept truncated input. Either could change the
  * checker's verdict.
  */
 
 import { skipAll, stringEnd } from '../../text/scanning.js';
-import { lookalikeIn } from '../../text/typography.js';
 import { canonicalJson, type Json } from '../json.js';
+import { atomOf, isTag, taggedOf } from './edn-atoms.js';
 
-const gap = /[\s,]+|;.*/y;
-const token = /#[{_]|[()[\]{}"]|\\.\w*|[^\s,;"()[\]{}]+|$/y;
-const closers: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}', '#{': '}' };
-const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
+/** Whitespace, commas and comments. */
+export const gap: RegExp = /[\s,]+|;[^\n]*/y;
+/** One token, except that of a string it matches only the opening quote. */
+export const token: RegExp =
+  /#[{_]|[()[\]{}"]|\\.[^\s,;"()[\]{}\\]*|[^\s,;"()[\]{}][^\s,;"()[\]{}\\]*|$/y;
+const closers = new Map(Object.entries({ '(': ')', '[': ']', '{': '}', '#{': '}' }));
 const depthMax = 500;
 /**
  * The size budget for set members and non-keyword map keys, which are converted to JSON strings.
  * Each level of nesting doubles their escapes, so without a limit they grow exponentially.
  */
 const quoted = { lengthMin: 2 ** 16, lengthPerCharacter: 64 };
+/** The keywords that keep only their name as map keys, since no JSON text can be mistaken for it. */
+const plainKeyword = /^:(?!(?:true|false|null)$)[a-zA-Z]/;
 
 /**
  * Parses the first value in `text`, and returns it with the remaining text. Throws a `SyntaxError`.
  */
 export function parseEdn(text: string): { readonly value: Json; readonly rest: string } {
   const reader = new EdnReader(text);
-  const value = reader.value(reader.next(), 0);
-  return { value, rest: text.slice(reader.at).trim() };
+  const value = reader.value(reader.next(0), 0);
+  return { value, rest: text.slice(skipAll(gap, text, reader.at)).trim() };
 }
 
 class EdnReader {
@@ -44,8 +51,42 @@ class EdnReader {
     this.#quotedLeft = quoted.lengthMin + quoted.lengthPerCharacter * text.length;
   }
 
-  /** Returns the next token, or an empty string at the end of the input. */
-  next(): string {
+  /** Returns the next token that `#_` does not discard, or an empty string at the end. */
+  next(depth: number): string {
+    for (let discards = 0; ; ) {
+      const word = this.#token();
+      if (word === '#_') discards += 1;
+      else if (discards === 0) return word;
+      else {
+        this.value(word, depth + 1);
+        discards -= 1;
+      }
+    }
+  }
+
+  /** Reads the element that begins with the token `word`. */
+  value(word: string, depth: number): Json {
+    if (depth > depthMax) throw new SyntaxError(`it is nested more than ${depthMax} levels deep`);
+    if (word === '') throw new SyntaxError('it ends unexpectedly');
+    if (word === ')' || word === ']' || word === '}') {
+      throw new SyntaxError(`it has ${word} where an element is expected`);
+    }
+    const closer = word.length <= 2 ? closers.get(word) : undefined;
+    if (closer !== undefined) {
+      const items = this.#items(closer, depth + 1);
+      if (word === '#{') return this.#setOf(items);
+      return word === '{' ? this.#mapOf(items) : items;
+    }
+    if (word[0] !== '#' || word[1] === '#') return atomOf(word);
+    if (isTag(word)) return taggedOf(word, this.value(this.next(depth), depth + 1));
+    const prefix = word.slice(2);
+    if (!/^#:[^:/]+$/.test(word)) throw new SyntaxError('it has a # that begins no valid tag');
+    if (this.#token() !== '{') throw new SyntaxError('a namespace is not followed by a map');
+    const items = this.#items('}', depth + 1);
+    return this.#mapOf(items.map((item, at) => (at % 2 === 0 ? qualified(item, prefix) : item)));
+  }
+
+  #token(): string {
     const text = this.#text;
     const start = skipAll(gap, text, this.at);
     token.lastIndex = start;
@@ -54,71 +95,46 @@ class EdnReader {
     return text.slice(start, this.at);
   }
 
-  value(word: string, depth: number): Json {
-    if (depth > depthMax) throw new SyntaxError(`it is nested more than ${depthMax} levels deep`);
-    const closer = Object.hasOwn(closers, word) ? closers[word] : undefined;
-    if (closer !== undefined) {
-      const items = this.#items(closer, depth + 1);
-      if (word === '#{') return { '#set': items.map(this.#quote).sort() };
-      return word === '{' ? mapOf(items, this.#quote) : items;
+  #items(closer: string, depth: number): Json[] {
+    const items: Json[] = [];
+    for (let word = this.next(depth); word !== closer; word = this.next(depth)) {
+      items.push(this.value(word, depth));
     }
-    if (!/^#[^#]/.test(word)) return atomOf(word);
-    const tagged = this.value(this.next(), depth + 1);
-    const isRecord = typeof tagged === 'object' && tagged !== null && !Array.isArray(tagged);
-    return isRecord ? tagged : { [word]: tagged };
+    return items;
   }
 
-  readonly #quote = (item: Json): string => {
+  #setOf(items: readonly Json[]): Json {
+    const members = items.map((item) => this.#quote(item));
+    if (new Set(members).size < items.length) throw new SyntaxError('a set has a duplicate member');
+    return { '(set)': members.sort() };
+  }
+
+  #mapOf(items: readonly Json[]): Json {
+    if (items.length % 2 === 1) throw new SyntaxError('a map has a key without a value');
+    const map: Record<string, Json> = {};
+    for (let at = 0; at < items.length; at += 2) {
+      const key = items[at] as Json;
+      const isPlain = typeof key === 'string' && plainKeyword.test(key);
+      const name = isPlain ? key.slice(1) : this.#quote(key);
+      if (Object.hasOwn(map, name)) throw new SyntaxError('a map has a duplicate key');
+      map[name] = items[at + 1] as Json;
+    }
+    return map;
+  }
+
+  #quote(item: Json): string {
     const text = canonicalJson(item);
     this.#quotedLeft -= text.length;
     if (this.#quotedLeft < 0) throw new SyntaxError('its sets or map keys are nested too deeply');
     return text;
-  };
-
-  #items(closer: string, depth: number): Json[] {
-    const items: Json[] = [];
-    for (let word = this.next(); word !== closer; word = this.next()) {
-      if (word === '#_') this.value(this.next(), depth);
-      else items.push(this.value(word, depth));
-    }
-    return items;
   }
 }
 
-function mapOf(items: readonly Json[], quote: (key: Json) => string): Json {
-  if (items.length % 2 === 1) throw new SyntaxError('a map has a key without a value');
-  const entries: [string, Json][] = [];
-  for (let at = 0; at < items.length; at += 2) {
-    const key = items[at] as Json;
-    const isKeyword = typeof key === 'string' && key.startsWith(':');
-    entries.push([isKeyword ? key.slice(1) : quote(key), items[at + 1] as Json]);
-  }
-  const map = Object.fromEntries(entries);
-  if (Object.keys(map).length < entries.length) throw new SyntaxError('a map has a duplicate key');
-  return map;
-}
-
-function atomOf(word: string): Json {
-  if (word === '') throw new SyntaxError('it ends unexpectedly');
-  if (word === '"') throw new SyntaxError('a string is not closed');
-  if (')]}'.includes(word)) throw new SyntaxError(`${word} has no matching opening bracket`);
-  if (word.startsWith('"')) return unescaped(word.slice(1, -1));
-  if (word === 'nil') return null;
-  if (word === 'true' || word === 'false') return word === 'true';
-  if (/^[+-]?\d+N?$/.test(word)) {
-    const digits = word.replace('N', '');
-    return Number.isSafeInteger(Number(digits)) ? Number(digits) : BigInt(digits);
-  }
-  if (/^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d{1,2})?$/.test(word)) return Number(word);
-  const lookalike = lookalikeIn(word);
-  if (lookalike !== undefined) throw new SyntaxError(`it has ${lookalike}`);
-  // Symbols, characters, ratios and exact decimals are compared by their spelling.
-  return word.startsWith(':') ? word : { '#symbol': word };
-}
-
-function unescaped(text: string): string {
-  return text.replace(/\\(?:u([\da-fA-F]{4})|([\s\S]))/g, (_, code?: string, letter = '') => {
-    if (code !== undefined) return String.fromCharCode(Number.parseInt(code, 16));
-    return escapes[letter] ?? letter;
-  });
+/** Applies the namespace of a map, as in `#:user{:id 1}`, to a key. The namespace `_` opts out. */
+function qualified(key: Json, prefix: string): Json {
+  const apply = (name: string): string =>
+    name.includes('/') ? name.replace(/^_\//, '') : `${prefix}/${name}`;
+  if (typeof key === 'string') return key.startsWith(':') ? `:${apply(key.slice(1))}` : key;
+  const symbol = Object(key)['(symbol)'];
+  return symbol === undefined ? key : { '(symbol)': apply(symbol) };
 }

@@ -19,7 +19,10 @@ type Layout = 'json lines' | 'maps' | 'log';
 export class EventReader {
   readonly #events: NumberedEvent[] = [];
   readonly #entries: JepsenEntry[] = [];
-  readonly #splitter = new MapSplitter((text, line) => this.#addMap(parseMap(text, line), line));
+  readonly #splitter = new MapSplitter(
+    (text, line) => this.#addMap(parseMap(text, line), line),
+    parseElement,
+  );
   #layout: Layout | undefined;
   /** Whether the entries are in Jepsen's format. Undefined until the first map is read. */
   #isJepsen: boolean | undefined;
@@ -29,6 +32,11 @@ export class EventReader {
    * Whether the operations have a logger prefix. Unrelated lines are tolerated only in that case.
    */
   #hasLogger = false;
+
+  /** Whether the lines so far are a Jepsen history. */
+  get isJepsen(): boolean {
+    return this.#isJepsen === true;
+  }
 
   /** Processes the next line. Throws `RAFT_INVALID_HISTORY` if it is malformed. */
   add(text: string, line: number): void {
@@ -73,7 +81,7 @@ export class EventReader {
 
 function layoutOf(text: string): Layout {
   if (/^\s*\{\s*"/.test(text) && isJson(text)) return 'json lines';
-  return /^\s*(?:[[(]\s*(?:[\])]|$|(?=[{;#]))|[{;]|#[\w.]+\s*\{)/.test(text) ? 'maps' : 'log';
+  return /^\s*(?:[[(]\s*(?:[\])]|$|(?=[{;#]))|[{;]|#[_:a-z])/i.test(text) ? 'maps' : 'log';
 }
 
 function isJson(text: string): boolean {
@@ -86,7 +94,10 @@ function isJson(text: string): boolean {
 }
 
 function parseMap(text: string, line: number): Json {
-  if (!/^\{[\s,]*[:;]/.test(text)) return parseLine(text, line);
+  return /^\{[\s,]*[:;#]/.test(text) ? parseElement(text, line) : parseLine(text, line);
+}
+
+function parseElement(text: string, line: number): Json {
   try {
     return parseEdn(text).value;
   } catch (error) {

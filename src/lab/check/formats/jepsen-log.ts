@@ -11,6 +11,9 @@ import { parseEdn } from './edn.js';
 
 const beginning = /(?:^|\bjepsen\.(?:util|print)\b(?:\s*[-:])?)\s*(\d+|:?nemesis)(?=\s+:|\s*$)/;
 const fields = /^\s+(:\S+)\s+(:\S+)\s+(\S.*)$/;
+/** Text that can only be an operation, so that a damaged one is not skipped like other log lines. */
+const operationTrace =
+  /\bjepsen\.(?:util|print)[\s:-]+\d+\s+:?(?:invoke|ok|fail|info)\b|\s:(?:invoke|ok|fail|info)\s+:(?:read|write|cas)\s/;
 const porcupinePrefix = /^INFO\s+jepsen\.util\s+-\s/;
 
 /**
@@ -19,19 +22,22 @@ const porcupinePrefix = /^INFO\s+jepsen\.util\s+-\s/;
  */
 export function parseLogLine(text: string, line: number): Json | undefined {
   const begun = beginning.exec(text);
-  if (begun === null) return undefined;
+  if (begun === null) {
+    if (operationTrace.test(text)) throw incompleteError(text, line);
+    return undefined;
+  }
   const [whole, process = ''] = begun;
   if (process.endsWith('nemesis')) return { process };
   const [, type, f, tail] = fields.exec(text.slice(begun.index + whole.length)) ?? [];
   if (type === undefined || f === undefined || tail === undefined) {
-    throw invalidHistory(
-      line,
-      `is not a complete Jepsen operation: ${formatValue(text)}. Expected a process, a type, a ` +
-        'function and a value, as in "3 :ok :read 1".',
-    );
+    throw incompleteError(text, line);
   }
   try {
     const { value, rest } = parseEdn(tail);
+    if (/^[^:[{"]/.test(rest) && (type === ':invoke' || type === ':ok')) {
+      const advice = 'Put a value of several parts in brackets, as in [1 2].';
+      throw invalidHistory(line, `has text after its value: ${formatValue(rest)}. ${advice}`);
+    }
     // Porcupine treats such a failed cas as proof that the register held a different value.
     const isMismatch = type === ':fail' && f === ':cas' && Array.isArray(value);
     const error = rest || (isMismatch && porcupinePrefix.test(text) ? precondition : null);
@@ -40,4 +46,12 @@ export function parseLogLine(text: string, line: number): Json | undefined {
     if (!(error instanceof SyntaxError)) throw error;
     throw invalidHistory(line, `has a value that is not valid EDN: ${error.message}.`);
   }
+}
+
+function incompleteError(text: string, line: number): Error {
+  return invalidHistory(
+    line,
+    `is not a complete Jepsen operation: ${formatValue(text)}. Expected a process, a type, a ` +
+      'function and a value, as in "3 :ok :read 1".',
+  );
 }

@@ -12,6 +12,7 @@
 import { formatValue, invalidHistory, type Nanoseconds, validateEvent } from '../event.js';
 import { canonicalJson, formatJson, type Json } from '../json.js';
 import type { NumberedEvent } from '../operation.js';
+import { annotations, findOther, unknownFieldAdvice } from '../operation-fields.js';
 
 type Fields = { readonly [name: string]: Json | undefined };
 
@@ -26,6 +27,12 @@ export interface JepsenEntry {
   readonly time: Json | undefined;
   readonly line: number;
 }
+
+/** The fields of an entry, followed by those that Jepsen and its tests add as diagnostics. */
+const entryFields = [
+  ...['process', 'type', 'f', 'value', 'key', 'error', 'time'],
+  ...[...annotations, 'exception', 'debug', 'message', 'final?'],
+];
 
 /** The key that is used if the history has only one register. */
 const onlyKey = 'register';
@@ -58,6 +65,11 @@ export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined 
     const advice = 'Add the value that was written, or nil for a delete.';
     throw invalidHistory(line, `has a write without a 'value' field. ${advice}`);
   }
+  const stray = findOther(map, entryFields)?.name;
+  if (stray !== undefined) {
+    const advice = unknownFieldAdvice(stray, entryFields);
+    throw invalidHistory(line, `has the unsupported field ${formatValue(stray)}. ${advice}`);
+  }
   return {
     process,
     type: nameOf(type),
@@ -79,18 +91,19 @@ export function eventsOfJepsen(entries: readonly JepsenEntry[]): NumberedEvent[]
   return entries.map((entry) => {
     const { process, type, f, error, line } = entry;
     const invoked = type === 'invoke' ? undefined : open.get(process);
-    // Other completions often carry an error in place of the value.
-    const hasValue = type === 'invoke' || (type === 'ok' && f === 'read');
-    const [named, value] =
-      hasTuples && hasValue ? pairOf(entry, entry.value, '[key value]') : [entry.key, entry.value];
+    // A completion that is not `ok` has no result, and often carries an error in place of the value.
+    // An `ok` write or cas usually repeats its argument, which `pairEvents` then compares.
+    const hasValue = type === 'invoke' || (type === 'ok' && (f === 'read' || entry.value !== null));
+    const [named, value] = hasTuples && hasValue ? tupleOf(entry) : [entry.key, entry.value];
     const key = named === undefined ? (invoked?.key ?? onlyKey) : keyOf(named);
     const op = invoked?.f === f ? invoked.op : operationOf(f, value);
     if (type === 'invoke') open.set(process, { key, op, f });
     time = timeAfter(time, entry.time);
+    const hasError = error != null && (type === 'fail' || type === 'info');
     const event = {
       ...{ process, type, op, key, time: exact(time) },
       ...(hasValue && valuesOf(entry, value)),
-      ...(error != null && { error: typeof error === 'string' ? error : formatJson(error) }),
+      ...(hasError && { error: typeof error === 'string' ? error : formatJson(error) }),
     };
     return { event: validateEvent(event as Json, line), line };
   });
@@ -110,6 +123,13 @@ function hasIndependentKeys(entries: readonly JepsenEntry[]): boolean {
   const isKeyedCas = ({ f, value }: JepsenEntry): boolean =>
     f === 'cas' && isPair(value) && value[0] !== null && !Array.isArray(value[0]);
   return invocations.every(isTuple) && invocations.some(isKeyedCas);
+}
+
+function tupleOf(entry: JepsenEntry): readonly [Json, Json] {
+  const tuple = pairOf(entry, entry.value, '[key value]');
+  if (entry.key == null || keyOf(entry.key) === keyOf(tuple[0])) return tuple;
+  const keys = `${formatValue(entry.key)} in its 'key' field, but ${formatValue(tuple[0])} in its value`;
+  throw invalidHistory(entry.line, `has the key ${keys}. Remove one of them.`);
 }
 
 function operationOf(f: JepsenEntry['f'], value: Json): string {
@@ -136,7 +156,9 @@ function isPair(value: Json): value is readonly [Json, Json] {
 
 /** Converts a Jepsen key to a string, keeping the keys 1 and "1" distinct. */
 function keyOf(key: Json): string {
-  return typeof key === 'string' && /^[:\p{L}]/u.test(key) ? key : canonicalJson(key);
+  return typeof key === 'string' && /^(?!(?:true|false|null)$)[:\p{L}]/u.test(key)
+    ? key
+    : canonicalJson(key);
 }
 
 /** Strips the colon from a keyword. Some EDN-to-JSON converters keep it and others drop it. */

@@ -11,6 +11,7 @@
  *     set v                                          v
  *     cas from e to v        e                       v
  *     cas that did not match             e
+ *     set v if absent        absent                  v
  *     delete                                         absent
  *     delete that found one              absent      absent
  *     delete that found none absent
@@ -116,7 +117,9 @@ export function prefixAt(problem: RegisterProblem, position: number): RegisterPr
 
 /** Encodes one operation. Returns `undefined` if it neither reveals nor changes anything. */
 function actOf(operation: Operation, source: number, values: ValueTable): Act | undefined {
-  const { op, outcome, result, error } = operation;
+  const { outcome, result, error } = operation;
+  // A set with `ifAbsent` is a cas without an expected value.
+  const op = operation.invocation.ifAbsent ? 'cas' : operation.op;
   const act = (parts: Partial<Act>): Act => {
     const isRequired = outcome !== 'info';
     return { needs: none, avoids: none, writes: none, isRequired, source, ...parts };

@@ -106,13 +106,18 @@ export class Translation {
     const act: Act = {
       operation,
       steps,
-      revision: invocation.revision ?? completion?.revision ?? undefined,
+      revision: invocation.revision ?? completion?.revision,
       isPast: op === 'watch' || typeof invocation.revision === 'number',
       isOptional: outcome === 'info' && op !== 'unlock',
       invokedAt,
       returnedAt: outcome === 'info' ? undefined : completedAt,
     };
     if (outcome === 'fail') return [act];
+    const current = completion?.revision;
+    // A read of an earlier revision may also report the current one, which it then observed.
+    if (current !== undefined && current !== act.revision) {
+      return [act, { ...act, steps: [], revision: current, isPast: false }];
+    }
     const onlyDeletes =
       !certainlyWrites(act) &&
       steps.some((step) => step.kind === 'delete' && step.seen === undefined);
@@ -144,7 +149,7 @@ export class Translation {
     if (op === 'revoke') return outcome === 'fail' ? undefined : [this.#revoke(operation.key)];
     const conditions = this.#conditionsOf(operation, parts);
     if (outcome === 'fail') {
-      if (error !== precondition || conditions.length === 0) return undefined;
+      if (error !== precondition) return undefined;
       const found = this.known(completion?.entries).map((entry): Step => {
         const span = { first: entry.key, end: entry.key + 1 };
         return entriesStep(span, entry.value === absent ? [] : [entry]);
@@ -179,14 +184,16 @@ export class Translation {
     { op, key, expected, invocation }: Operation,
     parts: readonly SeenStep[],
   ): Condition[] {
-    if (op === 'cas') return [{ key: this.keys.of(key), value: this.values.of(expected) }];
-    const { ifRevision, ifPresent } = invocation;
-    if (op === 'expire' || ifPresent) return [{ key: this.keys.of(key), has: 'value' }];
-    if (op === 'persist') return [{ key: this.keys.of(key), has: 'end' }];
-    if (typeof ifRevision === 'number') return [{ key: this.keys.of(key), revision: ifRevision }];
-    return parts.flatMap((part) =>
+    const { ifRevision, ifPresent, ifAbsent } = invocation;
+    const conditions: Condition[] = parts.flatMap((part) =>
       part.op === 'check' ? [{ key: this.keys.of(part.key), revision: part.revision }] : [],
     );
+    const own = this.keys.of(key);
+    if (op === 'cas' || ifAbsent) conditions.push({ key: own, value: this.values.of(expected) });
+    if (op === 'expire' || ifPresent) conditions.push({ key: own, has: 'value' });
+    if (op === 'persist') conditions.push({ key: own, has: 'end' });
+    if (ifRevision !== undefined) conditions.push({ key: own, revision: ifRevision });
+    return conditions;
   }
 
   #stepOf(part: SeenStep, result: Json | undefined): Step[] {

@@ -5,8 +5,8 @@
  *
  * `checkStore` works in four stages:
  *
- * 1. Look for direct contradictions among retried, idempotent and fenced writes. A fenced write is
- *    valid only while its client holds a lock.
+ * 1. Look for direct contradictions among retried, idempotent and fenced writes, and for tokens
+ *    used by the wrong client. A fenced write is valid only while its client holds a lock.
  * 2. Merge retries, and translate the operations into *acts*: atomic actions on a model of the
  *    store. Acts that report a revision get a *mark*, a fixed place in revision order
  *    (`store-problem.ts`). A revision that only a watch has seen gets a mark without an act.
@@ -16,6 +16,7 @@
 import { stuckAfter } from '../entry-list.js';
 import { findLateWrite, withFences } from '../fences.js';
 import { fullLabelOf, locationOf } from '../label.js';
+import { tokenMisuses } from '../lock-holders.js';
 import { findKeyMisuse, mergeByOnceKey } from '../once-keys.js';
 import type { Operation } from '../operation.js';
 import { findInconsistentRetry, mergeRetries } from '../retries.js';
@@ -37,14 +38,21 @@ export interface StoreResult {
 }
 
 export function checkStore(operations: readonly Operation[], limits: SearchLimits): StoreResult {
+  const misuses = tokenMisuses(operations);
   const contradiction =
-    findInconsistentRetry(operations) ?? findKeyMisuse(operations) ?? findLateWrite(operations);
+    findInconsistentRetry(operations) ??
+    findKeyMisuse(operations) ??
+    Array.from(misuses, ([call, reason]) => ({ call, reason })).find(
+      ({ call }) => call.outcome === 'ok',
+    ) ??
+    findLateWrite(operations);
   if (contradiction !== undefined) {
     const { call, reason } = contradiction;
     const stuck = [operations.indexOf(call)];
     return { verdict: 'illegal', exhausted: undefined, order: [], stuck, reason };
   }
-  const calls = withFences(mergeByOnceKey(mergeRetries(operations)));
+  const possible = operations.filter((call) => call.outcome !== 'info' || !misuses.has(call));
+  const calls = withFences(mergeByOnceKey(mergeRetries(possible)));
   const problem = storeProblem([...calls.keys()]);
   const space = new StoreSpace(problem);
   const { verdict, exhausted, order } = search(space, limits);
@@ -54,6 +62,10 @@ export function checkStore(operations: readonly Operation[], limits: SearchLimit
   const acts = Array.from(order, (act) => problem.acts[act] as Act);
   const found = { verdict, exhausted, order: acts.map(numberOf) };
   if (verdict === 'linearizable') return { ...found, stuck: [], reason: undefined };
+  if (verdict === 'unknown') {
+    const [urgent = 0] = stuckAfter(problem, problem.required, order);
+    return { ...found, stuck: [numberOf(problem.acts[urgent] as Act)], reason: undefined };
+  }
   const { act, reason } = blame(problem, space, order);
   return { ...found, stuck: [numberOf(act)], reason };
 }

@@ -125,7 +125,7 @@ export interface Mismatch {
  * The prefix of the synthetic lease that models a key's TTL. Responses report a different lease id
  * for such a key.
  */
-const ttlLeasePrefix = 'ttl ';
+const ttlLeasePrefix = '\0ttl ';
 
 /** The tolerance for a reported TTL. The store keeps its own time, and etcd uses whole seconds. */
 const ttlSlackMs = 5_000;
@@ -432,7 +432,7 @@ const never: RevisionRange = { from: 0, to: 0 };
 const unknown: RevisionRange = { from: 0, to: Number.POSITIVE_INFINITY };
 
 function mayBe({ from, to }: RevisionRange, revision: number | undefined): boolean {
-  return revision === undefined || (from <= revision && revision <= to);
+  return revision == null || (from <= revision && revision <= to);
 }
 
 /** Extracts `[ttlMs, fromMs]` from an id made by `ttlLease`. Returns `[]` for any other lease. */
