@@ -62,9 +62,9 @@ function findChangedArgument(call: HistoryEvent, event: HistoryEvent): StrayFiel
 
 function findStrayOutcome(call: HistoryEvent, event: HistoryEvent): StrayField | undefined {
   const { type, error, isRepeat, revision, results } = event;
-  if (type === 'fail' && error === precondition && !hasCondition(call)) {
-    const advice = `The error "${precondition}" requires a condition in the invoke event.`;
-    return { name: 'error', advice: `${advice} Record the condition, or use another error.` };
+  const isKeyWrite = argumentsOf[call.op].includes('onceKey');
+  if (type === 'fail' && error === precondition && !isKeyWrite) {
+    return { name: 'error', advice: `Only a write to keys can fail with "${precondition}".` };
   }
   if (isRepeat && call.onceKey === undefined) {
     return { name: 'isRepeat', advice: "It requires an 'onceKey' in the invoke event." };
@@ -80,11 +80,6 @@ function findStrayOutcome(call: HistoryEvent, event: HistoryEvent): StrayField |
     if (stray !== undefined) return stray;
   }
   return undefined;
-}
-
-function hasCondition({ op, ifRevision, ifPresent, ifAbsent, steps }: HistoryEvent): boolean {
-  if (op === 'cas' || op === 'expire' || op === 'persist' || ifPresent || ifAbsent) return true;
-  return ifRevision !== undefined || steps?.some((step) => step.op === 'check') === true;
 }
 
 function findStrayResult(

@@ -67,6 +67,14 @@ export function hasKnownOutcome({ outcome, error }: Operation): boolean {
   return outcome === 'ok' || (outcome === 'fail' && error === precondition);
 }
 
+/** Whether a write reports that its condition did not hold, although it has none. */
+export function failsWithoutCondition({ op, outcome, error, invocation }: Operation): boolean {
+  if (outcome !== 'fail' || error !== precondition) return false;
+  const { ifRevision, ifPresent, ifAbsent, steps } = invocation;
+  if (op === 'cas' || op === 'expire' || op === 'persist' || ifPresent || ifAbsent) return false;
+  return ifRevision === undefined && !steps?.some((step) => step.op === 'check');
+}
+
 /**
  * Returns a string that is equal for two `invoke` events exactly if they ask for the same write. A
  * retry may be guarded by a different lock.

@@ -9,7 +9,7 @@
  * goes to `checkStore`.
  */
 import { groupBy } from './groups.js';
-import type { Operation } from './operation.js';
+import { failsWithoutCondition, type Operation } from './operation.js';
 import { checkRegister } from './register/register-check.js';
 import { type RegisterProblem, registerProblem } from './register/register-problem.js';
 import type { Exhausted, SearchLimits, Verdict } from './search.js';
@@ -79,8 +79,10 @@ const storeFields = [
  * Whether an operation forces a whole-store check, because it is not a plain register operation or
  * because it reports a revision or entries.
  */
-function needsWholeStore({ op, invocation, completion }: Operation): boolean {
-  if (!['get', 'set', 'cas', 'delete'].includes(op)) return true;
+function needsWholeStore(operation: Operation): boolean {
+  const { op, invocation, completion } = operation;
+  if (!['get', 'set', 'cas', 'delete'].includes(op) || failsWithoutCondition(operation))
+    return true;
   if (completion?.revision !== undefined || completion?.entries !== undefined) return true;
   return storeFields.some((name) => invocation[name] !== undefined);
 }

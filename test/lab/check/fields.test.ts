@@ -55,6 +55,10 @@ const modelled: Record<string, readonly [right: Call[], wrong: Call[]]> = {
     [set(1), set(2, ifAbsent, unknown), get(2)],
   ],
   'a failure of ifAbsent': [[set(1), set(2, ifAbsent, mismatch)], [set(2, ifAbsent, mismatch)]],
+  'the error of a write without a condition': ['timeout', 'precondition'].map((error) => [
+    set(1),
+    set(2, {}, { type: 'fail', error }),
+  ]),
   'ifRevision next to ifPresent': [
     [...twoWrites, set(3, { ifPresent: true, ifRevision: 3 })],
     [...twoWrites, set(3, { ifPresent: true, ifRevision: 2 })],
@@ -143,7 +147,7 @@ const rejected: readonly (readonly [name: string, call: Call])[] = [
   ['entries', get(1, { entries: [] })],
   ['value', set(1, {}, { value: 2 })],
   ['ifAbsent', set(1, {}, ifAbsent)],
-  ['error', set(1, {}, mismatch)],
+  ['error', [{ op: 'lock' }, mismatch]],
   ['isRepeat', set(1, {}, { isRepeat: true })],
   ['onceFingerprint', set(1, { onceFingerprint: 'a' })],
   ['ttlMs', set(1, { leaseId: 'a', ttlMs: 5 })],

@@ -29,7 +29,7 @@ async function startCluster(t: ExecutionContext) {
     const operation = { ...request, process: events.length };
     record({ ...operation, type: 'invoke' });
     const reply = await call(node.port, request);
-    const result = reply.outcome === 'ok' ? reply : { error: reply.reason };
+    const result = reply.outcome === 'ok' ? { value: reply.value } : { error: reply.reason };
     record({ ...operation, ...result, type: eventTypes[reply.outcome] });
     return reply.outcome === 'ok';
   }

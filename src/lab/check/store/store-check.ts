@@ -18,8 +18,8 @@ import { findLateWrite, withFences } from '../fences.js';
 import { fullLabelOf, locationOf } from '../label.js';
 import { tokenMisuses } from '../lock-holders.js';
 import { findKeyMisuse, mergeByOnceKey } from '../once-keys.js';
-import type { Operation } from '../operation.js';
-import { findInconsistentRetry, mergeRetries } from '../retries.js';
+import { failsWithoutCondition, type Operation } from '../operation.js';
+import { type Contradiction, findInconsistentRetry, mergeRetries } from '../retries.js';
 import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
 import type { Act } from './store-acts.js';
 import { type StoreProblem, storeProblem } from './store-problem.js';
@@ -45,7 +45,8 @@ export function checkStore(operations: readonly Operation[], limits: SearchLimit
     Array.from(misuses, ([call, reason]) => ({ call, reason })).find(
       ({ call }) => call.outcome === 'ok',
     ) ??
-    findLateWrite(operations);
+    findLateWrite(operations) ??
+    findGroundlessFailure(operations);
   if (contradiction !== undefined) {
     const { call, reason } = contradiction;
     const stuck = [operations.indexOf(call)];
@@ -68,6 +69,11 @@ export function checkStore(operations: readonly Operation[], limits: SearchLimit
   }
   const { act, reason } = blame(problem, space, order);
   return { ...found, stuck: [numberOf(act)], reason };
+}
+
+function findGroundlessFailure(operations: readonly Operation[]): Contradiction | undefined {
+  const call = operations.find(failsWithoutCondition);
+  return call && { call, reason: 'it reported that its condition did not hold, but it has none' };
 }
 
 /** Picks the act at which the partial linearization `order` gets stuck, and explains why. */

@@ -19,14 +19,14 @@ export function historyOf(lives: readonly Life[]): Operation[] {
     });
     const ends = holdingsOf(own).map((end, at) => {
       const process = numberOf(`${id} end ${at}`);
-      return { ...end, type: 'invoke', process, client: `end of ${id}`, time: endedAt } as const;
+      return { client: `end of ${id}`, ...end, type: 'invoke', process, time: endedAt } as const;
     });
     return [...own, ...ends];
   });
   return operationsOf(events);
 }
 
-type Holding = Pick<HistoryEvent, 'op' | 'key' | 'value'>;
+type Holding = Pick<HistoryEvent, 'op' | 'key' | 'value' | 'client'>;
 
 /**
  * The calls that would end what a process has left. They begin with its end. So the checker refuses
@@ -34,8 +34,10 @@ type Holding = Pick<HistoryEvent, 'op' | 'key' | 'value'>;
  */
 function holdingsOf(events: readonly HistoryEvent[]): Holding[] {
   const open = new Map<string, Holding>();
-  for (const { op, type, key, value = null, leaseId } of events) {
-    if (op === 'lock' && type === 'ok') open.set(`${key} ${value}`, { op: 'unlock', key, value });
+  for (const { op, type, key, value = null, leaseId, client } of events) {
+    if (op === 'lock' && type === 'ok') {
+      open.set(`${key} ${value}`, { op: 'unlock', key, value, client });
+    }
     if (op === 'unlock' && type === 'invoke') open.delete(`${key} ${value}`);
     if (op === 'set' && leaseId) open.set(leaseId, { op: 'revoke', key: leaseId });
     if (op === 'revoke' && type === 'invoke') open.delete(key);
