@@ -52,3 +52,20 @@ soak('an abort signal terminates the threads, and the check rejects with its rea
     [-1, -1, -1, -1, -1],
   );
 });
+
+soak('parts that exhaust their share of the memory are tried again, one at a time', async (t) => {
+  const threads = startedThreads(t);
+  const hard = [tasks[0], tasks[2]].map((task) => ({ ...task, cacheMax: 0 }));
+
+  const results = await checkInThreads(hard, { threads: 2, signal: undefined });
+
+  t.deepEqual(
+    Array.from(results.values(), ({ exhausted }) => exhausted),
+    ['memory', 'memory'],
+  );
+  // Each attempt gets a new thread, and each part has two attempts.
+  t.deepEqual(
+    threads.map(({ threadId }) => threadId),
+    [-1, -1, -1, -1],
+  );
+});
