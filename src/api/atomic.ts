@@ -163,7 +163,7 @@ export class AtomicWrite implements BalsaAtomic {
   }
 
   #checkCount(what: string, count: number): void {
-    checkCount(what, count, this.#engine.operationsMax);
+    checkCount(what, count, this.#engine.operationsMax, this.#engine.countReason);
   }
 }
 

@@ -87,10 +87,14 @@ export async function fetchKey(
   return observationOf(entry?.value, entry?.revision ?? 0, revision || page.revision);
 }
 
-export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
+export function tooMany(
+  what: 'reads' | 'writes',
+  count: string,
+  limits: { readonly operationsMax: number; readonly countReason?: string | undefined },
+): RaftError {
   return optionError(
     what,
-    `The transaction ${what} ${count}, but this store allows at most ${most} per transaction. ` +
-      'Split it into smaller transactions.',
+    `The transaction ${what} ${count}, but this store allows at most ${limits.operationsMax} per ` +
+      `transaction${limits.countReason ?? ''}. Split it into smaller transactions.`,
   );
 }

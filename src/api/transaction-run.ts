@@ -334,7 +334,7 @@ export class TransactionRun implements BalsaTransaction {
   #write(name: string, writeOf: () => Write): void {
     const { writeBytesMax, operationsMax, outstanding, codec } = this.#engine;
     if (this.writes.size >= operationsMax && !this.writes.has(name)) {
-      this.limitError ??= tooMany('writes', `more than ${operationsMax} keys`, operationsMax);
+      this.limitError ??= tooMany('writes', `more than ${operationsMax} keys`, this.#engine);
     }
     if (this.limitError) throw this.limitError;
     try {

@@ -377,7 +377,7 @@ class TransactionLoop<T> implements RunOwner {
     this.#interruption.throwIfReached();
     if (reads.size + guards.length > operationsMax) {
       const what = guards.length > 0 ? 'keys and ranges' : 'keys';
-      throw tooMany('reads', `${reads.size + guards.length} ${what}`, operationsMax);
+      throw tooMany('reads', `${reads.size + guards.length} ${what}`, this.engine);
     }
     const operations: StoreOperation[] = [];
     for (const [name, { revision }] of reads) {

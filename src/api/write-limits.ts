@@ -28,6 +28,8 @@ export interface WriteLimits extends SizeLimits {
   readonly codec: Codec;
   /** The maximum number of checks in one atomic write, and also the maximum number of writes. */
   readonly operationsMax: number;
+  /** Follows that limit in an error message, if it needs an explanation. */
+  readonly countReason?: string | undefined;
   /** Counts the bytes of this client's in-flight writes. */
   readonly outstanding: OutstandingBytes;
 }
@@ -82,11 +84,11 @@ export function bytesOfWrite(operation: StoreOperation | undefined): number {
   return operation?.kind === 'set' ? operation.value.length : 0;
 }
 
-export function checkCount(what: string, count: number, most: number): void {
+export function checkCount(what: string, count: number, most: number, reason = ''): void {
   if (count <= most) return;
   throw optionError(
     what,
-    `Too many ${what} in one atomic operation: this store allows at most ${most}. Split the ` +
+    `Too many ${what} in one atomic operation: this store allows at most ${most}${reason}. Split the ` +
       'operation into smaller ones.',
   );
 }

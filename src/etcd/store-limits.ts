@@ -13,7 +13,7 @@ const keyBytesMax = 1_024;
 /** The part of `EngineOptions` that follows from etcd's limits. */
 export type StoreLimits = Readonly<
   Record<'keyBytesMax' | 'valueBytesMax' | 'writeBytesMax' | 'operationsMax' | 'keysMax', number>
->;
+> & { readonly countReason: string | undefined };
 
 export function storeLimitsOf(
   options: Pick<ResolvedEtcdOptions, 'exactlyOnce' | 'valueBytesMax'>,
@@ -27,6 +27,9 @@ export function storeLimitsOf(
     writeBytesMax: valueBytesMax,
     operationsMax: keysMax,
     keysMax,
+    countReason: exactlyOnce
+      ? ` (etcd allows ${operationsMax}, and 'retry' or 'exactlyOnce' uses one)`
+      : undefined,
   };
 }
 

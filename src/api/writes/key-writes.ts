@@ -107,7 +107,7 @@ export class KeyWrites {
       }
       return keyBytes(key, engine);
     });
-    checkCount('keys', own.length, engine.keysMax ?? own.length);
+    checkCount('keys', own.length, engine.keysMax ?? own.length, engine.countReason);
     const operations = own.map((key) => ({ kind: 'delete', span: spanOfKey(key) }) as const);
     return this.#write('deleteMany', operations, call, deletionOf);
   }
@@ -146,7 +146,7 @@ export class KeyWrites {
     const engine = this.#engine;
     const values = lastValues(entries, engine);
     const call = checkOption(engine.options.expiring, '', options);
-    checkCount('writes', values.size, engine.keysMax ?? values.size);
+    checkCount('writes', values.size, engine.keysMax ?? values.size, engine.countReason);
     let bytes = 0;
     const operations: StoreOperation[] = [];
     values.forEach((value, key) => {

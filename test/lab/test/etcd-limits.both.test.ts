@@ -128,6 +128,16 @@ test('a store with an etcd address has the limits of etcd', async (t) => {
   for (const [title, expected] of cases) t.is(outcomes[title].value, expected, title);
 });
 
+test("with retry, the error explains why the limit is below etcd's 128", async (t) => {
+  await byHand(async () => {
+    const store = await openStore('etcd://db', { retry: true });
+    const message = /at most 127.* \(etcd allows 128, and 'retry'/;
+
+    await t.throwsAsync(store.setMany(pairs(128) as never), { message });
+    await t.throwsAsync(sizedCalls['writes'][1](store, 128), { message });
+  });
+});
+
 for (const options of [{}, { exactlyOnce: true }, { valueBytesMax: 2 ** 20 }]) {
   soakWithEtcd(
     `results and errors are those of etcd with ${JSON.stringify(options)}`,
