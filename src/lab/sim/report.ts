@@ -7,15 +7,15 @@ import { runScenario } from './simulation.js';
 import type { Violation } from './world.js';
 
 /**
- * Returns the source of an ava test that fails as long as the scenario violates an invariant.
- * `seed` is the seed from which the scenario was originally generated, before it was shrunk.
+ * Returns the source of an ava test for `test/lab/sim/` that fails as long as the scenario violates
+ * an invariant. `seed` is the seed from which the scenario was generated, before it was shrunk.
  */
 export function testSource(seed: number, scenario: Scenario, violation: Violation): string {
   const { invariant, text } = violation;
   const lines = [
     "import test from 'ava';",
-    "import type { Scenario } from './scenario.js';",
-    "import { runScenario } from './simulation.js';",
+    "import type { Scenario } from '../../../src/lab/sim/scenario.js';",
+    "import { runScenario } from '../../../src/lab/sim/simulation.js';",
     '',
     `// Violated the invariant '${invariant}': ${text.replace(/\s+/g, ' ')}`,
     `const scenario: Scenario = ${JSON.stringify(scenario, undefined, 2)};`,
@@ -66,7 +66,7 @@ function isLandmark(line: string): boolean {
   const pattern = /^\s*[\d.]+ {2}(?:fault|\{"process"|n\d+ [a-z]|n\d+ > n\d+ {2}(\S+))/;
   const found = pattern.exec(line);
   if (found === null) return false;
-  return found[1] === undefined || /^(?:request-vote|timeout-now)/.test(found[1]);
+  return found[1] === undefined || /^(?:pre-vote|request-vote|timeout-now)/.test(found[1]);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import { testSource, timelineOf } from '../../../src/lab/sim/report.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
@@ -121,6 +122,30 @@ soak('a real run is shrunk to a scenario, a test and a timeline that show the sa
   );
   t.regex(await timelineOf(2, scenario), /fault \d+ begins: .*"crash","nodes":"all"\} \(n1 /);
   t.regex(timeline, /violation: the cluster comes to rest.*\n.* {2}then n1 /);
+});
+
+test('the imports of a shrunk test resolve in test/lab/sim/', (t) => {
+  const violation = { invariant: 'election safety', text: 'two leaders' } as never;
+
+  const source = testSource(1, drawScenario(1), violation);
+
+  const paths = source.match(/(?<=from ')\.[^']+/g) ?? [];
+  t.deepEqual(
+    paths.map((path) => existsSync(new URL(path, import.meta.url))),
+    [true, true],
+  );
+});
+
+test('a timeline keeps every PreVote request and response @slow', async (t) => {
+  const scenario = drawScenario(1);
+  const trace: string[] = [];
+  await runScenario(scenario, { trace: (line) => trace.push(line) });
+  const isPreVote = (line: string) => /n\d+ > n\d+ {2}pre-vote/.test(line);
+
+  const timeline = await timelineOf(1, scenario);
+
+  t.true(trace.some(isPreVote));
+  t.deepEqual(timeline.split('\n').filter(isPreVote), trace.filter(isPreVote));
 });
 
 test('an abort stops shrinking and returns the smallest scenario so far', async (t) => {
