@@ -20,6 +20,7 @@ import { verifyRun } from '../src/lab/load/verdict.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { Network, networkSettings } from './harness/network.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
@@ -46,15 +47,17 @@ export const catchUp: Benchmark = benchmark({
       help: 'seconds to measure before and after the catch-up',
       default: 3,
     },
+    ...networkSettings,
     ...settings.durability,
   },
   examples: { 'in memory': '', 'on disk': '--data-dir' },
   tiny: '--writes 1000 --keys 100 --rate 1000 --seconds 0.1',
   readsBack: true,
-  run: async ({ nodes: size, writes, seconds, rate, ...data }, context) => {
-    const { keys, valueBytes } = data;
+  run: async ({ writes, seconds, ...data }, context) => {
+    const { keys, valueBytes, rate } = data;
+    const network = new Network(data);
     using subject = new Subject(data, context);
-    await using cluster = await subject.open({ size });
+    await using cluster = await subject.open(network.clusterOptions);
     const { signal } = subject;
     const leader = await cluster.waitForLeader({ signal });
     const away = cluster.nodes.find((id) => id !== leader) ?? leader;
@@ -66,6 +69,7 @@ export const catchUp: Benchmark = benchmark({
       onProgress: (done) =>
         context.reportProgress((0.6 * done) / writes, `writing while ${away} is down`),
     });
+    network.emulateOn(cluster);
     using load = new SteadyLoad({ ...target, rate, outstanding: 16_384, loadId: 2 });
     const pass = (): Promise<void> => pause(1_000 * seconds, signal);
     await load.nextAcknowledged();

@@ -18,6 +18,7 @@ import { verifyRun } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { Network, networkSettings } from './harness/network.js';
 import * as settings from './harness/settings.js';
 import { type Trial, waitForAllApplied } from './jobs/failovers.js';
 
@@ -72,18 +73,23 @@ export const downtime: Benchmark = benchmark({
     nodes: settings.faultTolerantNodes,
     trials: setting('number of trials per fault', integer({ min: 1, max: 1_000, default: 20 })),
     rate: { ...settings.rate, default: 5_000 },
+    ...networkSettings,
     dataDir: settings.dataDir,
   },
   examples: { '3 nodes on disk': '' },
   tiny: '--trials 1',
   readsBack: true,
-  run: async (
-    { nodes: size, trials, rate, dataDir },
-    { seed, signal, reportProgress }: Context,
-  ) => {
+  run: async ({ trials, dataDir, ...flags }, { seed, signal, reportProgress }: Context) => {
+    const { rate } = flags;
+    const network = new Network(flags);
     using directory = new ScratchDirectory(dataDir);
-    await using cluster = await createCluster({ size, seed, dataDir: directory.path });
+    await using cluster = await createCluster({
+      ...network.clusterOptions,
+      seed,
+      dataDir: directory.path,
+    });
     await cluster.waitForLeader({ signal });
+    network.emulateOn(cluster);
     using load = new SteadyLoad({ store: cluster, rate, keys: steadyKeys, signal });
     await load.nextAcknowledged();
     const cases = [];

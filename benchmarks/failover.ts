@@ -16,6 +16,7 @@ import { setting } from '../src/base/options/setting.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { Network, networkSettings } from './harness/network.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { timeFailovers } from './jobs/failovers.js';
@@ -39,6 +40,7 @@ export const failover: Benchmark = benchmark({
     ),
     rate: { ...settings.rate, default: 5_000 },
     announce: setting('do not notify the other nodes of the crash', flag(true)),
+    ...networkSettings,
     ...settings.durability,
   },
   examples: {
@@ -49,9 +51,12 @@ export const failover: Benchmark = benchmark({
   },
   tiny: '--kills 1',
   readsBack: true,
-  run: async ({ nodes: size, kills, rate, announce, ...data }, context) => {
+  run: async ({ kills, announce, ...data }, context) => {
+    const { rate } = data;
+    const network = new Network(data);
     using subject = new Subject(data, context);
-    await using cluster = await subject.open({ size });
+    await using cluster = await subject.open(network.clusterOptions);
+    network.emulateOn(cluster);
     const { disk, signal } = subject;
     using load = new SteadyLoad({ store: cluster, rate, keys: steadyKeys, signal });
     const resumedAfterMs = await timeFailovers(

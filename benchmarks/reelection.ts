@@ -20,6 +20,7 @@ import { pause } from '../src/lab/measure/stopwatch.js';
 import type { NodeId } from '../src/raft/index.js';
 import { minorityOf } from '../src/raft/quorum.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { Network, networkSettings } from './harness/network.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
@@ -67,10 +68,13 @@ export const reelection: Benchmark = benchmark({
       ...oneOf<Fault>(['cut', 'crash']),
       default: 'cut' as const,
     },
+    ...networkSettings,
   },
   examples: { 'cut off': '', crashed: '--fault crash' },
   tiny: '--nodes 4 --failed 1 --trials 1',
-  run: async ({ nodes: size, failed, trials, fault }, context) => {
+  run: async ({ failed, trials, fault, ...flags }, context) => {
+    const size = flags.nodes;
+    const network = new Network(flags);
     const most = minorityOf(size);
     if (failed.some((count) => count > most)) {
       throw optionError(
@@ -81,7 +85,8 @@ export const reelection: Benchmark = benchmark({
       );
     }
     using subject = new Subject({}, context);
-    await using cluster = await subject.open({ size });
+    await using cluster = await subject.open(network.clusterOptions);
+    network.emulateOn(cluster);
     const prng = new Prng(context.seed).fork('who fails beside the leader');
     const cases = [];
     for (const count of failed) {

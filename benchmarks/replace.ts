@@ -13,6 +13,7 @@ import { SteadyLoad } from '../src/lab/load/steady-load.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { Network, networkSettings } from './harness/network.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
@@ -23,6 +24,9 @@ const warmUpShare = 0.5;
  * frees the old node's memory during this time.
  */
 const afterShare = 0.2;
+
+// `--pair-delay-ms` cannot name the node that joins.
+const { pairDelayMs: _, ...uniformNetwork } = networkSettings;
 
 export const replace: Benchmark = benchmark({
   name: 'replace',
@@ -40,15 +44,17 @@ export const replace: Benchmark = benchmark({
     valueBytes: settings.valueBytes,
     rate: { ...settings.rate, default: 5_000 },
     seconds: { ...settings.seconds, help: 'seconds to measure before the replacement', default: 5 },
+    ...uniformNetwork,
     ...settings.durability,
   },
   examples: { 'in memory': '', 'on disk': '--data-dir' },
   tiny: '--keys 100 --rate 1000 --seconds 0.1',
   readsBack: true,
-  run: async ({ nodes: size, seconds, rate, ...data }, context) => {
-    const { keys, valueBytes } = data;
+  run: async ({ seconds, ...data }, context) => {
+    const { keys, valueBytes, rate } = data;
+    const network = new Network(data);
     using subject = new Subject(data, context);
-    await using cluster = await subject.open({ size });
+    await using cluster = await subject.open(network.clusterOptions);
     const { signal } = subject;
     const target = { store: cluster, keys, valueBytes, signal };
     const written = await writeKeys({
@@ -56,6 +62,7 @@ export const replace: Benchmark = benchmark({
       calls: keys,
       onProgress: (done) => context.reportProgress((0.4 * done) / keys, 'writing the keys'),
     });
+    network.emulateOn(cluster);
     using load = new SteadyLoad({ ...target, rate, outstanding: 16_384, loadId: 2 });
     context.reportProgress(0.4, 'measuring before the replacement');
     await load.nextAcknowledged();

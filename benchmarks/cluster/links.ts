@@ -58,11 +58,20 @@ export function delaysOf(point: Point): DelayOf {
   };
 }
 
-/** Returns the options for each `cluster.link` call. Links without any effect are omitted. */
-export function linksOf(point: Point): LinkOptions[] {
+/**
+ * Returns the options for each `cluster.link` call. Links without any effect are omitted. With
+ * `coversNewNodes`, nodes that join later get the same links, unless `--pair-delay-ms` is given.
+ */
+export function linksOf(
+  point: Point,
+  { coversNewNodes = false }: { coversNewNodes?: boolean } = {},
+): LinkOptions[] {
   const { jitterMs = 0, lossRate = 0, bytesPerSecond, clientDelayMs = 0 } = point;
   const [ids, delayOf] = [nodeIdsOf(point), delaysOf(point)];
-  const pairs = ids.flatMap((from, at) => ids.slice(at + 1).map((to) => ({ from, to })));
+  const pairs =
+    coversNewNodes && point.pairDelayMs === undefined
+      ? [{ from: 'nodes', to: 'nodes' }]
+      : ids.flatMap((from, at) => ids.slice(at + 1).map((to) => ({ from, to })));
   const links = pairs.flatMap(({ from, to }) => {
     const minMs = delayOf(from, to);
     const effects: LinkOptions = {

@@ -3,6 +3,7 @@
  * that a bad combination of flags does not fail midway. This file has the general checks, and calls
  * those for Raft parameters, the network, faults and virtual time.
  */
+import { isRaftError } from '../../src/base/errors.js';
 import { describe, nameAdvice, optionError } from '../../src/base/options/options.js';
 import { assertFits } from '../harness/settings.js';
 import { faultPlanOf } from './fault-steps.js';
@@ -15,6 +16,33 @@ import { checkVirtualPoint } from './virtual/checks.js';
 export function checkPoints(points: readonly Point[]): void {
   for (const point of points) checkPoint(point);
   checkNetworks(points);
+}
+
+/** A point of a sweep that cannot be measured, with the message of its validation error. */
+export interface SkippedPoint {
+  readonly point: Point;
+  readonly reason: string;
+}
+
+/**
+ * Separates the points that can be measured from the others. Throws `RAFT_INVALID_OPTION` if none
+ * can be measured.
+ */
+export function splitPoints(all: readonly Point[]): { points: Point[]; skipped: SkippedPoint[] } {
+  const points: Point[] = [];
+  const skipped: SkippedPoint[] = [];
+  for (const point of all) {
+    try {
+      checkPoints([point]);
+      points.push(point);
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
+      skipped.push({ point, reason: error.message });
+    }
+  }
+  // Checking the points together gives advice that suits all of them.
+  if (points.length === 0) checkPoints(all);
+  return { points, skipped };
 }
 
 function checkPoint(point: Point): void {

@@ -197,7 +197,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     },
   };
 
-const networkNames = [
+export const networkNames = [
   'delayMs',
   'pairDelayMs',
   'jitterMs',

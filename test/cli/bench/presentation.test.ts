@@ -21,6 +21,7 @@ const run = {
 /** The point with a delay of 40 ms has one run that did not recover. */
 const outcome = {
   ...{ varied: ['delayMs'], runs: 3 },
+  skipped: [],
   measured: [0, 40, 5].map((delayMs) => {
     const runs = [300, 100, 200].map((ms) => ({
       ...run,

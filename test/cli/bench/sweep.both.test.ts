@@ -43,8 +43,8 @@ const refused: Record<string, RegExp> = {
   '--nodes 3,3': /contains a duplicate value/,
   '--nodes 1,2,3,4,5,6 --keys 1,2,3,4,5,6 --rate 1,2,3,4,5,6':
     /216 combinations, but the limit is 200/,
-  '--nodes 5,3 --threads 4': /--threads \(4\) cannot be greater than --nodes \(3\)/,
-  '--nodes 5,3 --pair-delay-ms n5=1': /unknown node 'n5'\. Expected one of n1, n2, n3\./,
+  '--nodes 3,2 --threads 4': /--threads \(4\) cannot be greater than --nodes \(3\)/,
+  '--nodes 3,4 --pair-delay-ms n5=1': /unknown node 'n5'\. Expected one of n1, n2, n3\./,
   '--pair-delay-ms 40': /NODE=MS/,
   '--pair-delay-ms n3=1,n3=40': /repeats n3\. .* a list such as n3=1,40/,
   '--pair-delay-ms n1-n2=1,n2-n1=40': /repeats n1-n2\. .* a list/,

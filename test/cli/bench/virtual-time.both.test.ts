@@ -173,7 +173,7 @@ const hopeless: Record<string, RegExp> = {
   '--nodes 1 --delay-ms 5': /take less than \S+ ms.* such as (--sync-ms 1)/,
   '--delay-ms 5 --read-ratio 1 --read-mode lease':
     /reads that take less than \S+ ms.*(--client-delay-ms 1)/,
-  '--delay-ms 5 --loss-rate 0.5,0.9': /loses 90%.* add (--election-timeout-ms \d+)/,
+  '--delay-ms 5 --loss-rate 0.85,0.9': /loses 90%.* add (--election-timeout-ms \d+)/,
   '--bytes-per-second 10000 --election-timeout-ms 20': /or (--bytes-per-second \d+) or more/,
   '--delay-ms 40 --inflight-entries-max 1 --entry-bytes-max 4096 --value-bytes 1500 --outstanding 2000':
     /(--outstanding \d+) or less/,
@@ -201,6 +201,23 @@ test.serial(
     }
   },
 );
+
+test.serial('a sweep measures its valid combinations, and names the others @slow', async (t) => {
+  const words = wordsOf('--delay-ms 5,100 --election-timeout-ms 50,300 --heartbeat-ms 20');
+
+  const json = await balsaHere(words);
+  const text = await balsaHere(words.filter((word) => word !== '--json'));
+
+  t.is(json.exitCode, 0);
+  const { points, skippedPoints: skipped } = JSON.parse(json.stdout);
+  const labelOf = ({ config }) => `${config.electionTimeoutMs}/${config.delayMs}`;
+  t.deepEqual(points.map(labelOf), ['50/5', '300/5', '300/100']);
+  t.deepEqual(skipped.map(labelOf), ['50/100']);
+  t.regex(skipped[0].reason, /election timeout of \S+ ms is too short/);
+  for (const output of [json.stderr, text.stdout]) {
+    t.regex(output, /^ *Skipped election-timeout-ms 50, delay-ms 100: An election timeout/m);
+  }
+});
 
 test.serial('flags for real threads and disks are rejected in virtual time', async (t) => {
   for (const flags of ['--threads 1', '--sync-policy none']) {

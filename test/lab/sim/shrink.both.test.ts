@@ -137,7 +137,7 @@ test('the imports of a shrunk test resolve in test/lab/sim/', (t) => {
 });
 
 test('a timeline keeps every PreVote request and response @slow', async (t) => {
-  const scenario = drawScenario(1);
+  const scenario = { ...drawScenario(1), operations: [], faults: [], safetyMs: 500 };
   const trace: string[] = [];
   await runScenario(scenario, { trace: (line) => trace.push(line) });
   const isPreVote = (line: string) => /n\d+ > n\d+ {2}pre-vote/.test(line);

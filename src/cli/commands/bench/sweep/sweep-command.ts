@@ -7,9 +7,11 @@
  * (`benchmarks/cluster/sweep.ts`) runs them. The results are collected in an `SweepResult`, which
  * is printed as text or JSON, and optionally written as CSV (`tables.ts`) and HTML (`page.ts`).
  *
- * If the sweep fails or is interrupted, the runs that finished are still reported.
+ * Invalid combinations are skipped and named. If the sweep fails or is interrupted, the runs that
+ * finished are still reported.
  */
 import { resolve } from 'node:path';
+import { splitPoints } from '../../../../../benchmarks/cluster/point-checks.js';
 import { Sweep, type SweepProgress } from '../../../../../benchmarks/cluster/sweep.js';
 import { throughput } from '../../../../../benchmarks/throughput.js';
 import { counted } from '../../../../base/format/figures.js';
@@ -34,6 +36,7 @@ import {
   remarksOf,
   type SweepResult,
   sharedConfigOf,
+  skipNotesOf,
   timelinesMax,
   timelineTitle,
   totalsOf,
@@ -56,7 +59,8 @@ export async function runSweep(
   hints: readonly string[],
 ): Promise<number> {
   const { stdout, stderr } = terminal;
-  const { points, varied } = pointsOf(flags);
+  const { points: all, varied } = pointsOf(flags);
+  const { points, skipped } = splitPoints(all);
   const { seed, json, csv, html, runs = varied.length === 0 ? 1 : 3 } = flags;
   const sweep = new Sweep(points, runs);
   if (csv !== undefined) await checkOutputFile('--csv', csv);
@@ -67,6 +71,7 @@ export async function runSweep(
       `--csv and --html both name ${describe(csv)}. Use two different files.`,
     );
   }
+  for (const note of skipNotesOf({ skipped, varied })) stderr.write(`${printable(note)}\n`);
   const failure = await measure(sweep, { points, varied, runs, seed }, terminal).catch(
     (error: unknown) => ({ error }),
   );
@@ -74,6 +79,7 @@ export async function runSweep(
   if (first === undefined) throw failure?.error;
   const outcome: SweepResult = {
     measured: [first, ...others],
+    skipped,
     varied,
     seed,
     runs,
@@ -137,7 +143,11 @@ function jsonOf(outcome: SweepResult, commit: string | undefined): object {
   });
   if (varied.length === 0) return { ...points[0], isComplete };
   const config = sharedConfigOf(outcome);
-  return reportOf({ config, varied, runs, isComplete, ...totalsOf(outcome), points }, commit);
+  const skippedPoints = outcome.skipped.map(({ point, reason }) => {
+    return { config: configOf(point, outcome), reason };
+  });
+  const totals = totalsOf(outcome);
+  return reportOf({ config, varied, runs, isComplete, ...totals, points, skippedPoints }, commit);
 }
 
 function timelineBlocks({ measured, varied, runs }: SweepResult): string[][] {

@@ -8,6 +8,7 @@
  */
 import { aggregateRuns } from '../../../../../benchmarks/cluster/aggregated-runs.js';
 import type { Point } from '../../../../../benchmarks/cluster/point.js';
+import type { SkippedPoint } from '../../../../../benchmarks/cluster/point-checks.js';
 import type { RunResult } from '../../../../../benchmarks/cluster/run.js';
 import type { MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
 import { flagOf } from '../../../define-command.js';
@@ -16,6 +17,7 @@ import type { PointName } from './flags.js';
 
 export interface SweepResult {
   readonly measured: readonly [MeasuredPoint, ...MeasuredPoint[]];
+  readonly skipped: readonly SkippedPoint[];
   /** The options whose values differ between points. Empty if there is only one point. */
   readonly varied: readonly PointName[];
   readonly seed: number;
@@ -46,6 +48,14 @@ export const timelinesMax = 2;
 /** Labels a point with its values for the given options, as in `nodes 3, delay-ms 5`. */
 export function labelOf(point: Point, names: readonly PointName[]): string {
   return names.map((name) => `${headingOf(name)} ${point[name]}`).join(', ');
+}
+
+/** Names each point that was not measured, with the reason. */
+export function skipNotesOf({
+  skipped,
+  varied,
+}: Pick<SweepResult, 'skipped' | 'varied'>): string[] {
+  return skipped.map(({ point, reason }) => `Skipped ${labelOf(point, varied)}: ${reason}`);
 }
 
 export function timelineTitle(
@@ -93,7 +103,8 @@ export function problemsOf({ measured, varied }: SweepResult): string[] {
  * Returns the explanatory remarks that follow the tables. Each distinct note appears once, prefixed
  * with the points it applies to unless it applies to all.
  */
-export function remarksOf({ measured, varied, runs, isComplete }: SweepResult): string[] {
+export function remarksOf(outcome: SweepResult): string[] {
+  const { measured, varied, runs, isComplete } = outcome;
   const notes = [...new Set(measured.flatMap(({ figures }) => figures.notes))].map((note) => {
     const meant = measured.filter(({ figures }) => figures.notes.includes(note));
     if (meant.length === measured.length) return note;
@@ -111,6 +122,7 @@ export function remarksOf({ measured, varied, runs, isComplete }: SweepResult): 
   const all = measured.map(({ figures }) => figures);
   return [
     ...(isComplete ? [] : ['The benchmark ended early. Only the finished runs are shown.']),
+    ...skipNotesOf(outcome),
     ...(all.some((one) => one.downtimeMs) ? [downtime] : []),
     ...(all.some((one) => one.runs > 1) ? [medians] : []),
     ...(all.some((one) => one.boundMicros) ? [bound] : []),
