@@ -1,6 +1,6 @@
 /** The real test runners and tsx. Most come from the registry, so only the soak runs them. */
 import assert from 'node:assert';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
@@ -143,4 +143,51 @@ test.serial('a custom machine in TypeScript loads under tsx', async (t) => {
 
   t.is((await run(cwd, 'npx', 'tsx', 'app.ts')).stdout, 'yes\n');
   t.is((await run(cwd, 'node', '--import', 'tsx', 'app.ts')).stdout, 'yes\n');
+});
+
+/** A state machine that stores `stored`. Its query uses the clock and random numbers, as it may. */
+const machineOf = (top: string, stored: string): string => `${top}
+  export const createStateMachine = () => {
+    let rows = [];
+    return {
+      apply: (_command, _index, { nowMs }) => rows.push(${stored}),
+      query: () => [rows, Date.now(), new Date(), Math.random()],
+      snapshot: () => new TextEncoder().encode(JSON.stringify(rows)),
+      restore(bytes) { rows = JSON.parse(new TextDecoder().decode(bytes)); },
+    };
+  };`;
+
+/** Defines `outcomeOf`, which simulates a program that opens a store with the machine in a file. */
+const machineProgram = `const outcomeOf = (file) =>
+  simulate({ seeds: 1, size: 1, faults: 'none', shrink: false }, async () => {
+    const store = await openStore({ stateMachine: pathToFileURL(file) });
+    await store.submit(1);
+    await store.query(1);
+  }).then(() => 'passed', (error) => error.message);`;
+
+test.serial('simulate checks state machines under Jest, Vitest and tsx', async (t) => {
+  t.timeout(600_000);
+  const imports = `import { pathToFileURL } from 'node:url';
+    import { openStore } from 'balsa'; import { simulate } from 'balsa/test';`;
+  const checks = `${machineProgram}
+    test('machines', async () => {
+      expect(await outcomeOf('right.js')).toBe('passed');
+      expect(await outcomeOf('zone.js')).toMatch(/time zone is used at .*zone.js:5:/);
+    }, 300_000);`;
+  const files = {
+    'right.js': machineOf('', 'nowMs'),
+    'zone.js': machineOf('', 'new Date(nowMs).getHours()'),
+    'typed.ts': machineOf('', 'nowMs as number'),
+    'salted.ts': machineOf('const salt: number = Math.random();', 'salt'),
+    'machines.test.js': `import { expect, test } from 'vitest'; ${imports} ${checks}`,
+    'machines.jest.cjs': `${imports.replace(/import (.*?) from (.*?);/g, 'const $1 = require($2);')} ${checks}`,
+    'machines.ts': `${imports} ${machineProgram}
+      console.log(await outcomeOf('typed.ts'), await outcomeOf('salted.ts'));`,
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(project, name), text);
+
+  await t.notThrowsAsync(run(project, 'npx', 'jest', '--testRegex', 'machines.jest.cjs'));
+  await t.notThrowsAsync(run(project, 'npx', 'vitest', 'run', 'machines.test.js'));
+  const { stdout } = await run(project, 'npx', 'tsx', 'machines.ts');
+  t.regex(stdout, /^passed Seed 1 failed: .*when the module loads.*generated at .*salted\.ts:1:/s);
 });

@@ -126,7 +126,8 @@ function isEssential({ specifier }: Preload): boolean {
   return /[/\\]\.pnp\.(c?js|loader\.mjs)$/.test(specifier);
 }
 
-const loaderPackages = [
+/** The packages that are known to do nothing but load modules. */
+export const loaderPackages: readonly string[] = [
   '@babel/register',
   '@oxc-node/core',
   '@swc-node/register',

@@ -17,6 +17,7 @@ export const isTrial: boolean = workerData === trialMark;
 interface Trial {
   readonly inheritance: Inheritance;
   readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -37,16 +38,17 @@ export async function canImport(
 
 /**
  * Runs `body`, the source of an async function's body, in a new thread, and resolves to its result.
- * Rejects if it throws, exits or times out. The thread is always terminated afterwards.
+ * Rejects if it throws, exits, times out or is aborted. The thread is always terminated afterwards.
  */
-export async function runTrial(body: string, { inheritance, timeoutMs }: Trial): Promise<unknown> {
+export async function runTrial(body: string, trial: Trial): Promise<unknown> {
+  const { inheritance, timeoutMs, signal } = trial;
   const source = `const result = await (async () => {${body}})();
     (await import('node:worker_threads')).parentPort.postMessage(['${trialMark}', result]);`;
   const entry = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
   const thread = newThread(entry, { ...inheritance, workerData: trialMark });
   const late = (): Error =>
     new Error(`Loading the module in a worker thread took longer than ${timeoutMs} ms.`);
-  using deadline = new CallDeadline({ clock: systemClock, signals: [], timeoutMs, late });
+  using deadline = new CallDeadline({ clock: systemClock, signals: [signal], timeoutMs, late });
   const result = new Promise((resolve, reject) => {
     thread.on('error', reject).on('exit', (code) => {
       reject(new Error(`The worker thread that was loading the module exited with code ${code}.`));

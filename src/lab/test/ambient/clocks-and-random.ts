@@ -6,6 +6,7 @@
  */
 import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
+import { runInThisContext } from 'node:vm';
 import { mainProcess } from '../../../base/time/clock.js';
 import type { SimulationContext } from './context.js';
 import type { ProxyTarget } from './global-proxies.js';
@@ -13,6 +14,12 @@ import { cryptoFunctions } from './random-bytes.js';
 
 /** The `process` objects to patch. There can be two, because Jest gives each test file a copy. */
 export const processes: readonly NodeJS.Process[] = [...new Set([process, mainProcess])];
+
+/**
+ * The global object of the main realm. Jest runs a test file in another realm, with its own `Date`
+ * and `Math`, but a custom state machine's module is loaded in this one.
+ */
+const mainRealm: typeof globalThis = runInThisContext('globalThis');
 
 /** The original `Date` class, which a module may have saved before a test faked it. */
 const originalDate = Date;
@@ -23,6 +30,7 @@ const date: Pick<ProxyTarget, 'call' | 'construct'> = {
 };
 
 const nowMs = (simulationContext: SimulationContext): number => simulationContext.nowMs();
+const random = (simulationContext: SimulationContext): number => simulationContext.random();
 
 /**
  * The `Date` constructor. It is proxied only during a simulation, because a module may compare an
@@ -30,6 +38,7 @@ const nowMs = (simulationContext: SimulationContext): number => simulationContex
  */
 export const dateClass: readonly ProxyTarget[] = [
   { owner: () => globalThis, name: 'Date', ...date },
+  { owner: () => mainRealm, name: 'Date', ...date },
   { owner: () => originalDate.prototype, name: 'constructor', ...date },
 ];
 
@@ -37,9 +46,11 @@ export const dateClass: readonly ProxyTarget[] = [
 export const clockAndRandomFunctions: readonly ProxyTarget[] = [
   { owner: () => Date, name: 'now', call: dateMs },
   { owner: () => originalDate, name: 'now', call: dateMs },
+  { owner: () => mainRealm.Date, name: 'now', call: dateMs },
   { owner: () => globalThis.performance, name: 'now', call: nowMs },
   { owner: () => mainPerformance, name: 'now', call: nowMs },
-  { owner: () => Math, name: 'random', call: (simulationContext) => simulationContext.random() },
+  { owner: () => Math, name: 'random', call: random },
+  { owner: () => mainRealm.Math, name: 'random', call: random },
   { owner: () => crypto, name: 'randomUUID', call: uuid },
   { owner: () => crypto.webcrypto, name: 'randomUUID', call: uuid },
   ...cryptoFunctions,

@@ -13,6 +13,7 @@ import { currentStack, framesText, type UserStack } from '../calls/call-site.js'
 import type { Input } from './environment.js';
 import type { InstanceFactory } from './instance.js';
 import { Replay, type Script } from './replay.js';
+import type { ThreadInput } from './thread-inputs.js';
 import { type Diagnosis, plainReplay, type Trial } from './trials.js';
 
 export interface FailedTrial {
@@ -109,7 +110,42 @@ async function rerunTrial(
   }
 }
 
-function diagnosisOf({ input, caller, frames }: Use): Diagnosis {
+/** For each input: what the state machine depends on, what a line does with it, and the remedy. */
+const inputTexts: Readonly<Record<ThreadInput, readonly [string, string, string]>> = {
+  clock: [
+    'the local clock',
+    'The clock is read',
+    'Use context.nowMs in apply() instead. It gives the same value on every node.',
+  ],
+  random: [
+    'random numbers',
+    'The random number is generated',
+    'Use context.random() in apply() instead. It gives the same value on every node.',
+  ],
+  process: [
+    'the process id or host name',
+    'The value is read',
+    'Pass the value in a command instead.',
+  ],
+  locale: [
+    'the default locale',
+    'The default locale is used',
+    "Pass a locale explicitly, as in toLocaleString('en-US') or a.localeCompare(b, 'en-US').",
+  ],
+  zone: [
+    'the local time zone',
+    'The time zone is used',
+    "Use UTC, as in getUTCHours(), Date.UTC() or a timestamp that ends in 'Z', or pass a timeZone option.",
+  ],
+};
+
+/** Explains a use of an input that changes the state. Without a `caller`, it is top-level code. */
+export function diagnosisOf(use: {
+  readonly input: Input | ThreadInput;
+  readonly caller: MachineFunction | undefined;
+  readonly frames: readonly string[];
+}): Diagnosis {
+  const { input, caller, frames } = use;
   if (input === 'timer') {
     return {
       mistake: `${caller}() starts a timer that changes the state`,
@@ -117,13 +153,7 @@ function diagnosisOf({ input, caller, frames }: Use): Diagnosis {
       advice: 'Store a deadline instead, and compare it with context.nowMs in a later command.',
     };
   }
-  const [action, replacement] =
-    input === 'clock'
-      ? ['The clock is read', 'context.nowMs']
-      : ['The random number is generated', 'context.random()'];
-  return {
-    mistake: `${caller}() depends on ${input === 'clock' ? 'the local clock' : 'random numbers'}`,
-    location: framesText(action, frames),
-    advice: `Use ${replacement} in apply() instead. It gives the same value on every node.`,
-  };
+  const [source, action, advice] = inputTexts[input];
+  const user = caller ? `${caller}()` : 'a value that is computed when the module loads';
+  return { mistake: `${user} depends on ${source}`, location: framesText(action, frames), advice };
 }

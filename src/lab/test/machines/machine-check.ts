@@ -4,7 +4,8 @@
  *
  * `check` turns the seed's recorded commands into a script (`script.ts`) and runs a series of
  * trials (`trials.ts`). Each trial replays the script on two instances that must behave alike. If
- * one fails, `blame.ts` looks for the responsible line.
+ * one fails, `blame.ts` looks for the responsible line. `fresh-module.ts` adds the checks that need
+ * a newly loaded module.
  *
  * One `MachineCheck` serves all seeds of a `simulate` call. It keeps a cost budget, and skips seeds
  * that add nothing new.
@@ -18,7 +19,7 @@ import type { Machine } from '../../../protocol/custom-machine.js';
 import { originText } from '../simulation-error.js';
 import { blame } from './blame.js';
 import type { Input } from './environment.js';
-import { sharingInFreshModule } from './fresh-module.js';
+import { checkFreshModule, type Finding } from './fresh-module.js';
 import type { MachineHistory } from './history.js';
 import { Instance, type InstanceFactory } from './instance.js';
 import { applyText, Replay, type Script } from './replay.js';
@@ -39,8 +40,8 @@ import {
  */
 const budget = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
 
-/** The number of seeds in one `simulate` call that may load the module in a worker thread. */
-const freshModules = 4;
+/** How many seeds may load the module in worker threads: a few at first, and then one in 25. */
+const freshModules = { first: 4, seed: 1 / 25 } as const;
 
 /**
  * By module URL: the snapshot of the first new instance in this process. Restoring it resets any
@@ -69,9 +70,10 @@ export class MachineCheck {
   #costMax: number = budget.first;
   /** The kinds of command and query that a worker thread has tried (see `tryFreshModule`). */
   readonly #freshKinds = new Set<string>();
-  #freshLeft = freshModules;
-  /** The evidence of shared state that a worker thread found. It applies to every later run too. */
-  #sharing: string | undefined;
+  #freshLeft: number = freshModules.first;
+  /** What the worker threads found. It applies to every later run too. */
+  #finding: Finding | undefined;
+  readonly #signal: AbortSignal | undefined;
   /** The estimated peak size of the state in the latest check, or 0 before the first one. */
   #stateBytes = 0;
   #hasFailed = false;
@@ -82,7 +84,11 @@ export class MachineCheck {
   readonly #warnedRemedies = new Set<string>();
 
   /** `name` is `''` for the unnamed state machine, and `url` identifies its module. */
-  constructor(name: string, url: string, make: () => Machine) {
+  constructor(
+    { name, url, signal }: { name: string; url: string; signal: AbortSignal | undefined },
+    make: () => Machine,
+  ) {
+    this.#signal = signal;
     this.#title = name === '' ? 'The state machine' : `The state machine ${describe(name)}`;
     this.url = url;
     this.#make = make;
@@ -118,23 +124,18 @@ export class MachineCheck {
   }
 
   /**
-   * Looks for shared state by loading the module in a worker thread (`fresh-module.ts`), but only
-   * if the seed has a new kind of command or query. Called before `check`, which reports the
-   * finding.
+   * Checks the module in worker threads (`fresh-module.ts`), but only if the seed has a new kind of
+   * command or query. Called before `check`, which reports the finding.
    */
   async tryFreshModule(history: MachineHistory, prng: Prng): Promise<void> {
-    if (this.#freshLeft === 0 || this.#hasFailed || history.commands.length === 0) return;
+    this.#freshLeft += freshModules.seed;
+    if (this.#freshLeft < 1 || this.#hasFailed || history.commands.length === 0) return;
     const known = this.#freshKinds.size;
     for (const kind of kindsOf(history)) this.#freshKinds.add(kind);
     if (this.#freshKinds.size === known) return;
     this.#freshLeft -= 1;
-    try {
-      this.#sharing = await sharingInFreshModule(this.url, scriptOf(history, 1, prng));
-    } catch {
-      // Give up, because the next worker would fail too, perhaps only after its timeout.
-      this.#freshLeft = 0;
-    }
-    this.#hasFailed = this.#sharing !== undefined;
+    this.#finding = await checkFreshModule(this.url, scriptOf(history, 1, prng), this.#signal);
+    this.#hasFailed = this.#finding !== undefined;
   }
 
   /**
@@ -249,9 +250,10 @@ export class MachineCheck {
         'Preserve the order or sort the data',
       );
     }
-    if (this.#sharing !== undefined)
-      return this.#error(sharedState, `${replayNote}\n${this.#sharing}`);
-    if (divergence === undefined) return undefined;
+    const finding = this.#finding;
+    if (finding !== undefined && 'diagnosis' in finding)
+      return this.#error(finding.diagnosis, `${replayNote}\n${finding.evidence}`);
+    if (divergence === undefined) return finding && this.#uncheckedError(finding.obstacle);
     const { command, text } = divergence;
     const place = command
       ? `The last command was ${applyText(command)}`
@@ -274,6 +276,14 @@ export class MachineCheck {
   #error({ mistake, location = '', advice }: Diagnosis, evidence: string): RaftError {
     const text = `${this.#title} has a bug: ${mistake}.\n${evidence}${location}\n${advice}`;
     return new RaftError('RAFT_BROKEN_INVARIANT', text.replaceAll('\n', '\n  '));
+  }
+
+  #uncheckedError(obstacle: string): RaftError {
+    const text =
+      `${this.#title} cannot be checked for determinism, because it fails in a new worker thread: ` +
+      `${obstacle}\n  Like a real node, that thread loads ${this.url} without your test's globals, ` +
+      "mocks and test runner's transforms. Let the module import everything that it needs.";
+    return new RaftError('RAFT_MACHINE_FAILED', text);
   }
 
   #warn(finding: string, remedy: string): void {

@@ -39,7 +39,7 @@ export async function withMachineChecks<T>(
     for (const [name, url] of urls) {
       const loading = loadMachineFactory(url);
       const make = await (signal ? untilAborted(loading, signal) : loading);
-      const check = new MachineCheck(name, url, make);
+      const check = new MachineCheck({ name, url, signal }, make);
       // Create one instance now, so that a broken module is not reported as the failure of a seed.
       check.make();
       checks.set(name, check);

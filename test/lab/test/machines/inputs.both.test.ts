@@ -248,7 +248,9 @@ test('a time that apply stores for queries must be in the snapshot @slow', async
 
 test('a metric that steps through time need not cover decades @slow', async (t) => {
   const step = 'for (let days = 0; end < Date.now(); end += 864e5) if (++days > 5 * 365) throw 0;';
-  const { options } = seatsWith(t, { create: "let end = Date.parse('2027-01-01');", apply: step });
+  // The module's instances share the metric, which starts at its first use.
+  const create = 'let end = (log.startMs ??= Date.now());';
+  const { options } = seatsWith(t, { create, apply: step });
 
   await t.notThrowsAsync(simulate({ ...options, seeds: 2 }, reserve));
 });

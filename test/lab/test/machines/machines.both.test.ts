@@ -1,7 +1,6 @@
 /** `simulate` names the mistakes of custom machines, and accuses no correct one. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { threadId } from 'node:worker_threads';
 import { type Sim, simulate } from '../../../../src/lab/test/index.js';
 import { seedsOf } from '../../../support/seeds.js';
 import { sized, test, times } from '../../../support/soak.js';
@@ -124,7 +123,7 @@ function machineWith(head: string, query: string): URL {
   return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
 }
 
-/** Each seed has a new kind of command. A second thread for a seed confirms a difference. */
+/** Each seed has a new kind of command. A check takes two threads, and a third for a suspicion. */
 async function threadsFor(stateMachine: URL, seeds: number): Promise<number> {
   let threads = 0;
   const count = () => (threads += 1);
@@ -139,15 +138,8 @@ async function threadsFor(stateMachine: URL, seeds: number): Promise<number> {
 test.serial('a query that tosses a coin is not suspected of shared state @slow', async (t) => {
   const head = `import { randomBytes, randomInt } from 'node:crypto'; const { random } = Math`;
   for (const toss of ['random() < 0.5', 'randomInt(2)', 'randomBytes(1)[0] % 2']) {
-    t.is(await threadsFor(machineWith(head, `() => ${toss}`), 1), 1, toss);
+    t.is(await threadsFor(machineWith(head, `() => ${toss}`), 1), 2, toss);
   }
-});
-
-test.serial('a module that no thread can load is tried once @slow', async (t) => {
-  const head = `import { threadId } from 'node:worker_threads';
-    if (threadId !== ${threadId}) throw new Error('not here')`;
-
-  t.is(await threadsFor(machineWith(head, '() => 0'), 3), 1);
 });
 
 test('nodes that have restored a snapshot are still compared @slow', async (t) => {
