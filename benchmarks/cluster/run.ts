@@ -12,6 +12,7 @@
 
 import { setMaxListeners } from 'node:events';
 import type { Store } from '../../src/api/store.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { untilAborted } from '../../src/base/time/call-deadline.js';
 import { clientOnThisThread } from '../../src/lab/load/clients.js';
 import { type LoadReport, writeKeys } from '../../src/lab/load/load.js';
@@ -113,7 +114,7 @@ export async function runPoint(
     await writeKeys({ ...all, store: cluster.client, loadId });
     if (solo) await writeKeys({ ...all, store: solo.client });
   }
-  if (leader !== undefined) await cluster.transferLeadership(leader, { signal, timeoutMs });
+  if (leader !== undefined) await makeLeader(testbed, leader, timeoutMs);
   const before = await cluster.metrics();
   // Stop waiting as soon as Ctrl-C is pressed. Under a fault, the load's last calls may otherwise
   // block until they time out.
@@ -247,6 +248,18 @@ async function assertNoLostWrites(
   throw new Error(
     `The baseline (the store without consensus) returned wrong values at ${samples.join(', ')}.`,
   );
+}
+
+/** Transfers leadership to a node, and tries again if a slow or lossy link defeats the transfer. */
+async function makeLeader(testbed: Testbed, to: string, timeoutMs: number): Promise<void> {
+  const { cluster, clock, signal } = testbed;
+  for (const endMs = clock.nowMs() + timeoutMs; ; ) {
+    try {
+      return await cluster.transferLeadership(to, { signal, timeoutMs });
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_TIMEOUT') || clock.nowMs() >= endMs) throw error;
+    }
+  }
 }
 
 export function baselineOf(measured: WindowsSummary, without: Omit<Baseline, 'ratio'>): Baseline {

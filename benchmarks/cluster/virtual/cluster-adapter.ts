@@ -52,15 +52,11 @@ export function adaptCluster(world: BenchWorld, clock: Clock): TestedCluster {
       for (const id of ids) world.slots.withId(id)?.crash(options);
     },
     transferLeadership: async (to, options) => {
-      let retryAtMs = 0;
-      const request = (): boolean => {
-        if (leaderId() === to || options?.signal?.aborted) return true;
-        if (leaderId() === undefined || clock.nowMs() < retryAtMs) return false;
-        retryAtMs = clock.nowMs() + 2 * electionTicksMax * tickMs;
-        leaderOf(nodes)?.notify(({ raft }) => raft.transferLeadership(to));
-        return false;
-      };
-      await waitFor(`${to} to become the leader`, request, options?.timeoutMs);
+      if ((await waitFor('a leader', leaderId, options?.timeoutMs)) === to) return;
+      leaderOf(nodes)?.notify(({ raft }) => raft.transferLeadership(to));
+      // Like a live cluster, make one attempt: a timeout to hand over, and one for the election.
+      const isOver = (): boolean => leaderId() === to || options?.signal?.aborted === true;
+      await waitFor(`${to} to become the leader`, isOver, 2 * electionTicksMax * tickMs);
     },
     waitForLeader: (options) => waitFor('a leader', leaderId, options?.timeoutMs),
     waitForConverged: async ({ timeoutMs }) => {
