@@ -8,18 +8,21 @@
  *
  * A simulation flows through these parts:
  *
- * 1. `simulate.ts` loops over the seeds, and shrinks and reports the first one that fails.
+ * 1. `simulate.ts` surveys the test's calls and loops over the seeds. `explain.ts` shrinks and
+ *    reports the first one that fails.
  * 2. `seed.ts` runs one seed on a fresh `TestBed`, which holds the simulated cluster.
  * 3. The test gets a `Sim` (`sim.ts`). Each name that it passes to `sim.run` is a named client,
  *    which represents one application process and is modelled by a `SimThread`.
  * 4. `ambient/` redirects the application's timers, clocks and random numbers to the simulation.
- * 5. `calls/` intercepts the application's store calls, and `faults/` injects random and manual
- *    faults.
+ * 5. `calls/` intercepts the application's store calls, `faults/` aims faults at them, and
+ *    `order.ts` varies their order.
  * 6. `machines/` checks the user's custom state machines for nondeterminism.
  */
 import '../../base/runtime/disposal.js';
 
+export type { CoveredCall, SimulationCoverage } from './coverage.js';
 export type { FaultName } from './faults/names.js';
+export type { CallOutcome } from './faults/variants.js';
 export type { SimulateOptions } from './options.js';
 export type { SimulatedTest } from './seed.js';
 export type { ClientFault, ClientFaultOptions, Sim } from './sim.js';

@@ -42,16 +42,20 @@ export interface SimulateOptions {
    */
   readonly seed?: number;
   /**
-   * The kinds of fault to inject at random. Default: `all`.
-   *
-   * `all` never includes `client-crash`.
+   * The kinds of fault to inject at random. Default: `default`, which is every kind except
+   * `client-crash`. `all` includes that too. If faults are enabled and none ever reaches a store
+   * call, `simulate` rejects.
    *
    * A balsa store can be backed by an etcd server, and four faults imitate such a store:
-   * `slow-call`, `connection-loss`, `clock-skew` and `late-expiry`. `all` includes those four only
-   * if the code under test opens an `etcd://` address, or uses the `retry` or `exactlyOnce` option.
-   * Pass `['all', 'etcd']` to always include them.
+   * `slow-call`, `connection-loss`, `clock-skew` and `late-expiry`. `default` and `all` include
+   * those four only if the code under test opens an `etcd://` address, or uses the `retry` or
+   * `exactlyOnce` option. Pass `['default', 'etcd']` to always include them.
    */
-  readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
+  readonly faults?:
+    | 'default'
+    | 'all'
+    | 'none'
+    | readonly (FaultName | 'default' | 'all' | 'etcd')[];
   /**
    * The kinds of fault never to inject, even if `faults` includes them. A balsa store can be backed
    * by an etcd server, so `simulate` can also imitate faults that are specific to etcd. List
@@ -95,8 +99,8 @@ export interface SimulateOptions {
    */
   readonly stateMachine?: URL;
   /**
-   * Whether to rerun a failed test with fewer faults, to find those that cause the failure.
-   * Default: true.
+   * Whether to rerun a failed test with fewer faults and fewer switches between clients, to find
+   * those that cause the failure. Default: true.
    */
   readonly shrink?: boolean;
   /**
@@ -118,6 +122,11 @@ export interface SimulateOptions {
    */
   readonly page?: string;
   /**
+   * Whether to print the test's store calls, and the faults that reached each one, after the last
+   * seed has passed. The result of `simulate` always has this information. Default: false.
+   */
+  readonly printCoverage?: boolean;
+  /**
    * Aborts the simulation, even in the middle of a seed. `simulate` then rejects with the signal's
    * reason. If a seed had already failed, the process warning `BALSA_SEED_FAILED` names that seed.
    * Default: none.
@@ -128,7 +137,7 @@ export interface SimulateOptions {
 /** The validated options, with defaults filled in. */
 interface CheckedOptions
   extends Required<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
-    Required<Pick<SimulateOptions, 'shrink' | 'stepsMax'>>,
+    Required<Pick<SimulateOptions, 'shrink' | 'stepsMax' | 'printCoverage'>>,
     Required<Pick<SimulateOptions, 'retry' | 'exactlyOnce' | 'faultsExcept'>> {
   readonly seed: number | undefined;
   readonly checkRepeat: boolean | undefined;
@@ -165,17 +174,17 @@ function faultOption<Name extends string>(names: readonly Name[]): Option<Name> 
 }
 
 const faultList = listOf(
-  faultOption<FaultName | FaultGroup>(['all', 'etcd', ...faultNames]),
+  faultOption<FaultName | FaultGroup>(['default', 'all', 'etcd', ...faultNames]),
   'fault names',
 );
 
 const faults: Option<CheckedOptions['faults']> = {
-  expected: `'all', 'none', or a list of ${faultNames.join(', ')}, all, etcd`,
-  default: ['all'],
-  defaultInWords: 'all',
+  expected: `'default', 'all', 'none', or a list of ${faultNames.join(', ')}, default, all, etcd`,
+  default: ['default'],
+  defaultInWords: 'default',
   accept: (given, name) => {
     if (given === 'none') return [];
-    return faultList.accept(given === 'all' ? [given] : given, name);
+    return faultList.accept(given === 'default' || given === 'all' ? [given] : given, name);
   },
 };
 
@@ -195,6 +204,7 @@ export const simulateOptions: OptionTable<CheckedOptions> = {
   checkRepeat: { ...optional(flag(true)), defaultInWords: 'true unless a seed is set' },
   stepsMax: integer({ min: 1, default: 1_000_000 }),
   page: optional(text('a file path')),
+  printCoverage: flag(false),
   signal: optional(abortSignal),
 };
 
@@ -203,7 +213,9 @@ export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
   const settings = checkOptions(simulateOptions, options);
   const left = faultsNamedBy(settings.faultsExcept);
   const drawn = faultsNamedBy(settings.faults).filter((name) => !left.includes(name));
-  const requested = faultsNamedBy(settings.faults.filter((name) => name !== 'all'));
+  const requested = faultsNamedBy(
+    settings.faults.filter((name) => name !== 'default' && name !== 'all'),
+  );
   const seed = settings.seed ?? seedOfEnvironment();
   return {
     ...settings,

@@ -10,7 +10,6 @@ import { webPage } from '../check/page/web-page.js';
 import { loadEvents } from '../recording/events.js';
 import type { PageData } from '../recording/live.js';
 import type { Recording } from '../recording/recording.js';
-import { callText, endedCall } from './calls/call.js';
 import type { TestBed } from './test-bed.js';
 
 /** The longest run that gets a load chart. The chart of a longer run would be mostly empty. */
@@ -25,18 +24,12 @@ const callsMax = 10_000;
  * being recorded, and so has no `probe` that collects its events.
  */
 export function recordingOf(bed: TestBed, failure: string): Recording | undefined {
-  const { world, threads } = bed;
-  const { probe, seed, options } = world.setup;
+  const { probe, seed, options } = bed.world.setup;
   if (probe === undefined) return undefined;
   const at = bed.test.nowMs();
   const { minMs, maxMs } = options.latencyMs;
   probe.add({ at: 0, kind: 'pace', hopMs: (minMs + maxMs) / 2 });
-  const open = threads
-    .flatMap(({ calls, featureCalls }) => [...calls, ...featureCalls])
-    .map((call) =>
-      endedCall(call, { at, asked: callText(call), outcomeText: ': no answer', outcome: 'info' }),
-    );
-  const calls = [...bed.calls, ...open]
+  const calls = bed.callsSoFar
     .filter(({ isHidden }) => !isHidden)
     .map((call) => ({ ...call, kind: 'call', isListed: true }) as const);
   for (const call of calls.slice(-callsMax)) probe.add(call);

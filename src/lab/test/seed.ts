@@ -13,10 +13,12 @@ import { nextTurn, systemClock } from '../../base/time/clock.js';
 import type { Recording } from '../recording/recording.js';
 import { inside } from './ambient/ambient.js';
 import type { BegunCall, EndedCall } from './calls/call.js';
-import type { DrawnFault, FaultSource } from './faults/draw.js';
 import { noFaults } from './faults/fault-hooks.js';
 import { FaultLog } from './faults/fault-log.js';
-import { SeededFaults } from './faults/seeded-faults.js';
+import type { DrawnFault } from './faults/plan.js';
+import { type FaultSetup, SeededFaults } from './faults/seeded-faults.js';
+import { interleavingOf } from './interleaving.js';
+import type { Pace, Preemption } from './order.js';
 import { recordingOf } from './page.js';
 import { type Sim, simOf } from './sim.js';
 import {
@@ -27,7 +29,7 @@ import {
   originText,
 } from './simulation-error.js';
 import { isDeadlocked, realWorkOf, stuckError } from './stuck.js';
-import { type RecordingLevel, type SimulationSetup, TestBed } from './test-bed.js';
+import { type RunSetup, type SimulationSetup, TestBed } from './test-bed.js';
 
 /**
  * The test function that `simulate` runs once for each random seed. The test fails for that seed if
@@ -36,12 +38,7 @@ import { type RecordingLevel, type SimulationSetup, TestBed } from './test-bed.j
 export type SimulatedTest = (sim: Sim) => unknown;
 
 /** The inputs of one run. */
-export interface SeedPlan {
-  readonly seed: number;
-  readonly faults: FaultSource;
-  /** What to record for later inspection. Default: nothing. */
-  readonly keeps?: RecordingLevel | undefined;
-}
+export interface SeedPlan extends RunSetup, FaultSetup {}
 
 export interface SeedResult {
   /** Why the run failed, or `undefined` if it passed. */
@@ -51,6 +48,15 @@ export interface SeedResult {
   /** The random faults that were injected. `sentences` describes them. */
   readonly faults: readonly DrawnFault[];
   readonly sentences: readonly string[];
+  /** The timing of the run, and the preemptions that it led to. */
+  readonly pace: Pace;
+  readonly preemptions: readonly Preemption[];
+  /** The number of named clients. */
+  readonly clients: number;
+  /** Whether the application showed that it targets etcd. */
+  readonly isOnEtcd: boolean;
+  /** The calls and faults as lines of text, if the run failed and the plan sets `keeps`. */
+  readonly interleaving: readonly string[] | undefined;
   /** Descriptions of the real work, such as file reads, that the application started. */
   readonly outside: readonly string[];
   /** Additional lines for the error message, for example from features such as the queue. */
@@ -104,15 +110,17 @@ class SeedRun {
   readonly bed: TestBed;
   readonly #randomFaults: SeededFaults;
   readonly #manualFaults: FaultLog;
+  readonly #pace: Pace;
   #steps = 0;
   /** The steps that count towards `stepsMax`: those during which no random fault was active. */
   #ownSteps = 0;
   /** How the test function ended. `undefined` while it runs, or if the run was stopped. */
   #end: { readonly error: unknown } | 'passed' | undefined;
 
-  constructor(setup: SimulationSetup, { seed, faults, keeps }: SeedPlan) {
-    this.bed = new TestBed(setup, seed, keeps);
-    this.#randomFaults = new SeededFaults(this.bed, faults);
+  constructor(setup: SimulationSetup, plan: SeedPlan) {
+    this.bed = new TestBed(setup, plan);
+    this.#pace = plan.pace;
+    this.#randomFaults = new SeededFaults(this.bed, plan);
     this.bed.faults = this.#randomFaults;
     this.#manualFaults = new FaultLog(this.bed, 'by hand');
   }
@@ -134,11 +142,18 @@ class SeedRun {
     for (const { machines, world } of bed.stores.clusters) await machines.tryFreshModules(world);
     const { failure, notes } = await this.#withMachines(own);
     const call = this.#callOf(failure?.error);
+    const { faults } = this.#randomFaults.log;
+    const allFaults = [...faults, ...this.#manualFaults.faults];
     return {
       failure,
       call,
       faults: this.#randomFaults.begun,
-      sentences: this.#randomFaults.log.sentences,
+      sentences: faults.map(({ text }) => text),
+      pace: this.#pace,
+      preemptions: bed.turns.preemptions,
+      clients: bed.named.size,
+      isOnEtcd: bed.isOnEtcd,
+      interleaving: failure && bed.isTraced ? interleavingOf(bed.callsSoFar, allFaults) : undefined,
       outside,
       warnings: [...notes, ...bed.features.warnings],
       steps: this.#steps,

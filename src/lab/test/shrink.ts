@@ -1,44 +1,77 @@
 /**
- * Shrinks a failure that `simulate` found: reruns the failing seed with subsets of its random
- * faults until every remaining fault is needed to reproduce it. The error message then lists only
- * the faults that matter.
+ * Shrinks a failure that `simulate` found. It reruns the failing seed with subsets of its random
+ * faults until every remaining fault is needed, and then does the same with the preemptions that
+ * switch between clients (`order.ts`). The error message then shows only what matters.
  */
-import type { DrawnFault } from './faults/draw.js';
-import type { SeedResult } from './seed.js';
+import { listedFaults } from './faults/plan.js';
+import { listedPace, type Pace, paceOf } from './order.js';
+import type { SeedPlan, SeedResult } from './seed.js';
 
-/** Runs the same seed again with only these faults. */
-export type Rerun = (faults: readonly DrawnFault[]) => Promise<SeedResult>;
+/** The faults and the timing of one run. */
+export type Schedule = Pick<SeedPlan, 'faults' | 'pace'>;
 
 /** The step budget for all runs together, as a multiple of the limit for one seed. */
 const stepBudgetFactor = 2;
+/** The limit on the runs that look for fewer preemptions. A short run takes few steps. */
+const reorderingsMax = 100;
+/** The seeds whose orders are tried if the clients of the failing seed did not take turns. */
+const orderedSeeds = [1, 2, 3, 5, 6, 7];
 
-/** Resolves to the failing run with the fewest faults that was found within the step budget. */
-export async function shrinkFaults(
+/** Returns the schedule that repeats a run exactly. */
+export function scheduleOf({ faults, pace, preemptions }: SeedResult): Schedule {
+  return { faults: listedFaults(faults), pace: pace.preempts ? listedPace(preemptions) : pace };
+}
+
+/** Resolves to the simplest failing run that was found within the step budget. */
+export async function shrink(
   first: SeedResult,
-  rerun: Rerun,
+  rerun: (schedule: Schedule) => Promise<SeedResult>,
   stepsMax: number,
 ): Promise<SeedResult> {
-  if (first.faults.length === 0) return first;
   let stepsLeft = stepBudgetFactor * stepsMax - first.steps;
-  const runWith = async (faults: readonly DrawnFault[]): Promise<SeedResult> => {
-    const result = await rerun(faults);
+  let runsLeft = Number.POSITIVE_INFINITY;
+  let best = first;
+  /** Reruns the best run with a change, and keeps the result if it still fails in the same way. */
+  const tryWith = async (change: Partial<Schedule>, isAnyKind = false): Promise<boolean> => {
+    if (stepsLeft <= 0 || runsLeft <= 0) return false;
+    const result = await rerun({ ...scheduleOf(best), ...change });
     stepsLeft -= result.steps;
-    return result;
+    runsLeft -= 1;
+    const isKept = isAnyKind ? result.failure !== undefined : kindOf(result) === kindOf(best);
+    if (isKept) best = result;
+    return isKept;
   };
   // If the test fails without any faults, the user has to fix that failure first.
-  const plain = await runWith([]);
-  if (plain.failure !== undefined) return plain;
-  let best = first;
-  // A long run has many faults, so try removing halves, then quarters, and finally single faults.
-  for (let count = best.faults.length; count > 1; ) {
-    count = Math.ceil(count / 2);
-    for (let at = 0; at < best.faults.length && count < best.faults.length && stepsLeft > 0; ) {
-      const result = await runWith(best.faults.toSpliced(at, count));
-      if (kindOf(result) === kindOf(first)) [best, at] = [result, 0];
-      else at += count;
-    }
+  if (best.faults.length > 0 && !(await tryWith({ faults: listedFaults([]) }, true))) {
+    await minimize(
+      () => best.faults,
+      (faults) => tryWith({ faults: listedFaults(faults) }),
+    );
   }
+  runsLeft = reorderingsMax;
+  const paces: Pace[] = best.pace.preempts ? [] : orderedSeeds.map(paceOf);
+  if (best.clients < 2 || (best.pace.preempts && best.preemptions.length === 0)) return best;
+  for (const pace of [listedPace([]), ...paces]) if (await tryWith({ pace })) break;
+  await minimize(
+    () => best.preemptions,
+    (preemptions) => tryWith({ pace: listedPace(preemptions) }),
+  );
   return best;
+}
+
+/**
+ * Removes items from a list for as long as `isEnough` accepts the rest, which then becomes the
+ * list. A long run has many items, so it tries halves, then quarters, and finally single items.
+ */
+async function minimize<T>(
+  list: () => readonly T[],
+  isEnough: (rest: readonly T[]) => Promise<boolean>,
+): Promise<void> {
+  for (let count = list().length; count > 1; ) {
+    count = Math.ceil(count / 2);
+    for (let at = 0; at < list().length && count < list().length; )
+      at = (await isEnough(list().toSpliced(at, count))) ? 0 : at + count;
+  }
 }
 
 /**

@@ -153,7 +153,10 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
     run: runEntry,
     cutOff: lasting((thread, forMs) => faults.cutOff(thread, forMs)),
     pause: lasting((thread, forMs) => faults.pause(thread, forMs)),
-    loseReply: (name) => faults.loseReply(threadOf(name)),
+    loseReply: (name) => {
+      const thread = threadOf(name);
+      thread.beforeWrite.push(() => faults.loseReply(thread));
+    },
     endLeases: (name) => faults.endLeases(threadOf(name)),
     crash: (name) => faults.crash(threadOf(name)),
     skewClock: (name, byMs) => faults.skewClock(threadOf(name), checkOption(skew, 'byMs', byMs)),

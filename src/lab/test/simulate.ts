@@ -2,11 +2,11 @@
  * `simulate`, balsa's deterministic simulation tester for application code. It runs a test function
  * on a simulated cluster once per random seed, under virtual time and with random faults.
  *
- * This file contains the loop over the seeds. By default it runs the first seed twice to check that
- * the test is deterministic. When a seed fails, it shrinks the faults to those that matter,
- * optionally writes a replay page, and throws an error that explains how to reproduce the failure.
+ * This file contains the loop over the seeds. It first runs the test without faults, to survey the
+ * calls at which the seeds then aim their faults (`faults/plan.ts`). By default it runs the first
+ * seed twice to check that the test is deterministic. At the end it checks that the passing seeds
+ * mean something: that faults reached the calls, and that the expected situations occurred.
  */
-import { isRaftError } from '../../base/errors.js';
 import { counted } from '../../base/format/figures.js';
 import { callback, checkOption, optionError } from '../../base/options/options.js';
 import { assertNodeJs } from '../../base/runtime/engine.js';
@@ -14,21 +14,17 @@ import { mainProcess } from '../../base/time/clock.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
 import { assertTimersAreVirtual } from './ambient/self-check.js';
-import { differenceOf, importOrderHint, pendingTimerHint } from './difference.js';
-import { drawnFaults, listedFaults } from './faults/draw.js';
+import { Coverage, coverageText, type SimulationCoverage } from './coverage.js';
+import { differenceOf } from './difference.js';
+import { explain } from './explain.js';
 import type { FaultName } from './faults/names.js';
+import { FaultPlan, listedFaults } from './faults/plan.js';
+import { Survey } from './faults/survey.js';
 import { withMachineChecks } from './machines/machine-set.js';
 import { type SimulateOptions, settingsOf } from './options.js';
-import { writePage } from './page.js';
+import { paceOf } from './order.js';
 import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
-import { shrinkFaults } from './shrink.js';
-import {
-  errorWithoutFaults,
-  failureText,
-  isAvaFailure,
-  type SimulationError,
-  simulationError,
-} from './simulation-error.js';
+import { errorWithoutFaults } from './simulation-error.js';
 import type { SimulationSetup } from './test-bed.js';
 
 /** The result of `simulate` when every seed has passed. */
@@ -37,6 +33,8 @@ export interface SimulationReport {
   readonly seeds: number;
   /** The number of times that each kind of random fault was injected, across all seeds. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
+  /** The store calls that the test made, and the outcomes that the faults gave each of them. */
+  readonly coverage: SimulationCoverage;
   /**
    * The number of test runs in which each named condition was true. A test reports a condition by
    * calling `sim.sometimes()`, and the keys here are the names that it passed. Absent if the test
@@ -49,7 +47,8 @@ export interface SimulationReport {
  * Tests your code on a simulated cluster, under virtual time and with random faults.
  *
  * `test` runs once for each random seed, each time on a new, empty cluster of real nodes and
- * clients. The seed determines the faults and the order of messages, so failures are reproducible.
+ * clients. The seed determines the faults and the order of calls, so failures are reproducible.
+ * Before the seeds, `test` runs once without faults, which shows where to aim them.
  *
  * Resolves to a summary if every seed passes. Rejects with a `SimulationError`
  * (`RAFT_SIMULATION_FAILED`) for the first seed that fails, with `RAFT_INVALID_OPTION` for an
@@ -88,7 +87,7 @@ export function simulate(
  * nodes and clients from seed to seed.
  */
 export async function simulateWith(
-  internals: Pick<SimulationSetup, 'boundsOf' | 'sizes'>,
+  internals: Pick<SimulationSetup, 'boundsOf' | 'sizes' | 'seedList'>,
   first: SimulateOptions | SimulatedTest,
   second?: SimulatedTest,
 ): Promise<SimulationReport> {
@@ -108,35 +107,61 @@ export async function simulateWith(
 }
 
 async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<SimulationReport> {
-  const { seed: only, size } = setup;
-  const [first, seeds] = only === undefined ? [1, setup.seeds] : [only, 1];
+  const { seed: only, seedList = only === undefined ? undefined : [only] } = setup;
+  const seeds = seedList?.length ?? setup.seeds;
+  const coverage = new Coverage();
+  const { plan, surveyed } = await planFaults(setup, test, coverage);
+  const checkSurvey = async (): Promise<void> => {
+    if (surveyed?.failure === undefined) return;
+    throw await explain(setup, test, { seed: 1, result: surveyed, hasLeftTimers: false });
+  };
+  // If the user has asked for another seed, the failure of that seed takes precedence.
+  if ((seedList?.[0] ?? 1) === 1) await checkSurvey();
   const faults: Partial<Record<FaultName, number>> = {};
   const sometimes = new Map<string, number>();
-  let hasLeftTimers = false;
-  for (let seed = first; seed < first + seeds; seed += 1) {
-    const isRepeated = seed === first && setup.checkRepeat;
-    const keeps = isRepeated ? 'calls' : undefined;
-    const run = (): Promise<SeedResult> =>
-      runSeed(setup, test, { seed, faults: drawnFaults(seed, setup.faults, size), keeps });
-    const result = await run();
-    if (result.failure !== undefined) {
-      const error = await explain(setup, test, { seed, hasLeftTimers }, result).catch((reason) => {
-        warnOfFailure(seed, result);
-        throw reason;
-      });
-      throw error;
-    }
+  let hasLeftTimers = Boolean(surveyed?.timersLeft);
+  for (let at = 0; at < seeds; at += 1) {
+    const seed = seedList?.[at] ?? at + 1;
+    const isRepeated = at === 0 && setup.checkRepeat;
+    // A single seed is recorded at once, so that a debugger need not go through a second run.
+    const keeps = isRepeated || only !== undefined ? 'calls' : undefined;
+    const run = (counts?: Coverage): Promise<SeedResult> => {
+      const schedule = { faults: plan.sourceOf(seed), pace: paceOf(seed) };
+      return runSeed(setup, test, { seed, ...schedule, keeps, coverage: counts });
+    };
+    const result = await run(coverage);
+    if (result.failure !== undefined)
+      throw await explain(setup, test, { seed, result, hasLeftTimers });
     if (isRepeated) compareRuns(seed, result, await run());
     hasLeftTimers ||= result.timersLeft > 0;
-    for (const { name } of result.faults) faults[name] = (faults[name] ?? 0) + 1;
-    for (const [name, isMet] of result.sometimes) {
+    for (const { variant } of result.faults) faults[variant.name] = (faults[variant.name] ?? 0) + 1;
+    // The survey belongs to seed 1. It may be the only run in which nothing goes wrong.
+    const met = new Map(seed === 1 ? surveyed?.sometimes : []);
+    for (const [name, isMet] of result.sometimes) met.set(name, isMet || Boolean(met.get(name)));
+    for (const [name, isMet] of met)
       sometimes.set(name, (sometimes.get(name) ?? 0) + Number(isMet));
-    }
   }
-  if (sometimes.size === 0) return { seeds, faults };
-  // A single seed that is being reproduced does not have to meet the conditions.
-  if (only === undefined) assertMet(sometimes, seeds);
-  return { seeds, faults, sometimes: Object.fromEntries(sometimes) };
+  await checkSurvey();
+  const report = { seeds, faults, coverage: coverage.summary };
+  // Chosen seeds do not have to meet the conditions, and may miss the call that they aim at.
+  if (seedList === undefined) assertMet(sometimes, seeds);
+  if (seedList === undefined || plan.isEmpty) assertReached(setup, report);
+  if (setup.printCoverage) console.log(coverageText(report.coverage, seeds));
+  return sometimes.size === 0 ? report : { ...report, sometimes: Object.fromEntries(sometimes) };
+}
+
+/** Runs seed 1 without faults, and plans the faults of all seeds from the calls that it makes. */
+async function planFaults(
+  setup: SimulationSetup,
+  test: SimulatedTest,
+  coverage: Coverage,
+): Promise<{ plan: FaultPlan; surveyed?: SeedResult }> {
+  const survey = new Survey();
+  if (setup.faults.length === 0) return { plan: new FaultPlan(survey, setup) };
+  const schedule = { seed: 1, faults: listedFaults([]), pace: paceOf(1) };
+  const result = await runSeed(setup, test, { ...schedule, survey, coverage });
+  survey.isOnEtcd = result.isOnEtcd;
+  return { plan: new FaultPlan(survey, setup), surveyed: result };
 }
 
 /**
@@ -152,16 +177,6 @@ function compareRuns(seed: number, first: SeedResult, second: SeedResult): void 
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_DIFFERS' });
 }
 
-/**
- * Reports a failed seed as a warning, so that it is not lost when the signal aborts the shrinking.
- */
-function warnOfFailure(seed: number, { failure, call }: SeedResult): void {
-  const text =
-    'simulate() was aborted before it could report that seed ' +
-    `${seed} failed: ${failureText(failure?.error, call)}`;
-  mainProcess.emitWarning(text, { code: 'BALSA_SEED_FAILED' });
-}
-
 function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void {
   const missed = [...sometimes].filter(([, count]) => count === 0).map(([name]) => `'${name}'`);
   if (missed.length === 0) return;
@@ -172,61 +187,20 @@ function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void 
   throw errorWithoutFaults(text, seeds);
 }
 
-/**
- * Shrinks a failed seed, writes the replay page if requested, and builds the error. The error
- * describes the last run of the test, provided that this run failed too.
- */
-async function explain(
-  setup: SimulationSetup,
-  test: SimulatedTest,
-  { seed, hasLeftTimers }: { readonly seed: number; readonly hasLeftTimers: boolean },
-  first: SeedResult,
-): Promise<SimulationError> {
-  let last = first;
-  const rerun = async (faults: SeedResult['faults'], isRecorded = false): Promise<SeedResult> => {
-    const keeps = isRecorded ? 'recording' : undefined;
-    last = await runSeed(setup, test, { seed, faults: listedFaults(faults), keeps });
-    return last;
-  };
-  const { shrink, checkRepeat, stepsMax, page: file } = setup;
-  const smallest = shrink ? await shrinkFaults(first, rerun, stepsMax) : first;
-  if (last !== smallest || file !== undefined || (shrink && checkRepeat)) {
-    await rerun(smallest.faults, file !== undefined);
-  }
-  const notes = notesOnRerun(smallest, last);
-  let page: string | undefined;
-  try {
-    if (file && last.failure && last.recording) page = writePage(file, last.recording);
-  } catch (error) {
-    notes.push(`The replay page could not be written: ${(error as Error).message}`);
-  }
-  const reported = last.failure === undefined ? smallest : last;
-  const { failure, call, sentences, outside } = reported;
-  notes.push(...reported.warnings);
-  const isStuck = isRaftError(failure?.error, 'RAFT_SIMULATION_STUCK');
-  if (outside.length > 0 && !isStuck) {
-    notes.push(
-      `The test also started real work, which virtual time does not wait for: ${outside.join(', ')}.`,
-    );
-  }
-  if (isStuck && hasLeftTimers && sentences.length === 0) notes.push(pendingTimerHint);
-  const cause = failure?.error;
-  const error = simulationError({ seed, cause, faults: sentences, page, notes }, call);
-  // After one of its own assertions fails, ava shows no other error, so print the message.
-  if ([first.failure?.error, cause].some(isAvaFailure)) console.error(error.message);
-  return error;
-}
-
-/**
- * Returns lines for the error message if a rerun did not reproduce a failure. Both runs had the
- * same faults, and `first` failed.
- */
-function notesOnRerun(first: SeedResult, second: SeedResult): string[] {
-  if (second.failure !== undefined && second.endMs === first.endMs) return [];
-  const how = second.failure === undefined ? 'passed' : 'failed at a different time';
-  return [
-    `The test ${how} when it was rerun with the same seed and faults, so it is not ` +
-      'deterministic. It may depend on a variable that an earlier run changed.',
-    importOrderHint,
-  ];
+/** Throws if faults were enabled and none of them reached a store call, because nothing was tested. */
+function assertReached({ faults: enabled }: SimulationSetup, report: SimulationReport): void {
+  const { calls, unreached } = report.coverage;
+  if (enabled.length === 0 || unreached.length < calls.length) return;
+  // These two faults change a clock or all TTLs, and are not aimed at a call.
+  const isUnaimed = enabled.every((name) => name === 'clock-skew' || name === 'late-expiry');
+  if (isUnaimed && Object.keys(report.faults).length > 0) return;
+  const why =
+    calls.length === 0
+      ? 'The test made no store call. Run your code with sim.run() and await it'
+      : "The enabled faults do not apply to the test's calls. Client faults need sim.run(), and " +
+        "'lost-reply' needs a write. Enable more faults or run more seeds";
+  const text =
+    `No random fault reached a store call in ${counted(report.seeds, 'seed')}, so the test proves ` +
+    `nothing about faults. ${why}, or pass faults: 'none' if the test needs no random faults.`;
+  throw errorWithoutFaults(text, report.seeds);
 }

@@ -1,6 +1,6 @@
 /**
  * Builds the `RAFT_SIMULATION_FAILED` error with which `simulate` rejects. Its message names the
- * failed seed, what the test threw and where, the injected faults, and how to reproduce the run.
+ * failed seed, what the test threw and where, the calls and faults that led there, and how to reproduce the run.
  *
  * Test runners differ in which parts of an error they show, so this file also contains workarounds
  * for ava and Vitest.
@@ -27,6 +27,11 @@ export interface SeedFailure {
    * pass `shrink: false`.
    */
   readonly faults: readonly string[];
+  /**
+   * The interleaving that the message shows: one line for each store call, with its client, result
+   * and source line, and one for each fault. A long run is cut down to about 30 calls.
+   */
+  readonly calls: readonly string[];
   /**
    * The absolute path of the HTML page that replays the failed run. The value is `undefined` if no
    * page was written. To get a page, pass the `page` option to `simulate`.
@@ -85,15 +90,12 @@ export function originText(thrown: unknown): string {
  * any.
  */
 export function simulationError(failure: SeedFailure, call?: BegunCall): SimulationError {
-  const { seed, cause, faults, page, notes } = failure;
+  const { seed, cause, faults, calls, page, notes } = failure;
   const lines = [
     `Seed ${seed} failed: ${failureText(cause, call)}${originText(cause)}`,
     '',
-    faults.length === 0
-      ? 'The failure occurs without any random faults.'
-      : 'Random faults injected in this run (all times are virtual):',
-    ...faults.map((sentence) => `  ${sentence}`),
-    ...(faults.length === 0 ? [] : ['']),
+    ...(calls.length === 0 ? [] : [headingOf(faults), ...calls, '']),
+    ...(faults.length === 0 ? ['The failure occurs without any random faults.'] : []),
     ...notes,
     ...(page === undefined ? [] : [`To watch a replay of the run, open ${page}`]),
     `To reproduce the failure, set BALSA_SEED=${seed} in ` +
@@ -111,12 +113,18 @@ export function errorWithoutFaults(
   seed: number,
   cause?: unknown,
 ): SimulationError {
-  return errorOf(message, { seed, cause, faults: [], page: undefined });
+  return errorOf(message, { seed, cause, faults: [], calls: [], page: undefined });
+}
+
+function headingOf(faults: readonly string[]): string {
+  return faults.length === 0
+    ? 'The calls that led to the failure, in order:'
+    : 'The calls and faults (!) that led to the failure, in order, with virtual times:';
 }
 
 function errorOf(
   message: string,
-  { seed, cause, faults, page }: Omit<SeedFailure, 'notes'>,
+  { seed, cause, faults, calls, page }: Omit<SeedFailure, 'notes'>,
   frames: string = framesOf(cause),
 ): SimulationError {
   const error = new RaftError('RAFT_SIMULATION_FAILED', message, { cause });
@@ -127,10 +135,10 @@ function errorOf(
   // copy that includes the assertion's diff.
   const toJSON = (): unknown => {
     const copy = error.cause === cause ? {} : { cause: error.cause };
-    return { ...packError(error), seed, faults, page, ...copy };
+    return { ...packError(error), seed, faults, calls, page, ...copy };
   };
   Object.defineProperty(error, 'toJSON', { value: toJSON });
-  return Object.assign(error, { seed, faults, page });
+  return Object.assign(error, { seed, faults, calls, page });
 }
 
 /** Whether the value was thrown by a failed ava assertion. */

@@ -16,7 +16,6 @@ import {
   type Option,
   optionError,
 } from '../../base/options/options.js';
-import { Prng } from '../../base/prng.js';
 import { clientIdOption } from '../../client/client-name.js';
 import { isRole } from '../../network/selector.js';
 import type { BootedReplica } from '../../replica/boot.js';
@@ -26,7 +25,7 @@ import type { SimClient, SimClientOptions } from '../sim/client.js';
 import { SimulatedCluster } from '../sim/cluster.js';
 import { Probe } from '../sim/recording/probe.js';
 import type { ScenarioOptions } from '../sim/scenario.js';
-import { type BegunCall, type EndedCall, ownNames } from './calls/call.js';
+import { type BegunCall, callText, type EndedCall, endedCall, ownNames } from './calls/call.js';
 import { Features } from './calls/features.js';
 import { ForgottenWork } from './calls/forgotten-work.js';
 import { FaultDurations } from './faults/fault-durations.js';
@@ -34,6 +33,7 @@ import { type FaultHooks, noFaults } from './faults/fault-hooks.js';
 import type { MachineCheck } from './machines/machine-check.js';
 import { SeedMachines } from './machines/seed-machines.js';
 import type { SimulateSettings } from './options.js';
+import { type Pace, Turns } from './order.js';
 import { Polls } from './polls.js';
 import { SecondClient } from './second-client.js';
 import { etcdEngineOptions } from './stores/etcd-client.js';
@@ -45,6 +45,8 @@ import { SimThread, type StoreSettings, type ThreadHost } from './thread.js';
 export interface SimulationSetup extends SimulateSettings {
   /** The checker for each custom state machine, by name. */
   readonly machineChecks: ReadonlyMap<string, MachineCheck>;
+  /** The seeds to run, instead of those that the options select. */
+  readonly seedList?: readonly number[] | undefined;
   /** Returns the internal limits to use for a seed. Default: those of a real cluster. */
   readonly boundsOf?: ((seed: number) => Required<ScenarioOptions>['bounds']) | undefined;
   /** Overrides for the size limits. Default: those of `nodeOptions`. */
@@ -53,6 +55,14 @@ export interface SimulationSetup extends SimulateSettings {
 
 /** What to record during a run: only its calls, or everything that the replay page needs. */
 export type RecordingLevel = 'calls' | 'recording';
+
+/** What distinguishes one run from the others. */
+export interface RunSetup {
+  readonly seed: number;
+  readonly pace: Pace;
+  /** What to record for later inspection. Default: nothing. */
+  readonly keeps?: RecordingLevel | undefined;
+}
 
 const mebibyte = 2 ** 20;
 /** The virtual time that the cluster gets to recover after a fault has healed (see `isSettled`). */
@@ -102,17 +112,6 @@ const nodeOptions = {
   answerBytes: 4 * mebibyte,
 } satisfies Partial<ScenarioOptions>;
 
-/**
- * Timing profiles: the message latency, and how long a client may be busy before it reads a
- * message. Each seed picks one, which varies the order in which messages overtake each other.
- */
-const paces = [
-  { latencyMs: { minMs: 0.05, maxMs: 0.3 }, busyMsMax: 0.1 },
-  { latencyMs: { minMs: 0.05, maxMs: 0.3 }, busyMsMax: 10 },
-  { latencyMs: { minMs: 0.05, maxMs: 1 }, busyMsMax: 20 },
-  { latencyMs: { minMs: 0.1, maxMs: 4 }, busyMsMax: 0.1 },
-];
-
 export class TestBed implements ThreadHost, StoreCluster {
   /** The nodes of the main store, which `sim.cluster` and `sim.run` use. */
   readonly world: SimulatedCluster;
@@ -134,6 +133,9 @@ export class TestBed implements ThreadHost, StoreCluster {
   /** The application's TTLs and timeouts, which determine the durations of long faults. */
   readonly limits: FaultDurations;
   readonly polls: Polls;
+  readonly turns: Turns;
+  /** The longest time that a response takes to reach a client, unless there is a fault. */
+  readonly hopMsMax: number;
   /** Observes the libraries on top of the store, such as the queue and the cache. */
   readonly features: Features;
   readonly machines: SeedMachines;
@@ -183,15 +185,16 @@ export class TestBed implements ThreadHost, StoreCluster {
   readonly #busyMsMax: number;
   readonly reader: StoreReader;
 
-  constructor(setup: SimulationSetup, seed: number, keeps: RecordingLevel | undefined) {
+  constructor(setup: SimulationSetup, { seed, pace, keeps }: RunSetup) {
     this.setup = setup;
     this.isOnEtcd = setup.retry || setup.exactlyOnce;
     this.isTraced = keeps !== undefined;
     this.features = new Features(this, seed);
     const { size, requestTimeoutMs } = setup;
     this.machines = new SeedMachines(setup.machineChecks, seed);
-    const { latencyMs, busyMsMax } = new Prng(seed).fork('pace').pick(paces);
+    const { latencyMs, busyMsMax } = pace;
     this.#busyMsMax = busyMsMax;
+    this.hopMsMax = latencyMs.maxMs + busyMsMax;
     this.world = new SimulatedCluster({
       seed,
       nodes: Array.from({ length: size }, (_, position) => `n${position + 1}`),
@@ -207,12 +210,13 @@ export class TestBed implements ThreadHost, StoreCluster {
       },
       probe: keeps === 'recording' ? new Probe() : undefined,
     });
+    this.turns = new Turns(this.world.time, pace);
     this.polls = new Polls(this.world.time, this.world.wiring.network);
     this.limits = new FaultDurations({
       requestTimeoutMs,
       wallClockMs: () => this.world.host.wallClockMs,
       leases: () => this.stores.leases,
-      onFirstTtl: () => this.faults.firstUse(this.test, 'late-expiry'),
+      onFirstTtl: () => this.faults.firstUse(this.test, 'first TTL'),
     });
     this.reader = new StoreReader(this.world.slots.createSource());
     this.work = new ForgottenWork(this.world);
@@ -236,6 +240,16 @@ export class TestBed implements ThreadHost, StoreCluster {
   /** The test's thread, followed by those of the named clients. */
   get threads(): SimThread[] {
     return [this.test, ...this.named.values()];
+  }
+
+  /** The recorded calls, followed by the pending ones with the outcome `info`, which means unknown. */
+  get callsSoFar(): EndedCall[] {
+    const ending = { at: this.test.nowMs(), outcomeText: ': no answer', outcome: 'info' } as const;
+    const open = this.threads.flatMap(({ calls, featureCalls }) => [...calls, ...featureCalls]);
+    return [
+      ...this.calls,
+      ...open.map((call) => endedCall(call, { ...ending, asked: callText(call) })),
+    ];
   }
 
   /** Starts the nodes. As in a live cluster, one of them campaigns immediately. */
@@ -315,6 +329,11 @@ export class TestBed implements ThreadHost, StoreCluster {
    */
   get isSettled(): boolean {
     return this.temporaryFaultCount === 0 && this.world.time.nowMs() > this.healedAtMs + settlingMs;
+  }
+
+  maySend(thread: SimThread): boolean {
+    const hasRivals = this.named.size > 1 && this.named.get(thread.id) === thread;
+    return !hasRivals || this.turns.maySend(thread);
   }
 
   fail(error: unknown): void {

@@ -14,13 +14,13 @@
 import type { Prng } from '../../base/prng.js';
 import type { Feature, FeatureObserver } from '../../base/runtime/simulated.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { clientFrame } from '../../protocol/frames.js';
 import { SimClient, type SimClientOptions } from '../sim/client.js';
 import type { SimFrame } from '../sim/inbox.js';
 import type { Endpoint } from '../sim/wire.js';
 import type { World } from '../sim/world.js';
 import { inside, type SimulationContext } from './ambient/ambient.js';
 import type { BegunCall } from './calls/call.js';
+import type { CallTraits } from './calls/call-traits.js';
 import type { ForgottenWork } from './calls/forgotten-work.js';
 import { HeldCalls } from './calls/held-calls.js';
 import type { EtcdTarget } from './stores/etcd-target.js';
@@ -44,16 +44,13 @@ export interface ThreadHost {
   readonly unhandled: SimulationContext['unhandled'];
   readonly faults: {
     /**
-     * Reports a point at which a random fault may begin: the thread is about to send or receive a
-     * message, or has acquired a lock, a lease or a key with a TTL.
-     */
-    moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void;
-    /**
      * Reports that a thread reads the wall clock for the first time, or that the application uses
      * its first TTL.
      */
-    firstUse(thread: SimThread, name: 'clock-skew' | 'late-expiry'): void;
+    firstUse(thread: SimThread, subject: 'wall clock' | 'first TTL'): void;
   };
+  /** Whether it is the thread's turn to send. If not, the thread is stirred when it is. */
+  maySend(thread: SimThread): boolean;
   /** Returns the store that the application gets when it opens one. */
   readonly open: (thread: SimThread, options: unknown, target: unknown) => unknown;
   readonly features: { observerOf(thread: SimThread, feature: Feature): FeatureObserver };
@@ -71,44 +68,27 @@ const immediateMs = 0.05;
  * The application's clock is rounded to 1/1,024 ms, so that floating-point sums of times are exact.
  */
 const partsPerMs = 1_024;
-/** The frame kinds whose arrival is a point at which a random fault may begin. */
-const injectionFrameKinds: ReadonlySet<number> = new Set([
-  clientFrame.writeReply,
-  clientFrame.partOfReply,
-  clientFrame.lockNews,
-  clientFrame.watch,
-]);
 
 export class SimThread extends SimClient implements SimulationContext {
   /** The settings of the store that `sim.run` provides. */
   readonly settings: StoreSettings;
   /** The calls that a `slow-call` fault is delaying. */
   readonly heldCalls: HeldCalls = new HeldCalls(this.clock);
-  /** The most recent store call, which identifies the points at which faults may begin. */
-  lastCall: BegunCall | undefined;
-  /**
-   * Whether `lastCall` is a write whose outcome can remain unknown, because its store neither
-   * retries nor deduplicates it.
-   */
-  isLastCallUnsafe = false;
+  /** The most recent store call, with its kind (see `injection-points.ts`). */
+  lastCall: { readonly kind: string; readonly traits: CallTraits; endedAtMs?: number } | undefined;
   /**
    * How far the thread's wall clock is ahead. `undefined` until the clock is first read or skewed.
    */
   skewMs: number | undefined;
   /** The number of locks and leases that the thread holds. */
   holdings = 0;
+  /** Whether the thread has made a call that writes. */
+  hasWritten = false;
   /**
-   * Whether the thread has tried to write a key with a TTL or a deadline. Such a key may be a claim
-   * of ownership, which can be lost like a lock.
+   * Whether the application has acquired a lock, a lease, or a key with a TTL or a deadline. Such a
+   * key may be a claim of ownership, which can be lost like a lock.
    */
-  hasWrittenTtl = false;
-  /** Whether a write of a key with a TTL or a deadline has succeeded. */
   hasClaimed = false;
-  /**
-   * Whether such a write has succeeded that was not an unconditional `set`, which suggests that
-   * clients compete for the key.
-   */
-  hasWonClaim = false;
   /** One callback for each unfinished `sim.run`, which rejects that run if the thread crashes. */
   readonly runs: Set<(error: unknown) => void> = new Set();
   /** The pending store calls. */
@@ -136,8 +116,6 @@ export class SimThread extends SimClient implements SimulationContext {
   #cuts = new Set<{ endSilence: () => void }>();
   #pauses = 0;
   #silences = 0;
-  /** Whether the send that a pause is holding back has been reported to `faults.moment` already. */
-  #hasReportedSend = false;
 
   constructor(
     host: ThreadHost,
@@ -200,7 +178,7 @@ export class SimThread extends SimClient implements SimulationContext {
   calendarMs(): number {
     if (this.skewMs === undefined) {
       this.skewMs = 0;
-      this.#host.faults.firstUse(this, 'clock-skew');
+      this.#host.faults.firstUse(this, 'wall clock');
     }
     return this.#host.world.host.calendarOffsetMs + this.skewMs + this.nowMs();
   }
@@ -343,18 +321,15 @@ export class SimThread extends SimClient implements SimulationContext {
    */
   acceptFrame(frame: SimFrame): boolean {
     if (this.hasCrashed) frame.freeCapacity();
-    else if (injectionFrameKinds.has(frame.kind)) this.#host.faults.moment(this, 'hears');
     return !this.hasCrashed;
   }
 
   /**
    * Called when one of the thread's clients has calls to send. Runs `send`, or returns false if the
-   * thread is paused.
+   * thread is paused or has to wait for its turn.
    */
   trySend(send: () => boolean): boolean {
-    if (!this.#hasReportedSend) this.#host.faults.moment(this, 'sends');
-    this.#hasReportedSend = this.isPaused;
-    return !this.isPaused && inside(this, send);
+    return !this.isPaused && this.#host.maySend(this) && inside(this, send);
   }
 
   /**

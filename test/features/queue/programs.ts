@@ -5,7 +5,7 @@ import { openQueue } from '../../../src/features/queue/index.js';
 import { codecs } from '../../../src/protocol/codecs.js';
 import { drainedSoon, gate, none } from './helpers.js';
 
-export const faults = ['all', 'etcd', 'client-crash'];
+export const faults = ['all', 'etcd'];
 const ignore = () => {};
 
 /** Some orders are delayed, some urgent, and some have an id. */

@@ -1,63 +1,167 @@
-/** The faults that a seed aims at clients which have something to lose. */
+/** Tests that `simulate` aims its faults at a program's calls, and reports what they reached. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { drawnFaults } from '../../../src/lab/test/faults/draw.js';
-import { defaultFaultNames, type FaultName } from '../../../src/lab/test/faults/names.js';
+import { type Sim, simulate } from '../../../src/lab/test/index.js';
+import { failureOf, persist } from './programs.js';
 
-/** For each of 200 seeds without stalls, the faults of 12 moments that only these stakes bring. */
-function aimed(stakes: object, names: readonly FaultName[] = defaultFaultNames) {
-  const faultsOf = (seed: number, own: object) => {
-    const source = drawnFaults(seed, names, 3);
-    return Array.from({ length: 12 }, (_, at) => source({ id: `${at}`, rank: at + 1, ...own }));
-  };
-  return Array.from({ length: 200 }, (_, turn) => {
-    const seed = 3 * turn + 1;
-    const blind = faultsOf(seed, {});
-    return faultsOf(seed, stakes).flatMap((faults, at) => faults.slice(blind[at].length));
-  }).filter((faults) => faults.length > 0);
+const ignore = () => {};
+const total = (counts: object) => Object.values(counts).reduce((sum, count) => sum + count, 0);
+
+async function greet(sim: Sim) {
+  await sim
+    .run('a', async (store) => {
+      await store.set('greeting', 1).catch(ignore);
+      await store.get('greeting').catch(ignore);
+    })
+    .catch(ignore);
 }
 
-test('most seeds take away once what a client holds', (t) => {
-  const seeds = aimed({ holds: true });
+test('each call gets every outcome that it can have in production @slow', async (t) => {
+  const { coverage } = await simulate({ seeds: 30, faults: 'all' }, greet);
 
-  t.true(seeds.length > 100 && seeds.every((faults) => faults.length === 1));
-  const names = new Set(seeds.map(([{ name }]) => name));
-  t.deepEqual([...names].sort(), ['client-pause', 'cut-off', 'lease-end']);
+  const [set, get] = coverage.calls;
+  const ofBoth = ['request-lost', 'late', 'leader-change', 'crash-before', 'crash-after'];
+  t.like(set, { call: "set('greeting')" });
+  t.regex(set.line, /^aimed-faults\.test\.\w+:\d+$/);
+  for (const outcome of [...ofBoth, 'reply-lost']) t.true(set.outcomes[outcome] > 0, outcome);
+  for (const outcome of ofBoth) t.true(get.outcomes[outcome] > 0, outcome);
+  t.deepEqual(coverage.unreached, []);
 });
 
-test('some seeds stall a client that acts on a claim, before any other fault hits it', (t) => {
-  const firsts = Array.from({ length: 200 }, (_, seed) => {
-    const source = drawnFaults(seed, defaultFaultNames, 3);
-    const moments = [1, 2, 3, 4, 5, 6].map((rank) => ({ id: `${rank}`, rank, acts: true }));
-    const faults = moments.flatMap(source);
-    return faults.some(({ isStall }) => isStall) ? faults.slice(0, 1) : [];
-  }).flat();
+test('each reported outcome is what the client and the store really experienced @slow', async (t) => {
+  // What the client saw, the counter right after the call, and the counter a minute later.
+  const model = {
+    'request-lost': ['rejected 0 0'],
+    'reply-lost': ['rejected 1 1'],
+    late: ['rejected 0 1', 'rejected 1 1', 'resolved 1 1'],
+    'leader-change': ['resolved 1 1'],
+    'crash-before': ['crashed 0 0'],
+    'crash-after': ['crashed 1 1'],
+  };
+  const seen = new Set<string>();
+  for (let seed = 1; seed <= 9; seed += 1) {
+    let experience: string;
+    const { coverage } = await simulate({ seed, faults: 'all' }, async (sim) => {
+      const count = (store) =>
+        store.increment('n').then(
+          () => 'resolved',
+          () => 'rejected',
+        );
+      const result = await sim.run('a', count).catch(() => 'crashed');
+      const now = (await sim.cluster.get('n')) ?? 0;
+      await sleep(60_000);
+      experience = `${result} ${now} ${(await sim.cluster.get('n')) ?? 0}`;
+    });
 
-  t.true(firsts.length > 40 && firsts.every(({ isStall }) => isStall));
-  t.deepEqual(new Set(firsts.map(({ point }) => point)), new Set('12345'));
-});
-
-test('many seeds lose the reply to a write', (t) => {
-  const seeds = aimed({ writes: true });
-
-  t.true(seeds.length > 50 && seeds.flat().every(({ name }) => name === 'lost-reply'));
-});
-
-test('most seeds compact the history once while a reader is away', (t) => {
-  const seeds = aimed({ reads: true });
-
-  t.true(seeds.length > 100);
-  for (const [away, compaction, ...others] of seeds) {
-    t.deepEqual([compaction.name, others], ['compaction', []]);
-    t.true(away.delayMs < compaction.delayMs && compaction.delayMs < away.lengthMs);
+    const [outcome] = Object.keys(coverage.calls[0].outcomes);
+    t.true(model[outcome].includes(experience), `seed ${seed}, ${outcome}: ${experience}`);
+    seen.add(experience);
   }
+  t.true(seen.has('rejected 0 1') && seen.size >= 6, [...seen].join());
 });
 
-test('no fault is aimed that the option faults does not name', (t) => {
-  const stakes = { holds: true, reads: true, acts: true };
+test('the first seeds inject one fault each, and later ones combine several @slow', async (t) => {
+  const countOf = async (seed: number) => total((await simulate({ seed }, greet)).faults);
 
-  t.deepEqual(aimed(stakes, ['compaction', 'lost-reply']), []);
-  const names = aimed({ ...stakes, writes: true }, ['cut-off']).flatMap((faults) =>
-    faults.map(({ name }) => name),
+  for (const seed of [1, 2, 7, 14, 16]) t.is(await countOf(seed), 1);
+  const later = [];
+  for (let seed = 101; seed <= 110; seed += 1) later.push(await countOf(seed));
+  t.true(Math.min(...later) >= 1 && Math.max(...later) > 1, later.join());
+});
+
+test('every seed has a fault, even with a TTL of a year and sleeps of a day @slow', async (t) => {
+  const { faults } = await simulate({ seeds: 14 }, (sim) =>
+    sim.run('a', async (store) => {
+      await sleep(86_400_000);
+      await persist(() => store.set('cached', 1, { ttlMs: 365 * 86_400_000 }));
+      await sleep(86_400_000);
+      await persist(() => store.get('setting'));
+    }),
   );
-  t.deepEqual([...new Set(names)], ['cut-off']);
+
+  t.is(total(faults), 14);
+});
+
+test('a pause lasts until a client that sleeps for an hour has written', async (t) => {
+  const append = (name: string) => async (store) => {
+    await store.set('log', [...((await store.get('log')) ?? []), name]);
+  };
+  const error = await failureOf({ seeds: 10, retry: true, shrink: false }, async (sim) => {
+    const late = sleep(3_600_000).then(() => sim.run('b', append('b')));
+    await Promise.all([sim.run('a', append('a')), late]);
+    assert.equal((await sim.cluster.get<string[]>('log')).length, 2);
+  });
+
+  t.regex(error.faults.join(), /client 'a' is paused \(for .* (minutes|hours)\)/);
+});
+
+test("'all' crashes clients, and the default does not @slow", async (t) => {
+  async function transfer(sim: Sim) {
+    const move = (store) => store.increment('ann', -10).then(() => store.increment('bob', 10));
+    await sim.run('bank', move).catch(ignore);
+    const [ann = 0, bob = 0] = await sim.cluster.getMany<number>(['ann', 'bob']);
+    assert.equal(ann + bob, 0);
+  }
+
+  const error = await failureOf({ seeds: 3, retry: true, faults: 'all' }, transfer);
+  const { faults } = await simulate({ seeds: 20, retry: true, faults: 'default' }, transfer);
+
+  t.regex(error.faults.join(), /^at \d+ ms: client 'bank' crashes$/);
+  t.false('client-crash' in faults);
+});
+
+test('a client can crash between the callback of a transaction and its commit', async (t) => {
+  const error = await failureOf({ seeds: 3, faults: ['client-crash'] }, async (sim) => {
+    let mails = 0;
+    const book = (store) =>
+      store.transaction((tx) => {
+        mails += 1;
+        tx.set('booked', 1);
+      });
+    await sim.run('shop', book).catch(ignore);
+    assert.equal(mails, (await sim.cluster.get('booked')) ?? 0);
+  });
+
+  t.like(error.cause, { actual: 1, expected: 0 });
+});
+
+test('a run in which no fault reaches a call fails, unless faults are turned off', async (t) => {
+  const read = (sim: Sim) => sim.run('a', (store) => store.get('k'));
+
+  const idle = await failureOf({ seeds: 2 }, () => sleep(5));
+  const unfit = await failureOf({ seeds: 2, faults: ['lost-reply'] }, read);
+  const single = await failureOf({ seed: 9, faults: ['lost-reply'] }, read);
+
+  t.regex(idle.message, /^No random fault reached a store call in 2 seeds.*made no store call/);
+  for (const { message } of [unfit, single]) t.regex(message, /do not apply to the test's calls/);
+  t.like(await simulate({ seeds: 2, faults: 'none' }, read), { seeds: 2 });
+});
+
+test('a failure without faults is reported even if the chosen seed passes', async (t) => {
+  const error = await failureOf({ seed: 2 }, async (sim) => {
+    await greet(sim);
+    assert.notEqual(sim.seed, 1);
+  });
+
+  t.like(error, { seed: 1, faults: [] });
+});
+
+test.serial('printCoverage lists the calls, and marks those that no fault reached', async (t) => {
+  const printed: string[] = [];
+  const { log } = console;
+  console.log = (text) => printed.push(text);
+  t.teardown(() => Object.assign(console, { log }));
+
+  const options = { seeds: 2, faults: ['lost-reply'], printCoverage: true } as const;
+  const { coverage } = await simulate(options, greet);
+
+  t.deepEqual(coverage.unreached, [coverage.calls[1]]);
+  t.deepEqual(printed[0].replace(/ at \S+,/g, ',').split('\n'), [
+    'In 2 seeds, faults reached 1 of 2 places where the test calls the store:',
+    "  set('greeting'), 3 calls",
+    '    reply-lost 2',
+    "  get('greeting'), 3 calls",
+    '    no fault reached this call',
+  ]);
 });

@@ -127,7 +127,7 @@ test('sometimes counts the seeds that meet a condition, and fails if none does',
 
   t.deepEqual(report.sometimes, { odd: 2 });
   t.regex(error.message, /^The sim\.sometimes\(\) condition 'never' was never true in 4 seeds/);
-  await simulate({ seed: 2 }, ({ sometimes }) => {
+  await simulate({ seed: 2, faults: 'none' }, ({ sometimes }) => {
     sometimes('one seed need not meet it', false);
     for (const bad of [() => false, Promise.resolve(false)]) {
       assert.throws(() => sometimes('x', bad), { code: 'RAFT_INVALID_OPTION' });

@@ -15,8 +15,8 @@ const seeds = seedsOf('simulated programs', { quick: 12, full: 500 });
 
 const ofEtcd = ['clock-skew', 'connection-loss', 'late-expiry', 'slow-call'];
 const withoutLoss = ofEtcd.filter((name) => name !== 'connection-loss');
-/** They would only take time. */
-const others = faultNames.filter((name) => !ofEtcd.includes(name));
+/** They would only take time. One stays enabled, because some fault must reach a call. */
+const others = faultNames.filter((name) => !ofEtcd.includes(name) && name !== 'restart');
 const own = (store: Client) => store;
 
 type Open = (store: Client) => Client | Promise<Client>;
@@ -24,15 +24,15 @@ type Open = (store: Client) => Client | Promise<Client>;
 const occasions: [string, SimulateOptions, Open, string[]][] = [
   ['no sign of etcd', {}, own, []],
   ['a directory', {}, () => openStore('./etcd', { retry: false }), []],
-  ['a list with all', { faults: ['all', 'client-crash'] }, own, []],
+  ['a list with default', { faults: ['default', 'client-crash'] }, own, []],
   ['an address of etcd', {}, () => openStore('etcd://db'), ofEtcd],
   ['an address and options', {}, () => openStore('etcd://db', { prefix: 'a/' }), ofEtcd],
   ['retry in simulate', { retry: true }, own, withoutLoss],
   ['retry in openStore', {}, () => openStore({ retry: true }), withoutLoss],
   ['retry in connect', {}, () => connect({ retry: true }), withoutLoss],
   ['exactlyOnce', { exactlyOnce: true }, own, withoutLoss],
-  ['the group in a list', { faults: ['all', 'etcd'] }, own, ofEtcd],
-  ['one name in a list', { faults: ['all', 'clock-skew'] }, own, ['clock-skew']],
+  ['the group in a list', { faults: ['default', 'etcd'] }, own, ofEtcd],
+  ['one name in a list', { faults: ['default', 'clock-skew'] }, own, ['clock-skew']],
   ['a list without all', { faults: ['cut-off'] }, () => openStore('etcd://db'), []],
   ['the group left out', { faultsExcept: ['etcd'] }, () => openStore('etcd://db'), []],
 ];
@@ -40,10 +40,10 @@ const occasions: [string, SimulateOptions, Open, string[]][] = [
 for (const [title, options, open, expected] of occasions) {
   test(`with ${title}, seeds draw ${expected.length} of the faults of etcd @slow`, async (t) => {
     const faultsExcept = [...others, ...(options.faultsExcept ?? [])];
-    const { faults } = await simulate({ ...options, faultsExcept, seeds: 10, size: 1 }, (sim) =>
+    const { faults } = await simulate({ ...options, faultsExcept, seeds: 30, size: 1 }, (sim) =>
       sim.run('a', async (given) => {
         const store = await open(given);
-        for (const key of 'abc') await store.set(key, Date.now(), { ttlMs: 100 }).catch(() => {});
+        await Promise.allSettled([store.set('a', Date.now(), { ttlMs: 100 }), store.get('b')]);
       }),
     );
 
@@ -185,11 +185,13 @@ test('an application that retries settle() forever is reported as unable to get 
 test('no connection is lost with retry, with exactlyOnce, or if the fault is left out', async (t) => {
   const count = twoCount((store: Client) => store.increment('n'));
   const ways = [{ retry: true }, { exactlyOnce: true }, { faultsExcept: losses.faults }];
-  const { seed } = await failureOf(losses, count);
+  await failureOf(losses, count);
+  const faults = ['connection-loss', 'transfer'] as const;
+  const namesOf = async (options, run) =>
+    Object.keys((await simulate({ faults, seeds: 4, ...options }, run)).faults);
 
-  for (const way of ways)
-    t.deepEqual((await simulate({ ...losses, seed, ...way }, count)).faults, {});
-  t.deepEqual((await simulate({ ...losses, seed }, twoCount(countOnce))).faults, {});
+  for (const way of ways) t.deepEqual(await namesOf(way, count), ['transfer']);
+  t.deepEqual(await namesOf({}, twoCount(countOnce)), ['transfer']);
 });
 
 test('a lease may last for whole seconds, and a key still expires on time', async (t) => {

@@ -153,7 +153,7 @@ test('the etcd faults turn on its limits for every client, and retry does not', 
   const occasions: [SimulateOptions, number][] = [
     [{ faults: ['etcd'] }, 128],
     [{ faults: ['etcd'], faultsExcept: ['clock-skew'], retry: true }, 127],
-    [{ faults: ['clock-skew'] }, 1_024],
+    [{ faults: ['slow-call'] }, 1_024],
     [{ retry: true }, 1_024],
   ];
 

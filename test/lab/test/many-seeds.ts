@@ -16,21 +16,14 @@ interface EachOptions extends Omit<SimulateOptions, 'seeds'> {
 }
 
 /** Like `simulate`, with a list of seeds. */
-export async function simulateEach(
+export function simulateEach(
   { seeds, hasSmallLimits, sizes, ...options }: EachOptions,
   test: SimulatedTest,
 ): Promise<SimulationReport> {
-  const sum = { seeds: 0, faults: {} as Record<string, number> };
-  for (const seed of seeds) {
-    const report = await simulateWith(
-      { boundsOf: hasSmallLimits ? smallBoundsOf : undefined, sizes },
-      { ...options, seed },
-      test,
-    );
-    sum.seeds += report.seeds;
-    for (const [name, count] of Object.entries(report.faults)) {
-      sum.faults[name] = (sum.faults[name] ?? 0) + count;
-    }
-  }
-  return sum;
+  const boundsOf = hasSmallLimits ? smallBoundsOf : undefined;
+  return simulateWith(
+    { boundsOf, sizes, seedList: seeds },
+    { checkRepeat: false, ...options },
+    test,
+  );
 }

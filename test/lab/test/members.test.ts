@@ -20,7 +20,8 @@ test.serial('members change under drawn faults while a client counts @slow', asy
   });
 
   const expected = [['n4', 'spare', 'n6', 'n2', 'n3'], ['n4', 'spare', 'n6'], 1];
-  t.deepEqual(seen, [expected, expected]);
+  // The first run surveys the calls.
+  t.deepEqual(seen, [expected, expected, expected]);
 });
 
 test.serial('addNode() accepts options without a name, and adds a learner', async (t) => {

@@ -121,7 +121,7 @@ soak('with retry, a write outlasts a pause of a month and a new leader', async (
 });
 
 test('the clocks of clients differ, but not that of the test', async (t) => {
-  const error = await failureOf({ faults: ['all', 'etcd'] }, async (sim) => {
+  const error = await failureOf({ faults: ['default', 'etcd'] }, async (sim) => {
     const [a, b] = await Promise.all(['a', 'b'].map((name) => sim.run(name, () => Date.now())));
     assert.equal(a, b);
   });

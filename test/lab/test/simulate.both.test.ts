@@ -44,14 +44,16 @@ test('a seed runs identically alone, among others, and alongside another simulat
   const [among, beside, alone] = [new Map(), new Map(), new Map()];
 
   await Promise.all([
-    simulate({ seeds: 8 }, traced(among)),
-    simulate({ seeds: 8 }, traced(beside)),
+    simulate({ seeds: 17 }, traced(among)),
+    simulate({ seeds: 17 }, traced(beside)),
   ]);
-  for (let seed = 8; seed >= 1; seed -= 1) await simulate({ seed, seeds: 5 }, traced(alone));
+  // Seeds 15 and 17 combine several faults.
+  const seeds = [17, 16, 15, 4, 2, 1];
+  for (const seed of seeds) await simulate({ seed, seeds: 5 }, traced(alone));
 
   t.deepEqual(beside, among);
-  t.deepEqual([...alone].reverse(), [...among]);
-  t.is(new Set(among.values()).size, 8);
+  for (const seed of seeds) t.is(alone.get(seed), among.get(seed));
+  t.is(new Set(among.values()).size, 17);
 });
 
 soak('BALSA_SEED repeats a failure in another process', async (t) => {

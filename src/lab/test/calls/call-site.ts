@@ -45,8 +45,10 @@ let ownDirectories: readonly string[] | undefined;
 /** Returns the location from which the application called the function `entry`. */
 export function callSiteOf(entry: Entry): CallSite {
   // Formatting a stack costs more than a store call, so each location is formatted only once.
-  const frame = frameOf(entry, 1) ?? frameOf(entry, framesMax);
-  const key = `${frame?.getFileName()} ${frame?.getPosition()}`;
+  // A library's calls are told apart by the library's own location as well.
+  const [caller] = framesOf(entry, 1);
+  const frame = isOfApplication(caller) ? caller : framesOf(entry, framesMax).find(isOfApplication);
+  const key = `${placeOf(caller)} ${caller === frame ? '' : placeOf(frame)}`;
   let site = sites.get(key);
   if (site === undefined) {
     if (sites.size === sitesMax) sites.clear();
@@ -90,10 +92,17 @@ export function framesText(event: string, frames: readonly string[]): string {
     .join('');
 }
 
-function frameOf(entry: Entry, depth: number): NodeJS.CallSite | undefined {
+function framesOf(entry: Entry, depth: number): NodeJS.CallSite[] {
   const frames = capture(entry, (_, raw) => raw, depth);
-  if (!Array.isArray(frames)) return undefined;
-  return frames.find((one: NodeJS.CallSite) => isApplicationFile(one.getFileName() ?? 'node:'));
+  return Array.isArray(frames) ? frames : [];
+}
+
+function isOfApplication(frame: NodeJS.CallSite | undefined): boolean {
+  return isApplicationFile(frame?.getFileName() ?? 'node:');
+}
+
+function placeOf(frame: NodeJS.CallSite | undefined): string {
+  return `${frame?.getFileName()} ${frame?.getPosition()}`;
 }
 
 function describe(stack: string): Omit<CallSite, 'id'> {

@@ -36,6 +36,9 @@ const callTable: Readonly<Record<Name, MethodRow> & Record<string, MethodRow>> =
   query: { ...request, args: ['other', 'other', 'options'] },
 };
 
+/** The methods whose first argument is the name of a lock or a state machine. */
+export const namedCalls: readonly string[] = ['lock', 'release', 'submit', 'query'];
+
 /** A method with its arguments. */
 interface Invocation {
   readonly method: string;

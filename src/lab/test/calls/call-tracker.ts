@@ -4,8 +4,8 @@
  * passes them to `CallTracker.track`, which:
  *
  * - records the call, for error messages, the replay page and deadlock detection;
- * - delays it (`slow-call`) or fails it as a broken etcd connection would (`connection-loss`), if
- *   the seed's random faults say so;
+ * - reports it as an opportunity for a random fault, and delays it (`slow-call`) or fails it as a
+ *   broken etcd connection would (`connection-loss`) if its fault says so;
  * - records the locks, leases and keys with a TTL that the client acquires, so that faults can
  *   target their holder;
  * - fails the run if the application spins in a loop that lets no virtual time pass.
@@ -13,7 +13,6 @@
 
 import { codecs } from '../../../api/codec.js';
 import type { LateWrites } from '../../../api/late-writes.js';
-import { methodsWhere } from '../../../api/method-table.js';
 import type { Lease } from '../../../api/store.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../../base/errors.js';
@@ -21,6 +20,7 @@ import { sleep } from '../../../base/time/clock.js';
 import { onAbort } from '../../../base/time/on-abort.js';
 import type { CallEvent } from '../../recording/recording.js';
 import { current } from '../ambient/context.js';
+import type { CallFault } from '../faults/fault-hooks.js';
 import { messageOf } from '../simulation-error.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
@@ -32,12 +32,14 @@ import {
   clientSubject,
   endedCall,
   errorText,
+  featureOf,
   isWrite,
   resultText,
   writtenKeys,
 } from './call.js';
 import type { CallSite } from './call-site.js';
 import { argumentOf, keysOf } from './call-table.js';
+import { type CallTraits, traitsOf } from './call-traits.js';
 import { withDuplicateCallback } from './duplicate-writes.js';
 import { copyArguments } from './held-calls.js';
 import { type ConnectionLoss, connectionError } from './lost-connection.js';
@@ -49,10 +51,8 @@ export type Send = (args: readonly unknown[]) => Promise<unknown>;
 interface Options {
   readonly timeoutMs?: unknown;
   readonly signal?: unknown;
-  readonly ifAbsent?: unknown;
-  readonly ifRevision?: unknown;
   /** The write's deduplication option: an idempotency key, or the name of a session. */
-  readonly once?: { readonly session?: unknown };
+  readonly once?: unknown;
 }
 
 /**
@@ -62,15 +62,6 @@ interface Options {
 const retriesMax = 70_000;
 /** The limit on calls of `peek`, the synchronous read, within one simulation step. */
 const peeksMax = 1_000_000;
-
-/**
- * The methods that `slow-call` never delays, because they continue an operation that has already
- * started, or do not exist on etcd.
- */
-const neverHeld = [
-  ...methodsWhere(({ returns }) => returns === 'iterator'),
-  ...['release', 'close', 'submit', 'query'],
-];
 
 export class CallTracker {
   /** The shared state of the current run. */
@@ -97,9 +88,17 @@ export class CallTracker {
     const begunAt = thread.nowMs();
     const { timeoutMs, once } = optionsOf(made);
     const untilMs = Number.isSafeInteger(timeoutMs) ? begunAt + (timeoutMs as number) : 0;
-    const { method, args, steps, feature } = made;
+    const { method, args, steps, feature, isClaim } = made;
+    const outer = featureOf(made) && bed.features.outerCallOf(thread);
     const client = thread.id;
-    const call: BegunCall = { method, args, steps, feature, client, site, begunAt, untilMs };
+    const call: BegunCall = {
+      ...{ method, args, steps, feature, isClaim },
+      client,
+      site,
+      begunAt,
+      untilMs,
+    };
+    if (outer) call.outer = outer;
     if (this.#isSpinning(call)) return new Promise(() => {});
     if (untilMs > 0) bed.limits.recordTimeout(timeoutMs as number);
     if (once !== undefined) bed.limits.hasOnce = true;
@@ -109,18 +108,31 @@ export class CallTracker {
     };
     const sendDetectingDuplicate: Send = (given) =>
       send(withDuplicateCallback({ method, args: given }, markDuplicate));
-    return this.#send(call, once === undefined ? send : sendDetectingDuplicate).then(
+    const traits = traitsOf(call, thread, { ...this.#settings, isTest: thread === bed.test });
+    thread.hasWritten ||= traits.writes;
+    const fault = bed.faults.callBegins(thread, call, traits) ?? {};
+    // If a fault stops the client at the end of the call, the application must not see the result.
+    const deliver = (result: 'ok' | 'failed', settle: () => unknown): unknown => {
+      bed.faults.callEnds(thread, call, traits, result);
+      if (!fault.after?.()) return settle();
+      return new Promise<void>((resume) => thread.do(resume)).then(settle);
+    };
+    return this.#send(call, traits, fault, once === undefined ? send : sendDetectingDuplicate).then(
       (value) => {
-        if (call.method === 'lock' || call.method === 'lease') this.#recordHolding(value as Lease);
-        else if (hasClaimed(made, value)) this.#recordClaim(made);
+        this.#recordOwnership(call, traits, value);
+        // Others may react to a write before its response has arrived.
+        if (traits.writes && method !== 'lock')
+          call.tookEffectAt ??= Math.max(begunAt + 1e-6, thread.nowMs() - bed.hopMsMax);
         end('ok', () => resultText(call, value));
-        return value;
+        return deliver('ok', () => value);
       },
       (error: unknown) => {
         bed.spin.failure = { error };
         if (isRaftError(error) && !bed.failedCalls.has(error)) bed.failedCalls.set(error, call);
         end(outcomeClaimedBy(error) === 'unknown' ? 'info' : 'fail', () => errorText(error));
-        throw error;
+        return deliver('failed', () => {
+          throw error;
+        });
       },
     );
   }
@@ -156,23 +168,17 @@ export class CallTracker {
   }
 
   /**
-   * Asks which random faults the call gets, and sends it now or after a delay. A call whose
-   * arguments cannot be copied is never delayed: all held calls are sent first, and then this one.
+   * Sends a call, now or after the delay that its fault requires. A call whose arguments cannot be
+   * copied is never delayed: all held calls are sent first, and then this one.
    */
-  #send(call: BegunCall, send: Send): Promise<unknown> {
+  #send(call: BegunCall, traits: CallTraits, fault: CallFault, send: Send): Promise<unknown> {
     const { heldCalls } = this.#thread;
-    const { signal, once } = optionsOf(call);
-    const { retry, exactlyOnce, requestTimeoutMs } = this.#settings;
-    const limitMs = call.untilMs === 0 ? requestTimeoutMs : call.untilMs - call.begunAt;
-    // The etcd engine rejects writes that name a session, so such a write never gets etcd's
-    // connection errors.
-    const mayBreak = isWrite(call) && !retry && !exactlyOnce && once?.session === undefined;
-    const mayWait = !neverHeld.includes(call.method);
-    const { delayMs, loss } = this.#bed.faults.call(this.#thread, call, {
-      delayMsMax: mayWait ? limitMs / 2 : 0,
-      mayBreak,
-    });
-    const go: Send = loss ? (args) => this.#loseConnection({ ...call, args }, loss, send) : send;
+    const { signal } = optionsOf(call);
+    const { delayMs = 0, loss, beforeCommit } = fault;
+    const mayWait = traits.delayMsMax > 0;
+    let go = send;
+    if (loss) go = (args) => this.#loseConnection({ ...call, args }, loss, send);
+    if (beforeCommit) go = (args) => send(args.with(0, followedBy(args[0], beforeCommit)));
     if (!mayWait || (delayMs === 0 && heldCalls.isEmpty)) return go(call.args);
     const keys = writtenKeys(call);
     if (delayMs === 0 && !heldCalls.blocks(keys)) return go(call.args);
@@ -266,41 +272,33 @@ export class CallTracker {
     return await new Promise(() => {});
   }
 
-  /**
-   * Records an acquired lock or lease, and reports it as a point at which a fault may begin,
-   * because the holder may make no further calls.
-   */
-  #recordHolding({ signal }: Pick<Lease, 'signal'>): void {
+  /** Records the lock, the lease or the key with a TTL that a call has acquired, if any. */
+  #recordOwnership(call: Call, traits: CallTraits, result: unknown): void {
     const thread = this.#thread;
-    if (signal.aborted) return;
+    const isClaim = traits.isClaim || call.steps?.some((step) => step.isClaim);
+    const { succeeded, signal } = Object(result) as Partial<Lease> & { succeeded?: boolean };
+    if (!isClaim || succeeded === false) return;
+    traits.acquires = true;
+    thread.hasClaimed ||= traits.origin === 'application';
+    if ((call.method !== 'lock' && call.method !== 'lease') || !signal || signal.aborted) return;
+    traits.acquiresLease = true;
     thread.holdings += 1;
     signal.addEventListener('abort', () => {
       thread.holdings -= 1;
     });
-    this.#bed.faults.moment(thread, 'holds');
-  }
-
-  /**
-   * Records a successful write of a key with a TTL or a deadline, and reports it as a point at
-   * which a fault may begin. Anything but an unconditional `set` counts as winning a contest for
-   * the key.
-   */
-  #recordClaim(call: Call): void {
-    const { ifAbsent, ifRevision } = optionsOf(call);
-    this.#thread.hasClaimed = true;
-    if (call.method !== 'set' || ifAbsent || ifRevision !== undefined)
-      this.#thread.hasWonClaim = true;
-    this.#bed.faults.moment(this.#thread, 'holds');
   }
 }
 
-/**
- * Whether a call with this result wrote a key with a TTL or a deadline, which may be a claim of
- * ownership.
- */
-function hasClaimed({ isClaim, steps }: Call, result: unknown): boolean {
-  if (!isClaim && !steps?.some((step) => step.isClaim)) return false;
-  return Object(result).succeeded !== false;
+/** Returns a transaction's callback that also calls `action` when its first attempt has finished. */
+function followedBy(callback: unknown, action: () => void): unknown {
+  if (typeof callback !== 'function') return callback;
+  let isDue = true;
+  return async (tx: unknown): Promise<unknown> => {
+    const result = await callback(tx);
+    if (isDue) action();
+    isDue = false;
+    return result;
+  };
 }
 
 function optionsOf(call: Call): Options {

@@ -49,6 +49,16 @@ export interface BegunCall extends Call {
    * changed nothing.
    */
   isRepeat?: boolean;
+  /** For a write: an estimate of the virtual time at which it took effect. */
+  tookEffectAt?: number;
+  /** For a feature's internal call: the application's call of the feature that it is part of. */
+  outer?: OuterCall;
+}
+
+/** A call of a feature's API, such as `jobs.add`. */
+export interface OuterCall extends Pick<BegunCall, 'method' | 'site'> {
+  /** Whether the feature has made a store call for it yet. */
+  hasStarted?: boolean;
 }
 
 /** A completed call, formatted as text. `at` is the virtual time at which it completed. */
@@ -56,6 +66,8 @@ export interface EndedCall extends Omit<CallEvent, 'kind'> {
   readonly at: number;
   /** Whether a feature made the call internally. The replay page omits such calls. */
   readonly isHidden?: boolean;
+  /** See `BegunCall`. */
+  readonly tookEffectAt?: number;
 }
 
 const textCharactersMax = 80;
@@ -108,13 +120,14 @@ interface Ending extends Pick<EndedCall, 'at' | 'outcome'> {
 }
 
 export function endedCall(call: BegunCall, { at, asked, outcomeText, outcome }: Ending): EndedCall {
-  const { client, begunAt, site, isRepeat } = call;
+  const { client, begunAt, site, isRepeat, tookEffectAt } = call;
   const isHidden = featureOf(call) !== undefined;
   return {
     ...{ at, client, text: isHidden ? asked : asked + outcomeText, asked, begunAt, outcome },
     ...(site.line !== undefined && { line: site.line }),
     ...(isRepeat && { isRepeat }),
     ...(isHidden && { isHidden }),
+    ...(tookEffectAt !== undefined && { tookEffectAt }),
   };
 }
 
@@ -168,6 +181,10 @@ function valueResultText(method: string, value: unknown): string {
     return succeeded ? '' : ': condition not met';
   if (['lease', 'release', 'close', 'compact'].includes(method)) return '';
   if (method === 'transaction' && value === undefined) return '';
+  if (method === 'delete' || method === 'deleteMany')
+    return succeeded ? `: ${Object(value).deleted} deleted` : ': condition not met';
+  if (method === 'entry' && value !== undefined)
+    return `: ${valueText(next)} at revision ${Object(value).revision}`;
   if (method === 'lock') return `: token ${token}`;
   if (rowOf(method).returns !== 'iterator') return `: ${valueText(value)}`;
   return done ? ': end of iteration' : `: ${valueText(next)}`;

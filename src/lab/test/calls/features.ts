@@ -11,7 +11,7 @@
  * one more fault would fail it permanently. An example is a job on its last attempt. In most seeds,
  * random faults are then suspended for the whole run until the feature releases that work, or until
  * `sparedPointsMax` injection points have passed. An _injection point_ is an event at which a
- * random fault may begin, such as a client sending or receiving a message.
+ * random fault may begin, such as a store call.
  */
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
@@ -26,6 +26,7 @@ import {
   endedCall,
   errorText,
   featureOf,
+  type OuterCall,
   type Step,
   valueText,
 } from './call.js';
@@ -47,10 +48,16 @@ export interface FeatureHost {
  * The maximum number of fault injection points for which a piece of work is spared, so that work
  * which never finishes cannot suppress all faults.
  */
-const sparedPointsMax = 500;
+const sparedPointsMax = 250;
 /** One in this many seeds spares nothing. */
 const unsparedEvery = 4;
 const warningsMax = 3;
+
+interface Running {
+  readonly feature: Feature;
+  readonly outer?: OuterCall;
+  steps?: Call['steps'];
+}
 
 export class Features {
   readonly #bed: FeatureHost;
@@ -65,7 +72,9 @@ export class Features {
    * started in that time. This covers only synchronous execution, so it ends at the feature's first
    * `await`. Later store calls are recognized by their keys.
    */
-  #running: { readonly feature: Feature; steps?: Call['steps'] } | undefined;
+  #running: Running | undefined;
+  /** The pending calls of features, by the client that made them. */
+  readonly #outerCalls = new Map<SimThread, Set<OuterCall>>();
 
   constructor(bed: FeatureHost, seed: number) {
     this.#bed = bed;
@@ -107,6 +116,15 @@ export class Features {
     return feature === undefined ? call : { ...call, feature: feature.name };
   }
 
+  /**
+   * Returns the application's call that an internal store call of this client probably serves: the
+   * one that is starting, or else the oldest pending one.
+   */
+  outerCallOf(thread: SimThread): OuterCall | undefined {
+    const [oldest] = this.#outerCalls.get(thread) ?? [];
+    return this.#running?.outer ?? oldest;
+  }
+
   /** The features' current warnings, as lines for the error of a failed run. */
   get warnings(): string[] {
     return [...new Set(Array.from(this.#warnings, ({ text }) => text))].slice(0, warningsMax);
@@ -138,7 +156,7 @@ export class Features {
     return starts.length === 0 ? undefined : [...this.#known.values()].find(owns);
   }
 
-  #within<T>(running: { readonly feature: Feature }, run: () => T): T {
+  #within<T>(running: Running, run: () => T): T {
     const outer = this.#running;
     this.#running = running;
     try {
@@ -173,7 +191,10 @@ export class Features {
     run: () => Promise<T>,
   ): Promise<T> {
     const bed = this.#bed;
-    const running: { readonly feature: Feature; steps?: Call['steps'] } = { feature };
+    const outer: OuterCall = { method, site };
+    const running: Running = { feature, outer };
+    const outerCalls = this.#outerCalls.get(thread) ?? new Set();
+    this.#outerCalls.set(thread, outerCalls.add(outer));
     const result = this.#within(running, run);
     const { steps } = running;
     const [client, begunAt] = [thread.id, thread.nowMs()];
@@ -185,6 +206,7 @@ export class Features {
     // As in Jepsen, `info` means that it is unknown whether the call took effect.
     const end = (outcome: 'ok' | 'fail' | 'info', outcomeText: () => string): void => {
       thread.featureCalls.delete(call);
+      outerCalls.delete(outer);
       if (!bed.isTraced) return;
       const asked = early ?? callText(call);
       bed.calls.push(

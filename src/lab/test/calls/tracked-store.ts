@@ -225,7 +225,6 @@ class TrackedStore {
     const isOfKey = rowOf(method).on === 'keys';
     const hasDeadline = valuesOf(call).filter((value) => limits.recordDeadlines(value)).length > 0;
     const isClaim = hasDeadline || (isOfKey && stated !== undefined);
-    if (isClaim) this.#thread.hasWrittenTtl = true;
     if (stated === undefined) return { ...call, isClaim };
     const ttlMs = limits.ttlOf(stated, { isOfKey });
     const isSame = ttlMs === stated || !isPlain(options);

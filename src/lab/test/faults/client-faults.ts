@@ -8,6 +8,7 @@
  */
 import { RaftError } from '../../../base/errors.js';
 import { isolate } from '../../../network/partition.js';
+import type { Rule } from '../../../network/rule.js';
 import { clientFrame } from '../../../protocol/frames.js';
 import { frameName } from '../../../replica/wire.js';
 import { clientSubject, clientText } from '../calls/call.js';
@@ -55,22 +56,32 @@ export class ClientFaults {
   }
 
   /**
-   * Lets the client's next write take effect, but drops the responses to it until the call has
-   * given up.
+   * Lets the write that the client is sending take effect, but drops the responses to it until the
+   * call has given up.
    */
   loseReply(thread: SimThread): void {
-    thread.beforeWrite.push(() => {
-      const between = { from: 'nodes', to: thread.id };
-      const rule = this.#bed.stores.onEveryNetwork(thread.id, ({ wiring }) =>
-        wiring.network.install({ between, kinds: replies, effect: { kind: 'drop' } }),
-      );
-      const text = `the response to a write by ${clientText(thread.id)} is lost`;
-      const heal = this.#log.begin(text, this.#bed.limits.longMs, () => rule.release(), {
-        client: thread.id,
-        isTimed: false,
-      });
-      thread.whenIdle.push(heal);
+    const between = { from: 'nodes', to: thread.id };
+    const rule = this.#install(thread, { between, kinds: replies, effect: { kind: 'drop' } });
+    const text = `the response to a write by ${clientText(thread.id)} is lost`;
+    const heal = this.#log.begin(text, this.#bed.limits.longMs, () => rule.release(), {
+      client: thread.id,
+      isTimed: false,
     });
+    thread.whenIdle.push(heal);
+  }
+
+  /** Drops the client's writes in the network, or holds them back until the fault heals. */
+  stopWrites(thread: SimThread, kind: 'drop' | 'hold', forMs: number): Heal {
+    const between = { from: thread.id, to: 'nodes' };
+    const kinds = [frameName(clientFrame.write)];
+    const rule = this.#install(thread, { between, kinds, effect: { kind } });
+    const how = kind === 'drop' ? 'lost' : 'delayed';
+    const text = `the writes of ${clientText(thread.id)} are ${how} in the network`;
+    return this.#log.begin(text, forMs, () => rule.release(), { client: thread.id });
+  }
+
+  #install({ id }: SimThread, rule: Rule): { release(): void } {
+    return this.#bed.stores.onEveryNetwork(id, ({ wiring }) => wiring.network.install(rule));
   }
 
   endLeases(thread: SimThread): void {

@@ -98,6 +98,11 @@ export class FaultDurations {
     return deadlines.length > 0;
   }
 
+  /** The duration of a fault that makes calls time out. */
+  get timeoutOutlastingMs(): number {
+    return outlasting(this.#timeoutMs);
+  }
+
   /**
    * The duration of a long fault: enough for calls to time out, and for every TTL of up to two
    * minutes to expire.
@@ -110,18 +115,22 @@ export class FaultDurations {
    * Returns the duration of a long pause. `choice` is a random number in [0, 1). Half of the pauses
    * outlast the longest TTL, a quarter outlast a random TTL, and the rest last `longMs`.
    *
-   * A stall, which is meant to let another client take over, lasts for two TTLs so that the
-   * successor has a whole TTL for its work.
+   * A pause is meant to let another client take over. It lasts for two TTLs, so that the successor
+   * has a whole TTL for its work. `spanMs`, the length of a run without faults, counts like a TTL,
+   * so that the pause also outlasts the sleeps of other clients.
    */
-  pauseMs(choice: number, { isStall }: { readonly isStall?: boolean | undefined }): number {
-    const times = isStall ? 2 : 1;
+  pauseMs(choice: number, spanMs: number): number {
+    const times = 2;
     // Leave a margin below the timeout, because a call that waits out a pause may meet another
     // fault too.
     const limitMs = Math.min(
       this.hasOnce ? pauseWithOnceMsMax : Infinity,
       this.#shortestLongTimeoutMs - busyMsMax,
     );
-    const ttls = this.#ttlsUpTo((limitMs - this.#pausedMs) / beyond.factor / times);
+    const ttlMsMax = Math.min(yearMs, (limitMs - this.#pausedMs) / beyond.factor / times);
+    const ttls = this.#ttlsUpTo(ttlMsMax);
+    if (spanMs / times > (ttls.at(-1) ?? 0) && spanMs / times <= ttlMsMax)
+      ttls.push(spanMs / times);
     const isLongest = choice < 0.5;
     const ttlMs = isLongest ? ttls.at(-1) : ttls[Math.floor((choice - 0.5) * 4 * ttls.length)];
     if (ttlMs === undefined) return this.longMs;

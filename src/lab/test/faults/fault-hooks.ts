@@ -1,37 +1,37 @@
 /**
  * The hooks through which the simulated clients and their stores in `simulate` report each
- * opportunity for a random fault, such as a store call or a message. `SeededFaults` implements the
- * hooks, and `noFaults` is the placeholder until it is attached.
+ * opportunity for a random fault, such as a store call. `SeededFaults` implements the hooks, and
+ * `noFaults` is the placeholder until it is attached.
  */
 import type { BegunCall } from '../calls/call.js';
+import type { CallTraits } from '../calls/call-traits.js';
 import type { ConnectionLoss } from '../calls/lost-connection.js';
 import type { SimThread, ThreadHost } from '../thread.js';
 
-/** The faults that a call is eligible for. */
-export interface CallRisks {
-  /** The longest delay that the call may get, or 0 if it cannot be delayed. */
-  readonly delayMsMax: number;
-  /** Whether the call may fail with a simulated connection loss. */
-  readonly mayBreak: boolean;
+/** What a call's fault requires of the code that sends the call. */
+export interface CallFault {
+  /** How long to hold the call back before it is sent. Default: 0. */
+  readonly delayMs?: number;
+  readonly loss?: ConnectionLoss;
+  /** For a transaction: must be called between the end of its callback and its commit. */
+  readonly beforeCommit?: () => void;
+  /**
+   * Must be called when the call has ended. Returns true if the client has been paused or crashed,
+   * so that the result has to wait.
+   */
+  readonly after?: () => boolean;
 }
 
-/** The faults that were chosen for a call. */
-export interface CallFaults {
-  readonly delayMs: number;
-  readonly loss?: ConnectionLoss | undefined;
-}
-
-/**
- * The hooks. Besides `call`, `moment` reports that a client sends or receives a message or acquires
- * something, and `firstUse` reports the first use of the wall clock or of a TTL.
- */
+/** The hooks. `firstUse` reports the first use of the wall clock or of a TTL. */
 export type FaultHooks = ThreadHost['faults'] & {
-  /** Reports that a thread is making a store call, and returns the faults to apply to it. */
-  call(thread: SimThread, call: BegunCall, risks: CallRisks): CallFaults;
+  /** Reports that a thread is making a store call, and injects the call's fault, if it gets one. */
+  callBegins(thread: SimThread, call: BegunCall, traits: CallTraits): CallFault | undefined;
+  /** Reports that a call has resolved or rejected. */
+  callEnds(thread: SimThread, call: BegunCall, traits: CallTraits, result: 'ok' | 'failed'): void;
 };
 
 export const noFaults: FaultHooks = {
-  moment: () => {},
   firstUse: () => {},
-  call: () => ({ delayMs: 0 }),
+  callBegins: () => undefined,
+  callEnds: () => {},
 };

@@ -18,9 +18,17 @@ interface Details extends Partial<Pick<FaultEvent, 'nodes' | 'links' | 'isCut' |
   readonly isTimed?: boolean;
 }
 
+/** A fault as an error message describes it. */
+export interface LoggedFault {
+  /** The virtual time at which the fault began. */
+  readonly atMs: number;
+  /** A sentence with the time, the fault and its duration. */
+  text: string;
+}
+
 export class FaultLog {
-  /** A description of each fault, in the order in which they began. */
-  readonly sentences: string[] = [];
+  /** The faults, in the order in which they began. */
+  readonly faults: LoggedFault[] = [];
   /** The shared state of the current run. */
   readonly #bed: TestBed;
   readonly #name: string;
@@ -49,9 +57,11 @@ export class FaultLog {
     const { time, setup } = this.#bed.world;
     const { isTimed = true, nodes = [], links = [], isCut = false, client } = details;
     const heals = Number.isFinite(forMs);
-    const length = isTimed && heals ? ` (for ${roundedText(forMs)})` : '';
-    this.sentences.push(`at ${roundedText(time.nowMs())}: ${text}${length}`);
-    const fault = `${this.#name} ${this.sentences.length}`;
+    const atMs = this.#bed.test.nowMs();
+    const sentence = (lengthMs: number): string =>
+      `at ${roundedText(atMs)}: ${text}${isTimed && heals ? ` (for ${roundedText(lengthMs)})` : ''}`;
+    const logged = { atMs, text: sentence(forMs) };
+    const fault = `${this.#name} ${this.faults.push(logged)}`;
     const event = {
       kind: 'fault',
       fault,
@@ -65,6 +75,7 @@ export class FaultLog {
     const heal = (): void => {
       if (!this.#activeFaults.delete(heal) || this.#bed.isOver) return;
       timer?.[Symbol.dispose]();
+      logged.text = sentence(time.nowMs() - atMs);
       setup.probe?.add({ at: time.nowMs(), ...event, isOver: true });
       this.#bed.healedAtMs = time.nowMs();
       if (heals) this.#bed.temporaryFaultCount -= 1;

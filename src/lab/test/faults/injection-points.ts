@@ -1,49 +1,56 @@
 /**
- * Identifies and ranks the fault injection points in a run of `simulate`: the events, such as a
- * client sending a call, at which a random fault may begin.
+ * The injection points of `simulate`: the events at which a random fault may begin. Every store
+ * call is one. So are a client's first look at the wall clock and the application's first TTL.
  *
- * Each point gets an id that stays the same when the run is repeated, so that its faults can be
- * replayed. Its rank counts the similar points so far. `draw.ts` lowers the probability of a fault
- * as the rank grows, so that a hot loop does not attract all the faults.
+ * Points are grouped into kinds. Two calls are of the same kind if they come from the same place in
+ * the source and use similar keys. Faults are aimed at kinds, so that a line that runs once, after
+ * a thousand writes, gets as much attention as the loop before it.
  */
 import { type BegunCall, keyPrefixOf } from '../calls/call.js';
-import type { InjectionPoint } from './draw.js';
+import type { CallTraits } from '../calls/call-traits.js';
 
-/**
- * The number of key prefixes that one source line may use before each further prefix counts as less
- * novel.
- */
-const keyKindsMax = 4;
-
-/** The number of similar points so far: in total, and by the key prefix of the call. */
-interface Kind {
-  count: number;
-  readonly ofKeys: Map<string, number>;
+/** An event at which a random fault may begin. */
+export interface InjectionPoint {
+  /** An id that stays the same when the seed is rerun with fewer faults. */
+  readonly id: string;
+  readonly client: string;
+  readonly kind: string;
+  /** 1 for the first point of its kind in the run, 2 for the second, and so on. */
+  readonly rank: number;
+  readonly subject: CallTraits | 'wall clock' | 'first TTL';
 }
 
+/** The number of key prefixes that are told apart for one place in the source. */
+const prefixesMax = 8;
+
 export class InjectionPoints {
-  readonly #kinds = new Map<string, Kind>();
+  /** The number of points so far, by kind, and by client and kind. */
+  readonly #counts = new Map<string, number>();
+  /** The key prefixes that each place in the source has used. */
+  readonly #prefixes = new Map<string, Set<string>>();
+
+  /** Counts an injection point of a client, and returns it. */
+  next(client: string, kind: string, subject: InjectionPoint['subject']): InjectionPoint {
+    const own = `${client}\n${kind}`;
+    return { id: `${own} ${this.#count(own)}`, client, kind, rank: this.#count(kind), subject };
+  }
 
   /**
-   * Counts an injection point, and returns its id and rank. `what` names the event, such as
-   * `sends`, and `call` is the client's latest store call. Points are similar if the same event
-   * happens to the same client after a call from the same source line.
+   * Returns the kind of a call. An application may make all its calls through one function, so the
+   * start of the key counts as well as the place.
    */
-  next(
-    client: string,
-    what: string,
-    call: BegunCall | undefined,
-  ): Pick<InjectionPoint, 'id' | 'rank'> {
-    const name = `${client} ${what} ${call?.method} ${call?.site.id}`;
-    const kind = this.#kinds.get(name) ?? { count: 0, ofKeys: new Map<string, number>() };
-    this.#kinds.set(name, kind);
-    kind.count += 1;
-    // An application may make all its calls through one function, so also distinguish them by key
-    // prefix.
-    const keys = call === undefined ? '' : keyPrefixOf(call);
-    const ofKeys = (kind.ofKeys.get(keys) ?? 0) + 1;
-    kind.ofKeys.set(keys, ofKeys);
-    const rank = Math.min(kind.count, ofKeys * Math.max(1, kind.ofKeys.size / keyKindsMax));
-    return { id: `${name} ${kind.count}`, rank };
+  kindOf(call: BegunCall): string {
+    const place = `${call.method} ${call.site.id} ${call.outer?.site.id ?? ''}`;
+    const prefixes = this.#prefixes.get(place) ?? new Set();
+    this.#prefixes.set(place, prefixes);
+    const prefix = keyPrefixOf(call);
+    if (prefixes.size < prefixesMax) prefixes.add(prefix);
+    return prefixes.has(prefix) ? `${place} ${prefix}` : place;
+  }
+
+  #count(name: string): number {
+    const count = (this.#counts.get(name) ?? 0) + 1;
+    this.#counts.set(name, count);
+    return count;
   }
 }

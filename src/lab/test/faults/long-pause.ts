@@ -43,16 +43,21 @@ export class LongPause {
     this.#heals = [clients.pause(thread, lengthMs)];
   }
 
+  /** Resumes the paused client, and any others that were paused with it. */
+  readonly heal: Heal = () => {
+    for (const heal of this.#heals.splice(0)) heal();
+  };
+
   /** Called before each simulation step. Returns false once it no longer needs to be called. */
   step(): boolean {
     const { world, limits, named } = this.#bed;
     const leftMs = this.#untilMs - world.time.nowMs();
-    if (leftMs <= aheadMs) return false;
+    if (leftMs <= aheadMs || this.#heals.length === 0) return false;
     this.#steps += 1;
     // The store remembers an idempotency key for a limited time, which the pause must not exceed.
     const isForgotten = limits.hasOnce && this.#lengthMs > pauseWithOnceMsMax + aheadMs;
     if (isForgotten || this.#steps > stepsMax) {
-      for (const heal of this.#heals.splice(0)) heal();
+      this.heal();
       return false;
     }
     if (this.#steps > busySteps) {

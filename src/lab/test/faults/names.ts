@@ -23,7 +23,7 @@ const nodeFaultNames = [
 ] as const;
 
 /** The faults that target a client named in `sim.run`. */
-export const clientFaultNames = [
+const clientFaultNames = [
   'cut-off',
   'client-pause',
   'lost-reply',
@@ -44,10 +44,6 @@ export const etcdFaultNames = [
   'late-expiry',
 ] as const;
 
-export type EtcdFaultName = (typeof etcdFaultNames)[number];
-
-export type ClientFaultName = (typeof clientFaultNames)[number];
-
 /**
  * The name of a kind of fault that the `simulate` function can inject into a simulated cluster.
  * Examples are `partition`, `crash` and `client-pause`. A fault affects the nodes, the network or a
@@ -64,29 +60,23 @@ export const faultNames: readonly FaultName[] = [
   ...etcdFaultNames,
 ];
 
-/**
- * The faults that `all` selects. `client-crash` must be requested explicitly, because it changes
- * what a test can expect.
- */
-export const defaultFaultNames: readonly FaultName[] = faultNames.filter((name) => {
-  return name !== 'client-crash';
-});
-
 /** A name that stands for several faults. */
-export type FaultGroup = 'all' | 'etcd';
+export type FaultGroup = 'default' | 'all' | 'etcd';
+
+const groups: Readonly<Record<string, readonly FaultName[]>> = {
+  // A test with crashing clients cannot expect all work to be completed, so it has to ask for them.
+  default: faultNames.filter((name) => name !== 'client-crash'),
+  all: faultNames,
+  etcd: etcdFaultNames,
+} satisfies Record<FaultGroup, unknown>;
 
 /** Expands a list of names and groups into fault names, in a fixed order. */
 export function faultsNamedBy(list: readonly (FaultName | FaultGroup)[]): FaultName[] {
-  const groups = { all: defaultFaultNames, etcd: etcdFaultNames };
-  const named = list.flatMap((one) => (one === 'all' || one === 'etcd' ? groups[one] : one));
+  const named = list.flatMap((one) => groups[one] ?? one);
   return faultNames.filter((name) => named.includes(name));
 }
 
 /** Whether the fault is one of the etcd-only faults. */
-export function isEtcdFault(name: FaultName): name is EtcdFaultName {
+export function isEtcdFault(name: FaultName): boolean {
   return etcdFaultNames.some((one) => one === name);
-}
-
-export function isClientFault(name: FaultName): name is ClientFaultName {
-  return clientFaultNames.some((one) => one === name);
 }

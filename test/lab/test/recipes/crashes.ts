@@ -6,7 +6,7 @@ import { sized, soak } from '../../../support/soak.js';
 import { simulateEach } from '../many-seeds.js';
 import { failureOf } from '../programs.js';
 
-export const allFaults: SimulateOptions = { retry: true, faults: ['all', 'client-crash'] };
+export const allFaults: SimulateOptions = { retry: true, faults: 'all' };
 
 /** Runs `work`, and runs it again after each crash, as a process manager does. */
 export async function restarting<T>(

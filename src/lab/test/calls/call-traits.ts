@@ -1,0 +1,144 @@
+/**
+ * Describes a store call in the terms that matter for choosing its faults: what it does, what its
+ * client has to lose, and what happens around it. `faults/variants.ts` uses these traits to rank
+ * the faults that a call can get.
+ */
+import { type BegunCall, type Call, featureOf, isWrite } from './call.js';
+import { argumentOf, keysOf, namedCalls, rowOf } from './call-table.js';
+
+export interface CallTraits {
+  /** Whether the test function made the call. Such a call gets only node and network faults. */
+  readonly isTest: boolean;
+  /**
+   * Who made the call: the `application`, or a feature such as the queue. A feature's call is the
+   * `first` or a `later` one that serves a call of the application, or is `background` work.
+   */
+  readonly origin: 'application' | 'first' | 'later' | 'background';
+  /** Whether the call asks for a lock, a lease or a key with a TTL. */
+  readonly isClaim: boolean;
+  /** Whether the call adds an entry to the Raft log, as writes, locks and leases do. */
+  readonly writes: boolean;
+  /** Whether applying the call twice is the same as applying it once. */
+  readonly isIdempotent: boolean;
+  /** Whether the store retries the call through faults, so that the application sees only a delay. */
+  readonly isRetried: boolean;
+  /** Whether the call can fail as it would on a broken connection to etcd. */
+  readonly mayBreak: boolean;
+  /** The longest time for which etcd could delay the call, or 0 if it cannot be delayed. */
+  readonly delayMsMax: number;
+  /** Whether the client holds a lock or a lease. */
+  readonly holds: boolean;
+  /**
+   * Whether the application itself, and not a feature, has acquired a lock or a lease in this
+   * client, or a key with a TTL, which it may rely on like a lock.
+   */
+  readonly owns: boolean;
+  /** Whether the call is a step of a watch or a scan. */
+  readonly iterates: boolean;
+  /** Whether the client has an open watch, scan or transaction, which need old revisions. */
+  readonly needsHistory: boolean;
+  /** Whether the call accepts a value that is out of date. */
+  readonly isStale: boolean;
+  /** The groups of keys that the client's previous call used. Absent for its first call. */
+  readonly previousGroups: readonly string[] | undefined;
+  /** Whether the client has written before. */
+  readonly hasWritten: boolean;
+
+  // The remaining traits are known only afterwards.
+
+  /** The groups of keys that the call used, such as `order/`. A transaction has none at first. */
+  groups: readonly string[];
+  /** Whether the client made another call while this one was pending. */
+  isOverlapped: boolean;
+  /** Whether the call acquired a lock, a lease or a key with a TTL. */
+  acquires: boolean;
+  /** Whether the call acquired a lock or a lease. */
+  acquiresLease: boolean;
+  /** The virtual time between the end of the call and the client's next call, in ms. */
+  gapMs: number;
+}
+
+/**
+ * The methods that `slow-call` never delays, because they continue an operation that has already
+ * started, or do not exist on etcd. The same goes for the steps of an iterator.
+ */
+const neverDelayed = ['release', 'close', 'submit', 'query'];
+/** The number of a call's keys that are inspected. */
+const keysMax = 16;
+const readRequests = ['query', 'readIndex'];
+const idempotentWrites = ['set', 'setMany', 'delete', 'deleteMany', 'persist', 'release', 'close'];
+
+/** The state of the client that makes a call. `SimThread` implements this. */
+interface Caller {
+  readonly holdings: number;
+  readonly hasClaimed: boolean;
+  readonly hasWritten: boolean;
+  readonly lastCall: { readonly traits: CallTraits } | undefined;
+  count(name: 'readers'): number;
+}
+
+/** The settings of the store that is called. */
+interface Settings {
+  readonly retry: boolean;
+  readonly exactlyOnce: boolean;
+  readonly requestTimeoutMs: number;
+  readonly isTest: boolean;
+}
+
+export function traitsOf(
+  call: BegunCall,
+  thread: Caller,
+  { retry, exactlyOnce, requestTimeoutMs, isTest }: Settings,
+): CallTraits {
+  const { method, untilMs, begunAt } = call;
+  const { effect, returns } = rowOf(method);
+  const { once, ifAbsent, ifRevision, consistency } = Object(argumentOf(call, 'options'));
+  const writes = effect !== 'read' && !readRequests.includes(method);
+  const isPlain = idempotentWrites.includes(method) && !ifAbsent && ifRevision === undefined;
+  const mayWait = returns !== 'iterator' && !neverDelayed.includes(method);
+  return {
+    isTest,
+    origin: originOf(call),
+    isClaim: Boolean(call.isClaim) || method === 'lock' || method === 'lease',
+    writes,
+    isIdempotent: !writes || isPlain || once !== undefined,
+    isRetried: retry,
+    // The etcd engine rejects writes that name a session, so they never get its connection errors.
+    mayBreak: isWrite(call) && !retry && !exactlyOnce && once?.session === undefined,
+    delayMsMax: mayWait ? (untilMs === 0 ? requestTimeoutMs : untilMs - begunAt) / 2 : 0,
+    holds: thread.holdings > 0,
+    owns: thread.hasClaimed,
+    iterates: returns === 'iterator',
+    isStale: consistency === 'stale',
+    previousGroups: thread.lastCall?.traits.groups,
+    needsHistory: returns === 'iterator' || thread.count('readers') > 0,
+    hasWritten: thread.hasWritten,
+    groups: keyGroupsOf(call),
+    isOverlapped: false,
+    acquires: false,
+    acquiresLease: false,
+    gapMs: 0,
+  };
+}
+
+function originOf(call: BegunCall): CallTraits['origin'] {
+  const { outer } = call;
+  if (outer === undefined) return featureOf(call) === undefined ? 'application' : 'background';
+  const origin = outer.hasStarted ? 'later' : 'first';
+  outer.hasStarted = true;
+  return origin;
+}
+
+/**
+ * Returns the first parts of a call's keys. Two calls may conflict if they share one. A lock or a
+ * state machine counts as a key of its name.
+ */
+export function keyGroupsOf(call: Call): string[] {
+  const steps = [call, ...(call.steps ?? []).slice(0, keysMax)];
+  const keys = namedCalls.includes(call.method) ? [call.args[0]] : steps.flatMap(keysOf);
+  const groups = keys.slice(0, keysMax).map((key) => {
+    const start = typeof key === 'string' ? key : Object(key).prefix;
+    return typeof start === 'string' ? (/^[^/:.]*/.exec(start)?.[0] ?? '') : '';
+  });
+  return [...new Set(groups)];
+}

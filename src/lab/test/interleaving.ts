@@ -1,0 +1,71 @@
+/**
+ * Formats the calls of a failed run of `simulate` for its error message: which client made which
+ * call, in what order, with what result, and at which line. The faults appear between the calls.
+ *
+ * A long run is cut down to the calls that are likely to explain the failure: those around a fault
+ * or a switch between clients, and the last ones.
+ */
+import { counted } from '../../base/format/figures.js';
+import type { EndedCall } from './calls/call.js';
+import type { LoggedFault } from './faults/fault-log.js';
+
+const callsMax = 30;
+/** The number of calls at the end of the run that are always shown. */
+const lastCalls = 4;
+const nameWidthMax = 24;
+
+interface Line {
+  readonly atMs: number;
+  readonly client?: string;
+  readonly text: string;
+}
+
+/** Returns the lines of the interleaving, or none if the run made no calls and met no faults. */
+export function interleavingOf(
+  calls: readonly EndedCall[],
+  faults: readonly LoggedFault[],
+): string[] {
+  const lines: Line[] = [
+    ...calls.filter(({ isHidden }) => !isHidden).map(lineOf),
+    ...faults.map(({ atMs, text }) => ({ atMs, text })),
+  ].sort((one, other) => one.atMs - other.atMs);
+  const shown = selected(lines);
+  const widths = [...shown].map((at) => lines[at]?.client?.length ?? 0);
+  const width = Math.min(nameWidthMax, Math.max(0, ...widths));
+  const texts: string[] = [];
+  let omitted = 0;
+  for (const [at, { client, text }] of lines.entries()) {
+    if (shown.has(at)) {
+      if (omitted > 0) texts.push(`  … ${counted(omitted, 'more call')}`);
+      texts.push(client === undefined ? `  ! ${text}` : `  ${client.padEnd(width)}  ${text}`);
+    }
+    omitted = shown.has(at) ? 0 : omitted + 1;
+  }
+  return texts;
+}
+
+function lineOf({ client, text, line, at, tookEffectAt }: EndedCall): Line {
+  return { atMs: tookEffectAt ?? at, client, text: line ? `${text}  (${line})` : text };
+}
+
+/** Returns the positions of the lines to show: all faults, and the calls nearest to a landmark. */
+function selected(lines: readonly Line[]): Set<number> {
+  const isFault = (at: number): boolean => lines[at]?.client === undefined;
+  const positions = [...lines.keys()];
+  const faults = positions.filter(isFault);
+  if (lines.length - faults.length <= callsMax) return new Set(positions);
+  const switches = positions.filter((at) => at > 0 && lines[at]?.client !== lines[at - 1]?.client);
+  // If clients alternate all the time, a switch is no landmark.
+  const landmarks = new Set(switches.length > callsMax ? faults : [...faults, ...switches]);
+  landmarks.add(lines.length - lastCalls / 2);
+  const shown = new Set(faults);
+  const roomLeft = (): boolean => shown.size - faults.length < callsMax;
+  for (const at of positions.slice(-lastCalls)) shown.add(at);
+  const reach = Math.max(2, Math.floor(callsMax / landmarks.size / 2));
+  for (let distance = 0; distance < reach; distance += 1) {
+    for (const landmark of [...landmarks].reverse())
+      for (const at of [landmark + distance, landmark - distance - 1])
+        if (lines[at] !== undefined && roomLeft()) shown.add(at);
+  }
+  return shown;
+}
