@@ -1,0 +1,28 @@
+/**
+ * Tests that `simulate` finds the wrong program of every pair within 50 seeds, for the expected
+ * reason, and that it accuses no correct program.
+ */
+import { openCache } from '../../../../src/features/cache/index.js';
+import { openQueue } from '../../../../src/features/queue/index.js';
+import { openStore } from '../../../../src/index.js';
+import { simulate } from '../../../../src/lab/test/index.js';
+import { sized, test, times } from '../../../support/soak.js';
+import { judge, pairs } from './catalogue.js';
+
+const balsa = { simulate, openStore, openQueue, openCache };
+
+for (const pair of pairs) {
+  test.serial(`50 seeds find the mistake (${pair.name}) @slow`, async (t) => {
+    const { failure = 'No seed failed.', report } = await judge(balsa, pair, 'wrong', {
+      seeds: 50,
+    });
+
+    t.regex(failure, pair.symptom, report);
+  });
+
+  sized(`the corrected program passes (${pair.name}) @slow`, async (t) => {
+    const seeds = times(3, 100);
+
+    t.deepEqual(await judge(balsa, pair, 'correct', { seeds }), { seeds });
+  });
+}
