@@ -79,11 +79,12 @@ export async function runActor<Data = unknown>(
     return;
   }
   const { control, ...record } = workerData as WorkerRecord;
+  const fail = (error: unknown): void => void afterInput(() => terminateThread(error));
   const context = new RunningActor(record, {
     loop: new Loop(new Space(record.space), record.id, { canBlock }),
     exit(reason) {
-      if (reason === undefined) void context.close().then(() => process.exit(0));
-      else afterInput(() => terminateThread(reason));
+      if (reason === undefined) void context.close().then(() => process.exit(0), fail);
+      else fail(reason);
     },
   });
   await beginIncarnation(context, control, begin);
@@ -103,11 +104,12 @@ export function startHosted(
     life.postMessage(end);
     life.close();
   };
+  const fail = (error: unknown): void => void leave({ error: packDeath(error) });
   const context = new RunningActor(record, {
     loop,
     exit(reason) {
-      if (reason) void leave({ error: packDeath(reason) });
-      else void context.close().then(() => leave({}));
+      if (reason) fail(reason);
+      else void context.close().then(() => leave({}), fail);
     },
   });
   life.once('message', () => {
@@ -128,11 +130,9 @@ async function beginIncarnation(
   start: StartActor<never>,
 ): Promise<void> {
   const announced = context.peers();
-  const starting = Promise.resolve(start(context as unknown as ActorContext<never>)).then(
-    (behavior) => {
-      context.run(behavior, announced);
-    },
-  );
+  const begin = async (): Promise<void> =>
+    context.run(await start(context as unknown as ActorContext<never>), announced);
+  const starting = begin();
   exposeControl(control, {
     ...context.control,
     ready: () => starting,

@@ -81,6 +81,9 @@ export interface ActorContext<Data = unknown> {
  * The logic of an actor, as a set of callbacks that the runtime calls. The main one is `turn`,
  * which handles incoming messages. Each call to `turn` runs to completion before any other code of
  * the actor runs.
+ *
+ * If `linkAttached`, `linkDetached`, `peerDown` or a `monitor` listener throws or rejects, the actor
+ * terminates with that error.
  */
 export interface Behavior {
   /**
@@ -103,6 +106,8 @@ export interface Behavior {
    * invokes one with `child.call(name, args)`, where `child` is the result of `Supervisor.start`.
    */
   readonly control?: ControlMethods;
+  /** @internal Whether the outcome of an error from a control method is that of the call itself. */
+  readonly relaysOutcomes?: boolean;
   /**
    * Called when the actor `peer` is connected to this actor. It is not called for connections that
    * already exist when this actor starts.

@@ -9,8 +9,10 @@
  * dead peers through `control`, until `close` stops the actor gracefully or `abandon` kills it.
  */
 
+import { isRaftError } from '../base/errors.js';
 import { callback, checkOption } from '../base/options/options.js';
 import { EventHub } from '../base/runtime/events.js';
+import { isThenable } from '../base/runtime/promises.js';
 import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
 import { adoptTime } from '../base/time/thread-time.js';
 import type { ActorContext, Behavior } from './behavior.js';
@@ -20,9 +22,11 @@ import { Loop } from './loop.js';
 import { type LinkBuffers, LinkWriter } from './mailbox/link.js';
 import type { MailboxCounters } from './mailbox/mailbox.js';
 import { Mailbox } from './mailbox/mailbox.js';
+import { failureError } from './messages/failure.js';
 import type { ActorRef } from './messages/message.js';
 import type { MessengerCounters } from './messages/messenger.js';
 import { Messenger } from './messages/messenger.js';
+import { packThrown } from './messages/thrown.js';
 import { stopped } from './request-errors.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
@@ -61,6 +65,9 @@ export interface RunningActorOptions {
   exit(reason?: Error): void;
 }
 
+/** How long an actor that exits normally waits for requesters to make room for its responses. */
+const lingerMsMax = 5_000;
+
 /** The links, mailbox, monitors and lifecycle of one incarnation of an actor. */
 export class RunningActor implements ActorContext {
   readonly id: ActorId;
@@ -90,11 +97,17 @@ export class RunningActor implements ActorContext {
     this.id = record.id;
     this.incarnation = record.incarnation;
     this.data = record.data;
+    const exitOnceSent = (untilMs: number): void => {
+      if (this.#closing) return;
+      this.messenger.flush();
+      if (this.messenger.counters.answersWaiting === 0 || clock.nowMs() >= untilMs) exit();
+      else clock.setTimer(1, () => exitOnceSent(untilMs));
+    };
     this.exit = (reason) => {
       // The supervisor cannot be restarted, so it only reports the error and keeps working.
       if (this.id !== supervisorId) this.#halt();
       // A normal exit first lets the async handler that requested it respond.
-      if (reason === undefined) afterInput(() => exit());
+      if (reason === undefined) afterInput(() => exitOnceSent(clock.nowMs() + lingerMsMax));
       else exit(reason);
     };
     this.#router = record.router ?? supervisorId;
@@ -133,7 +146,10 @@ export class RunningActor implements ActorContext {
     checkOption(callback, 'listener', listener);
     const actor = typeof peer === 'number' ? peer : peer.actor;
     const monitor = this.#deaths.on('down', (notice) => {
-      if (notice.actor === actor) listener(notice);
+      if (notice.actor !== actor) return;
+      // The supervisor's listeners are the application's code, which nobody supervises.
+      if (this.id === supervisorId) listener(notice);
+      else this.#supervise(() => listener(notice));
     });
     this.#monitors.set(monitor, actor);
     return {
@@ -154,6 +170,16 @@ export class RunningActor implements ActorContext {
       (thrown as Error) ||
         new Error(`One of the actor's handlers threw ${String(thrown)} instead of an Error.`),
     );
+  }
+
+  /** Runs one of the actor's callbacks. If it throws or rejects, the actor fails. */
+  #supervise(run: () => unknown): void {
+    try {
+      const result = run();
+      if (isThenable(result)) result.then(undefined, (error) => this.#fail(error));
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   /** Handles no further messages, although the actor takes a moment to terminate. */
@@ -181,8 +207,7 @@ export class RunningActor implements ActorContext {
       detach: (peer: ActorId) => this.detach(peer),
       peerDown: (notice: DownNotice) => this.peerDown(notice),
       counters: () => this.counters,
-      run: (method: string, ...args: unknown[]) =>
-        callMethod(this.#behavior?.control ?? {}, method, args),
+      run: (method: string, ...args: unknown[]) => this.#callControl(method, args),
     };
     const pausable = Object.entries(methods).map(([name, method]) => {
       const call = async (...args: unknown[]): Promise<unknown> => {
@@ -194,6 +219,17 @@ export class RunningActor implements ActorContext {
       return [name, call] as const;
     });
     return Object.fromEntries(pausable);
+  }
+
+  /** Calls one of the behavior's control methods. Once it has run, the call is not `rejected`. */
+  async #callControl(method: string, args: unknown[]): Promise<unknown> {
+    const { control = {}, relaysOutcomes } = this.#behavior ?? {};
+    try {
+      return await callMethod(control, method, args);
+    } catch (error) {
+      if (relaysOutcomes || !Object.hasOwn(control, method) || !isRaftError(error)) throw error;
+      throw failureError({ kind: 'thrown', error: packThrown(error) }, this.id);
+    }
   }
 
   /**
@@ -249,7 +285,7 @@ export class RunningActor implements ActorContext {
   attach(links: readonly LinkBuffers[]): void {
     for (const buffers of links) {
       const writer = this.#open(buffers);
-      if (writer) this.#behavior?.linkAttached?.(writer.destination);
+      if (writer) this.#supervise(() => this.#behavior?.linkAttached?.(writer.destination));
     }
     this.wake();
   }
@@ -259,17 +295,13 @@ export class RunningActor implements ActorContext {
     this.mailbox.detach(peer);
     this.#writers.get(peer)?.detach();
     this.#writers.delete(peer);
-    this.#behavior?.linkDetached?.(peer);
+    this.#supervise(() => this.#behavior?.linkDetached?.(peer));
     this.wake();
   }
 
   peerDown(notice: DownNotice): void {
     this.messenger.peerDown(notice);
-    try {
-      this.#behavior?.peerDown?.(notice);
-    } catch (error) {
-      this.#fail(error);
-    }
+    this.#supervise(() => this.#behavior?.peerDown?.(notice));
     this.#deaths.emit(notice);
     this.wake();
   }

@@ -8,11 +8,14 @@ import { openGuest } from '../../src/actor/guest.js';
 import { currentThreadHost } from '../../src/actor/host.js';
 import { actorRef } from '../../src/actor/messages/message.js';
 import { messageActor } from '../../src/actor/messages/message-actor.js';
+import { Outbox } from '../../src/actor/messages/outbox.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { RaftError } from '../../src/base/errors.js';
 import { until } from '../support/until.js';
 import { Journal, perform, type Send } from './fixtures/party.js';
 import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
+
+const carelessWorker = new URL('./fixtures/careless-thread.js', import.meta.url);
 
 function supervise(t: ExecutionContext, bulkBytes = 2 ** 22): Supervisor {
   const supervisor = new Supervisor({ backoff: { initialMs: 0 }, linkOptions: { bulkBytes } });
@@ -85,6 +88,24 @@ test.serial('an error loses only the values that cannot be cloned or read', asyn
   t.regex((await errorOf(t, () => Promise.reject(proxy))).message, /cannot be read/);
 });
 
+test.serial('an error inside the data of another error keeps its code', async (t) => {
+  const error = Object.assign(new Error('refused'), { code: 'E_PART' });
+  const cause = { attempts: [{ error }] };
+
+  const arrived = await errorOf(t, throwing(new Error('gave up', { cause })));
+
+  t.is(arrived.cause.attempts[0].error.code, 'E_PART');
+});
+
+test.serial('an error arrives without a field that only a worker can decode @slow', async (t) => {
+  const supervisor = supervise(t);
+  const child = await supervisor.start({ id: 'a', worker: carelessWorker });
+  const expected = { message: 'too deep', code: 'E_DEEP' };
+
+  await t.throwsAsync(supervisor.ask(child.ref, { kind: 'throwDeep' }), expected);
+  await t.throwsAsync(child.call('throwDeep', [], { timeoutMs: 10_000 }), expected);
+});
+
 test.serial('a DOMException and a thrown object or string arrive as errors', async (t) => {
   const aborted = new DOMException('enough', 'AbortError');
   const object = { message: 'not found', status: 404 };
@@ -106,6 +127,16 @@ test.serial(
     await t.throwsAsync(error.settle(), { message: /cannot determine/ });
   },
 );
+
+test.serial('a control call is rejected only if its method did not run', async (t) => {
+  const thrown = new RaftError('RAFT_OVERLOADED', 'full', { details: { outcome: 'rejected' } });
+  const control = { run: throwing(thrown) };
+  const child = await start(supervise(t), 'a', () => ({}), { control });
+
+  t.is(await child.call('run').catch(summaryOf), 'RAFT_OVERLOADED unknown');
+  t.is(await child.call('walk').catch(summaryOf), 'RAFT_CONTROL_FAILED rejected');
+  t.is(thrown.details.outcome, 'rejected');
+});
 
 test.serial('an error that is too large is reported with its beginning', async (t) => {
   const thrown = Object.assign(new Error(`cannot parse ${'x'.repeat(1_200_000)}`), { code: 'BAD' });
@@ -228,16 +259,77 @@ for (const timing of ['sync', 'microtask'] as const) {
   });
 }
 
-test.serial('an error in peerDown terminates that actor, not its supervisor', async (t) => {
+test.serial('a callback that throws or rejects terminates that actor', async (t) => {
+  const error = new Error('by design');
+  for (const name of ['linkAttached', 'peerDown', 'monitor', 'linkDetached']) {
+    for (const fail of [throwing(error), () => Promise.reject(error)]) {
+      const supervisor = supervise(t);
+      const { ref } = await start(supervisor, 'b', () => ({}));
+      const handlers = ({ monitor }: ActorContext) => {
+        if (name === 'monitor') monitor(ref, fail);
+        return {};
+      };
+      await start(supervisor, 'a', handlers, { [name]: fail });
+      const death = deathOf(supervisor, 'a');
+
+      await supervisor.connect('a', 'b');
+      await supervisor.stop('b');
+      await supervisor.disconnect('a', 'b');
+
+      t.like(await death, { reason: 'error', error: { message: 'by design' } }, name);
+    }
+  }
+});
+
+test.serial('an actor whose close fails after exit() dies of that error @slow', async (t) => {
   const supervisor = supervise(t);
-  await start(supervisor, 'a', () => ({}), { peerDown: throwing(new Error('by design')) });
-  await start(supervisor, 'b', () => ({}));
-  await supervisor.connect('a', 'b');
+  const close = () => Promise.reject(new Error('cannot close'));
+  const children = [
+    await supervisor.start({ id: 'a', worker: carelessWorker, restart: 'temporary' }),
+    await start(supervisor, 'b', ({ exit }) => ({ exit: () => exit() }), { close }),
+  ];
+
+  for (const { id, ref } of children) {
+    const death = deathOf(supervisor, id);
+    supervisor.tell(ref, { kind: 'exit' });
+    t.like(await death, { reason: 'error', error: { message: 'cannot close' } });
+  }
+});
+
+test.serial('a factory that throws fails the start with its error at once', async (t) => {
+  const starting = start(supervise(t), 'a', throwing(new Error('no config')));
+
+  await t.throwsAsync(starting, { code: 'RAFT_WORKER_FAILED', message: /no config/ });
+});
+
+test.serial('an actor that exits after a burst first sends all its responses', async (t) => {
+  const supervisor = supervise(t, 2 ** 13);
+  const { ref } = await start(supervisor, 'a', ({ exit }) => ({
+    get: () => 'x'.repeat(2_000),
+    exit: () => exit(),
+  }));
   const death = deathOf(supervisor, 'a');
+  const ask = (kind: string) => supervisor.ask(ref, { kind }).then(() => 'answer', summaryOf);
 
-  await supervisor.stop('b');
+  const results = await Promise.all([...Array(40).fill('get'), 'exit'].map(ask));
 
-  t.like(await death, { reason: 'error', error: { message: 'by design' } });
+  t.deepEqual([...new Set(results)], ['answer']);
+  t.like(await death, { reason: 'normal' });
+});
+
+test.serial('refusals for a requester that never reads do not pile up', (t) => {
+  const link = { begin: () => false, refusal: 'full' };
+  const outbox = new Outbox(() => link);
+  const to = { peer: 1, incarnation: 1, correlationId: 1 };
+
+  for (let count = 0; count < 70_000; count += 1) outbox.refuse(to);
+  t.like(outbox, { waiting: 65_536, dropped: 70_000 - 65_536 });
+
+  link.refusal = 'dead';
+  outbox.flush();
+  link.refusal = 'full';
+  outbox.refuse(to);
+  t.is(outbox.waiting, 1);
 });
 
 test.serial('a handler that exits still responds, and is the last one to run @slow', async (t) => {

@@ -35,7 +35,7 @@ import {
   unreachableError,
 } from './failure.js';
 import { type ActorRef, type AnswerTo, decode, type MessageTo } from './message.js';
-import { Outbox } from './outbox.js';
+import { asksMax, Outbox } from './outbox.js';
 import { packThrown } from './thrown.js';
 import { type AskOptions, Wait } from './wait.js';
 
@@ -70,7 +70,7 @@ export interface MessengerCounters {
   readonly answersWaiting: number;
   /**
    * The number of responses to `ask` requests that this actor dropped, because the requester had
-   * died or been disconnected.
+   * died, been disconnected or stopped reading.
    */
   readonly answersDropped: number;
   /**
@@ -95,9 +95,6 @@ export interface MessengerSetup {
   /** Terminates the actor because of an error that no sender is waiting for. */
   readonly crash: (error: unknown) => void;
 }
-
-/** The maximum number of pending requests per actor. */
-const asksMax = 65_536;
 
 export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | undefined }> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 5_000 }),
@@ -304,8 +301,12 @@ export class Messenger {
     const outbox = this.#outbox;
     const { mailbox, crash } = this.#setup;
     const receive = this.#receive;
-    if (receive === undefined || (isAsked && outbox.isBacklogged(sender))) {
-      if (isAsked) outbox.fail(to, { kind: receive ? 'backlog' : 'no-handlers' });
+    if (isAsked && outbox.isBacklogged(sender)) {
+      outbox.refuse(to);
+      return;
+    }
+    if (receive === undefined) {
+      if (isAsked) outbox.fail(to, { kind: 'no-handlers' });
       else this.countUnhandled();
       return;
     }

@@ -1,7 +1,7 @@
 /**
  * Sends an actor's responses to `ask` requests. A response that finds the requester's ring buffer
- * full waits here, in order, until `flush` can send it. A response is dropped only if its requester
- * is gone, and one that can never fit is replaced by a failure that says so.
+ * full waits here, in order, until `flush` can send it. A handler's response is dropped only if its
+ * requester is gone, and one that can never fit is replaced by a failure that says so.
  *
  * The messenger bounds the queue by refusing new requests (`isBacklogged`). It cannot simply stop
  * reading them: responses arrive in the same ring, so two actors that ask each other would
@@ -30,6 +30,7 @@ interface Response {
 interface Queue {
   readonly responses: Response[];
   bytes: number;
+  refusals: number;
 }
 
 /** How many bytes of responses may wait for one requester before its requests are refused. */
@@ -37,10 +38,15 @@ const backlogBytesMax = 128 * 2 ** 20;
 /** The approximate memory that a waiting response needs in addition to its body. */
 const overheadBytes = 256;
 
+/** The maximum number of pending requests per actor. */
+export const asksMax = 65_536;
+
+const refusal = serialize({ kind: 'backlog' } satisfies Failure);
+
 export class Outbox {
   /** The number of responses that are waiting for space. */
   waiting = 0;
-  /** The number of responses whose requester had died or been disconnected. */
+  /** The number of responses whose requester had died, been disconnected or stopped reading. */
   dropped = 0;
   readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
   readonly #queues = new Map<ActorId, Queue>();
@@ -68,6 +74,15 @@ export class Outbox {
     this.#post({ to, kind: messageKinds.failure, body: serialize(failure) });
   }
 
+  /**
+   * Refuses a request because of the backlog. A requester with more unread refusals than it can
+   * have pending requests has stopped reading and lets them time out, so it gets no more.
+   */
+  refuse(to: ReturnAddress): void {
+    if ((this.#queues.get(to.peer)?.refusals ?? 0) >= asksMax) this.dropped += 1;
+    else this.#post({ to, kind: messageKinds.failure, body: refusal });
+  }
+
   /** Sends as many waiting responses as fit. Returns true if any has left the queue. */
   flush(): boolean {
     const before = this.waiting;
@@ -77,6 +92,7 @@ export class Outbox {
       const left = responses.findIndex((response) => !this.#send(response));
       for (const { body } of responses.splice(0, left < 0 ? responses.length : left)) {
         queue.bytes -= body.length + overheadBytes;
+        if (body === refusal) queue.refusals -= 1;
         this.waiting -= 1;
       }
       if (left < 0) this.#queues.delete(peer);
@@ -92,10 +108,11 @@ export class Outbox {
   #post(response: Response): void {
     const { peer } = response.to;
     if (!this.#queues.has(peer) && this.#send(response)) return;
-    const queue = this.#queues.get(peer) ?? { responses: [], bytes: 0 };
+    const queue = this.#queues.get(peer) ?? { responses: [], bytes: 0, refusals: 0 };
     this.#queues.set(peer, queue);
     queue.responses.push(response);
     queue.bytes += response.body.length + overheadBytes;
+    if (response.body === refusal) queue.refusals += 1;
     this.waiting += 1;
   }
 

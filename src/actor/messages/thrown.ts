@@ -24,7 +24,8 @@ export interface PackedError {
 type Packed =
   | PackedError
   | { readonly kind: 'array' | 'object'; readonly fields: Field[] }
-  | { readonly kind: 'value'; readonly value: unknown };
+  /** Serialized on its own, because the receiving thread may have too small a stack to read it. */
+  | { readonly kind: 'value'; readonly bytes: Uint8Array };
 
 const classes = [
   AggregateError,
@@ -93,10 +94,14 @@ function pack(value: unknown, seen: Map<unknown, Packed>, depth: number): Packed
   const known = typeof value === 'object' ? seen.get(value) : undefined;
   if (known) return known;
   if (isError(value)) return packAsError(value, seen, depth);
-  // Some values can be serialized but not deserialized, so try both.
-  const clone = (): Packed => ({ kind: 'value', value: deserialize(serialize(value)) });
+  const clone = (): Packed => {
+    const bytes = serialize(value);
+    // Some values can be serialized but not deserialized, so try both.
+    deserialize(bytes);
+    return { kind: 'value', bytes };
+  };
   if (!isPlain(value)) return clone();
-  const whole = Object.values(value).some(isError) ? undefined : tryOrUndefined(clone);
+  const whole = tryOrUndefined(() => (holdsError(value, depth) ? undefined : clone()));
   if (whole) return whole;
   const packed = {
     kind: Array.isArray(value) ? 'array' : 'object',
@@ -107,8 +112,16 @@ function pack(value: unknown, seen: Map<unknown, Packed>, depth: number): Packed
   return packed;
 }
 
+/** Whether `value` is an error, or has one within `depth` levels of arrays and plain objects. */
+function holdsError(value: unknown, depth: number, seen = new Set<unknown>()): boolean {
+  if (!isPlain(value)) return isError(value);
+  if (depth === 0 || seen.has(value)) return false;
+  seen.add(value);
+  return Object.values(value).some((part) => holdsError(part, depth - 1, seen));
+}
+
 function unpack(packed: Packed, seen: Map<Packed, object>): unknown {
-  if (packed.kind === 'value') return packed.value;
+  if (packed.kind === 'value') return tryOrUndefined(() => deserialize(packed.bytes));
   const known = seen.get(packed);
   if (known) return known;
   const owner = packed.kind === 'error' ? errorOf(packed) : packed.kind === 'array' ? [] : {};

@@ -46,7 +46,8 @@ export interface Child {
    * Rejects with the function's error if it throws. Also rejects with `RAFT_NODE_DOWN` if the actor
    * is dead or dies, `RAFT_STOPPED` while it is being stopped, `RAFT_CONTROL_FAILED` if there is no
    * such function, `RAFT_TIMEOUT` on a timeout, or `RAFT_VALUE_NOT_CLONEABLE` if an argument or the
-   * result cannot be cloned.
+   * result cannot be cloned. The outcome of a `RaftError` is `rejected` only if the function did
+   * not run.
    */
   call(method: string, args?: readonly unknown[], options?: AskOptions): Promise<unknown>;
   /** Fetches the child's message counters, which cover the time since it was last started. */

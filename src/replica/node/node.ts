@@ -94,6 +94,7 @@ function isPermanentFailure(error: unknown): boolean {
 
 /** The actor behavior of a running node. */
 class Node implements Behavior {
+  readonly relaysOutcomes = true;
   readonly #context: ActorContext<NodeRecord>;
   readonly #names: MachineNames;
   readonly #booted: LoggedReplica;
