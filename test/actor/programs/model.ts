@@ -5,6 +5,8 @@ import type { Step } from './steps.js';
 
 export interface Round {
   readonly ringBytes: number;
+  /** Whether the children run in the supervisor's thread, where no crash interrupts a handler. */
+  readonly isInline: boolean;
   readonly steps: readonly Step[];
   readonly sends: readonly Send[];
   /** By serial. A send is absent if its sender died before it could report the result. */
@@ -69,8 +71,14 @@ function responseTo({ act, response }: Send, ringBytes: number): Seen {
 }
 
 /** Messages from one sender are handled in the order in which they were sent. */
-function checkOrder(send: Send, { sends, journal }: Round): string | undefined {
+function checkOrder(send: Send, { steps, journal }: Round): string | undefined {
   const { runs, position } = journal.of(send.serial);
+  const before = steps.slice(0, steps.findIndex((step) => step.sends?.includes(send)) + 1);
+  // A guest that is opened again is a different sender.
+  const reopened = before.findLastIndex(({ kind }) => kind === 'reopen-guest');
+  const sends = before
+    .slice(send.from === 'guest' ? reopened + 1 : 0)
+    .flatMap((step) => step.sends ?? []);
   const overtaken = sends.find(({ from, to, serial }) => {
     const isEarlier = from === send.from && to === send.to && serial < send.serial;
     return isEarlier && runs > 0 && journal.of(serial).position > position;
@@ -110,7 +118,9 @@ function isExplained({ id, reason, error }: Round['deaths'][number], round: Roun
 function hasResponded(send: Send, round: Round): boolean {
   const { serial, from, to, timing, act } = send;
   const isPrompt = round.journal.of(serial).runs > 0 && timing !== 'later' && act !== 'never';
-  const isInterrupted = isKilled(to, round) || isCut(send, round) || hasDied(from, round);
+  const isAtomic = round.isInline && timing === 'sync' && to !== 'guest';
+  const isInterrupted =
+    (isKilled(to, round) && !isAtomic) || isCut(send, round) || hasDied(from, round);
   return isPrompt && !isInterrupted && !isCrowded(to, from, round);
 }
 

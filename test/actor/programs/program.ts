@@ -31,7 +31,12 @@ export async function runProgram(
   const kinds = new Set<Seen>();
   for (let at = 1; at <= rounds; at += 1) {
     const steps = drawRound(dice, ringBytes);
-    const round = { ringBytes, steps, ...(await stage.play(steps)) };
+    const round = {
+      ringBytes,
+      steps,
+      isInline: placement === 'inline',
+      ...(await stage.play(steps)),
+    };
     const violations = [...violationsOf(round), ...(await stage.leftovers())];
     if (violations.length > 0) {
       const shown = steps.map((step) => JSON.stringify(step).slice(0, 600));
@@ -70,7 +75,7 @@ class Stage implements AsyncDisposable {
     await this.#heal();
   }
 
-  async play(steps: readonly Step[]): Promise<Omit<Round, 'ringBytes' | 'steps'>> {
+  async play(steps: readonly Step[]): Promise<Omit<Round, 'ringBytes' | 'steps' | 'isInline'>> {
     const seen = new Map<number, Seen>();
     const pending: Promise<void>[] = [];
     for (const step of steps) {
@@ -82,6 +87,7 @@ class Stage implements AsyncDisposable {
       }
     }
     for (const id of children) this.#supervisor.resume(id);
+    this.#read('unhold');
     await Promise.all(pending);
     for (const { kind, id } of steps) {
       if (kind === 'stop' && this.#supervisor.child(id).state === 'down') await this.#restart(id);
@@ -109,7 +115,11 @@ class Stage implements AsyncDisposable {
   async #disturb({ kind, id }: Exclude<Step, { kind: 'send' }>): Promise<void> {
     const supervisor = this.#supervisor;
     if (kind === 'yield') await setImmediate();
-    else if (kind === 'reopen-guest' || kind === 'disconnect') {
+    else if (kind === 'hold') this.#read('hold');
+    else if (kind === 'crash') {
+      // The supervisor reads the responses after the death, but before the notice of it.
+      await Promise.all([supervisor.crash(id), this.#read('unhold')]);
+    } else if (kind === 'reopen-guest' || kind === 'disconnect') {
       // Connections change only once both actors have been told, which a paused one is not.
       for (const child of children) supervisor.resume(child);
       if (kind === 'disconnect') return await supervisor.disconnect('a', 'b');
@@ -117,6 +127,11 @@ class Stage implements AsyncDisposable {
       await this.#openGuest();
     } else if (kind === 'restart') await this.#restart(id);
     else await supervisor[kind](id);
+  }
+
+  /** Makes the supervisor stop or resume reading what its children send. */
+  #read(method: 'hold' | 'unhold'): void {
+    for (const { actor } of this.#supervisor.children) this.#supervisor.mailbox[method](actor);
   }
 
   /** A message that is already in the mailbox may end the child before it is reported as ready. */

@@ -8,7 +8,7 @@ export const parties: string[] = ['supervisor', 'guest', ...children];
 export type Step =
   | { readonly kind: 'send'; readonly sends: Send[] }
   | { readonly kind: 'crash' | 'stop' | 'restart' | 'pause' | 'resume'; readonly id: string }
-  | { readonly kind: 'disconnect' | 'reopen-guest' | 'yield' };
+  | { readonly kind: 'disconnect' | 'reopen-guest' | 'yield' | 'hold' };
 
 const kinds = [
   'crash',
@@ -22,6 +22,7 @@ const kinds = [
 
 /** Half of the rounds have no fault, so that the model can demand an exact result. */
 export function drawRound(dice: Dice, ringBytes: number): Step[] {
+  if (dice.chance(0.15)) return drawLastResponses(dice, ringBytes);
   const isCalm = dice.chance(0.5);
   return dice.times([1, 3, 6, 12], (): Step => {
     if (dice.chance(0.15)) return { kind: 'yield' };
@@ -33,9 +34,21 @@ export function drawRound(dice: Dice, ringBytes: number): Step[] {
   });
 }
 
-function drawSends(dice: Dice, ringBytes: number, isCalm: boolean): Step {
-  const from = dice.pick(parties);
-  const to = dice.pick(parties.filter((party) => party !== from));
+/** A child dies while the supervisor has not yet read its responses. */
+function drawLastResponses(dice: Dice, ringBytes: number): Step[] {
+  const id = dice.pick(children);
+  const sends = dice.times([1, 3], () => drawSends(dice, ringBytes, true, 'supervisor', id));
+  const kind = dice.pick(['crash', 'stop'] as const);
+  return [{ kind: 'hold' }, ...sends, { kind: 'yield' }, { kind, id }];
+}
+
+function drawSends(
+  dice: Dice,
+  ringBytes: number,
+  isCalm: boolean,
+  from = dice.pick(parties),
+  to = dice.pick(parties.filter((party) => party !== from)),
+): Step {
   const count = dice.pick([1, 1, 1, 2, 5, 60]);
   // A message may take half of the ring. No size is so close to that limit that overhead matters.
   const size = (): number =>
