@@ -106,8 +106,6 @@ export interface Behavior {
    * invokes one with `child.call(name, args)`, where `child` is the result of `Supervisor.start`.
    */
   readonly control?: ControlMethods;
-  /** @internal Whether the outcome of an error from a control method is that of the call itself. */
-  readonly relaysOutcomes?: boolean;
   /**
    * Called when the actor `peer` is connected to this actor. It is not called for connections that
    * already exist when this actor starts.
@@ -132,6 +130,12 @@ export interface Behavior {
    * actor is not restarted until the callback finishes.
    */
   abandon?(): void | Promise<void>;
+}
+
+/** A behavior of balsa's own, such as a node's. */
+export interface InternalBehavior extends Behavior {
+  /** Whether the outcome of an error from a control method is that of the call itself. */
+  readonly relaysOutcomes?: boolean;
 }
 
 /**

@@ -15,7 +15,7 @@ import { EventHub } from '../base/runtime/events.js';
 import { isThenable } from '../base/runtime/promises.js';
 import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
 import { adoptTime } from '../base/time/thread-time.js';
-import type { ActorContext, Behavior } from './behavior.js';
+import type { ActorContext, Behavior, InternalBehavior } from './behavior.js';
 import { type ControlMethods, callMethod } from './control.js';
 import type { DownListener, DownNotice } from './down-notice.js';
 import { Loop } from './loop.js';
@@ -84,7 +84,7 @@ export class RunningActor implements ActorContext {
   readonly #writers = new Map<ActorId, LinkWriter>();
   readonly #deaths = new EventHub<DownNotice>(['down']);
   readonly #monitors = new Map<Disposable, ActorId>();
-  #behavior: Behavior | undefined;
+  #behavior: InternalBehavior | undefined;
   /** The behavior after closing has begun, kept so that `abandon` can still reach it. */
   #closedBehavior: Behavior | undefined;
   #registration: Disposable | undefined;

@@ -15,7 +15,7 @@
  */
 
 import { runActor } from '../../actor/actor.js';
-import type { ActorContext, Behavior } from '../../actor/behavior.js';
+import type { ActorContext, Behavior, InternalBehavior } from '../../actor/behavior.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { nodeDown } from '../../actor/request-errors.js';
 import { isRaftError } from '../../base/errors.js';
@@ -93,7 +93,7 @@ function isPermanentFailure(error: unknown): boolean {
 }
 
 /** The actor behavior of a running node. */
-class Node implements Behavior {
+class Node implements InternalBehavior {
   readonly relaysOutcomes = true;
   readonly #context: ActorContext<NodeRecord>;
   readonly #names: MachineNames;
