@@ -3,7 +3,7 @@
  * with `simulate` from `balsa/test`.
  *
  * `simulate` runs a test function against a deterministic simulated cluster, once for each random
- * seed. The benchmark runs a small test without faults and then with all kinds of faults.
+ * seed. The benchmark runs a small test without faults and then with the default faults.
  * `simulation.ts` measures the underlying simulator on balsa's own scenarios instead.
  */
 import { RaftError } from '../src/base/errors.js';
@@ -13,7 +13,7 @@ import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { Sim } from '../src/lab/test/index.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
-const kinds = ['none', 'all'] as const;
+const kinds = ['none', 'default'] as const;
 
 export const simulate: Benchmark = benchmark({
   name: 'simulate',
@@ -21,7 +21,7 @@ export const simulate: Benchmark = benchmark({
   question: 'How many seeds per second does a simulation test run?',
   method:
     'Calls `simulate` from `balsa/test` on one thread, first without faults and then with ' +
-    'all kinds of faults. For each seed, two clients of a three-node cluster increment a ' +
+    'the default faults. For each seed, two clients of a three-node cluster increment a ' +
     'counter with `retry` enabled, and the test checks the result. The time includes the ' +
     'JIT warm-up during the first seeds.',
   options: {

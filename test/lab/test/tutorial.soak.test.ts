@@ -48,11 +48,11 @@ function check(t: ExecutionContext, step: number, status: number, variables = {}
 
 test.serial('the first program of the tutorial pays twice', check, 0, 1);
 
-test.serial('the second program of the tutorial lets an error escape', check, 1, 1);
+test.serial('the second program of the tutorial writes an old statement', check, 1, 1);
 
-test.serial('the third program of the tutorial writes an old statement', check, 2, 1);
+test.serial('the third program of the tutorial lets an error escape', check, 2, 1);
 
-test.serial('the variable of the tutorial repeats that failure', check, 2, 1, {
+test.serial('the variable of the tutorial repeats the second failure', check, 1, 1, {
   BALSA_SEED: /`BALSA_SEED=(\d+) npx ava`/.exec(page.text)?.[1] ?? 'none',
 });
 

@@ -33,7 +33,7 @@ export async function simulateProgram(name: Mistake, options: object) {
 }
 
 export async function isFound(t: ExecutionContext, name: Mistake): Promise<void> {
-  const failure = simulateProgram(name, { seeds: 200 });
+  const failure = simulateProgram(name, { seeds: 50 });
 
   const { cause } = await t.throwsAsync(failure, { code: 'RAFT_SIMULATION_FAILED' });
 

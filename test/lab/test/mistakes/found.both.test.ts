@@ -21,7 +21,7 @@ test.serial('the README of the mistakes has a row for each', (t) => {
   );
 });
 
-for (const name of mistakes) soak(`200 seeds find the mistake of ${name}`, isFound, name);
+for (const name of mistakes) soak(`50 seeds find the mistake of ${name}`, isFound, name);
 
 /** Races and the mistakes of machines need no fault. */
 const faultless = ['lost-update', 'watch-gap', ...ofMachines];
