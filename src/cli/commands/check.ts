@@ -19,6 +19,7 @@ import { type Json, parseJson } from '../../lab/check/json.js';
 import type { Operation } from '../../lab/check/operation.js';
 import type { PageHistory } from '../../lab/check/page/history-page.js';
 import { stopwatch } from '../../lab/measure/stopwatch.js';
+import { reportProgress } from '../check-process.js';
 import { type CommandMaker, exitCode, failureOf } from '../command.js';
 import { define } from '../define-command.js';
 import { readFaultsAndLeaders } from '../fault-list.js';
@@ -86,6 +87,8 @@ async function run(
   const names = files.map((file) => basename(file));
   const isOnly = (name: string): boolean => names.indexOf(name) === names.lastIndexOf(name);
   const nameOf = (file: string): string => (isOnly(basename(file)) ? basename(file) : file);
+  const report = (file?: string): void =>
+    reportProgress({ file, hasIllegal: codes.includes(exitCodeOf.illegal) });
   const step = async (about: string, work: () => Promise<number>): Promise<void> => {
     try {
       codes.push(await runStep(terminal, about, work));
@@ -98,12 +101,14 @@ async function run(
   };
   for (const file of files) {
     signal.throwIfAborted();
+    report(file);
     await step(` (${file})`, async () => {
       const history = await read(file);
       const operations = withInitialValue(history.operations, initial);
       const checked = await check(file, operations, seconds, signal);
       const { result } = checked;
       codes.push(exitCodeOf[result.verdict]);
+      report(file);
       stdout.write(`${verdictLine(checked)}\n`);
       if (history.isJepsen && (await dependsOnNilReads(checked, seconds, signal))) {
         stderr.write(`${nilReadHint} (${file})\n`);
@@ -118,6 +123,7 @@ async function run(
       return exitCode.ok;
     });
   }
+  report(html);
   if (html !== undefined) await step('', () => writePage(html, histories));
   return worstOf(codes);
 }

@@ -1,11 +1,14 @@
+import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { Prng } from '../../../src/base/prng.js';
 import { formatEvent, type HistoryEvent } from '../../../src/lab/check/event.js';
 import { Recorder } from '../../lab/check/recorder.js';
+import { hangMs } from '../../support/hang.js';
 import { soak, test } from '../../support/soak.js';
-import { balsa } from '../balsa.js';
+import { balsa, lineWith, pathOf, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 
 const text = (events: readonly HistoryEvent[]): string =>
@@ -204,4 +207,48 @@ for (const [failure, code] of Object.entries({ throw: 3, uncaught: 3, output: 2 
     t.regex(ended.stderr, /a planted failure/);
     t.is(ended.exitCode, code);
   });
+}
+
+soak('a history that does not fit in the heap is named, and hides no illegal one', async (t) => {
+  const huge = good.replace('{', `{"meta":[${'{},'.repeat(5_000_000)}{}],`);
+  const env = { NODE_OPTIONS: '--max-old-space-size=64' };
+
+  await withFiles([good, stale, huge], async ([first, second, last]) => {
+    for (const [file, code] of [
+      [first, 3],
+      [second, 1],
+    ] as const) {
+      const ended = await balsa(['check', file, last], { env });
+
+      t.regex(ended.stderr, /\nbalsa: .* ran out of memory.* NODE_OPTIONS=.*2\.jsonl\)\n$/);
+      t.is(ended.exitCode, code);
+    }
+  });
+});
+
+if (process.platform !== 'win32') {
+  soak("a history is read from a shell's process substitution", async (t) => {
+    const words = ['-c', '"$0" "$1" check <(echo "$2")', process.execPath, pathOf('main'), good];
+
+    const { stdout } = await promisify(execFile)('bash', words, { timeout: hangMs });
+
+    t.deepEqual(firstWords(stdout), ['linearizable']);
+  });
+
+  for (const [signal, code] of [
+    ['SIGINT', 130],
+    ['SIGKILL', null],
+  ] as const) {
+    soak(`${signal} ends every process of a check that waits for input`, async (t) => {
+      await withFiles([good], async (files) => {
+        const running = start(['check', ...files, '-']);
+        await lineWith(running, 'linearizable');
+
+        running.process.kill(signal);
+
+        // The command counts as ended only once no process holds its output.
+        t.like(await running.ended, { exitCode: code, stderr: '' });
+      });
+    });
+  }
 }
