@@ -78,8 +78,8 @@ export function search(space: SearchSpace, limits: SearchLimits): SearchResult {
   return new Search(space, limits).run();
 }
 
-/** The number of steps between two checks of the deadline. */
-const stepsPerClockCheck = 512;
+/** The number of attempted moves between two checks of the deadline. A model can be slow. */
+const attemptsPerClockCheck = 16;
 
 class Search {
   readonly #space: SearchSpace;
@@ -102,6 +102,7 @@ class Search {
   #isBestOnStack = true;
   #best: Int32Array = new Int32Array(0);
   #steps = 0;
+  #attempts = 0;
 
   constructor(space: SearchSpace, limits: SearchLimits) {
     this.#space = space;
@@ -198,7 +199,8 @@ class Search {
     const { clock, deadlineMs, cacheMax, stepsMax, isMemoryFull } = this.#limits;
     if (this.#steps >= stepsMax) return 'steps';
     if (this.#deadEnds.size >= cacheMax || isMemoryFull?.()) return 'memory';
-    const isDue = this.#steps % stepsPerClockCheck === 0;
+    const isDue = this.#attempts % attemptsPerClockCheck === 0;
+    this.#attempts += 1;
     return isDue && clock.nowMs() >= deadlineMs ? 'time' : undefined;
   }
 

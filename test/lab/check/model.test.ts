@@ -137,3 +137,23 @@ test('a call that would be skipped by mistake is rejected, and so is an invalid 
     t.throws(() => check(read, options), { code: 'RAFT_INVALID_OPTION' });
   }
 });
+
+test('a slow model is stopped soon after the time limit, even if it rejects every call', (t) => {
+  let nowMs = 0;
+  const model: Model<number, number, null> = {
+    name: 'slow',
+    initial: 0,
+    step: (_state, input) => {
+      nowMs += 1_000;
+      return input === 0 ? 1 : undefined;
+    },
+    keyOf: String,
+  };
+  const times = { outcome: 'ok', invokedAt: 0, completedAt: 1 } as const;
+  const calls = Array.from({ length: 200 }, (_, input) => ({ input, ...times }));
+
+  const result = checkCalls(model, calls, { timeoutMs: 60_000, clock: { nowMs: () => nowMs } });
+
+  t.like(result, { verdict: 'unknown', exhausted: 'time' });
+  t.true(nowMs <= 80_000, `${nowMs}`);
+});
