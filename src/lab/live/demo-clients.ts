@@ -82,12 +82,13 @@ export class DemoClients implements AsyncDisposable {
     const [first] = events;
     if (first === undefined) return undefined;
     const operations = operationsOf(events);
-    const { verdict, keys } = await checkHistory(operations, { signal, timeoutMs: checkTimeoutMs });
+    const options = { signal, timeoutMs: checkTimeoutMs };
+    const { verdict, keys, reason } = await checkHistory(operations, options);
     return {
       verdict,
       sinceMs: this.#startedMs + Number(first.time) / 1e6,
       operations: operations.length,
-      reason: reasonOf(keys.find((key) => key.verdict === verdict)),
+      reason: reason ?? reasonOf(keys.find((key) => key.verdict === verdict)),
     };
   }
 
