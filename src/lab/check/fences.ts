@@ -2,8 +2,8 @@
  * The linearizability checker's rules for fenced writes. A write with `fencedBy` names a lock and
  * its fencing token, and must take effect while that token holds the lock, or never.
  *
- * The lock is certainly lost once an unlock of its token has returned, or a lock call has returned
- * a later token. Before the search, the write's interval is cut off at that moment:
+ * The lock is certainly lost once an unlock of its token has returned, or a lock call or a fenced
+ * write has succeeded with a later token. Before the search, the write's interval is cut off there:
  *
  *     the write          |----------- ok -----------|
  *     the next holder           |--- lock ---|
@@ -65,20 +65,38 @@ export function findLateWrite(operations: readonly Operation[]): Contradiction |
 }
 
 /**
- * Returns a function that finds, for a fenced write, the earliest completed lock or unlock which
- * proves that the write's lock was lost.
+ * Returns a function that finds, for a fenced write, the earliest completed call which proves that
+ * the write's lock was lost.
  */
 function lockLossFinder(
   operations: readonly Operation[],
 ): (write: Operation) => Operation | undefined {
-  const responses = operations.filter(({ op, outcome }) => /lock$/.test(op) && outcome === 'ok');
-  const byName = groupBy(responses.sort(byCompletion), ({ key }) => key);
-  return ({ invocation: { fencedBy, onceKey, writeName }, completion }) => {
-    // A retry may return the result of an earlier attempt that was fenced by a different lock.
-    const mayBeRetry = (onceKey ?? writeName) != null && completion?.isRepeat !== false;
-    if (!fencedBy || mayBeRetry) return undefined;
-    return byName.get(fencedBy.name)?.find(({ op, value, result }) => {
-      return op === 'lock' ? Number(result) > fencedBy.token : value === fencedBy.token;
+  const responses = operations.filter(
+    (call) => call.outcome === 'ok' && (/lock$/.test(call.op) || fenceOf(call)),
+  );
+  // Only the first write with each new token proves anything.
+  const highest = new Map<string, number>();
+  const proofs = responses.sort(byCompletion).filter((call) => {
+    const fence = fenceOf(call);
+    if (fence === undefined) return true;
+    if (fence.token <= (highest.get(fence.name) ?? -1)) return false;
+    highest.set(fence.name, fence.token);
+    return true;
+  });
+  const byName = groupBy(proofs, ({ key, invocation }) => invocation.fencedBy?.name ?? key);
+  return (write) => {
+    const fence = fenceOf(write);
+    if (fence === undefined) return undefined;
+    return byName.get(fence.name)?.find(({ op, value, result, invocation }) => {
+      if (op === 'unlock') return value === fence.token;
+      return Number(invocation.fencedBy?.token ?? result) > fence.token;
     });
   };
+}
+
+/** A retry may return the result of an earlier attempt that was fenced by a different lock. */
+function fenceOf({ invocation, completion }: Operation): Operation['invocation']['fencedBy'] {
+  const { fencedBy, onceKey, writeName } = invocation;
+  const mayBeRetry = (onceKey ?? writeName) != null && completion?.isRepeat !== false;
+  return mayBeRetry ? undefined : fencedBy;
 }

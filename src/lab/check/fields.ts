@@ -103,6 +103,14 @@ export function isRead({ op }: SeenStep): boolean {
   return op === 'get' || op === 'entries' || op === 'keys' || op === 'count';
 }
 
+/** What a step requires of its key. In a history file, a write step can have conditions too. */
+export function conditionsOfStep(step: SeenStep): ({ revision: number } | { has: 'value' })[] {
+  if (step.op === 'check') return [{ revision: step.revision }];
+  const { ifRevision, ifPresent } = step as Pick<StoreFields, 'ifRevision' | 'ifPresent'>;
+  const present = ifPresent ? [{ has: 'value' as const }] : [];
+  return ifRevision == null ? present : [...present, { revision: ifRevision }];
+}
+
 /** The fields of an event that apply only to certain operations. */
 export interface StoreFields {
   /**
@@ -310,6 +318,8 @@ export function isEntry(entry: Json): boolean {
 function isStep(step: Json): boolean {
   if (!isRecord(step)) return false;
   const { op, key, value, revision } = step;
+  if (!isMissingOr(whole, step['ifRevision']) || !isMissingOr(flag, step['ifPresent']))
+    return false;
   if (op === 'delete' && key === undefined)
     return isRecord(step['range']) && range.accepts(step['range']);
   if (op === 'entries' || op === 'keys' || op === 'count') {
@@ -322,6 +332,7 @@ function isStep(step: Json): boolean {
   if (typeof key !== 'string') return false;
   switch (op) {
     case 'get':
+      return isMissingOr(flag, step['peek']);
     case 'delete':
       return true;
     case 'check':

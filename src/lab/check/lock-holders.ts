@@ -4,6 +4,7 @@
  * An `unlock` or a fenced write can take effect only with a token that a `lock` call of that name
  * has returned, or may have returned if its outcome is unknown. Unless it is forced, an `unlock`
  * must also come from the client that made that call. Any client may use a token to fence a write.
+ * If the history has no call of the lock at all, `fences.ts` can only compare the writes' tokens.
  */
 import { groupBy } from './groups.js';
 import { fullLabelOf, locationOf } from './label.js';
@@ -13,13 +14,14 @@ import type { Operation } from './operation.js';
 export function tokenMisuses(operations: readonly Operation[]): Map<Operation, string> {
   const locks = operations.filter(({ op, outcome }) => op === 'lock' && outcome !== 'fail');
   const grants = groupBy(locks, ({ key, result }) => `${result} ${key}`);
+  const recorded = new Set(operations.flatMap(({ op, key }) => (op === 'lock' ? key : [])));
   const isSameClient = clientMatcher(operations);
   const misuses = new Map<Operation, string>();
   for (const call of operations) {
     const { op, key, value, outcome, completedAt, invocation } = call;
     const isUnlock = op === 'unlock' && !invocation.isForced;
     const used = isUnlock ? { name: key, token: value } : invocation.fencedBy;
-    if (used === undefined) continue;
+    if (used === undefined || (!isUnlock && !recorded.has(used.name))) continue;
     const known = grants.get(`${used.token} ${used.name}`);
     const sources = (known ?? grants.get(`undefined ${used.name}`) ?? []).filter(
       ({ invokedAt }) => outcome !== 'ok' || invokedAt <= (completedAt ?? invokedAt),

@@ -6,7 +6,7 @@
  * cannot affect the verdict, or rejected by name.
  */
 import { suggestion } from '../../base/options/similar-names.js';
-import { isRead, isRecord, type OperationName, type SeenStep } from './fields.js';
+import { conditionsOfStep, isRead, isRecord, type OperationName, type SeenStep } from './fields.js';
 import type { Json } from './json.js';
 
 type Fields = { readonly [name: string]: Json | undefined };
@@ -60,10 +60,10 @@ const resultOf: { readonly [op in OperationName]?: string } = {
 
 const stepFields: { readonly [op in SeenStep['op']]: readonly string[] } = {
   check: ['op', 'key', 'revision'],
-  get: ['op', 'key'],
-  set: ['op', 'key', 'value', ...expiries],
-  delete: ['op', 'key', 'range'],
-  increment: ['op', 'key', 'value'],
+  get: ['op', 'key', 'peek'],
+  set: ['op', 'key', 'value', ...conditions, ...expiries],
+  delete: ['op', 'key', 'range', ...conditions],
+  increment: ['op', 'key', 'value', ...conditions],
   entries: ['op', 'range', 'limit', 'reverse'],
   keys: ['op', 'range', 'limit', 'reverse'],
   count: ['op', 'range'],
@@ -165,10 +165,24 @@ function findInParts(event: Fields): StrayField | undefined {
     findInEntries('entries', entries, revision);
   if (stray || !Array.isArray(steps)) return stray;
   for (const [at, step] of steps.entries()) {
-    const found = findInStep(step);
+    const found = findInStep(step) ?? findUnclearCondition(steps, at);
     if (found) return within(`steps[${at}]`, found);
   }
   return undefined;
+}
+
+/** Conditions are evaluated before all writes, so an earlier write would make one ambiguous. */
+function findUnclearCondition(steps: readonly SeenStep[], at: number): StrayField | undefined {
+  const step = steps[at] as SeenStep;
+  const [condition] = conditionsOfStep(step);
+  if (condition === undefined || step.op === 'check') return undefined;
+  const name = 'has' in condition ? 'ifPresent' : 'ifRevision';
+  if (!('key' in step)) return { name, advice: "It cannot be combined with 'range'." };
+  const isWritten = steps
+    .slice(0, at)
+    .some((one) => one.op !== 'check' && !isRead(one) && (!('key' in one) || one.key === step.key));
+  const advice = 'An earlier step may write the same key. Use a check step instead.';
+  return isWritten ? { name, advice } : undefined;
 }
 
 function findInStep(step: Fields): StrayField | undefined {

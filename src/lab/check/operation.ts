@@ -16,7 +16,7 @@ import {
   precondition,
   validateEvent,
 } from './event.js';
-import type { OperationName } from './fields.js';
+import { conditionsOfStep, type OperationName } from './fields.js';
 import { canonicalJson, type Json } from './json.js';
 import { argumentsOf } from './operation-fields.js';
 
@@ -72,7 +72,7 @@ export function failsWithoutCondition({ op, outcome, error, invocation }: Operat
   if (outcome !== 'fail' || error !== precondition) return false;
   const { ifRevision, ifPresent, ifAbsent, steps } = invocation;
   if (op === 'cas' || op === 'expire' || op === 'persist' || ifPresent || ifAbsent) return false;
-  return ifRevision === undefined && !steps?.some((step) => step.op === 'check');
+  return ifRevision === undefined && !steps?.some((step) => conditionsOfStep(step).length > 0);
 }
 
 /**

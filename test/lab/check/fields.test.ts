@@ -111,6 +111,20 @@ const modelled: Record<string, readonly [right: Call[], wrong: Call[]]> = {
     [lockInDoubt, by(0, unlock(7))],
     [by(0, unlock(7)), lockInDoubt],
   ],
+  'the order of tokens from a lock that is not recorded': [
+    [fenced(1), fenced(1), fenced(2)],
+    [fenced(1), fenced(2), fenced(1)],
+  ],
+  'ifRevision in a step': [3, 2].map((ifRevision) => [
+    ...twoWrites,
+    steps([
+      { op: 'get', key: 'x', peek: false },
+      { op: 'delete', key: 'x', ifRevision },
+    ]),
+  ]),
+  'ifPresent in a step': [mismatch, {}].map((answer) => [
+    steps([{ ...write, ifPresent: true, ifRevision: null }], answer),
+  ]),
   'the token of a fenced write': [1, 2].map((token) => [lock(1), fenced(token)]),
   'a write that is fenced before its lock is taken': [
     [lock(1), fenced(1)],
@@ -159,6 +173,8 @@ const rejected: readonly (readonly [name: string, call: Call])[] = [
   ['entries[0].modRevision', list({ key: 'x', modRevision: 2 })],
   ['entries[0].version', list({ key: 'x', value: null, version: 2 })],
   ['steps[1].ifAbsent', steps([write, { ...write, ...ifAbsent }])],
+  ['steps[1].ifPresent', steps([write, { ...write, ifPresent: true }])],
+  ['steps[0].ifRevision', steps([{ op: 'delete', range: {}, ifRevision: 0 }])],
   ['steps[0].keepTtl', steps([{ ...write, ttlMs: 5, keepTtl: true }])],
   ['steps[0].range', steps([{ op: 'delete', key: 'x', range: {} }])],
   ['steps[0].range.end', steps([{ op: 'keys', range: { end: 'a' } }])],

@@ -235,3 +235,7 @@ test('calls of which none is ok prove nothing', (t) => {
   t.is(checkCalls(registerModel, []).verdict, 'unknown');
   t.is(checkCalls(registerModel, [{ input, outcome: 'info', invokedAt: 0 }]).verdict, 'unknown');
 });
+
+test("a keyword with a node's name, as Clojure prints it, is read", (t) => {
+  t.deepEqual(parseEdn('[:rabbit@n1 :a|b]').value, [':rabbit@n1', ':a|b']);
+});

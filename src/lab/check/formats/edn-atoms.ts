@@ -3,7 +3,7 @@
  * equal exactly if the elements are. See `edn.ts` for the representation.
  *
  * Jepsen writes its histories with Clojure's printer, so a few of Clojure's extensions are accepted
- * too: ratios, hexadecimal integers, `##Inf`, and names with several slashes.
+ * too: ratios, hexadecimal integers, `##Inf`, names with several slashes, and `@` or `|` in keywords.
  */
 import { lookalikeIn } from '../../text/typography.js';
 import { formatValue } from '../event.js';
@@ -27,7 +27,7 @@ const integer = /^[+-]?(?:0|[1-9]\d*)N?$/;
 const float = /^([+-]?(?:0|[1-9]\d*))(?:\.(\d*))?(?:[eE]([+-]?\d+))?(M)?$/;
 const ratio = /^([+-]?[1-9]\d*)\/([1-9]\d*)$/;
 /** Characters beyond ASCII all count as letters, as in Clojure. */
-const keyword = /^:(?![:/])[\w.*+!?$%&=<>:#'/\u0080-\uffff-]+(?<!\/)$/;
+const keyword = /^:(?![:/])[\w.*+!?$%&=<>:#'@|/\u0080-\uffff-]+(?<!\/)$/;
 const symbol = /^(?:\/|(?![\d:#'/]|[+.-]\d)[\w.*+!?$%&=<>:#'/\u0080-\uffff-]+(?<!\/))$/;
 const instant = /^(\d{4}-\d\d-\d\d)T(\d\d:\d\d):([0-5]\d|60)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)$/i;
 const uuid = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;

@@ -11,7 +11,7 @@
  * As in Jepsen, an operation's outcome is `ok`, `fail` (it had no effect) or `info` (unknown).
  */
 import { type Nanoseconds, precondition } from '../event.js';
-import { isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
+import { conditionsOfStep, isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
 import { groupBy } from '../groups.js';
 import type { Json } from '../json.js';
 import type { Operation } from '../operation.js';
@@ -185,9 +185,10 @@ export class Translation {
     parts: readonly SeenStep[],
   ): Condition[] {
     const { ifRevision, ifPresent, ifAbsent } = invocation;
-    const conditions: Condition[] = parts.flatMap((part) =>
-      part.op === 'check' ? [{ key: this.keys.of(part.key), revision: part.revision }] : [],
-    );
+    const conditions: Condition[] = parts.flatMap((part) => {
+      if (!('key' in part)) return [];
+      return conditionsOfStep(part).map((one) => ({ key: this.keys.of(part.key), ...one }));
+    });
     const own = this.keys.of(key);
     if (op === 'cas' || ifAbsent) conditions.push({ key: own, value: this.values.of(expected) });
     if (op === 'expire' || ifPresent) conditions.push({ key: own, has: 'value' });
