@@ -89,6 +89,13 @@ export const upgradeSteps: Record<string, Edits> = {
       '/\\.snapshot$|': '/\\.(snapshot|receipts)$|',
     },
   },
+  'a history has no field that the checker would skip, and only the holder releases a lock': {
+    'lab/check/calls': { "key = 'x' }": "key = request.range || request.steps ? '' : 'x' }" },
+    'lab/check/safe-calls.test': {
+      'entries: [write]': "entries: [{ key: 'x', value: 5 }]",
+      'lock(2), [unlock, {}]]': 'lock(2), [{ ...unlock, process: 0 }, { process: 0 }]]',
+    },
+  },
   "a new store's first write no longer has revision 2": {
     'cli/store/closed.both.test': {
       "stdout: '2\\n', stderr": 'stdout: set.stdout.match(/^\\d{15,}\\n$/)?.[0], stderr',
