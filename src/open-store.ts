@@ -1,12 +1,11 @@
 /**
  * Implements `openStore`, the single entry point for opening a key-value store. Its arguments
  * select the backend: an embedded Raft cluster (in memory or in a data directory), a cluster that
- * several local processes share, or an external etcd. All of them implement `BalsaStore`, so an
+ * several local processes share, or an external etcd. All of them implement `Store`, so an
  * application can switch between them without code changes. Inside a simulation (`balsa/test`),
  * `openStore` returns the simulated store instead.
  */
-import type { BalsaStore } from './api/balsa-store.js';
-import type { Value } from './api/store.js';
+import type { Store, Value } from './api/store.js';
 import { isAddress } from './base/options/address.js';
 import { checkOption, flag, optionError, undefinedValue } from './base/options/options.js';
 import { simulatedStore } from './base/runtime/simulated.js';
@@ -54,7 +53,7 @@ export interface OpenOptions extends ClusterOptions {
  */
 export function openStore<V = Value>(
   options?: OpenOptions & { readonly shared?: false },
-): Promise<BalsaStore<V>>;
+): Promise<Store<V>>;
 /**
  * Opens a store that all local processes with the same `dataDir` share (docs/guide/processes.md).
  * One of the processes, the host, runs the Raft nodes. When the host exits, another process takes
@@ -82,7 +81,7 @@ export function openStore<V = Value>(
  * @example
  * await using store = await openStore({ dataDir: './data', shared: isClustered });
  */
-export function openStore<V = Value>(options?: OpenOptions): Promise<BalsaStore<V>>;
+export function openStore<V = Value>(options?: OpenOptions): Promise<Store<V>>;
 /**
  * Opens the store in `dataDir`, and shares it with the other local processes that open the same
  * directory with `shared: true`.
@@ -107,15 +106,15 @@ export function openStore<V = Value>(
 export function openStore<V = Value>(
   target: string,
   options?: EtcdOptions | OpenOptions,
-): Promise<BalsaStore<V>>;
+): Promise<Store<V>>;
 export async function openStore(
   ...args: [
     target?: string | OpenOptions | undefined,
     options?: EtcdOptions | OpenOptions | undefined,
   ]
-): Promise<BalsaStore> {
+): Promise<Store> {
   const [target, options] = args;
-  const simulated = simulatedStore<BalsaStore>(options ?? target, target);
+  const simulated = simulatedStore<Store>(options ?? target, target);
   if (simulated !== undefined) return simulated;
   if (args.length > 0 && target === undefined) throw undefinedValue('target', targetAdvice);
   if (typeof target === 'string' && isAddress(target)) {

@@ -3,7 +3,7 @@
  * and a hit add to the store's change history, compared with a plain `set`. The bytes are counted
  * by watching all keys of the store while the calls run.
  */
-import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Store } from '../../src/api/store.js';
 import type { Cache } from '../../src/features/cache/index.js';
 
 /**
@@ -19,7 +19,7 @@ export type WrittenBytes = Readonly<Record<'plain' | 'miss' | 'hit', number>>;
  * each. The cache is filled before the misses, and the hits read each entry ten times.
  */
 export async function writtenBytes(
-  store: BalsaStore,
+  store: Store,
   cache: Cache,
   accesses: number,
 ): Promise<WrittenBytes> {
@@ -39,7 +39,7 @@ export async function writtenBytes(
  * Returns the total size of the changes made during `work`. Writes to the key `end` mark the start
  * and the end.
  */
-async function writtenBy(store: BalsaStore, work: () => Promise<void>): Promise<number> {
+async function writtenBy(store: Store, work: () => Promise<void>): Promise<number> {
   const { revision: since } = await store.set('end', '');
   const sum = async (): Promise<number> => {
     let bytes = 0;

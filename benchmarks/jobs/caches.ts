@@ -6,7 +6,7 @@
  * cache, plain keys in the same store, or Redis.
  */
 
-import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Store } from '../../src/api/store.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import type { Cache, CacheStats, openCache } from '../../src/features/cache/index.js';
 import { type WrittenBytes, writtenBytes } from './cache-writes.js';
@@ -54,13 +54,13 @@ const floodOutstanding = 256;
 
 /** Runs cache workloads in this process. Call `open` first. */
 export class CacheDriver {
-  readonly #store: BalsaStore;
+  readonly #store: Store;
   readonly #redis: RedisCache | undefined;
   readonly #sets = { cache: 0, plain: 0, redis: 0 };
   #opened: Cache | undefined;
   #bytesMax = 0;
 
-  constructor(store: BalsaStore, redis: RedisCache | undefined) {
+  constructor(store: Store, redis: RedisCache | undefined) {
     this.#store = store;
     this.#redis = redis;
   }
@@ -222,7 +222,7 @@ function missing(key: string): never {
 }
 
 /** Creates a driver. `socket` is the path of the Redis socket, if Redis is being measured. */
-export async function cacheDriverOf(store: BalsaStore, socket?: string): Promise<CacheDriver> {
+export async function cacheDriverOf(store: Store, socket?: string): Promise<CacheDriver> {
   const redis = socket === undefined ? undefined : new RedisCache(socket);
   await redis?.connect();
   return new CacheDriver(store, redis);

@@ -11,7 +11,7 @@
  * With `shared: true`, several participants use one store. One of them is the host, which runs the
  * nodes, and the others are its clients.
  */
-import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Store } from '../../src/api/store.js';
 import { systemClock } from '../../src/base/time/clock.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
@@ -85,7 +85,7 @@ export class Participant {
    * processes.
    */
   readonly #keys = Array.from({ length: loadKeys }, (_, at) => `${ownName()}/${at}`);
-  #opened: BalsaStore | undefined;
+  #opened: Store | undefined;
   #connected:
     | (CallTarget & { readonly server?: ServerCalls; readonly safe?: SafeCalls })
     | undefined;
@@ -100,7 +100,7 @@ export class Participant {
     this.#balsa = balsa;
   }
 
-  get #store(): BalsaStore {
+  get #store(): Store {
     if (this.#opened === undefined)
       throw new Error('The benchmark process has not opened a store yet.');
     return this.#opened;

@@ -6,7 +6,7 @@
  * interface, which has one implementation for balsa's queue and one for BullMQ. Both therefore get
  * the same workload.
  */
-import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Store } from '../../src/api/store.js';
 import { spreadOf } from '../../src/base/format/spread.js';
 import { sleep, systemClock } from '../../src/base/time/clock.js';
 import { timeToAdopt } from '../../src/base/time/thread-time.js';
@@ -161,16 +161,13 @@ function machineMs(): number {
   return systemClock.nowMs() + (timeToAdopt() ?? 0);
 }
 
-export async function driverOf(
-  store: BalsaStore,
-  { name, redis }: QueueName,
-): Promise<QueueDriver> {
+export async function driverOf(store: Store, { name, redis }: QueueName): Promise<QueueDriver> {
   return new QueueDriver(
     redis === undefined ? await balsaQueue(store, name) : bullQueue(redis, name),
   );
 }
 
-async function balsaQueue(store: BalsaStore, name: string): Promise<QueueBackend> {
+async function balsaQueue(store: Store, name: string): Promise<QueueBackend> {
   const entry: { openQueue: typeof openQueue } = await import(queueEntry);
   const queue = entry.openQueue<JobData>(store, name);
   return {

@@ -5,7 +5,7 @@
  * balsa makes a write idempotent with the `once` option, which records the result under an
  * idempotency key. The Redis version does the same in a Lua script.
  */
-import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Store } from '../../src/api/store.js';
 
 export type SafeKind = 'expire' | 'keepTtl' | 'incrementOnce' | 'setOnce';
 
@@ -31,7 +31,7 @@ export const recordTtlMs = 60_000;
 const keyTtlMs = 86_400_000;
 const session = 'x'.repeat(4_000);
 
-export function safeCallsOf(store: BalsaStore): SafeCalls {
+export function safeCallsOf(store: Store): SafeCalls {
   const onceBy = (key: string) => ({ once: { key, ttlMs: recordTtlMs } });
   return {
     prepare: (key, id) => {

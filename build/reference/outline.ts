@@ -41,32 +41,32 @@ const store: PageOutline = {
     'The methods of the key-value store. For examples, start with ' +
     '[Keys and values](../guide/keys.md). [Errors, retries and idempotency](../guide/retries.md) ' +
     'explains how to tell whether a failed write was applied.\n\n' +
-    '`BalsaStore` is the full store interface. `openStore` resolves to a `BalsaStore`, and ' +
-    '`Cluster` and `Client` both implement it. `Store` is the smaller interface that the ' +
+    '`Store` is the full store interface. `openStore` resolves to a `Store`, and ' +
+    '`Cluster` and `Client` both implement it. `BasicStore` is the smaller interface that the ' +
     'adapters require.\n\n' +
-    'Each store method is available on `Store`, `BalsaStore`, `Cluster`, `Client`, `SharedStore` ' +
+    'Each store method is available on `Store`, `BasicStore`, `Cluster`, `Client`, `SharedStore` ' +
     'and `LockedStore`, unless its entry lists the type under "Not available on".',
   entry: 'balsa',
   sections: [
     section(
       'The store',
-      'Store',
-      'Store .close BalsaStore BalsaStore.unref BalsaStore.ref BalsaStore.info StoreInfo',
+      'BasicStore',
+      'Store .close Store.unref Store.ref Store.info StoreInfo BasicStore',
     ),
-    section('Reading', 'Store', '.get BalsaStore.has .peek .entry .getMany .entries .keys .count'),
-    section('Writing', 'Store', '.set .setMany .delete BalsaStore.deleteMany .increment .cas'),
-    section('Expiry', 'BalsaStore', '.ttl .expire .persist'),
+    section('Reading', 'BasicStore', '.get Store.has .peek .entry .getMany .entries .keys .count'),
+    section('Writing', 'BasicStore', '.set .setMany .delete Store.deleteMany .increment .cas'),
+    section('Expiry', 'Store', '.ttl .expire .persist'),
     section(
       'Transactions',
-      'Store',
-      '.transaction Transaction BalsaTransaction TransactionCode TransactionRange TransactionRangeOptions .atomic Atomic BalsaAtomic MoveRange MovingAtomic MoveResult',
+      'BasicStore',
+      '.transaction Transaction BasicTransaction TransactionCode TransactionRange TransactionRangeOptions .atomic Atomic BalsaAtomic MoveRange MovingAtomic MoveResult',
     ),
-    section('Watches and history', 'Store', '.watch Watch RevisionChanges Change .compact'),
-    section('Leases', 'Store', '.lease Lease'),
+    section('Watches and history', 'BasicStore', '.watch Watch RevisionChanges Change .compact'),
+    section('Leases', 'BasicStore', '.lease Lease'),
     section(
       'Locks',
-      'Store',
-      'BalsaStore.withLock LockedCode LockedStore .lock Lock .locks LockInfo .breakLock',
+      'BasicStore',
+      'Store.withLock LockedCode LockedStore .lock Lock .locks LockInfo .breakLock',
     ),
     section('Keys and values', '', 'Key KeyRange ReadRange onceRange Value StoreEntry'),
     section('Results', '', 'WriteResult SetResult CasResult DeleteResult AtomicResult'),

@@ -1,21 +1,15 @@
 /** A payment times out and is sent again. But it was done, and only its reply was lost. */
 import assert from 'node:assert/strict';
-import type { BalsaStore } from 'balsa';
+import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
 import { retry } from './retry.js';
 
-export async function wrong(
-  store: BalsaStore,
-  payment: { id: string; amount: number },
-): Promise<void> {
+export async function wrong(store: Store, payment: { id: string; amount: number }): Promise<void> {
   await retry(() => store.increment('balance', payment.amount));
 }
 
 /** Gives the write an idempotency key, so that a repeat changes nothing. */
-export async function right(
-  store: BalsaStore,
-  payment: { id: string; amount: number },
-): Promise<void> {
+export async function right(store: Store, payment: { id: string; amount: number }): Promise<void> {
   await retry(() => store.increment('balance', payment.amount, { once: payment.id }));
 }
 

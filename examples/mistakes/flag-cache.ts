@@ -1,19 +1,19 @@
 /** What the two caches of flags share: how they load, and their test. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalsaStore } from 'balsa';
+import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
 import { retry } from './retry.js';
 
 export type Flags = Map<string, unknown>;
 
 /** Keeps `flags` equal to the range in the store, until the signal is aborted. */
-type Follow = (store: BalsaStore, flags: Flags, signal: AbortSignal) => Promise<void>;
+type Follow = (store: Store, flags: Flags, signal: AbortSignal) => Promise<void>;
 
 export const range = { prefix: 'flag/' };
 
 /** Reads all flags. Resolves to the revision at which they were read. */
-export async function load(store: BalsaStore, flags: Flags): Promise<number> {
+export async function load(store: Store, flags: Flags): Promise<number> {
   const { revision } = await store.atomic().commit();
   for await (const { key, value } of store.entries(range, { revision })) flags.set(key, value);
   return revision;

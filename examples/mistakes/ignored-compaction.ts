@@ -2,13 +2,13 @@
  * The watch of a cache falls behind, and the store forgets the changes that it has not seen. The
  * cache goes on with the oldest change that is left, and so it misses the others for ever.
  */
-import type { BalsaStore, RaftError } from 'balsa';
+import type { RaftError, Store } from 'balsa';
 import { type Flags, load, range } from './flag-cache.js';
 import { retry } from './retry.js';
 
 export { check } from './flag-cache.js';
 
-export async function wrong(store: BalsaStore, flags: Flags, signal: AbortSignal): Promise<void> {
+export async function wrong(store: Store, flags: Flags, signal: AbortSignal): Promise<void> {
   let since = await retry(() => load(store, flags));
   for (;;) {
     try {
@@ -23,7 +23,7 @@ export async function wrong(store: BalsaStore, flags: Flags, signal: AbortSignal
 }
 
 /** Reads all flags again. */
-export async function right(store: BalsaStore, flags: Flags, signal: AbortSignal): Promise<void> {
+export async function right(store: Store, flags: Flags, signal: AbortSignal): Promise<void> {
   let since = await retry(() => load(store, flags));
   for (;;) {
     try {

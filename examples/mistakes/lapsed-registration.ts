@@ -1,17 +1,17 @@
 /** A service registers under a lease. When the lease ends, it runs on, and nobody can find it. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalsaStore, Lease } from 'balsa';
+import type { Lease, Store } from 'balsa';
 import type { Sim } from 'balsa/test';
 import { retry } from './retry.js';
 
-async function register(store: BalsaStore): Promise<Lease> {
+async function register(store: Store): Promise<Lease> {
   const lease = await store.lease({ ttlMs: 3000 });
   await store.set('service/mail', 'port 25', { leaseId: lease.id });
   return lease;
 }
 
-export async function wrong(store: BalsaStore, stop: AbortSignal): Promise<void> {
+export async function wrong(store: Store, stop: AbortSignal): Promise<void> {
   await retry(() => register(store));
   while (!stop.aborted) {
     await sleep(1000);
@@ -19,7 +19,7 @@ export async function wrong(store: BalsaStore, stop: AbortSignal): Promise<void>
 }
 
 /** Registers again when the lease has ended. */
-export async function right(store: BalsaStore, stop: AbortSignal): Promise<void> {
+export async function right(store: Store, stop: AbortSignal): Promise<void> {
   let lease = await retry(() => register(store));
   while (!stop.aborted) {
     if (lease.signal.aborted) lease = await retry(() => register(store));

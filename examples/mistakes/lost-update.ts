@@ -1,17 +1,17 @@
 /** Two users join a room. Each reads the list and writes it back, so one overwrites the other. */
 import assert from 'node:assert/strict';
-import type { BalsaStore } from 'balsa';
+import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
 import { retry } from './retry.js';
 
-export async function wrong(store: BalsaStore, user: string): Promise<void> {
+export async function wrong(store: Store, user: string): Promise<void> {
   const room = await store.entry<string[]>('room');
   if (room?.value.includes(user)) return;
   await store.set('room', [...(room?.value ?? []), user]);
 }
 
 /** Writes only if the list is still the one that was read. */
-export async function right(store: BalsaStore, user: string): Promise<void> {
+export async function right(store: Store, user: string): Promise<void> {
   const room = await store.entry<string[]>('room');
   if (room?.value.includes(user)) return;
   await store.set('room', [...(room?.value ?? []), user], { ifRevision: room?.revision ?? 0 });

@@ -1,16 +1,16 @@
 /** A sale is two writes. If the store fails between them, an item is gone without an order. */
 import assert from 'node:assert/strict';
-import type { BalsaStore } from 'balsa';
+import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
 import { isPassing } from './retry.js';
 
-export async function wrong(store: BalsaStore, order: string): Promise<void> {
+export async function wrong(store: Store, order: string): Promise<void> {
   await store.increment('stock', -1);
   await store.set(`order/${order}`, 'tea');
 }
 
 /** Does both writes, or none. */
-export async function right(store: BalsaStore, order: string): Promise<void> {
+export async function right(store: Store, order: string): Promise<void> {
   await store.atomic().increment('stock', -1).set(`order/${order}`, 'tea').commit();
 }
 

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalsaStore } from 'balsa';
+import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
 import { retry } from './retry.js';
 
@@ -16,13 +16,13 @@ interface Candidate {
   isLeader(): boolean;
 }
 
-async function claim(store: BalsaStore, name: string): Promise<boolean> {
+async function claim(store: Store, name: string): Promise<boolean> {
   const leader = await store.entry('leader');
   if (leader !== undefined && leader.value !== name) return false;
   return (await store.set('leader', name, { ttlMs, ifRevision: leader?.revision ?? 0 })).succeeded;
 }
 
-export function wrong(store: BalsaStore, name: string): Candidate {
+export function wrong(store: Store, name: string): Candidate {
   let leads = false;
   return {
     async campaign() {
@@ -33,7 +33,7 @@ export function wrong(store: BalsaStore, name: string): Candidate {
 }
 
 /** Leads only while the key cannot have expired, counted from before it was asked for. */
-export function right(store: BalsaStore, name: string): Candidate {
+export function right(store: Store, name: string): Candidate {
   let leadsUntil = 0;
   return {
     async campaign() {

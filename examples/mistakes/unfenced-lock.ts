@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalsaStore } from 'balsa';
+import type { Store } from 'balsa';
 import type { Sim } from 'balsa/test';
 import { retry } from './retry.js';
 
@@ -13,13 +13,13 @@ interface Report {
   readonly token?: number;
 }
 
-async function makeReport(store: BalsaStore): Promise<Report> {
+async function makeReport(store: Store): Promise<Report> {
   const orders = await store.count({ prefix: 'order/' });
   await sleep(500);
   return { orders };
 }
 
-export async function wrong(store: BalsaStore): Promise<void> {
+export async function wrong(store: Store): Promise<void> {
   const lock = await store.lock('report', { ttlMs: 3000 });
   try {
     const report = await makeReport(store);
@@ -30,7 +30,7 @@ export async function wrong(store: BalsaStore): Promise<void> {
 }
 
 /** Stores the fencing token with the report, and never overwrites a higher one. */
-export async function right(store: BalsaStore): Promise<void> {
+export async function right(store: Store): Promise<void> {
   const lock = await store.lock('report', { ttlMs: 3000 });
   try {
     const report = await makeReport(store);
@@ -45,7 +45,7 @@ export async function right(store: BalsaStore): Promise<void> {
 
 export async function check(sim: Sim, renewReport: typeof right): Promise<void> {
   const shops = ['north', 'south', 'west'];
-  const sell = async (store: BalsaStore, shop: string): Promise<void> => {
+  const sell = async (store: Store, shop: string): Promise<void> => {
     await sleep(Math.random() * 1000);
     await retry(() => store.set(`order/${shop}`, 'tea'));
     await retry(() => renewReport(store));

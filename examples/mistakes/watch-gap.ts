@@ -1,11 +1,11 @@
 /** A cache reads all flags, and then watches them. It misses a flag that is set in between. */
-import type { BalsaStore } from 'balsa';
+import type { Store } from 'balsa';
 import { type Flags, load, range } from './flag-cache.js';
 import { retry } from './retry.js';
 
 export { check } from './flag-cache.js';
 
-export async function wrong(store: BalsaStore, flags: Flags, signal: AbortSignal): Promise<void> {
+export async function wrong(store: Store, flags: Flags, signal: AbortSignal): Promise<void> {
   await retry(async () => {
     await load(store, flags);
     for await (const { changes } of store.watch(range, { signal })) {
@@ -15,7 +15,7 @@ export async function wrong(store: BalsaStore, flags: Flags, signal: AbortSignal
 }
 
 /** Watches from the revision that was read. */
-export async function right(store: BalsaStore, flags: Flags, signal: AbortSignal): Promise<void> {
+export async function right(store: Store, flags: Flags, signal: AbortSignal): Promise<void> {
   await retry(async () => {
     const since = await load(store, flags);
     for await (const { changes } of store.watch(range, { since, signal })) {

@@ -14,12 +14,22 @@ import {
   optionError,
   rejectExtraOptions,
 } from '../base/options/options.js';
-import type { BalsaAtomic, MoveRange, MovingAtomic, StoreInfo } from './balsa-store.js';
 import type { MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Move, StoreOperation } from './operation.js';
-import type { AtomicResult, ExpiryOptions, Key, SetOptions, Value, WriteOptions } from './store.js';
+import type {
+  AtomicResult,
+  BalsaAtomic,
+  ExpiryOptions,
+  Key,
+  MoveRange,
+  MovingAtomic,
+  SetOptions,
+  StoreInfo,
+  Value,
+  WriteOptions,
+} from './store.js';
 import { bytesOfWrite, checkCount, tooLarge, type WriteLimits } from './write-limits.js';
 import { checkOutsideMove, moveOf } from './writes/move.js';
 import { setOf } from './writes/write.js';

@@ -3,7 +3,6 @@
  * handles of one client share that state.
  */
 import type { Clock } from '../base/time/clock.js';
-import type { StoreInfo } from './balsa-store.js';
 import { type MethodOptions, type MethodSettings, methodOptions } from './call-options.js';
 import { CallQueue } from './call-queue.js';
 import { Contention } from './contention.js';
@@ -12,6 +11,7 @@ import { KeyLocks } from './key-locks.js';
 import { NestedLocks } from './nested-locks.js';
 import { OutsideCalls } from './outside-calls.js';
 import type { ReadBudget } from './read-budget.js';
+import type { StoreInfo } from './store.js';
 import { newInfo } from './store-info.js';
 import type { WriteLimits } from './write-limits.js';
 

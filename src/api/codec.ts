@@ -5,7 +5,7 @@
 import { type Option, oneOf } from '../base/options/options.js';
 import { type CodecName, codecs } from '../protocol/codecs.js';
 import { undefinedValue } from '../protocol/encoding/value-errors.js';
-import type { Value } from './store.js';
+import type { Value } from './basic-store.js';
 
 export { type Codec, type CodecName, codecs } from '../protocol/codecs.js';
 

@@ -1,11 +1,11 @@
 /**
- * A table that describes every `BalsaStore` method: its effect, its return type and the role of
+ * A table that describes every `Store` method: its effect, its return type and the role of
  * each argument. Code that wraps a store generically, such as `withLock` and the simulator, is
  * driven by this table.
  *
  * The types make the compiler require a row for each method, and a role for each parameter.
  */
-import type { BalsaStore, LockedStore } from './balsa-store.js';
+import type { LockedStore, Store } from './store.js';
 
 /**
  * The role of an argument. `pairs` is a list of key-value pairs, and `target` is a key or a range.
@@ -31,7 +31,7 @@ export interface MethodRow {
   readonly args: readonly Role[];
 }
 
-type Methods = Required<BalsaStore>;
+type Methods = Required<Store>;
 
 type Roles<Args> = { readonly [At in keyof Args]-?: Role };
 
@@ -46,7 +46,7 @@ type RowOf<Name extends MethodName> = MethodRow & {
   readonly args: Roles<Parameters<Methods[Name]>>;
 };
 
-export type MethodName = keyof BalsaStore & string;
+export type MethodName = keyof Store & string;
 
 const read = { effect: 'read', on: 'keys', returns: 'promise' } as const;
 const write = { effect: 'write', on: 'keys', returns: 'promise' } as const;

@@ -8,7 +8,6 @@
 import type { RaftError } from '../base/errors.js';
 import { optionError } from '../base/options/options.js';
 import type { Clock } from '../base/time/clock.js';
-import type { StoreInfo } from './balsa-store.js';
 import type { CheckedCall, MethodOptions } from './call-options.js';
 import type { EngineLimits } from './engine-limits.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
@@ -17,7 +16,7 @@ import type { RawEntry } from './operation.js';
 import type { OutsideCalls } from './outside-calls.js';
 import { type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
-import type { Key } from './store.js';
+import type { Key, StoreInfo } from './store.js';
 import type { WriteLimits } from './write-limits.js';
 
 /** What a run needs from its store. */

@@ -2,9 +2,9 @@
  * Builds the frozen object that `store.info()` returns: the store's engine, codec and size limits.
  */
 import { codecNames } from '../protocol/once-record.js';
-import type { StoreInfo } from './balsa-store.js';
 import { type CodecName, codecs } from './codec.js';
 import { LateWrites, lateWritesKey } from './late-writes.js';
+import type { StoreInfo } from './store.js';
 import type { WriteLimits } from './write-limits.js';
 
 /** Creates the `info` of a new client, including the unique `client` object that identifies it. */

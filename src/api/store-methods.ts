@@ -1,6 +1,6 @@
 /**
  * The abstract base class of both store engines: the client of balsa's own cluster (`src/client/`)
- * and the etcd client (`src/etcd/`). It implements most of `BalsaStore` on top of two primitives
+ * and the etcd client (`src/etcd/`). It implements most of `Store` on top of two primitives
  * that the engine provides, `readPage` and `commit`:
  *
  *     readPage          has, ttl, entry, getMany, entries, keys, count
@@ -16,14 +16,6 @@ import { storeClasses } from '../base/runtime/simulated.js';
 import { cleanUp } from '../base/time/clean-up.js';
 import type { Clock } from '../base/time/clock.js';
 import { AtomicWrite } from './atomic.js';
-import type {
-  BalsaAtomic,
-  BalsaStore,
-  BalsaTransaction,
-  LockedCode,
-  StoreInfo,
-  Watch,
-} from './balsa-store.js';
 import {
   type CheckedCall,
   type CheckedLease,
@@ -45,7 +37,17 @@ import type {
 } from './operation.js';
 import { type Hold, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type * as api from './store.js';
-import type { Key, KeyRange, Value } from './store.js';
+import type {
+  BalsaAtomic,
+  Key,
+  KeyRange,
+  LockedCode,
+  Store,
+  StoreInfo,
+  Transaction,
+  Value,
+  Watch,
+} from './store.js';
 import { deferError, orRejected } from './store-errors.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
@@ -62,7 +64,7 @@ const disposalMsMax = 5_000;
 /** The read options that a range may contain in addition to its prefix and bounds. */
 const readFields: readonly string[] = ['limit', 'reverse', 'revision'];
 
-export abstract class StoreMethods implements BalsaStore {
+export abstract class StoreMethods implements Store {
   /** The engine's options, and the state shared by all handles of the client. */
   protected readonly common: Common;
   /**
@@ -288,7 +290,7 @@ export abstract class StoreMethods implements BalsaStore {
   }
 
   transaction<T>(
-    run: (tx: BalsaTransaction) => Promise<T> | T,
+    run: (tx: Transaction) => Promise<T> | T,
     options?: api.TransactionOptions,
   ): Promise<T> {
     return runTransaction(this.#engine, run, options);

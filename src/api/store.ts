@@ -1,9 +1,9 @@
 /**
- * The public `Store` interface and its result types. This is the entry point of `src/api/`.
+ * The public `Store` interface and its related types. This is the entry point of `src/api/`.
  *
  * A store is backed by one of two engines: the client of balsa's own Raft cluster (`src/client/`),
  * or a client of an etcd server (`src/etcd/`). This folder holds the interface and all code that
- * the engines share. `BalsaStore` (`balsa-store.ts`) extends `Store`, and `StoreMethods`
+ * the engines share. `Store` extends `BasicStore` (`basic-store.ts`), and `StoreMethods`
  * (`store-methods.ts`) implements most of it on two primitives that each engine provides
  * (`operation.ts`):
  *
@@ -19,251 +19,215 @@
  *
  * A failed read is always `rejected`.
  */
-
-import type { Settled } from '../base/errors.js';
-import type { Consistency } from '../protocol/frames.js';
-import type { Value } from '../protocol/value.js';
-import type { Lease, LeaseId, Lock, LockInfo } from './lease.js';
 import type {
-  BreakLockOptions,
-  CallOptions,
+  Atomic,
+  AtomicResult,
+  BasicStore,
+  BasicTransaction,
   CommitOptions,
-  DeleteOptions,
-  ExpiryOptions,
+  DeleteResult,
   IncrementOptions,
+  Key,
+  KeyRange,
   LeaseOptions,
   RangeOptions,
   ReadOptions,
-  SetOptions,
+  RevisionChanges,
+  StoreEntry,
   TransactionOptions,
+  Value,
   WatchOptions,
   WriteOptions,
-} from './store-options.js';
+} from './basic-store.js';
+import type { CodecName } from './codec.js';
 
-export type * from './lease.js';
-export type * from './store-options.js';
-export type { Consistency, Settled, Value };
+export type * from './basic-store.js';
 
 /**
- * A key in the store: a string, which is encoded as UTF-8, or raw bytes. Keys are sorted by their
- * bytes.
+ * A store's backend, value encoding (codec) and size limits, as returned by `store.info()`. These
+ * do not change while the store is open.
+ */
+export interface StoreInfo {
+  /**
+   * The store's backend. `balsa` means that the data is on balsa's own Raft nodes, in this process
+   * or another. `etcd` means that it is on an etcd server.
+   */
+  readonly engine: 'balsa' | 'etcd';
+  /** The format in which this client serializes values: `balsa`, `json` or `bytes`. */
+  readonly codec: CodecName;
+  /** The maximum size of one encoded value, in bytes. */
+  readonly valueBytesMax: number;
+  /** The maximum size of one write, in bytes. An etcd server may have a lower limit. */
+  readonly writeBytesMax: number;
+  /**
+   * The maximum number of operations, such as `set`, in one `store.atomic()` write. The same limit
+   * applies separately to its conditions (`check` calls).
+   */
+  readonly operationsMax: number;
+  /**
+   * An opaque object that identifies the store's underlying connection. Several store objects, such
+   * as a store and a wrapper around it, can use one connection. Two stores share a connection if
+   * `a.info().client === b.info().client`.
+   */
+  readonly client: object;
+}
+
+/**
+ * An async iterator over the changes to a key or a range, as returned by `store.watch()`. Each item
+ * is `{ revision, changes }`. Close the iterator with `await using`, or by calling its `return()`
+ * method.
+ */
+export interface Watch<T = Value>
+  extends AsyncIterableIterator<RevisionChanges<T>>,
+    AsyncDisposable {}
+
+/** The `limit` and `reverse` options of a transaction's `entries`, `keys` and `count` methods. */
+export type TransactionRangeOptions = Pick<RangeOptions, 'limit' | 'reverse'>;
+
+/**
+ * A range of keys to read in a transaction, such as `{ prefix: 'job/' }`. Pass it to `tx.entries`,
+ * `tx.keys` or `tx.count`.
  *
- * A key can be up to 1,024 bytes long, and a string key must be well-formed Unicode. The store
- * always returns keys as strings. Bytes that are not valid UTF-8 appear in such a string as lone
- * surrogates, and you can pass the returned string back to address the same key.
+ * The range can also include `limit` and `reverse`. If you set one of these in the method's
+ * `options` argument too, the value in `options` is used.
  */
-export type Key = string | Uint8Array;
+export type TransactionRange = KeyRange & TransactionRangeOptions;
 
 /**
- * A range of keys, selected by a `prefix`, by bounds (`gt`, `gte`, `lt`, `lte`), or by both.
- * `{ prefix: '' }` selects all keys.
- *
- * A bound that is explicitly `undefined` is normally rejected with `RAFT_INVALID_OPTION`. However,
- * `entries`, `keys` and `count` ignore such a bound if the range has a prefix, so
- * `{ prefix, gt: cursor }` also works for the first page, before you have a cursor.
- *
- * An object without range fields, such as a MongoDB `ObjectId`, a `Date` or an array, is rejected
- * with `RAFT_INVALID_OPTION`, so that `delete(id)` cannot delete every key by accident. Use
- * `String(id)` as the key instead. Only a plain `{}` is accepted as the range of all keys.
- */
-export type KeyRange =
-  | {
-      readonly prefix: Key;
-      readonly gt?: Key | undefined;
-      readonly gte?: Key | undefined;
-      readonly lt?: Key | undefined;
-      readonly lte?: Key | undefined;
-    }
-  | {
-      readonly gt?: Key;
-      readonly gte?: Key;
-      readonly lt?: Key;
-      readonly lte?: Key;
-    };
-
-/**
- * A range of keys to read, such as `{ prefix: 'user/' }`. Pass it to a store's `entries`, `keys` or
- * `count` method.
- *
- * The range can also include `limit`, `reverse` and `revision`. If you set one of these in the
- * method's `options` argument too, the value in `options` is used.
- */
-export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
-
-/**
- * A stored key with its value and metadata, as returned by `store.entry()` and `store.entries()`.
- */
-export interface StoreEntry<T = Value> {
-  /** The key, as a string. */
-  readonly key: string;
-  /** The value that is stored under the key. */
-  readonly value: T;
-  /** The number of times the key has been set since it was created, starting at 1. */
-  readonly version: number;
-  /** The store revision at which the key was created. */
-  readonly createRevision: number;
-  /** The store revision at which the key was last set. */
-  readonly revision: number;
-  /**
-   * The id of the lease that the key is attached to, if any. The key is deleted when the lease
-   * expires or is revoked.
-   */
-  readonly leaseId: LeaseId | undefined;
-}
-
-/**
- * The basic result of a write such as `store.set()` or `store.delete()`. It says whether the write
- * was applied, and gives its store revision and log index.
- */
-export interface WriteResult {
-  /**
-   * Whether the write was applied. False if one of its conditions failed, in which case nothing was
-   * written. A failed condition does not reject the call.
-   */
-  readonly succeeded: boolean;
-  /** The revision of the store after the write. */
-  readonly revision: number;
-  /**
-   * The index of the Raft log entry that contains the write, starting at 1. On etcd, and for a
-   * write with an idempotency key (`once`), this field holds the store revision instead.
-   */
-  readonly index: number;
-}
-
-/** The result of `set` and `setMany`. */
-export interface SetResult extends WriteResult {
-  /** The key's current entry, if the write's condition failed and the key exists. */
-  readonly entry?: StoreEntry;
-}
-
-/** The result of `delete`. */
-export interface DeleteResult extends WriteResult {
-  /** The number of keys that were deleted. */
-  readonly deleted: number;
-  /** Whether any key was deleted. */
-  readonly existed: boolean;
-  /** The key's current entry, if the `ifRevision` condition failed and the key exists. */
-  readonly entry?: StoreEntry;
-}
-
-/**
- * The result of `store.cas()` (compare-and-swap). `succeeded` is true if the key had the expected
- * value.
- */
-export type CasResult = SetResult;
-
-/** The result of committing an atomic write with `store.atomic().commit()`. */
-export interface AtomicResult extends WriteResult {
-  /**
-   * The current entries of the keys named in the atomic write's `check()` conditions. Present only
-   * if one of those conditions failed. An element is `undefined` if its key does not exist. After
-   * the first 12 MiB of entries, the remaining entries may have no values.
-   */
-  readonly entries?: readonly (StoreEntry | undefined)[];
-}
-
-/** The result of a command that was committed and applied by a custom state machine. */
-export interface SubmitResult<Result = Value> {
-  /**
-   * The index of the log entry that contains the command. Concurrent commands can share an entry,
-   * so do not use the index as a unique id. A retry with the same idempotency key (the `once`
-   * option) returns the index of the first call.
-   */
-  readonly index: number;
-  /** The value that the state machine returned, which is the same on every node. */
-  readonly result: Result;
-}
-
-/**
- * A builder for an atomic write, created by `store.atomic()`. Its writes are applied together, and
- * only if all of its checks pass. Nothing is sent until you call `commit`.
- */
-export interface Atomic<V = Value> {
-  /**
-   * Adds a condition to the atomic write: the key's most recent write must have the given
-   * `revision`. If `revision` is 0 or omitted, the key must not exist.
-   */
-  check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
-  /** Adds an operation to the atomic write that sets `key` to `value`. */
-  set(key: Key, value: V, options?: ExpiryOptions): this;
-  /** Adds an operation to the atomic write that deletes `key`. */
-  delete(key: Key): this;
-  /** Adds an operation to the atomic write that increments a numeric key by `by` (default 1). */
-  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
-  /**
-   * Commits the atomic write: applies all of its operations in one revision, or none of them.
-   *
-   * If a check fails, the call resolves with `succeeded: false`. Rejects with `RAFT_INVALID_OPTION`
-   * if a key is written twice or there are more than 1,024 checks or writes (128 on etcd), with
-   * `RAFT_VALUE_TOO_LARGE` if the write is too large, and with `RAFT_TIMEOUT` after `timeoutMs`.
-   * `Store` lists the other error codes.
-   */
-  commit(options?: CommitOptions): Promise<AtomicResult>;
-}
-
-/**
- * The basic methods of the `tx` argument of a `store.transaction()` callback. To annotate `tx`, use
- * `BalsaTransaction`, which also has `count`, `entries`, `keys` and `increment`.
- *
- * Each attempt of the transaction gets a new `tx`.
+ * The `tx` argument of a `store.transaction()` callback. It reads and writes keys and ranges within
+ * the transaction. Each attempt of the transaction gets a new one.
  *
  * The methods can be destructured: `store.transaction(async ({ get, set }) => …)`.
  */
-export interface Transaction<V = Value> {
+export interface Transaction<V = Value> extends BasicTransaction<V> {
   /**
-   * Reads a key within the transaction, and resolves to `undefined` if it does not exist. During
-   * one run of the transaction's callback, all reads see the same snapshot of the store, plus the
-   * writes that this run has already made.
+   * Iterates over the entries of a range within the transaction, in key order. The transaction is
+   * retried if another write adds, changes or deletes a key in the part of the range that was read.
+   * If you pass `limit` or leave the loop early, that part ends at the last key that you received.
+   *
+   * The result includes writes that the transaction made before the iteration started. Those
+   * entries have `revision` 0, and a key that the transaction created also has `createRevision` 0.
+   * Writes made during the iteration are visible only to later reads.
+   *
+   * If the store is backed by etcd, a read-write transaction can read only about 125 keys through
+   * ranges. Beyond that, it rejects with `RAFT_INVALID_OPTION`.
+   *
+   * @example
+   * for await (const { key } of tx.entries({ prefix: 'job/', limit: 1 })) tx.delete(key);
    */
-  get<T = V>(key: Key): Promise<T | undefined>;
+  entries<T = V>(
+    range?: TransactionRange,
+    options?: TransactionRangeOptions,
+  ): AsyncIterableIterator<StoreEntry<T>>;
+
   /**
-   * Reads several keys within the transaction. Resolves to their values in the order of `keys`,
-   * with `undefined` for each key that does not exist.
+   * Iterates over the keys in a range within the transaction, without their values. The transaction
+   * is retried if another write changes the part of the range that was read, even if it only
+   * changes the value of an existing key.
    */
-  getMany<T = V>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
+  keys(range?: TransactionRange, options?: TransactionRangeOptions): AsyncIterableIterator<string>;
+
   /**
-   * Sets a key when the transaction commits. If the transaction has already written the key,
-   * `keepTtl` keeps the TTL or lease of that earlier write.
+   * Counts the keys in a range within the transaction, up to `limit` if one is given. The
+   * transaction is retried if another write changes the part of the range that was counted, even if
+   * it only changes the value of an existing key.
    */
-  set(key: Key, value: V, options?: ExpiryOptions): void;
-  /** Deletes a key when the transaction commits. */
-  delete(key: Key): void;
+  count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number>;
+
+  /**
+   * Adds `by` (default 1) to the number at a key when the transaction commits. The key is not read,
+   * so the increment causes no conflict. `ttlMs` applies only if the key is created. If the key
+   * holds anything other than a number, or the sum is too large to be exact, the transaction
+   * rejects with `RAFT_NOT_A_NUMBER`.
+   *
+   * The method does not return the new number. A later read of the key in the same transaction sees
+   * the sum, but that read can conflict with other writes like any other.
+   */
+  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void;
+
+  /** Returns the backend, codec and limits of the store that runs the transaction. */
+  info?(): StoreInfo;
+}
+
+// TypeScript compares a method type inside an intersection bivariantly, even when it is used as a
+// callback. This lets a wrapper whose `transaction` is typed with `BasicTransaction` still be a
+// `Store`.
+/** The callback of a transaction: `(tx: Transaction<V>) => Promise<T> | T`. */
+export type TransactionCode<T, V = Value> = {
+  run(tx: Transaction<V>): Promise<T> | T;
+}['run'] &
+  object;
+
+/**
+ * Selects the keys that an atomic write's `move()` renames: the first `limit` keys that start with
+ * `prefix`.
+ */
+export interface MoveRange {
+  /** The prefix of the keys to move. A key that equals the prefix also matches. */
+  readonly prefix: Key;
+  /** The maximum number of keys to move. An integer from 1 to 1,024. */
+  readonly limit: number;
+}
+
+/** The result of committing an atomic write that renames keys with `move`. */
+export interface MoveResult<T = Value> extends AtomicResult {
+  /**
+   * The entries that `move()` renamed, with their new keys, in key order. Empty if a `check()`
+   * condition of the atomic write failed. A value that cannot be decoded is still moved, but its
+   * entry's `value` is `undefined` here.
+   */
+  readonly moved: readonly StoreEntry<T>[];
+  /**
+   * Whether any keys with the old prefix remain after `move()` has renamed a batch of them. False
+   * if a `check()` condition of the atomic write failed.
+   */
+  readonly hasMore: boolean;
 }
 
 /**
- * A change to one key, as reported by `store.watch()`. If `type` is `set`, the object has the key's
- * new value and metadata. If it is `delete`, the object has the key and the revision of the
- * deletion.
+ * A builder for an atomic write that can also rename keys with `move`. Create one with
+ * `store.atomic<BalsaAtomic>()`.
  */
-export type Change<T = Value> =
-  | ({ readonly type: 'set' } & StoreEntry<T>)
-  | {
-      readonly type: 'delete';
-      readonly key: string;
-      readonly value: undefined;
-      readonly revision: number;
-    };
+export interface BalsaAtomic<V = Value> extends Atomic<V> {
+  /**
+   * Renames a batch of keys as part of the atomic write, by replacing their prefix with `to`.
+   *
+   * The batch is the first `range.limit` keys that start with `range.prefix`. The keys keep their
+   * values and their TTLs or leases, and overwrite any existing keys. An empty range is not an
+   * error. A watch sees each rename as a `set` and a `delete` in the same revision.
+   *
+   * To stay below about 256 KiB, or within etcd's operation limit, the write may move fewer than
+   * `limit` keys, but always at least one. `commit` rejects with `RAFT_KEY_TOO_LONG` if a new key
+   * would be too long. It rejects with `RAFT_INVALID_OPTION` if the atomic write has a second move
+   * or writes another key under either prefix, if the two prefixes overlap, or if you pass an
+   * idempotency key as `commit`'s `once` option.
+   *
+   * @example
+   * const write = store.atomic<BalsaAtomic>();
+   * const { moved } = await write.move({ prefix: 'todo/', limit: 8 }, 'doing/').commit();
+   */
+  move<T = V>(range: MoveRange, to: Key): MovingAtomic<V, T>;
 
-/**
- * One item that `store.watch()` yields: all changes that one write made to the watched keys, in the
- * order they were written, with the store revision of that write.
- */
-export interface RevisionChanges<T = Value> {
-  /**
-   * The store revision at which these changes were made. To resume watching after them, pass this
-   * revision as the `since` option of `store.watch()`.
-   */
-  readonly revision: number;
-  /**
-   * The changes that one write made to the watched keys. Each describes a key that was set or
-   * deleted.
-   */
-  readonly changes: readonly Change<T>[];
+  /** Returns the backend, codec and limits of the store that created this atomic write. */
+  info?(): StoreInfo;
 }
 
 /**
- * The basic methods of a store, which are all that an adapter needs. To annotate a parameter or a
- * variable, use `BalsaStore`, which also has `withLock`, `has`, `ttl` and the other methods.
+ * A builder for an atomic write on which `move` has been called. `T` is the type of the moved
+ * values.
+ */
+export interface MovingAtomic<V = Value, T = V> extends Atomic<V> {
+  /**
+   * Commits an atomic write that renames keys with `move`. Either all of its operations are applied
+   * in one store revision, or none is applied. The result lists the renamed entries, and has
+   * `succeeded: false` if a `check()` condition failed.
+   */
+  commit(options?: CommitOptions): Promise<MoveResult<T>>;
+}
+
+/**
+ * The key-value store that `openStore` returns, whether it is embedded, shared between processes or
+ * backed by etcd. `V` is the type of its values, and is checked only at compile time.
  *
  * Keys can be up to 1,024 bytes long. docs/guide/keys.md lists the supported values. A value can
  * have at most 1,000 levels of nesting and `valueBytesMax` encoded bytes. Values are encoded before
@@ -296,126 +260,63 @@ export interface RevisionChanges<T = Value> {
  * more than one. A client's writes to the same key are applied in call order
  * (docs/guide/retries.md). Other concurrent calls may take effect in either order.
  */
-export interface Store<V = Value> extends AsyncDisposable {
+export interface Store<V = Value> extends BasicStore<V> {
+  /** Resolves to whether a key exists, without decoding its value. */
+  has(key: Key, options?: ReadOptions): Promise<boolean>;
+
   /**
-   * Reads the value of a key.
-   *
-   * The read is linearizable by default: it reflects every write that was acknowledged before the
-   * call. Resolves to `undefined` if the key does not exist. Rejects with `RAFT_TIMEOUT` after
-   * `timeoutMs` (default 5,000), or with the signal's reason if the call is aborted.
+   * Deletes several keys atomically, in one revision. The keys must be strings: anything else is
+   * rejected, and never treated as a range. All keys must fit into one Raft log entry
+   * (`entryBytesMax`, 1 MiB by default). On etcd the limit is 128 keys.
    */
-  get<T = V>(key: Key, options?: ReadOptions): Promise<T | undefined>;
+  deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<DeleteResult>;
 
   /**
-   * Reads a key synchronously, from any thread. The read is linearizable, like `get`.
-   *
-   * `peek` never blocks and never returns a stale value. It reads the leader's shared memory. If
-   * that is not possible, for example during an election or for a key that has just expired, it
-   * throws `RAFT_TRY_GET`, and you should call `get` instead. On etcd, and in a client process of a
-   * shared store, it always throws.
+   * Resolves to the remaining time to live of a key, or of its lease, in milliseconds. The result
+   * is `Infinity` if the key does not expire, and `undefined` if it does not exist. On etcd it
+   * can be up to 256 ms too low, or a second for a key that is attached to a lease.
    */
-  peek<T = V>(key: Key): T | undefined;
+  ttl(key: Key, options?: Omit<ReadOptions, 'revision'>): Promise<number | undefined>;
 
   /**
-   * Reads a key's value together with its metadata (version, revisions and lease). Resolves to
-   * `undefined` if the key does not exist.
+   * Makes a key expire `ttlMs` milliseconds from now, replacing its TTL or lease. The key keeps its
+   * value and gets a new revision, so watches see a `set`. If the key does not exist, the call
+   * resolves to false and does not create it.
    */
-  entry<T = V>(key: Key, options?: ReadOptions): Promise<StoreEntry<T> | undefined>;
+  expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean>;
 
   /**
-   * Reads several keys from one consistent revision of the store. Resolves to their values in the
-   * order of `keys`, with `undefined` for each key that does not exist.
+   * Removes a key's TTL or detaches it from its lease, so that the key no longer expires. The key
+   * keeps its value and gets a new revision, so watches see a `set`. Resolves to false, and changes
+   * nothing, if the key does not exist or has no TTL and no lease.
    */
-  getMany<T = V>(keys: Iterable<Key>, options?: ReadOptions): Promise<(T | undefined)[]>;
+  persist(key: Key, options?: WriteOptions): Promise<boolean>;
 
+  // TypeScript ignores type parameters when it compares overloads, so a wrapper whose `atomic`
+  // returns an `Atomic` is still a `Store`. The type parameter defaults to `Atomic` so that a
+  // variable initialized with this call accepts any `Atomic`.
   /**
-   * Iterates over the entries of a range in key order, at one revision. Entries are fetched in
-   * pages as you consume them. Rejects with `RAFT_COMPACTED` if the iteration takes so long that
-   * its revision is compacted.
-   *
-   * @example
-   * for await (const { key, value } of store.entries({ prefix: 'user/' })) console.log(key, value);
-   */
-  entries<T = V>(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<StoreEntry<T>>;
-
-  /**
-   * Iterates over the keys in a range, in key order and without their values. All keys come from
-   * one revision of the store.
-   */
-  keys(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<string>;
-
-  /** Counts the keys in a range, up to `limit` if one is given. */
-  count(range?: ReadRange, options?: RangeOptions): Promise<number>;
-
-  /**
-   * Sets a key to a value.
-   *
-   * The write is linearizable, and is applied only once even if the client has to resend it.
-   * `undefined` is not allowed as a value, because `get` returns it for a missing key. If a
-   * condition such as `ifAbsent` fails, the call resolves with `succeeded: false`. Rejects with
-   * `RAFT_TIMEOUT` after `timeoutMs` (default 5,000). `Store` lists the other error codes.
-   *
-   * @example
-   * await store.set('session/7', { user: 'ann' }, { ttlMs: 30 * 60_000 });
-   */
-  set(key: Key, value: V, options?: SetOptions): Promise<SetResult>;
-
-  /**
-   * Deletes a key, or all keys in a range. It is not an error if there is nothing to delete.
-   * The range `{}` rejects with `RAFT_INVALID_OPTION`. To delete all keys, pass `{ prefix: '' }`.
-   */
-  delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
-
-  /**
-   * Adds `by` (default 1) to the number at a key, and resolves to the new number. A missing key
-   * counts as 0. Rejects with `RAFT_NOT_A_NUMBER` if the key holds any other type of value, or if the
-   * sum is too large to be exact.
-   */
-  increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
-
-  /**
-   * Compare-and-swap: sets a key only if it has the `expected` value. Pass `undefined` as
-   * `expected` to require that the key does not exist, or as `value` to delete the key.
-   *
-   * Values are compared in encoded form; docs/guide/keys.md explains which values are equal. To
-   * compare revisions instead of values, use `set` with `ifRevision`. Like `set`, `cas` removes the
-   * key's TTL unless you pass `ttlMs` or `keepTtl`.
-   */
-  cas(
-    key: Key,
-    expected: V | undefined,
-    value: V | undefined,
-    options?: WriteOptions & ExpiryOptions,
-  ): Promise<CasResult>;
-
-  /**
-   * Sets several keys atomically, in one revision. If a key is listed twice, its last value wins.
-   * Rejects with `RAFT_VALUE_TOO_LARGE` unless all entries fit into one Raft log entry
-   * (`entryBytesMax`, 1 MiB by default).
-   */
-  setMany(
-    entries: Iterable<readonly [key: Key, value: V]>,
-    options?: WriteOptions & ExpiryOptions,
-  ): Promise<SetResult>;
-
-  /**
-   * Begins an atomic write of several keys, with conditions on their revisions.
+   * Begins an atomic write of several keys, with conditions on their revisions. Nothing is sent
+   * until you call `commit`. To rename keys with `move` in TypeScript, call
+   * `atomic<BalsaAtomic>()`.
    *
    * @example
    * const ann = await store.entry('ann');
    * const unchanged = { key: 'ann', revision: ann?.revision };
    * await store.atomic().check(unchanged).set('ann', 70).set('bob', 130).commit();
    */
+  atomic<Write extends Atomic<V> = Atomic<V>>(): Write;
   atomic(): Atomic<V>;
 
   /**
    * Runs a function as a serializable, optimistic transaction, and resolves to its result.
    *
-   * The writes are committed atomically. If anything that the function read has changed in the
-   * meantime, the function runs again, so it should have no other side effects. If it throws,
-   * nothing is written. Transactions of one client that touch the same keys wait for each other.
-   * Rejects with `RAFT_TIMEOUT` if the transaction does not succeed in time, and with
-   * `RAFT_INVALID_OPTION` if it is nested inside another transaction on this store.
+   * The function's `tx` argument can read keys and ranges, set and delete keys, and increment
+   * counters. The writes are committed atomically. If anything that the function read has changed
+   * in the meantime, the function runs again, so it should have no other side effects. If it
+   * throws, nothing is written. Rejects with `RAFT_TIMEOUT` if the transaction does not succeed in
+   * time, and with `RAFT_INVALID_OPTION` if it is nested inside another transaction on this store.
+   * A write that the function awaits on the store, instead of using `tx`, rejects with that code.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -424,84 +325,107 @@ export interface Store<V = Value> extends AsyncDisposable {
    *   tx.set('bob', bob + 30);
    * });
    */
-  transaction<T>(
-    run: (tx: Transaction<V>) => Promise<T> | T,
-    options?: TransactionOptions,
-  ): Promise<T>;
+  transaction<T>(run: TransactionCode<T, V>, options?: TransactionOptions): Promise<T>;
 
   /**
    * Iterates over the changes to a key or a range. Every change is delivered exactly once and in
-   * order, and all changes of one store revision arrive in the same item. The watch continues
-   * across leader changes and restarts.
+   * order, even across leader changes and restarts.
    *
-   * Unread changes are buffered in the calling thread, up to a size limit. A watch that falls too
-   * far behind fails with `RAFT_COMPACTED`; `details.revision` is the oldest revision to resume
-   * from.
-   *
-   * @example
-   * for await (const { changes } of store.watch({ prefix: 'flag/' })) apply(changes);
-   */
-  watch<T = V>(
-    target: Key | KeyRange,
-    options?: WatchOptions,
-  ): AsyncIterableIterator<RevisionChanges<T>>;
-
-  /**
-   * Creates a lease, which ties the lifetime of keys to that of their owner. To attach a key, pass
-   * the lease's id as the `leaseId` option of `set`. Attached keys are deleted when the lease is
-   * closed, is revoked or expires.
-   *
-   * The lease is renewed automatically while the thread that created it is running. In an embedded
-   * cluster, renewal continues even if that thread's event loop is blocked. If the store is backed
-   * by etcd, the lease expires once the thread has been blocked for `ttlMs`.
+   * To stop watching, leave the loop, abort `signal`, or declare the watch with `await using`. A
+   * watch that falls too far behind fails with `RAFT_COMPACTED`; `details.revision` is the oldest
+   * revision to resume from.
    *
    * @example
-   * await using lease = await store.lease();
-   * await store.set('worker/7', 'online', { leaseId: lease.id });
+   * for await (const { changes } of store.watch({ prefix: 'flag/' })) console.log(changes);
    */
-  lease(options?: LeaseOptions): Promise<Lease>;
+  watch<T = V>(target: Key | KeyRange, options?: WatchOptions): Watch<T>;
 
   /**
-   * Acquires an exclusive lock. Waiting callers get the lock in FIFO order. The lock is held until
-   * you release it or the thread that acquired it exits. The call waits indefinitely unless you
-   * pass `timeoutMs`, after which it rejects with `RAFT_TIMEOUT`.
+   * Acquires an exclusive lock, runs `code` once, and releases the lock. Resolves to the result of
+   * `code`, or rejects with its error.
    *
-   * Locks are separate from keys: a lock does not affect a key of the same name, and ranges,
-   * watches and `delete` never see locks. A name can be up to 1,022 bytes long. Names have no
-   * hierarchy, so the locks `a` and `a/b` are independent.
+   * `code` receives a store, `locked`, whose writes succeed only while the lock is held. If the
+   * holder loses the lock, for example because it was paused, those writes reject with
+   * `RAFT_LEASE_ENDED`, even if the holder has not noticed the loss yet. So do the writes that
+   * `code` awaits on the store itself, unless they pass `lock: []`.
    *
-   * Acquiring a lock costs one write, and releasing it costs another. The cost of waiting does not
-   * depend on the number of other waiters.
+   * `timeoutMs` does not limit how long `code` runs. Writes that `code` has started through
+   * `locked` finish before the lock is released.
+   *
+   * To hold a second lock, call `locked.withLock`. Writes in the inner callback then require both
+   * locks. Locks are not reentrant, so a call for the same lock that `code` awaits rejects with
+   * `RAFT_INVALID_OPTION`.
    *
    * @example
-   * await using lock = await store.lock('report');
-   * await save(report, { fence: lock.token });
+   * await store.withLock('report', async (locked, signal) => {
+   *   await locked.set('report', await build(signal));
+   * });
    */
-  lock(name: string, options?: LeaseOptions): Promise<Lock>;
+  withLock<T>(name: string, code: LockedCode<T, V>, options?: LeaseOptions): Promise<T>;
 
   /**
-   * Lists the locks that are currently held, sorted by name. With more than 2,000 locks, the list
-   * is not a consistent snapshot.
+   * Lets the process exit while the store is open but has no pending calls. This works like a
+   * timer's `unref`. A watch that is waiting for changes counts as a pending call. Stores on etcd,
+   * and clients that were opened with `connect()`, never keep an idle process alive, even without
+   * this call.
    */
-  locks(options?: CallOptions): Promise<LockInfo[]>;
+  unref(): this;
+
+  /** Undoes `unref`, so that the open store keeps the process alive. */
+  ref(): this;
 
   /**
-   * Forcibly releases a lock. The holder's `signal` is aborted, and the next waiter acquires the
-   * lock. Resolves to false if nobody holds the lock, or if `options.token` is set and is not the
-   * holder's fencing token.
+   * Returns the store's backend (balsa or etcd), value encoding and size limits, without sending a
+   * request.
+   *
+   * Every store that balsa opens has this method. The type marks it as optional only so that your
+   * own mocks and wrappers can omit it. A wrapper should still forward the method, because balsa's
+   * job queues and library adapters call it.
    */
-  breakLock(name: string, options?: BreakLockOptions): Promise<boolean>;
-
-  /**
-   * Discards the store's history before `revision`. Reads and watches of earlier revisions then
-   * fail with `RAFT_COMPACTED`. Calling this is optional, because the store also limits its history
-   * automatically.
-   */
-  compact(revision: number, options?: CallOptions): Promise<void>;
-
-  /**
-   * Closes the store. Pending calls and later calls reject with `RAFT_STOPPED`. It is safe to close
-   * a store twice.
-   */
-  close(): Promise<void>;
+  info?(): StoreInfo;
 }
+
+/**
+ * The callback that `store.withLock()` runs while it holds the lock. It receives a store whose
+ * writes succeed only while the lock is held, and a signal that is aborted when the lock is lost or
+ * the `withLock` call is aborted.
+ */
+export type LockedCode<T, V = Value> = (
+  locked: LockedStore<V>,
+  signal: AbortSignal,
+) => Promise<T> | T;
+
+/**
+ * The store that `store.withLock()` passes to its callback. Writes through this store succeed only
+ * while the caller still holds the lock.
+ */
+export interface LockedStore<V = Value>
+  extends Pick<
+    Store<V>,
+    | (
+        | 'get'
+        | 'peek'
+        | 'has'
+        | 'ttl'
+        | 'entry'
+        | 'getMany'
+        | 'entries'
+        | 'keys'
+        | 'count'
+        | 'watch'
+      )
+    | ('set' | 'delete' | 'deleteMany' | 'increment' | 'cas' | 'setMany' | 'expire' | 'persist')
+    | ('atomic' | 'transaction' | 'withLock')
+  > {
+  /**
+   * The lock's fencing token, a number that increases with each new holder. Pass it to a resource
+   * outside the store, so that the resource can reject requests from earlier holders.
+   */
+  readonly token: number;
+}
+
+/** @deprecated Use `Store`, which is the same type. */
+export type BalsaStore<V = Value> = Store<V>;
+
+/** @deprecated Use `Transaction`, which is the same type. */
+export type BalsaTransaction<V = Value> = Transaction<V>;

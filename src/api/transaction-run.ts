@@ -20,12 +20,6 @@
 import { isRaftError, type RaftError } from '../base/errors.js';
 import { anyList, checkOption, optionError, rejectExtraOptions } from '../base/options/options.js';
 import { incrementAmount } from './atomic.js';
-import type {
-  BalsaTransaction,
-  StoreInfo,
-  TransactionRange,
-  TransactionRangeOptions,
-} from './balsa-store.js';
 import type { CheckedCall, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
 import { JoinedReads } from './joined-reads.js';
@@ -42,7 +36,17 @@ import {
   type RunOwner,
   tooMany,
 } from './run-engine.js';
-import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
+import type {
+  ExpiryOptions,
+  IncrementOptions,
+  Key,
+  StoreEntry,
+  StoreInfo,
+  Transaction,
+  TransactionRange,
+  TransactionRangeOptions,
+  Value,
+} from './store.js';
 import { deferError, rejectSoon } from './store-errors.js';
 import { decodeAt } from './stored-value.js';
 import {
@@ -58,7 +62,7 @@ import { bytesOfWrite, tooLarge } from './write-limits.js';
 
 const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
 
-export class TransactionRun implements BalsaTransaction {
+export class TransactionRun implements Transaction {
   readonly reads: Map<string, Observation> = new Map();
   readonly ranges: RangeRead[] = [];
   readonly writes: Map<string, Write> = new Map();

@@ -18,7 +18,6 @@ import { bugError, isRaftError, type RaftError } from '../base/errors.js';
 import { callback, checkOption, optionError } from '../base/options/options.js';
 import { isThenable } from '../base/runtime/promises.js';
 import { Interruption } from '../base/time/interruption.js';
-import type { BalsaTransaction } from './balsa-store.js';
 import type { CheckedTransaction, WriteCall } from './call-options.js';
 import { Contender, type Contention } from './contention.js';
 import type { Deadlines } from './deadlines.js';
@@ -33,7 +32,7 @@ import {
   type RunOwner,
   tooMany,
 } from './run-engine.js';
-import type { TransactionOptions } from './store.js';
+import type { Transaction, TransactionOptions } from './store.js';
 import { rejectSoon } from './store-errors.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import { TransactionRun } from './transaction-run.js';
@@ -56,7 +55,7 @@ export interface TransactionEngine extends RunEngine {
   readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
 }
 
-type Code<T, Tx = BalsaTransaction> = (tx: Tx) => Promise<T> | T;
+type Code<T, Tx = Transaction> = (tx: Tx) => Promise<T> | T;
 /**
  * What the next run inherits, or `undefined` if the transaction is complete. A run inherits
  * observations: values of keys, each with the interval of revisions over which it is known to be

@@ -10,11 +10,10 @@ import { callback, checkOption, copyOptions } from '../base/options/options.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import { cleanUp } from '../base/time/clean-up.js';
 import type { Clock } from '../base/time/clock.js';
-import type { BalsaStore, LockedCode, LockedStore } from './balsa-store.js';
 import { writeOptionNames } from './call-options.js';
 import { type MethodName, methodsWhere, methodTable } from './method-table.js';
 import { type NestedLocks, notReentrant } from './nested-locks.js';
-import type { LeaseOptions, Lock, WriteOptions } from './store.js';
+import type { LeaseOptions, Lock, LockedCode, LockedStore, Store, WriteOptions } from './store.js';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -23,7 +22,7 @@ const writes = methodsWhere(({ on, effect }) => on === 'keys' && effect === 'wri
 
 /** The context of a `withLock` call. */
 interface Scope {
-  readonly store: BalsaStore;
+  readonly store: Store;
   /** The clock for timeouts. */
   readonly clock: Clock;
   readonly nested: NestedLocks;

@@ -10,11 +10,10 @@ import { RaftError, tryOrUndefined } from '../base/errors.js';
 import { optionError } from '../base/options/options.js';
 import { isThenable } from '../base/runtime/promises.js';
 import { codecNames } from '../protocol/once-record.js';
-import type { BalsaStore, StoreInfo } from './balsa-store.js';
 import type { OutstandingBytes } from './client-limits.js';
 import type { Codec } from './codec.js';
 import type { StoreOperation } from './operation.js';
-import type { Store } from './store.js';
+import type { BasicStore, Store, StoreInfo } from './store.js';
 
 export interface SizeLimits {
   readonly valueBytesMax: number;
@@ -42,7 +41,7 @@ const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
  * valid one. A wrapper may lack `info`, or use that name for something else.
  */
 export function reportedInfoOf(source: unknown): StoreInfo | undefined {
-  const info = tryOrUndefined(() => (source as BalsaStore).info?.());
+  const info = tryOrUndefined(() => (source as Store).info?.());
   // A proxy may make every method asynchronous.
   if (isThenable(info)) info.then(undefined, () => undefined);
   return isInfo(info) ? info : undefined;
@@ -52,7 +51,7 @@ export function reportedInfoOf(source: unknown): StoreInfo | undefined {
  * Returns a store's `info()`. Falls back to that of an atomic write, which most wrappers pass
  * through even if they do not forward `info`.
  */
-export function infoOf(store: Store): StoreInfo | undefined {
+export function infoOf(store: BasicStore): StoreInfo | undefined {
   return reportedInfoOf(store) ?? reportedInfoOf(store.atomic());
 }
 
@@ -73,7 +72,7 @@ function isInfo(info: StoreInfo | undefined): boolean {
  * the limits are unavailable, as for a promise, returns `highest` and leaves the check to the
  * store.
  */
-export function sizeLimitsOf(store: Store | PromiseLike<Store>): SizeLimits {
+export function sizeLimitsOf(store: BasicStore | PromiseLike<BasicStore>): SizeLimits {
   const info = 'atomic' in store ? infoOf(store) : undefined;
   const { valueBytesMax, writeBytesMax } = info ?? highest;
   return { valueBytesMax, writeBytesMax };

@@ -3,8 +3,7 @@
  * store API, plus access to custom state machines and diagnostic counters. `embedded-client.ts`
  * implements them.
  */
-import type { BalsaStore } from '../api/balsa-store.js';
-import type { ReadOptions, SubmitResult, Value, WriteOptions } from '../api/store.js';
+import type { ReadOptions, Store, SubmitResult, Value, WriteOptions } from '../api/store.js';
 import type { MachineSource, TypedMachineClient } from './typed-machine.js';
 
 /**
@@ -12,7 +11,7 @@ import type { MachineSource, TypedMachineClient } from './typed-machine.js';
  * one thread. Use `cluster.client` in the thread that created the cluster, or call `connect` to
  * open a client.
  */
-export interface Client<V = Value> extends BalsaStore<V> {
+export interface Client<V = Value> extends Store<V> {
   /**
    * The client's id, which you can pass to fault injection methods such as `cluster.isolate()`.
    * This is the `id` passed to `connect`, or else a generated one such as `c1`. Several `connect`

@@ -25,7 +25,6 @@
  */
 
 import { inspect } from 'node:util';
-import type { Watch } from '../api/balsa-store.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import type { Observation } from '../api/key-locks.js';
@@ -39,7 +38,7 @@ import type {
 } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
 import type * as api from '../api/store.js';
-import type { Key, KeyRange } from '../api/store.js';
+import type { Key, KeyRange, Watch } from '../api/store.js';
 import { presumedDead, rejectSoon, stopped, tryGet } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
 import type { StoreSize } from '../base/memory/size-board.js';

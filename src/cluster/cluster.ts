@@ -19,8 +19,7 @@
  */
 
 import { inspect } from 'node:util';
-import type { BalsaStore } from '../api/balsa-store.js';
-import type { LeaseId } from '../api/store.js';
+import type { LeaseId, Store } from '../api/store.js';
 import type { PassedOn } from '../base/options/callback-options.js';
 import { callback, checkOption } from '../base/options/options.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../base/runtime/events.js';
@@ -74,7 +73,7 @@ import { type LeaderOptions, Waits } from './waits.js';
  * await cluster.crash('leader');
  * console.log(await cluster.get('greeting')); // 'hello'
  */
-export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisposable {
+export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposable {
   readonly #assembly: Assembly;
   readonly #client: EmbeddedClient;
   readonly #observer: ClusterObserver;

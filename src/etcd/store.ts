@@ -20,7 +20,6 @@
  */
 
 import { incrementAmount } from '../api/atomic.js';
-import type { Watch as Changes } from '../api/balsa-store.js';
 import { BudgetShare } from '../api/call-budget.js';
 import {
   type CheckedCall,
@@ -41,7 +40,7 @@ import type {
   StoreOperation,
 } from '../api/operation.js';
 import type * as api from '../api/store.js';
-import type { Key, KeyRange, Value } from '../api/store.js';
+import type { Watch as Changes, Key, KeyRange, Value } from '../api/store.js';
 import { compacted, futureRevision, stopped } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';

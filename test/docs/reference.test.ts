@@ -77,7 +77,7 @@ test('a method of a store names the types that lack it, and one of a cluster tho
   };
 
   t.is(of('store.get'), undefined);
-  t.is(of('store.expire'), 'Not available on Store.');
+  t.is(of('store.expire'), 'Not available on BasicStore.');
   t.is(of('store.lock'), 'Not available on LockedStore.');
   t.is(of('cluster.waitForLeader'), undefined);
   t.is(of('cluster.machine'), 'Also available on Client, SharedStore.');

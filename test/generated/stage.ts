@@ -1,15 +1,15 @@
 /** Where a generated program runs: an engine with its clients and its faults. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Store } from '../../src/api/store.js';
 import { Prng } from '../../src/base/prng.js';
 import type { Sim } from '../../src/lab/test/index.js';
 
 /** An engine whose clients live in this thread. */
 export interface Stage {
   /** The test's own. No fault is aimed at it, and its calls wait. */
-  readonly store: BalsaStore;
+  readonly store: Store;
   /** As `sim.run`: one client for each name. */
-  run<T>(name: string, work: (store: BalsaStore) => T | Promise<T>): Promise<T>;
+  run<T>(name: string, work: (store: Store) => T | Promise<T>): Promise<T>;
   /** Begins a random fault of the engine or of this client. Resolves when it has ended. */
   hurt?(name: string): Promise<void>;
   /** As `sim.crash`. */
@@ -26,7 +26,7 @@ export interface Stage {
   /** As in `Clients`. */
   mayRefuse?(name: string, error: { code?: string }): boolean;
   /** Default: that of `balsa/queue`. */
-  readonly openQueue?: (store: BalsaStore, name: string, options: object) => unknown;
+  readonly openQueue?: (store: Store, name: string, options: object) => unknown;
 }
 
 const faultsMs = [20, 700, 3_000, 8_000];

@@ -33,6 +33,8 @@ const typed = `
   for await (const { changes } of watch) changes[0]?.value?.name.length;
   const plain: [Store, BalsaStore, Store<User>] = [store, store.unref(), await connect<User>()];
   new KeyvStore(store);
+  const countUsers = (tx: import('balsa').Transaction) => tx.count({ prefix: 'user/' });
+  (given: Store) => given.withLock('l', (locked) => locked.transaction(countUsers));
   (await openStore<User>({ dataDir: '.', shared: true })).isHost;
   (await openStore('.', { shared: true })).isHost;
   await openStore(process.env.STORE_URL ?? ':memory:', { retry: true });
@@ -51,13 +53,13 @@ const own = `
     increment(key: b.Key, by?: number, options?: Pick<b.IncrementOptions, 'ttlMs'>): this;
     commit(options?: b.WriteOptions): Promise<b.AtomicResult>;
   }
-  declare class Run implements b.Transaction {
+  declare class Run implements b.BasicTransaction {
     get<T = b.Value>(key: b.Key): Promise<T | undefined>;
     getMany<T = b.Value>(keys: Iterable<b.Key>): Promise<(T | undefined)[]>;
     set(key: b.Key, value: b.Value, options?: Expiry): void;
     delete(key: b.Key): void;
   }
-  declare class Own implements b.Store {
+  declare class Own implements b.BasicStore {
     get<T = b.Value>(key: b.Key, options?: b.ReadOptions): Promise<T | undefined>;
     peek<T = b.Value>(key: b.Key): T | undefined;
     entry<T = b.Value>(key: b.Key, options?: b.ReadOptions): Promise<b.StoreEntry<T> | undefined>;
@@ -116,8 +118,8 @@ test('the examples in TypeScript, typed values and a store of 0.2.0 compile unde
 
 /** What the examples of the reference leave to the program, with the types that it would have. */
 const given = `
-  declare const store: import('balsa').BalsaStore, cluster: import('balsa').Cluster;
-  declare const tx: import('balsa').BalsaTransaction;
+  declare const store: import('balsa').Store, cluster: import('balsa').Cluster;
+  declare const tx: import('balsa').Transaction;
   declare const client: import('balsa').Client, isClustered: boolean;
   type Fastify = { register(plugin: object, options: { secret: string; store: object }): Promise<void> };
   declare const app: import('express').Express & Fastify, fastifySession: object, secret: string;

@@ -38,8 +38,10 @@ const program = `
   [heartbeat, append, read] satisfies raft.Message[];
 `;
 
+/** The first import is the upgrade step for programs that implement a store. */
 const wrappers = `
-  import type { Atomic, BalsaStore, LockedStore, Store, Transaction, TransactionOptions } from 'balsa';
+  import type { BasicStore as Store, BasicTransaction as Transaction } from 'balsa';
+  import type { Atomic, BalsaStore, LockedStore, TransactionOptions } from 'balsa';
 
   declare const store: BalsaStore;
   const tx: Transaction = {

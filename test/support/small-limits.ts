@@ -1,5 +1,5 @@
 /** Tiny internal bounds, drawn from a seed. */
-import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Store } from '../../src/api/store.js';
 import { Prng } from '../../src/base/prng.js';
 import type { CacheLimits } from '../../src/features/cache/limits.js';
 import { type QueueLimits, queueLimits } from '../../src/features/queue/limits.js';
@@ -47,7 +47,7 @@ export const smallCacheLimits: SmallValues<CacheLimits> = {
 /** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */
 export function openSmallQueue<T>(
   prng: Prng,
-  store: BalsaStore,
+  store: Store,
   name: string,
   options: QueueOptions = {},
 ): Queue<T> {

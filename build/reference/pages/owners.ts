@@ -4,7 +4,7 @@ import type { Links } from './links.js';
 import { type Item, receiverOf } from './titles.js';
 
 /** The types of stores, from the one with the fewest members. */
-const storeTypes = ['Store', 'BalsaStore', 'LockedStore', 'Client', 'SharedStore', 'Cluster'];
+const storeTypes = ['BasicStore', 'Store', 'LockedStore', 'Client', 'SharedStore', 'Cluster'];
 
 /** `store.` in a heading stands for all these types, and `cluster.` for one. */
 export function ownerNote({ declaration, member }: Item, library: Library, links: Links): string {

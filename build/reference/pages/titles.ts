@@ -17,9 +17,9 @@ export interface Item {
 
 /** What a program would call an object of a type, where that is not its name in lower case. */
 const receivers: Readonly<Record<string, string>> = {
-  BalsaStore: 'store',
+  BasicStore: 'store',
   Transaction: 'tx',
-  BalsaTransaction: 'tx',
+  BasicTransaction: 'tx',
   RaftError: 'error',
   MachineClient: 'machineClient',
   ActorContext: 'context',

@@ -7,7 +7,7 @@
  * `unknown`.
  */
 import { isRaftError } from '../../base/errors.js';
-import type { CallOptions, Store } from '../store.js';
+import type { BasicStore, CallOptions } from '../store.js';
 import { failureOf, outcomeClaimedBy } from '../write-outcome.js';
 import { boundedStore } from './bounded-store.js';
 
@@ -18,7 +18,7 @@ export interface Call {
    */
   readonly signal: AbortSignal | undefined;
   /** Returns the view of the store that this call must use. */
-  bind<S extends Store>(store: S): S;
+  bind<S extends BasicStore>(store: S): S;
   /** Counts a write that was not made through `bind`, such as one shared by several calls. */
   track<T>(write: Promise<T>): Promise<T>;
 }
@@ -53,7 +53,7 @@ export class BoundedCall implements Call {
     return this.#inFlight > 0;
   }
 
-  bind<S extends Store>(store: S): S {
+  bind<S extends BasicStore>(store: S): S {
     return boundedStore(store, this.#options, this);
   }
 

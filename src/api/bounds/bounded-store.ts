@@ -3,8 +3,7 @@
  * to a tracker. Adapters, queues and caches use it, through `bounded-call.ts`, to limit an
  * operation that makes several store calls. It relies only on the store's public methods.
  */
-import type { BalsaAtomic, StoreInfo } from '../balsa-store.js';
-import type { CallOptions, Store } from '../store.js';
+import type { BalsaAtomic, BasicStore, CallOptions, StoreInfo } from '../store.js';
 import { infoOf } from '../write-limits.js';
 
 interface Writes {
@@ -22,12 +21,16 @@ const operations = ['set', 'delete', 'increment', 'move'];
  * Wraps a store. Despite its type, the result has only the methods listed above, plus `atomic` and
  * `info`. Once the signal is aborted, calls fail without sending anything.
  */
-export function boundedStore<S extends Store>(store: S, options: CallOptions, call: Writes): S {
+export function boundedStore<S extends BasicStore>(
+  store: S,
+  options: CallOptions,
+  call: Writes,
+): S {
   return new BoundedStore({ store, options, call }) as unknown as S;
 }
 
 interface Parts {
-  readonly store: Store;
+  readonly store: BasicStore;
   readonly options: CallOptions;
   readonly call: Writes;
 }

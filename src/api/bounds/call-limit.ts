@@ -14,7 +14,7 @@ import { CallDeadline } from '../../base/time/call-deadline.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import { simulations, unfaked } from '../../base/time/real-timers.js';
-import type { Store } from '../store.js';
+import type { BasicStore } from '../store.js';
 import { BoundedCall, type Call, unboundedCall } from './bounded-call.js';
 import { boundedStore } from './bounded-store.js';
 
@@ -80,7 +80,7 @@ export class CallLimit {
    * Returns a view of the store for a scan that outlives a single call. The timeout applies to each
    * request separately.
    */
-  forScans<S extends Store>(store: S): S {
+  forScans<S extends BasicStore>(store: S): S {
     const { timeoutMs } = this;
     return timeoutMs === undefined ? store : boundedStore(store, { timeoutMs }, unboundedCall);
   }

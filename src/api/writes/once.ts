@@ -17,7 +17,7 @@ import {
 } from '../../protocol/once-record.js';
 import type { OnceKey } from '../call-options.js';
 import type { Codec } from '../codec.js';
-import type { StoreEntry, Transaction, Value } from '../store.js';
+import type { BasicTransaction, StoreEntry, Value } from '../store.js';
 import { failureOf } from '../write-outcome.js';
 import { type Effect, isDeletion, type Outcome } from './write.js';
 import {
@@ -88,7 +88,7 @@ export class IdempotentCall {
    * Wraps a transaction's callback so that it also writes the record. If a transaction with this
    * key has already committed, the wrapper returns that result without running the callback.
    */
-  around<Tx extends Transaction & { getRecord(key: Uint8Array): Promise<Value> }, T>(
+  around<Tx extends BasicTransaction & { getRecord(key: Uint8Array): Promise<Value> }, T>(
     code: (tx: Tx) => Promise<T> | T,
     { codec, valueBytesMax }: { readonly codec: Codec; readonly valueBytesMax: number },
   ): (tx: Tx) => Promise<T> {

@@ -13,7 +13,7 @@
  */
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
-import type { Store, StoreEntry } from '../../api/store.js';
+import type { BasicStore, StoreEntry } from '../../api/store.js';
 import {
   checkOption,
   checkOptions,
@@ -114,7 +114,7 @@ export class RateLimitStore {
    * because the counts are shared with other processes.
    */
   readonly localKeys: boolean = false;
-  readonly #store: Store | PromiseLike<Store>;
+  readonly #store: BasicStore | PromiseLike<BasicStore>;
   readonly #hasNamespace: boolean;
   #opening: Promise<OpenedStore>;
   readonly #writes = new KeyQueues();
@@ -130,7 +130,7 @@ export class RateLimitStore {
    * Creates an express-rate-limit store backed by `store`. The adapter never closes `store`. Throws
    * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
-  constructor(store: Store | PromiseLike<Store>, options: AdapterOptions = {}) {
+  constructor(store: BasicStore | PromiseLike<BasicStore>, options: AdapterOptions = {}) {
     checkFramework('express-rate-limit');
     const { namespace, timeoutMs } = checkOptions(adapterOptions, options);
     this.#limit = new CallLimit(timeoutMs);

@@ -6,7 +6,7 @@
  */
 
 import { Store as BaseStore, type SessionData } from 'express-session';
-import type { Store } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.js';
 import { checkFramework } from './framework-version.js';
 import type { SessionStoreOptions } from './options.js';
 import { Sessions, withCallback } from './sessions.js';
@@ -34,7 +34,7 @@ export class SessionStore extends BaseStore {
    * Creates an express-session store backed by `store`. The adapter never closes `store`. Throws
    * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
-  constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
+  constructor(store: BasicStore | PromiseLike<BasicStore>, options: SessionStoreOptions = {}) {
     super();
     checkFramework('express-session');
     this.#sessions = new Sessions(store, options);

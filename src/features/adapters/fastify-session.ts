@@ -6,7 +6,7 @@
  * each session that it returns in order to recognize Fastify's copy of it later.
  */
 
-import type { Store } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.js';
 import type { SessionStoreOptions } from './options.js';
 import { Sessions, withCallback } from './sessions.js';
 
@@ -50,7 +50,7 @@ export class FastifySessionStore<S extends object = any> {
    * Creates a `@fastify/session` store backed by `store`. The adapter never closes `store`. Throws
    * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
-  constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
+  constructor(store: BasicStore | PromiseLike<BasicStore>, options: SessionStoreOptions = {}) {
     this.#sessions = new Sessions(store, options);
   }
 

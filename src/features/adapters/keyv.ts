@@ -11,7 +11,7 @@
 import { EventEmitter } from 'node:events';
 import { unboundedCall } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
-import type { Store } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.js';
 import {
   anyList,
   checkOption,
@@ -140,7 +140,7 @@ export class KeyvStore extends EventEmitter {
    * Creates a Keyv storage adapter backed by `store`. The adapter never closes `store`. Throws
    * `RAFT_INVALID_OPTION` if an argument is invalid.
    */
-  constructor(store: Store | PromiseLike<Store>, options?: KeyvStoreOptions) {
+  constructor(store: BasicStore | PromiseLike<BasicStore>, options?: KeyvStoreOptions) {
     super();
     checkFramework('keyv');
     const checked = optionsIn(options);

@@ -10,7 +10,7 @@
  * hook does. A loop that creates and uses several adapters looks the same at that point, and is
  * refused when it goes back to an earlier one.
  */
-import type { Store } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.js';
 import { infoOf } from '../../api/write-limits.js';
 import type { RaftError } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
@@ -55,10 +55,13 @@ export class NamespaceClaim {
    * Claims the default namespace of a store, and returns `opening`. Two different promises may be
    * for one store, so the claim is repeated when the store is open, and `opening` may then reject.
    */
-  takeIn(store: Store | PromiseLike<Store>, opening: Promise<OpenedStore>): Promise<OpenedStore> {
-    const clientOf = (one: Store): object => infoOf(one)?.client ?? one;
+  takeIn(
+    store: BasicStore | PromiseLike<BasicStore>,
+    opening: Promise<OpenedStore>,
+  ): Promise<OpenedStore> {
+    const clientOf = (one: BasicStore): object => infoOf(one)?.client ?? one;
     if (!isThenable(store)) {
-      this.take(clientOf(store as Store));
+      this.take(clientOf(store as BasicStore));
       return opening;
     }
     this.take(store);

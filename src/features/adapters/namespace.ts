@@ -14,7 +14,7 @@ import { createHash } from 'node:crypto';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import type { CodecName } from '../../api/codec.js';
 import { type LateWrites, lateWritesOf } from '../../api/late-writes.js';
-import type { Key, ReadOptions, SetOptions, Store, Value } from '../../api/store.js';
+import type { BasicStore, Key, ReadOptions, SetOptions, Value } from '../../api/store.js';
 import { infoOf, type SizeLimits, sizeLimitsOf } from '../../api/write-limits.js';
 import { isRaftError } from '../../base/errors.js';
 import { invalidValue, type Option, protective } from '../../base/options/options.js';
@@ -24,7 +24,7 @@ import { shortText } from '../shared/arguments.js';
 
 /** An open store, with its codec and size limits. */
 export interface OpenedStore extends SizeLimits {
-  readonly store: Store;
+  readonly store: BasicStore;
   readonly codec: CodecName;
   /** Runs a write so that it cannot undo a later one, even if it fails. */
   readonly late: LateWrites;
@@ -107,7 +107,7 @@ export function expiryAfter(ms: number): Pick<SetOptions, 'ttlMs'> {
  * `adapters` are the first parts of the keys that the adapter writes through `late`.
  */
 export function whenOpen(
-  given: Store | PromiseLike<Store>,
+  given: BasicStore | PromiseLike<BasicStore>,
   ...adapters: string[]
 ): Promise<OpenedStore> {
   if (!hasMethod(given, 'then')) checkStore(given);
@@ -132,7 +132,7 @@ export function bindToCall(call: Call, opened: OpenedStore): OpenedStore {
  * `revision`, a read of more than `readKeysMax` keys is not a consistent snapshot.
  */
 export async function readMany(
-  store: Store,
+  store: BasicStore,
   keys: readonly Key[],
   options?: ReadOptions,
 ): Promise<(Value | undefined)[]> {
@@ -200,7 +200,7 @@ export function valueToJson<T>(value: Value | undefined, codec: CodecName): T | 
  * differs for each codec. Nothing is sent to the store: if the codec accepts the value, the write
  * still fails validation because it touches the same key twice.
  */
-async function codecOf(store: Store): Promise<CodecName> {
+async function codecOf(store: BasicStore): Promise<CodecName> {
   const probe = store.atomic().set('codec', 0n).delete('codec');
   const rejection: unknown = await probe.commit().catch((error) => error);
   if (!isRaftError(rejection)) throw rejection;

@@ -11,7 +11,7 @@
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { CodecName } from '../../api/codec.js';
-import type { Store, Transaction } from '../../api/store.js';
+import type { BasicStore, BasicTransaction } from '../../api/store.js';
 import { sizeLimitsOf } from '../../api/write-limits.js';
 import { checkOptions, invalidValue } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
@@ -76,7 +76,7 @@ export class Sessions<S extends Session> {
    */
   readonly #seen = new WeakMap<object, MergeBase>();
 
-  constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions) {
+  constructor(store: BasicStore | PromiseLike<BasicStore>, options: SessionStoreOptions) {
     const { namespace, ttlMs, timeoutMs } = checkOptions(sessionStoreOptions, options);
     this.#prefix = prefixOf('express-session', namespace);
     this.#ttlMs = ttlMs;
@@ -367,7 +367,7 @@ function isSame(one: unknown, other: unknown): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }
 
-function write(tx: Transaction, key: string, record: SessionRecord, codec: CodecName): void {
+function write(tx: BasicTransaction, key: string, record: SessionRecord, codec: CodecName): void {
   const leftMs = record.expiresAt - wallClockMs();
   if (leftMs > 0) tx.set(key, jsonToValue(record, codec), expiryAfter(leftMs));
   else tx.delete(key);

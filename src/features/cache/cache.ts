@@ -15,10 +15,9 @@
  * docs/internals/cache.md describes the design.
  */
 
-import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
-import type { Value } from '../../api/store.js';
+import type { Store, Transaction, Value } from '../../api/store.js';
 import { tryOrUndefined } from '../../base/errors.js';
 import {
   callback,
@@ -96,7 +95,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   readonly #writer: Writer;
 
   constructor(
-    store: BalsaStore,
+    store: Store,
     name: string,
     given: api.CacheOptions,
     limits: CacheLimits = cacheLimits,
@@ -236,7 +235,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     }, checkCallOptions(options));
   }
 
-  #get(key: string, store: BalsaStore): Promise<Value | undefined> {
+  #get(key: string, store: Store): Promise<Value | undefined> {
     return this.#parts.reader.find(key, store).then((found) => this.#recordLookup(valueIn(found)));
   }
 
@@ -282,7 +281,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   #removeInTransaction(
-    tx: BalsaTransaction,
+    tx: Transaction,
     keys: readonly string[],
     { signal }: CallLimitOptions,
   ): void {

@@ -15,8 +15,7 @@
  *   eviction pass deletes the least recently used entries when space runs low.
  * - `format/` defines the stored keys and values.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
-import type { Value } from '../../api/store.js';
+import type { Store, Value } from '../../api/store.js';
 import { StoreCache } from './cache.js';
 import type { Cache, CacheOptions } from './types.js';
 
@@ -36,10 +35,6 @@ export type * from './types.js';
  * const pages = openCache<string>(store, 'pages', { bytesMax: 32 * 2 ** 20, ttlMs: 60_000 });
  * const html = await pages.getOrLoad(url, render);
  */
-export function openCache<T = Value>(
-  store: BalsaStore,
-  name: string,
-  options: CacheOptions,
-): Cache<T> {
+export function openCache<T = Value>(store: Store, name: string, options: CacheOptions): Cache<T> {
   return new StoreCache<T>(store, name, options);
 }

@@ -3,7 +3,7 @@
  * cache handle. Used by `Cache.stats`, the dashboard, the `balsa cache` command, and the code that
  * shrinks caches when the store fills up.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
 import { pagesOf } from './capacity/records.js';
@@ -29,15 +29,15 @@ export interface CacheOverview extends CacheStats {
  */
 const countedBytes = 2 ** 26;
 
-export function cacheNamesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
+export function cacheNamesFrom(store: Store, first?: string): AsyncGenerator<string> {
   return namesBelow(store, { root: rootPrefix, pageKeys: 1, first });
 }
 
-export function spaceOf(store: BalsaStore, name: string): CacheSpace {
+export function spaceOf(store: Store, name: string): CacheSpace {
   return new CacheSpace(store, name, traitsOf(store), cacheLimits);
 }
 
-export async function cacheOverviewOf(store: BalsaStore, name: string): Promise<CacheOverview> {
+export async function cacheOverviewOf(store: Store, name: string): Promise<CacheOverview> {
   return { name, ...(await statsOf({ space: spaceOf(store, name) }, store)) };
 }
 
@@ -56,7 +56,7 @@ export async function statsOf(
     sizeLimit?: { effectiveBytesMax(state: CacheState): number };
     readLog?: ReadLog;
   },
-  store: BalsaStore,
+  store: Store,
 ): Promise<CacheStats> {
   const { kind, state, eviction, allocatedBytes } = await UsageCounters.read(space, store);
   const sumOf = (name: keyof ReadLog['counts']): number =>
@@ -78,7 +78,7 @@ export async function statsOf(
  * Reads all records of a cache and returns their total size, excluding the usage counters and
  * expired entries.
  */
-export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<number> {
+export async function countBytes(space: CacheSpace, store: Store): Promise<number> {
   let bytes = 0;
   for await (const page of pagesOf(space, ['', '~'], store)) {
     for (const one of page) {
@@ -90,6 +90,6 @@ export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<
 }
 
 /** Deletes all keys of a cache, like `Cache.clear`. Resolves to false if it had none. */
-export async function clearCache(store: BalsaStore, name: string): Promise<boolean> {
+export async function clearCache(store: Store, name: string): Promise<boolean> {
   return (await store.delete({ prefix: new CacheKeys(name).prefix })).existed;
 }

@@ -12,8 +12,7 @@
  * record the hit, so that eviction can spare the entry.
  */
 
-import type { BalsaStore } from '../../api/balsa-store.js';
-import type { Value } from '../../api/store.js';
+import type { Store, Value } from '../../api/store.js';
 import { isThenable } from '../../base/runtime/promises.js';
 import { tagPath } from './format/keys.js';
 import { bytesIn, unpack } from './format/payload.js';
@@ -109,7 +108,7 @@ export class Reader {
    * of `tags` is a miss. Every hit in a client process takes this path, so it avoids the overhead
    * of an async function.
    */
-  find(key: string, store: BalsaStore, tags: readonly string[] = noTags): Promise<LookupResult> {
+  find(key: string, store: Store, tags: readonly string[] = noTags): Promise<LookupResult> {
     const knownStoreKey = this.#readLog.recent.get(key);
     const storeKey = knownStoreKey ?? this.#space.keys.entry(key);
     return store.get(storeKey).then((stored): LookupResult | Promise<LookupResult> => {
@@ -133,7 +132,7 @@ export class Reader {
   /** Reads the tags and chunks that a record links to, and classifies the record. */
   async #resolveLinks(
     record: StoredRecord,
-    store: BalsaStore,
+    store: Store,
     wanted: readonly string[],
   ): Promise<LookupResult> {
     const links = linksOf(record);

@@ -5,8 +5,7 @@
  * stored verbatim (`isPlain`), not those stored as a hash, and it does not check whether an entry's
  * tags were invalidated.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
-import type { ReadOptions, Value } from '../../api/store.js';
+import type { ReadOptions, Store, Value } from '../../api/store.js';
 import { checkStore } from '../shared/arguments.js';
 import { bytesIn, unpack } from './format/payload.js';
 import { isExpired, kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.js';
@@ -24,7 +23,7 @@ export class CacheScan {
   readonly prefix: string;
   readonly #space: CacheSpace;
 
-  constructor(store: BalsaStore, name: string) {
+  constructor(store: Store, name: string) {
     this.#space = new CacheSpace(store, name, checkStore(store), cacheLimits);
     this.prefix = this.#space.keys.entry('');
   }
@@ -34,7 +33,7 @@ export class CacheScan {
    * the call's timeout and signal.
    */
   async *entries(
-    store: BalsaStore,
+    store: Store,
     start: string,
     revision: number,
   ): AsyncGenerator<readonly [key: string, value: Value]> {
@@ -50,7 +49,7 @@ export class CacheScan {
    * since expired. The chunks of a large value are read at the revision in `at`. Returns
    * `undefined` if the key holds a load lock instead of a value, or if a chunk had been evicted.
    */
-  async valueIn(store: BalsaStore, stored: Value, at: ReadOptions): Promise<Value | undefined> {
+  async valueIn(store: Store, stored: Value, at: ReadOptions): Promise<Value | undefined> {
     const record = this.#recordIn(stored);
     const { chunks, claim } = linksOf(record);
     if (claim !== undefined) return undefined;

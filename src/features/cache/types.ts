@@ -3,7 +3,7 @@
  * interface that `openCache` returns, its options, and its statistics. The implementation is in
  * `cache.ts`.
  */
-import type { Transaction, Value } from '../../api/store.js';
+import type { BasicTransaction, Value } from '../../api/store.js';
 
 /** The options of `openCache`. */
 export interface CacheOptions {
@@ -82,7 +82,7 @@ export interface CacheChangeOptions extends CacheCallOptions {
    * An open transaction on the cache's store. The change takes effect if and when that transaction
    * commits. Default: none.
    */
-  readonly tx?: Transaction;
+  readonly tx?: BasicTransaction;
 }
 
 /**

@@ -14,9 +14,8 @@
  * alive.
  */
 
-import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
-import type { AtomicResult } from '../../api/store.js';
+import type { AtomicResult, Transaction } from '../../api/store.js';
 import { failureOf, settledBy } from '../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { allSettled } from '../../base/runtime/promises.js';
@@ -106,7 +105,7 @@ export class Adder {
    */
   async add(
     jobs: readonly NewJob[],
-    tx: BalsaTransaction | undefined,
+    tx: Transaction | undefined,
     call: Call,
   ): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
@@ -164,7 +163,7 @@ export class Adder {
    * Raises the priority hint, a stored upper bound on the priority of the jobs in groups
    * (`groups/hints.ts`), to cover these jobs. Must be called before the jobs are committed.
    */
-  async raisePriorityHint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
+  async raisePriorityHint(jobs: readonly NewJob[], tx?: Transaction): Promise<void> {
     const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
     const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
     if (tx) await raiseHintsWithin(tx, this.#jobStore, { priority });
@@ -181,11 +180,7 @@ export class Adder {
    * Adds jobs inside the user's transaction. The position is read outside the transaction, so that
    * two transactions that add jobs do not conflict.
    */
-  async #addWithin(
-    tx: BalsaTransaction,
-    jobs: readonly NewJob[],
-    call: Call,
-  ): Promise<AddResult[]> {
+  async #addWithin(tx: Transaction, jobs: readonly NewJob[], call: Call): Promise<AddResult[]> {
     const { signal } = call;
     const id = jobs[0]?.fields.id;
     checkSameStore(this.#jobStore.traits, tx, 'openQueue');

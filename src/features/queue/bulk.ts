@@ -5,7 +5,7 @@
  * can show how far the operation got.
  */
 
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import { isRaftError } from '../../base/errors.js';
 import { traitsOf } from '../shared/traits.js';
 import { reserve, retried } from './changes.js';
@@ -46,7 +46,7 @@ export function changeJobs(
  * listed, or that has a replacement (a successor) waiting for its id.
  */
 export function changeFailedJobs(
-  { store, name }: { readonly store: BalsaStore; readonly name: string },
+  { store, name }: { readonly store: Store; readonly name: string },
   verb: 'retry' | 'remove',
   signal: AbortSignal,
 ): Promise<BulkResult<unknown>> {
@@ -65,7 +65,7 @@ export function changeFailedJobs(
  * another job.
  */
 export function removeCompletedJobs(
-  { store, name }: { readonly store: BalsaStore; readonly name: string },
+  { store, name }: { readonly store: Store; readonly name: string },
   signal: AbortSignal,
 ): Promise<BulkResult<unknown>> {
   const jobStore = new JobStore(store, name, traitsOf(store));

@@ -11,7 +11,7 @@
  * claims. The constants in this file decide which parts a commit may use.
  */
 
-import type { BalsaAtomic } from '../../api/balsa-store.js';
+import type { BalsaAtomic } from '../../api/store.js';
 import { isRaftError } from '../../base/errors.js';
 import { nowMs, random } from '../shared/ambient.js';
 import { departureCounterOf } from './counters.js';

@@ -10,8 +10,7 @@
  * concurrently with many others writes a _delta_ instead: a shard with a unique name. Deltas are
  * merged into the regular shards later.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
-import type { StoreEntry } from '../../api/store.js';
+import type { Store, StoreEntry } from '../../api/store.js';
 import { newToken, random } from '../shared/ambient.js';
 import type { StoreTraits } from '../shared/traits.js';
 import type { QueueLimits } from './limits.js';
@@ -26,7 +25,7 @@ export interface Totals extends Record<CountedState, number> {
 
 /** The part of `JobStore` that the counters need. */
 interface Source {
-  readonly store: BalsaStore;
+  readonly store: Store;
   readonly traits: StoreTraits;
   readonly limits: QueueLimits;
   readonly records: RecordCodec;

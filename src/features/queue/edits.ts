@@ -11,9 +11,8 @@
  * user's transaction.
  */
 
-import type { BalsaAtomic, BalsaTransaction } from '../../api/balsa-store.js';
 import { optionalRead } from '../../api/optional-access.js';
-import type { Value, WriteResult } from '../../api/store.js';
+import type { BalsaAtomic, Transaction, Value, WriteResult } from '../../api/store.js';
 import { checkSameStore } from '../shared/arguments.js';
 import { reserve, shrinkToFit, writeChange } from './changes.js';
 import { raiseHintsFor } from './groups/hints.js';
@@ -94,7 +93,7 @@ export async function commitEdit(
  * once `signal` aborts, because the caller may still commit the transaction.
  */
 interface TransactionCall {
-  readonly tx: BalsaTransaction;
+  readonly tx: Transaction;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -102,7 +101,7 @@ interface TransactionCall {
  * The latest edit of each id, per run of a transaction. Edits of the same id are chained, so that
  * they run one at a time.
  */
-const lastEditsByTransaction = new WeakMap<BalsaTransaction, Map<string, Promise<unknown>>>();
+const lastEditsByTransaction = new WeakMap<Transaction, Map<string, Promise<unknown>>>();
 
 /** Like `edit`, but reads and writes inside a user's transaction. */
 export function editWithin(
@@ -157,11 +156,7 @@ function writeWithin(
  * Whether a job or a successor has this id. The candidate keys are probed with optional reads, so
  * only the key that decides the result counts against the transaction's size limits.
  */
-async function isTakenWithin(
-  tx: BalsaTransaction,
-  jobStore: JobStore,
-  id: string,
-): Promise<boolean> {
+async function isTakenWithin(tx: Transaction, jobStore: JobStore, id: string): Promise<boolean> {
   const reader: { get(key: string, mode?: symbol): Promise<Value> } = tx;
   const pointer = `${jobStore.prefix}id/${id}`;
   const places = candidatePathsOf(id).map((path) => jobStore.prefix + path);
@@ -183,11 +178,7 @@ async function isTakenWithin(
  * Finds the jobs with this id inside a transaction. The transaction reads only single keys, so it
  * does not conflict with changes to other jobs.
  */
-async function findWithin(
-  tx: BalsaTransaction,
-  jobStore: JobStore,
-  id: string,
-): Promise<JobsWithId> {
+async function findWithin(tx: Transaction, jobStore: JobStore, id: string): Promise<JobsWithId> {
   const { prefix, records } = jobStore;
   const at = async (path: string): Promise<StoredJob | undefined> => {
     const value = await tx.get(prefix + path);

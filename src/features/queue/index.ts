@@ -28,10 +28,10 @@
  *
  * docs/internals/queue.md describes the design in more detail.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
+
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
-import type { Value } from '../../api/store.js';
+import type { Store, Value } from '../../api/store.js';
 import { checkCallOptions, checkStore } from '../shared/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
 import { queueLimits } from './limits.js';
@@ -60,7 +60,7 @@ export type * from './types.js';
  * const worker = mails.work((job) => send(job.data), { concurrency: 8 });
  */
 export function openQueue<T = Value, R = unknown>(
-  store: BalsaStore,
+  store: Store,
   name: string,
   options: QueueOptions = {},
 ): BalsaQueue<T, R> {
@@ -73,13 +73,13 @@ export function listQueues(store: never, options?: PassedOn): Promise<string[]>;
  * Lists the names of the queues in `store`. A queue is listed if it has had a job, a schedule or a
  * worker since its last `clear`.
  */
-export function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]>;
+export function listQueues(store: Store, options?: QueueCallOptions): Promise<string[]>;
 /**
  * Lists the names of the queues in `store`. This overload takes no options, so that it can be used
  * as a callback, as in `stores.map(listQueues)`.
  */
-export function listQueues(store: BalsaStore): Promise<string[]>;
-export async function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]> {
+export function listQueues(store: Store): Promise<string[]>;
+export async function listQueues(store: Store, options?: QueueCallOptions): Promise<string[]> {
   checkStore(store);
   return await observedCall('listQueues', () =>
     new CallLimit(undefined).run((call) => namesIn(call.bind(store)), checkCallOptions(options)),
@@ -92,16 +92,13 @@ export function queuePrometheus(store: never, options?: PassedOn): Promise<strin
  * Returns the metrics of all queues in `store` in the Prometheus text format. You can append the
  * text to the store's own metrics.
  */
-export function queuePrometheus(store: BalsaStore, options?: QueueCallOptions): Promise<string>;
+export function queuePrometheus(store: Store, options?: QueueCallOptions): Promise<string>;
 /**
  * Returns the metrics of all queues in `store` in the Prometheus text format. This overload takes
  * no options, so that it can be used as a callback, as in `stores.map(queuePrometheus)`.
  */
-export function queuePrometheus(store: BalsaStore): Promise<string>;
-export async function queuePrometheus(
-  store: BalsaStore,
-  options?: QueueCallOptions,
-): Promise<string> {
+export function queuePrometheus(store: Store): Promise<string>;
+export async function queuePrometheus(store: Store, options?: QueueCallOptions): Promise<string> {
   checkStore(store);
   const collect = async (call: Call): Promise<string> =>
     prometheusOf(await allMetrics(call.bind(store)));

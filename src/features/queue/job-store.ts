@@ -10,9 +10,8 @@
  * the job with its id was running.
  */
 
-import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
-import type { StoreEntry } from '../../api/store.js';
+import type { Store, StoreEntry } from '../../api/store.js';
 import type { StoreTraits } from '../shared/traits.js';
 import { Counters } from './counters.js';
 import {
@@ -72,7 +71,7 @@ type Origin = Partial<Pick<JobStore, 'limits' | 'records' | 'counters' | 'unboun
 
 export class JobStore {
   readonly name: string;
-  readonly store: BalsaStore;
+  readonly store: Store;
   readonly traits: StoreTraits;
   readonly limits: QueueLimits;
   readonly records: RecordCodec;
@@ -89,7 +88,7 @@ export class JobStore {
    * If `origin` is another job store, the new one is a view of it and shares its counters and
    * limits.
    */
-  constructor(store: BalsaStore, name: string, traits: StoreTraits, origin?: Origin) {
+  constructor(store: Store, name: string, traits: StoreTraits, origin?: Origin) {
     this.name = name;
     this.store = store;
     this.traits = traits;

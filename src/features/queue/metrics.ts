@@ -4,7 +4,7 @@
  * `listQueues`, `queuePrometheus`, the CLI and the dashboard.
  */
 
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import { formatMetricFamily, quoted } from '../../status/prometheus-text.js';
 import { nowMs } from '../shared/ambient.js';
 import { namesBelow } from '../shared/names.js';
@@ -28,19 +28,19 @@ export async function metricsOf(jobStore: JobStore): Promise<BalsaQueueMetrics> 
   return { ...counts, oldestDueMs: Math.max(0, nowMs() - dueAt) };
 }
 
-export async function namesIn(store: BalsaStore): Promise<string[]> {
+export async function namesIn(store: Store): Promise<string[]> {
   const names: string[] = [];
   for await (const name of namesFrom(store)) names.push(name);
   return names.sort();
 }
 
 /** Yields the names of the store's queues in key order, starting at `first`. */
-export function namesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
+export function namesFrom(store: Store, first?: string): AsyncGenerator<string> {
   return namesBelow(store, { root: rootPrefix, pageKeys: queueLimits.pageJobs, first });
 }
 
 /** Reads the metrics of all queues, sorted by name. */
-export function allMetrics(store: BalsaStore): Promise<(BalsaQueueMetrics & { name: string })[]> {
+export function allMetrics(store: Store): Promise<(BalsaQueueMetrics & { name: string })[]> {
   const traits = traitsOf(store);
   return readEach(store, async (name) => {
     return { name, ...(await metricsOf(new JobStore(store, name, traits))) };
@@ -48,10 +48,7 @@ export function allMetrics(store: BalsaStore): Promise<(BalsaQueueMetrics & { na
 }
 
 /** Calls `read` for each queue, a few at a time, and returns the results sorted by queue name. */
-export async function readEach<T>(
-  store: BalsaStore,
-  read: (name: string) => Promise<T>,
-): Promise<T[]> {
+export async function readEach<T>(store: Store, read: (name: string) => Promise<T>): Promise<T[]> {
   const names = await namesIn(store);
   const { queuesAtOnce } = queueLimits;
   const queues: T[] = [];

@@ -3,7 +3,7 @@
  * Unlike the public function, `queueOf` also takes the queue's internal limits, so that tests can
  * shrink them.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import { checkOption, checkOptions } from '../../base/options/options.js';
 import { checkStore, nameOption } from '../shared/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
@@ -23,7 +23,7 @@ const callNames = Object.getOwnPropertyNames(StoreQueue.prototype).filter(
 );
 
 export function queueOf<T, R = unknown>(
-  store: BalsaStore,
+  store: Store,
   name: string,
   options: QueueOptions,
   limits: QueueLimits,

@@ -4,9 +4,9 @@
  * after validation. The reference documentation takes its ranges and defaults from these tables.
  * `types.ts` explains what the options mean.
  */
-import type { BalsaTransaction } from '../../api/balsa-store.js';
+
 import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
-import type { Value } from '../../api/store.js';
+import type { Transaction, Value } from '../../api/store.js';
 import {
   abortSignal,
   checkOption,
@@ -48,7 +48,7 @@ export interface CheckedAddCall {
 }
 
 export interface CheckedAddMany extends CheckedJob, CheckedAddCall {
-  readonly tx: BalsaTransaction | undefined;
+  readonly tx: Transaction | undefined;
   readonly delayMs: number;
 }
 

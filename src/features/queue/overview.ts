@@ -2,7 +2,7 @@
  * Read-only summaries of a job queue for the dashboard and the `balsa queue` command: its metrics
  * and settings, its live workers and its schedules.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import { traitsOf } from '../shared/traits.js';
 import type { BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
 import { JobStore } from './job-store.js';
@@ -34,7 +34,7 @@ export interface ScheduleOverview extends ScheduleInfo {
   readonly lastAt: number | undefined;
 }
 
-export async function queueOverviewOf(store: BalsaStore, name: string): Promise<QueueOverview> {
+export async function queueOverviewOf(store: Store, name: string): Promise<QueueOverview> {
   const jobStore = new JobStore(store, name, traitsOf(store));
   const [metrics, kept, workers, { isPaused = false, ...limits }] = await Promise.all([
     metricsOf(jobStore),
@@ -46,7 +46,7 @@ export async function queueOverviewOf(store: BalsaStore, name: string): Promise<
 }
 
 /** Lists the live workers, oldest first. */
-export async function workersOf(store: BalsaStore, name: string): Promise<WorkerOverview[]> {
+export async function workersOf(store: Store, name: string): Promise<WorkerOverview[]> {
   const jobStore = new JobStore(store, name, traitsOf(store));
   const workers = (await jobStore.workers()).map(async ({ name: worker, pid, startedAt }) => {
     const active = await store.count({ prefix: `${jobStore.prefix}active/${worker}/` });
@@ -57,7 +57,7 @@ export async function workersOf(store: BalsaStore, name: string): Promise<Worker
 
 /** Lists the schedules sorted by name, starting at `first`. */
 export async function schedulesOf(
-  store: BalsaStore,
+  store: Store,
   name: string,
   { first = '', limit }: { readonly first?: string; readonly limit?: number } = {},
 ): Promise<ScheduleOverview[]> {

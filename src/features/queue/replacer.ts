@@ -7,8 +7,8 @@
  * last one is written, and they all settle together.
  */
 
-import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
+import type { Transaction } from '../../api/store.js';
 import { failureOf, type Settle, settledBy } from '../../api/write-outcome.js';
 import { onAbort } from '../../base/time/on-abort.js';
 import type { Adder, NewJob } from './adder.js';
@@ -34,12 +34,7 @@ export class Replacer {
     this.#adder = adder;
   }
 
-  async replace(
-    id: string,
-    job: NewJob,
-    tx: BalsaTransaction | undefined,
-    call: Call,
-  ): Promise<void> {
+  async replace(id: string, job: NewJob, tx: Transaction | undefined, call: Call): Promise<void> {
     const { signal } = call;
     if (tx) {
       await editWithin({ tx, signal }, this.#jobStore.boundTo(call), id, this.#decide(job, tx));
@@ -79,7 +74,7 @@ export class Replacer {
     this.#waitingById.delete(id);
   }
 
-  #decide(next: NewJob, tx?: BalsaTransaction): Decide {
+  #decide(next: NewJob, tx?: Transaction): Decide {
     return async ({ job, successor }) => {
       const position = await this.#adder.positionFor('replace');
       await this.#adder.raisePriorityHint([next], tx);

@@ -3,8 +3,7 @@
  * options and results. `balsa-queue.ts` extends these interfaces with further methods. The user
  * guide is docs/guide/queues.md.
  */
-import type { BalsaTransaction } from '../../api/balsa-store.js';
-import type { Value } from '../../api/store.js';
+import type { Transaction, Value } from '../../api/store.js';
 import type { PassedOn } from './passed-on.js';
 
 /** The options of `openQueue`. */
@@ -111,7 +110,7 @@ export interface AddManyOptions extends JobOptions, AddCallOptions {
    * Pass the `tx` from `store.transaction()`, on the store that holds the queue. If you do not
    * await the call, the transaction waits for it, and fails if the call fails.
    */
-  readonly tx?: BalsaTransaction<never>;
+  readonly tx?: Transaction<never>;
   /**
    * How long to wait before the job can start, as an integer number of milliseconds. To run a job
    * at a given date, pass `Math.max(0, date - Date.now())`. Default: 0.
@@ -199,7 +198,7 @@ export interface JobChangeOptions extends QueueCallOptions {
   /**
    * An open transaction on the queue's store. The job changes if and when that transaction commits.
    */
-  readonly tx?: BalsaTransaction<never>;
+  readonly tx?: Transaction<never>;
 }
 
 /** The options of `queue.remove`. */
@@ -270,7 +269,7 @@ export interface Job<T = Value> {
    * can even reuse `id: job.id`, because that id is already free within the transaction.
    */
   finish<R, V = Value>(
-    code: (tx: BalsaTransaction<V>) => Promise<R> | R,
+    code: (tx: Transaction<V>) => Promise<R> | R,
     options?: QueueCallOptions,
   ): Promise<R>;
 }

@@ -13,8 +13,7 @@
  * - A change marker (`meta/notice/…`), which lists the groups that may now have a job to admit.
  */
 
-import type { BalsaTransaction } from '../../api/balsa-store.js';
-import type { ExpiryOptions, Value } from '../../api/store.js';
+import type { ExpiryOptions, Transaction, Value } from '../../api/store.js';
 import { nowMs } from '../shared/ambient.js';
 import { type CountedState, departureCounterOf } from './counters.js';
 import type { JobStore, StoredJob } from './job-store.js';
@@ -89,7 +88,7 @@ const repeatableAttemptsMin = 3;
 const cancelledKeyTtlMs = 3_600_000;
 
 /** The writers for each run of a transaction, by queue prefix. */
-const writersByTransaction = new WeakMap<BalsaTransaction, Map<string, JobWriter>>();
+const writersByTransaction = new WeakMap<Transaction, Map<string, JobWriter>>();
 
 /**
  * Adds job changes to an atomic write or a transaction. Writes to keys that jobs share are
@@ -125,7 +124,7 @@ export class JobWriter {
    * Returns the writer of a queue for `tx`. All queue calls in a transaction share one writer, and
    * so share the keys of their counters and change marker.
    */
-  static within(tx: BalsaTransaction, jobStore: JobStore): JobWriter {
+  static within(tx: Transaction, jobStore: JobStore): JobWriter {
     const writers = writersByTransaction.get(tx) ?? new Map<string, JobWriter>();
     const writer = writers.get(jobStore.prefix) ?? new JobWriter(jobStore, tx, true);
     writersByTransaction.set(tx, writers.set(jobStore.prefix, writer));

@@ -3,8 +3,9 @@
  * instance's name, a transaction, and the `timeoutMs` and `signal` options of a call. Invalid
  * arguments throw an error that says what was expected.
  */
-import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
+
 import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
+import type { Store, Transaction } from '../../api/store.js';
 import { reportedInfoOf } from '../../api/write-limits.js';
 import {
   abortSignal,
@@ -21,7 +22,7 @@ import {
 import { type StoreTraits, traitsOf } from './traits.js';
 
 export interface CheckedChange extends Required<CallLimitOptions> {
-  readonly tx: BalsaTransaction | undefined;
+  readonly tx: Transaction | undefined;
 }
 
 /**
@@ -67,15 +68,15 @@ export function escapedName(name: string): string {
   return name.replace(/[%/]/g, encodeURIComponent);
 }
 
-const transaction: Option<BalsaTransaction> = {
+const transaction: Option<Transaction> = {
   expected: 'the transaction that store.transaction() or job.finish() passes to its callback',
   accept: (tx) =>
     hasMethod(tx, 'get') && hasMethod(tx, 'increment') && !hasMethod(tx, 'atomic')
-      ? (tx as BalsaTransaction)
+      ? (tx as Transaction)
       : undefined,
 };
 
-export const txOption: Option<BalsaTransaction | undefined> = protective(
+export const txOption: Option<Transaction | undefined> = protective(
   optional(transaction),
   'Pass the transaction. To make the change immediately, outside any transaction, omit the ' +
     'option, as in { ...(tx && { tx }) }.',
@@ -112,7 +113,7 @@ export function checkChangeOptions(options: unknown): CheckedChange {
  * Validates the `store` argument and returns its traits. Any wrapper around a store is accepted.
  * One that hides `info` gets conservative limits that hold on every engine.
  */
-export function checkStore(store: BalsaStore): StoreTraits {
+export function checkStore(store: Store): StoreTraits {
   if (
     hasMethod(store, 'lease') &&
     hasMethod(store, 'atomic') &&
@@ -134,7 +135,7 @@ export function checkStore(store: BalsaStore): StoreTraits {
  * the feature never looks for it. `opener` is the function to name in the error, such as
  * `openQueue`.
  */
-export function checkSameStore(traits: StoreTraits, tx: BalsaTransaction, opener: string): void {
+export function checkSameStore(traits: StoreTraits, tx: Transaction, opener: string): void {
   const client = reportedInfoOf(tx)?.client;
   // If a wrapper hides `info`, `traits.client` is the wrapper itself, and the stores cannot be
   // compared.

@@ -3,7 +3,7 @@
  * names are derived from their keys, which have the form `ROOT/NAME/…`. The scan skips from one
  * name to the next instead of reading every key.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import { escapedName } from './arguments.js';
 
 /**
@@ -22,7 +22,7 @@ export function nameBelow(root: string, key: string): string {
  * per name.
  */
 export async function* namesBelow(
-  store: BalsaStore,
+  store: Store,
   { root, pageKeys, first }: { root: string; pageKeys: number; first?: string | undefined },
 ): AsyncGenerator<string> {
   const prefixOf = (name: string): string => `${root}${escapedName(name)}/`;

@@ -6,8 +6,7 @@
  * method, conservative limits are assumed and the codec is guessed. The adapters do not import this
  * file, which keeps them from loading the codecs.
  */
-import type { StoreInfo } from '../../api/balsa-store.js';
-import type { Store } from '../../api/store.js';
+import type { BasicStore, StoreInfo } from '../../api/store.js';
 import { infoOf, type WriteLimits } from '../../api/write-limits.js';
 import { tryOrUndefined } from '../../base/errors.js';
 import { type CodecName, codecs } from '../../protocol/codecs.js';
@@ -34,7 +33,7 @@ const fallbackLimits: Omit<StoreInfo, 'codec' | 'client'> = {
 };
 
 /** Returns the traits of a store, using `fallbackLimits` if it does not report them. */
-export function traitsOf(store: Store): StoreTraits {
+export function traitsOf(store: BasicStore): StoreTraits {
   const info = infoOf(store) ?? { ...fallbackLimits, codec: likelyCodecOf(store), client: store };
   const { valueBytesMax, writeBytesMax, operationsMax, client } = info;
   const isEtcd = info.engine === 'etcd';
@@ -48,7 +47,7 @@ export function traitsOf(store: Store): StoreTraits {
  *
  * The probe relies on `set` encoding its value immediately. Nothing is committed.
  */
-function likelyCodecOf(store: Store): CodecName {
+function likelyCodecOf(store: BasicStore): CodecName {
   const seen = { element: false, property: false };
   const spy = (name: keyof typeof seen): PropertyDescriptor => ({
     get: () => Reflect.set(seen, name, true),

@@ -2,7 +2,7 @@
  * Reads how full a store is. The cache and the socket.io adapter use this to limit their own data,
  * so that it does not crowd out the application's.
  */
-import type { Store } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.js';
 
 export interface Usage {
   readonly storeBytes: number;
@@ -25,7 +25,7 @@ interface Source {
  * store does not report them, as on etcd, or if the request fails.
  */
 export async function usageOf(
-  store: Store,
+  store: BasicStore,
   options?: { signal: AbortSignal },
 ): Promise<Usage | undefined> {
   try {

@@ -7,8 +7,8 @@
  * history recorder of `balsa chaos` and the simulator's client processes both use `Caller`, so they
  * classify errors in the same way.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
 import type {
+  BasicStore,
   CallOptions,
   Change,
   ExpiryOptions,
@@ -51,16 +51,16 @@ const leaseMs = 3_000;
  * the watch that it is reading.
  */
 export class Caller {
-  readonly #store: BalsaStore;
+  readonly #store: Store;
   readonly #clock: Clock;
   /** The open leases, keyed by their names in the history. */
   readonly #leases = new Map<string, Lease>();
   readonly #locks = new Map<string, Lock>();
   #watch: { seen: number; readonly changes: AsyncIterator<RevisionChanges> } | undefined;
 
-  constructor(store: Store, clock: Clock) {
-    // Workloads use methods beyond `Store` only if they need them, so the others run on any store.
-    this.#store = store as BalsaStore;
+  constructor(store: BasicStore, clock: Clock) {
+    // Workloads use methods beyond `BasicStore` only if they need them, so others run on any store.
+    this.#store = store as Store;
     this.#clock = clock;
   }
 

@@ -10,7 +10,7 @@
  * A full run starts `observe`, awaits `run`, and then calls `finish`.
  */
 
-import type { Store } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.js';
 import { Prng } from '../../base/prng.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
 import { onAbort } from '../../base/time/on-abort.js';
@@ -32,7 +32,7 @@ export interface RecordOptions {
    * The stores to use. One process starts per store, although some workloads make several processes
    * share one.
    */
-  readonly stores: readonly Store[];
+  readonly stores: readonly BasicStore[];
   readonly workload: WorkloadName;
   /** The seed that determines the processes' requests. */
   readonly seed: number;
@@ -112,7 +112,8 @@ export class HistoryRecorder {
   async run(): Promise<void> {
     const { stores, workload } = this.#options;
     const { processesPerClient } = needsOf(workload);
-    const storeOf = (process: number) => stores[process - (process % processesPerClient)] as Store;
+    const storeOf = (process: number) =>
+      stores[process - (process % processesPerClient)] as BasicStore;
     await Promise.all(stores.map((_, process) => this.#runClient(storeOf(process), process)));
     await Promise.all(this.#settling);
   }
@@ -128,7 +129,7 @@ export class HistoryRecorder {
 
   async #observe(): Promise<void> {
     const { stores, clock, signal } = this.#options;
-    const caller = new Caller(stores[0] as Store, clock);
+    const caller = new Caller(stores[0] as BasicStore, clock);
     const who = { process: this.#nextProcess(), client: 'observer' };
     let since = 1;
     while (!signal.aborted) {
@@ -150,7 +151,7 @@ export class HistoryRecorder {
   async finish(): Promise<void> {
     const { stores, clock, signal } = this.#options;
     const keys = [...this.#lastKeys];
-    const read = async (store: Store, position: number): Promise<void> => {
+    const read = async (store: BasicStore, position: number): Promise<void> => {
       const caller = new Caller(store, clock);
       const who = { process: this.#nextProcess(), client: `c${position + 1}` };
       for (const key of keys) {
@@ -158,7 +159,7 @@ export class HistoryRecorder {
       }
     };
     await Promise.all(stores.map(read));
-    const caller = new Caller(stores[0] as Store, clock);
+    const caller = new Caller(stores[0] as BasicStore, clock);
     const request = { op: 'set', key: lastKey, value: 0 } as const;
     while (!signal.aborted) {
       const { type, error } = await this.#recordCall(
@@ -175,7 +176,7 @@ export class HistoryRecorder {
   }
 
   /** Runs one client's sequence of requests until the time is up. */
-  async #runClient(store: Store, firstProcess: number): Promise<void> {
+  async #runClient(store: BasicStore, firstProcess: number): Promise<void> {
     const { workload, seed, clock, signal } = this.#options;
     const prng = new Prng(seed).fork(`client ${firstProcess}`);
     const requests = workloads[workload](prng.fork('workload'), this.#shared);

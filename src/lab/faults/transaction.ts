@@ -6,8 +6,7 @@
  * them: `deleteMany`, a range `delete`, `getMany`, `atomic()` or `setMany`. All other requests, and
  * those marked `isInteractive`, use `store.transaction` with a callback.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
-import type { Store, TransactionOptions, WriteOptions } from '../../api/store.js';
+import type { BasicStore, Store, TransactionOptions, WriteOptions } from '../../api/store.js';
 import type { SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import type { Request } from './request.js';
@@ -26,11 +25,11 @@ export interface CallbackState {
   results?: readonly Json[];
 }
 
-type Tx = Parameters<Parameters<BalsaStore['transaction']>[0]>[0];
+type Tx = Parameters<Parameters<Store['transaction']>[0]>[0];
 
 /** Executes the request's steps atomically, and resolves to the response for the history. */
 export async function transact(
-  store: BalsaStore,
+  store: Store,
   request: Request,
   options: WriteOptions,
   run: CallbackState,
@@ -57,7 +56,7 @@ export async function transact(
  * callback.
  */
 function withoutCallback(
-  store: BalsaStore,
+  store: Store,
   steps: readonly SeenStep[],
   options: WriteOptions,
   run: CallbackState,
@@ -82,7 +81,7 @@ function withoutCallback(
 
 /** Deletes either one range or several keys. */
 async function remove(
-  store: BalsaStore,
+  store: Store,
   steps: readonly SeenStep[],
   options: WriteOptions,
 ): Promise<CallResult> {
@@ -99,7 +98,7 @@ async function remove(
 }
 
 async function commit(
-  store: Store,
+  store: BasicStore,
   steps: readonly SeenStep[],
   options: WriteOptions,
 ): Promise<CallResult> {

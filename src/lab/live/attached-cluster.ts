@@ -11,7 +11,7 @@
  * reason. The proxy keeps reconnecting until a process runs the cluster again.
  */
 
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
 import type { WaitOptions } from '../../base/time/waiting.js';
@@ -44,7 +44,7 @@ import type {
 
 /** A connection to the process that runs the cluster. */
 export interface Attachment extends OperatorConnection, AsyncDisposable {
-  readonly store: LiveStore & BalsaStore;
+  readonly store: LiveStore & Store;
   hosts(): readonly HostRun[];
 }
 
@@ -133,7 +133,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
       (await this.#callNewerHost(['report', node, name, query], limit)) as Reports[typeof name],
   };
 
-  get client(): BalsaStore {
+  get client(): Store {
     return this.#attached.store;
   }
 

@@ -6,7 +6,7 @@
  * A `Cluster` in this process satisfies them directly. `attached-cluster.ts` implements them for a
  * cluster in another process.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store } from '../../api/store.js';
 import type { WaitOptions } from '../../base/time/waiting.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Fault } from '../../cluster/faults/network-faults.js';
@@ -60,7 +60,7 @@ export interface ObservedCluster
  */
 export interface LiveCluster extends ObservedCluster, LiveStore {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
-  readonly client: BalsaStore;
+  readonly client: Store;
   /** Lists the processes that use the store. Absent if the cluster runs in this process. */
   presence?(): Promise<Presence>;
   pause(nodes: [string]): Promise<unknown>;

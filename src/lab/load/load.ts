@@ -17,7 +17,7 @@
  * of several runs, and `verdict.ts` verifies the cluster at the end.
  */
 
-import type { ReadOptions, SetResult, Store } from '../../api/store.js';
+import type { BasicStore, ReadOptions, SetResult } from '../../api/store.js';
 import { isRaftError } from '../../base/errors.js';
 import {
   checkOptions,
@@ -43,7 +43,7 @@ import {
 import { zipfKeys } from './zipf.js';
 
 /** The store methods that the load generator uses. */
-export type LoadTarget = Pick<Store, 'get' | 'set'>;
+export type LoadTarget = Pick<BasicStore, 'get' | 'set'>;
 
 export type CustomCall = (key: string, value: Uint8Array, isRead: boolean) => Promise<unknown>;
 

@@ -7,7 +7,7 @@
  * highest Raft log index. A write with an unknown outcome is also acceptable, because it may have
  * been applied later.
  */
-import type { Store } from '../../api/store.js';
+import type { BasicStore } from '../../api/store.js';
 
 /**
  * The size of the stamp at the start of each value: a 32-bit load id and a 32-bit serial number.
@@ -88,7 +88,7 @@ const timeoutMs = 30_000;
  * have finished and must share one `keyPrefix`. Rejects if `getMany` does.
  */
 export async function verifyLoad(
-  store: Pick<Store, 'getMany'>,
+  store: Pick<BasicStore, 'getMany'>,
   writeRecords: readonly WriteRecord[],
   signal?: AbortSignal,
 ): Promise<Verification> {

@@ -1,5 +1,5 @@
 /** `move`: an atomic write that renames the first keys of a range. */
-import type { BalsaStore } from '../../../src/api/balsa-store.js';
+import type { Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, until } from './stage.js';
 
 const numbered = (count: number, prefix: string): [string, number][] =>
@@ -14,7 +14,7 @@ export function testMove(fact: Fact, longFact: Fact): void {
 
 function testResults(fact: Fact): void {
   fact('a move renames the first keys, with the other writes', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     await store.setMany(Object.entries({ t: 0, 't/': 1, 't/c': 3, 't/b': 2, t0: 4, old: 5 }));
     const watch = store.watch({ prefix: '' });
 
@@ -31,7 +31,7 @@ function testResults(fact: Fact): void {
   });
 
   fact('a move says whether keys are left, and an empty range is no failure', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     await store.setMany(numbered(3, 'a/'));
     await store.delete('a/0002');
     const move = () => store.atomic().move({ prefix: 'a/', limit: 2 }, 'b/');
@@ -47,7 +47,7 @@ function testResults(fact: Fact): void {
   });
 
   fact('a moved key keeps its TTL or its lease, and replaces the target', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     const lease = await store.lease();
     await store.set('a/lease', 1, { leaseId: lease.id });
     await store.set('a/plain', 2);
@@ -65,7 +65,7 @@ function testResults(fact: Fact): void {
   });
 
   fact('a move sees the earlier writes of its client, and no later one', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
 
     const [, { moved }] = await Promise.all([
       store.set('a/2', 'before'),
@@ -81,7 +81,7 @@ function testResults(fact: Fact): void {
 
 function testGuards(fact: Fact): void {
   fact('a failed check moves nothing', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     await store.set('a/1', 1);
     const { revision } = await store.set('owner', 'ann');
     const write = store.atomic().check({ key: 'owner' }).check({ key: 'other' });
@@ -97,7 +97,7 @@ function testGuards(fact: Fact): void {
   });
 
   fact('a move under a lock is refused once the lock is lost', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     const other = await stage.open();
     await store.setMany(numbered(2, 'a/'));
 
@@ -113,7 +113,7 @@ function testGuards(fact: Fact): void {
   });
 
   fact('a move leaves a lock under its prefix alone', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     await using lock = await store.lock('a/1');
     await store.set('a/2', 2);
 
@@ -126,7 +126,7 @@ function testGuards(fact: Fact): void {
 
 function testRefusals(fact: Fact): void {
   fact('a wrong move is refused, and nothing is written', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     await store.set('a/1', 1);
     const begin = () => store.atomic().set('other', 1);
     const head = { prefix: 'a/', limit: 1 };
@@ -175,7 +175,7 @@ function testRefusals(fact: Fact): void {
   });
 
   fact('a new key that is too long refuses the whole write', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     const keys = ['a/1', `a/${'x'.repeat(1_021)}`];
     await store.setMany(keys.map((key) => [key, 1]));
     const move = (to: string) =>
@@ -191,7 +191,7 @@ function testRefusals(fact: Fact): void {
 
 function testSizes(longFact: Fact): void {
   longFact('a move of large values takes fewer keys, but at least one', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     const sizes = [300_000, 100_000, 100_000, 100_000];
     for (const [at, size] of sizes.entries()) await store.set(`a/${at}`, 'x'.repeat(size));
 
@@ -209,7 +209,7 @@ function testSizes(longFact: Fact): void {
   });
 
   longFact('the highest limit moves all keys in their order', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     const entries = numbered(300, 'a/');
     for (const at of [0, 100, 200]) await store.setMany(entries.slice(at, at + 100));
 
@@ -225,11 +225,11 @@ function testSizes(longFact: Fact): void {
   });
 
   longFact('clients that race move each key once, in the order of the keys', async (t, stage) => {
-    const clients = (await Promise.all([1, 2, 3, 4].map(stage.open))) as BalsaStore[];
+    const clients = (await Promise.all([1, 2, 3, 4].map(stage.open))) as Store[];
     await stage.store.setMany(numbered(100, 'a/'));
     const taken: { revision: number; value: unknown }[] = [];
 
-    const work = async (client: BalsaStore, at: number): Promise<void> => {
+    const work = async (client: Store, at: number): Promise<void> => {
       for (let hasMore = true; hasMore; ) {
         const result = await client.atomic().move({ prefix: 'a/', limit: 3 }, `b/${at}/`).commit();
         taken.push(...result.moved);

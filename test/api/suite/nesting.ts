@@ -1,6 +1,5 @@
 /** Calls that are made inside the callback of a transaction or of `withLock`, awaited or not. */
 
-import type { BalsaStore } from '../../../src/api/balsa-store.js';
 import type { Store } from '../../../src/api/store.js';
 import { sleep } from '../../../src/base/time/clock.js';
 import { elsewhere } from '../../support/elsewhere.js';
@@ -46,7 +45,7 @@ function testReads(fact: Fact): void {
     });
   }
 
-  const isTaken: Record<string, (store: BalsaStore) => Promise<unknown>> = {
+  const isTaken: Record<string, (store: Store) => Promise<unknown>> = {
     get: (store) => store.get('seat/bob'),
     has: (store) => store.has('seat/bob'),
     ttl: (store) => store.ttl('seat/bob'),
@@ -55,7 +54,7 @@ function testReads(fact: Fact): void {
   };
   for (const [name, read] of Object.entries(isTaken)) {
     fact(`a transaction reruns if what it read with store.${name} changes`, async (t, stage) => {
-      const [store, other] = [stage.store as BalsaStore, await stage.open()];
+      const [store, other] = [stage.store as Store, await stage.open()];
 
       await store.transaction(async (tx) => {
         await tx.get('unrelated');
@@ -162,7 +161,7 @@ function testConcurrentCalls(fact: Fact): void {
 
 function testWrites(fact: Fact): void {
   fact('a write of the store that a transaction awaits is refused', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     await store.set('a', 1);
     const writes = [
       () => store.set('a', 2),
@@ -250,7 +249,7 @@ function testPendingReads(fact: Fact): void {
 
 function testLocks(fact: Fact): void {
   fact('a lock that an enclosing withLock holds is refused', async (t, stage) => {
-    const [store, other] = [stage.store, await stage.open()] as BalsaStore[];
+    const [store, other] = [stage.store, await stage.open()] as Store[];
     const signal = AbortSignal.timeout(20_000);
     const again = () => store.withLock('a', () => 'inner', { signal });
     const helper = async () => {
@@ -274,7 +273,7 @@ function testLocks(fact: Fact): void {
   });
 
   fact('a nested lock is refused if the callback awaits it only later', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
 
     const code = await codeOf(() =>
       store.withLock('a', async () => {
@@ -289,7 +288,7 @@ function testLocks(fact: Fact): void {
   });
 
   fact('background and concurrent callers of a held lock get it in turn', async (t, stage) => {
-    const store = stage.store as BalsaStore;
+    const store = stage.store as Store;
     const [began, done] = [gate(), gate()];
     const order: string[] = [];
     const waiting: Promise<unknown>[] = [];

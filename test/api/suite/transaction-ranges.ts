@@ -1,25 +1,25 @@
 /** Ranges in transactions: what a run sees of them, and which changes make it run again. */
 
-import type { BalsaStore, BalsaTransaction } from '../../../src/api/balsa-store.js';
+import type { Store, Transaction } from '../../../src/api/store.js';
 import { elsewhere } from '../../support/elsewhere.js';
 import { all, codeOf, type Fact, gate, type Stage } from './stage.js';
 
-type Code = (tx: BalsaTransaction) => Promise<unknown>;
-type Interference = (other: BalsaStore) => Promise<unknown>;
+type Code = (tx: Transaction) => Promise<unknown>;
+type Interference = (other: Store) => Promise<unknown>;
 
 const prefix = 'k/';
 const ofKeys = (names: string): string[] => Array.from(names, (name) => prefix + name);
 const namesOf = (keys: readonly string[]): string => keys.join('').replaceAll(prefix, '');
 
 /** The store has k/b, k/d and k/f, and a neighbour on each side. */
-async function fill(store: BalsaStore): Promise<void> {
+async function fill(store: Store): Promise<void> {
   await store.delete({ prefix: '' });
   await store.setMany(['j', ...ofKeys('bdf'), 'l'].map((key) => [key, 1]));
 }
 
 /** How often the code runs if another client writes between its reads and its commit. */
 async function runsOf(
-  [store, other]: readonly BalsaStore[],
+  [store, other]: readonly Store[],
   code: Code,
   interference: Interference,
 ): Promise<number> {
@@ -40,7 +40,7 @@ async function together({ store, open }: Stage, codes: readonly Code[]): Promise
   const both = gate();
   let arrived = 0;
   const run = (code: Code, at: number): Promise<void> =>
-    clients[at].transaction(async (tx: BalsaTransaction) => {
+    clients[at].transaction(async (tx: Transaction) => {
       await code(tx);
       arrived += 1;
       if (arrived === 2) both.open();
@@ -62,7 +62,7 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
     const { store } = stage;
     await fill(store);
 
-    await store.transaction(async (tx: BalsaTransaction) => {
+    await store.transaction(async (tx: Transaction) => {
       t.deepEqual(await all(tx.entries({ prefix })), await all(store.entries({ prefix })));
       t.is(await tx.count(), 5);
       for (const key of ['i', ...ofKeys('ge'), 'm']) tx.set(key, 7);
@@ -98,7 +98,7 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
   fact('a loop in a transaction sees the writes that were made before it', async (t, { store }) => {
     await fill(store);
 
-    const seen = await store.transaction(async (tx: BalsaTransaction) => {
+    const seen = await store.transaction(async (tx: Transaction) => {
       const during: string[] = [];
       for await (const key of tx.keys({ prefix })) {
         during.push(key);
@@ -116,7 +116,7 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
     await fill(store);
     let runs = 0;
 
-    const seen = await store.transaction(async (tx: BalsaTransaction) => {
+    const seen = await store.transaction(async (tx: Transaction) => {
       runs += 1;
       const first = await tx.get('j');
       await elsewhere(() =>
@@ -137,7 +137,7 @@ function testWhatItSees(fact: Fact, longFact: Fact): void {
     const own = ['k/1999x', 'k/2099x', 'k/4'];
     const expected = [...keys.filter((key) => key !== 'k/2000'), ...own].sort();
 
-    const code = async (tx: BalsaTransaction): Promise<void> => {
+    const code = async (tx: Transaction): Promise<void> => {
       for (const key of own) tx.set(key, 1);
       tx.delete('k/2000');
       t.deepEqual(await all(tx.keys({ prefix })), expected);
@@ -235,7 +235,7 @@ function testConflicts(fact: Fact, longFact: Fact): void {
 function testAnomalies(fact: Fact): void {
   fact('ranges allow no write skew (dgraph-io/badger #409)', async (t, stage) => {
     await stage.store.setMany([0, 2, 4].map((number) => [prefix + number, number]));
-    const add = (number: number, total: string) => async (tx: BalsaTransaction) => {
+    const add = (number: number, total: string) => async (tx: Transaction) => {
       const entries = await all(tx.entries<number>({ prefix }));
       tx.set(prefix + number, number);
       tx.set(total, entries.filter(({ value }) => value % 2 !== number % 2).length);
@@ -249,7 +249,7 @@ function testAnomalies(fact: Fact): void {
   fact('a range without keys is guarded too (slatedb/slatedb #1711)', async (t, stage) => {
     await stage.store.set('a/1', 1);
     await stage.store.delete('a/1');
-    const unless = (empty: string, key: string) => async (tx: BalsaTransaction) => {
+    const unless = (empty: string, key: string) => async (tx: Transaction) => {
       if ((await all(tx.keys({ prefix: empty }))).length === 0) tx.set(key, 1);
     };
 
@@ -259,7 +259,7 @@ function testAnomalies(fact: Fact): void {
   });
 
   fact('a range without stored keys has the writes (bedrock-kv/bedrock #235)', async (t, stage) => {
-    const keys = await stage.store.transaction((tx: BalsaTransaction) => {
+    const keys = await stage.store.transaction((tx: Transaction) => {
       tx.set('b', 'local');
       return all(tx.keys({ gte: 'a', lt: 'c', limit: 10 }));
     });
@@ -269,7 +269,7 @@ function testAnomalies(fact: Fact): void {
 
   fact('a key that has left a range is a conflict (etcd-io/etcd #7184)', async (t, stage) => {
     await stage.store.setMany(ofKeys('ab').map((key) => [key, 'on call']));
-    const leave = (key: string) => async (tx: BalsaTransaction) => {
+    const leave = (key: string) => async (tx: Transaction) => {
       if ((await tx.count({ prefix })) > 1) tx.delete(key);
     };
 
@@ -282,7 +282,7 @@ function testAnomalies(fact: Fact): void {
     fact(`a run that ${how} reads no range from before its call`, async (t, { store, open }) => {
       const other = await open();
       await store.set('j', 1);
-      const count = async (tx: BalsaTransaction): Promise<number> => {
+      const count = async (tx: Transaction): Promise<number> => {
         await tx.get('j');
         const seats = await tx.count({ prefix });
         if (how === 'throws') throw seats;
@@ -320,7 +320,7 @@ function testCrowds(fact: Fact, longFact: Fact): void {
         const { store } = stage;
         await store.set('limit', callers / 2);
         let runs = 0;
-        const book = (at: number) => async (tx: BalsaTransaction) => {
+        const book = (at: number) => async (tx: Transaction) => {
           runs += 1;
           const limit = at % 2 === 0 ? await tx.get<number>('limit') : callers / 2;
           if ((await tx.count(rangeOf(at))) >= limit) return false;
@@ -342,15 +342,14 @@ function testCrowds(fact: Fact, longFact: Fact): void {
   }
 
   const guestsOf = {
-    range: async (tx: BalsaTransaction) =>
-      (await all(tx.entries({ prefix }))).map(({ value }) => value),
-    key: async (tx: BalsaTransaction) => (await tx.get<number[]>('guests')) ?? [],
+    range: async (tx: Transaction) => (await all(tx.entries({ prefix }))).map(({ value }) => value),
+    key: async (tx: Transaction) => (await tx.get<number[]>('guests')) ?? [],
   };
   for (const [what, read] of Object.entries(guestsOf)) {
     fact(`callers that write nothing do not dissolve the line for a ${what}`, async (t, stage) => {
       const { store } = stage;
       let runs = 0;
-      const book = (at: number) => async (tx: BalsaTransaction) => {
+      const book = (at: number) => async (tx: Transaction) => {
         const guest = at >> 1;
         runs += 1;
         const guests = await read(tx);
@@ -379,7 +378,7 @@ function testLimits(fact: Fact, longFact: Fact): void {
     ];
     await fill(store);
 
-    const [ended, begun] = await store.transaction(async (tx: BalsaTransaction) => {
+    const [ended, begun] = await store.transaction(async (tx: Transaction) => {
       for (const args of wrong) {
         const calls = [tx.count(...args), all(tx.keys(...args)), all(tx.entries(...args))];
         const codes = await Promise.all(calls.map((call) => codeOf(() => call)));
@@ -397,7 +396,7 @@ function testLimits(fact: Fact, longFact: Fact): void {
 
   longFact('each range of a transaction that writes is one of its checks', async (t, stage) => {
     const { store, supports } = stage;
-    const read = (ranges: number) => async (tx: BalsaTransaction) => {
+    const read = (ranges: number) => async (tx: Transaction) => {
       await Promise.all(Array.from({ length: ranges }, (_, at) => tx.count({ prefix: `${at}/` })));
       await tx.count({ prefix: '0/' });
       tx.set('done', ranges);

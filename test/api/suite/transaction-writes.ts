@@ -1,6 +1,6 @@
 /** Increments in transactions, and what several writes of one key in a run come to. */
 
-import type { BalsaTransaction } from '../../../src/api/balsa-store.js';
+import type { Transaction } from '../../../src/api/store.js';
 import { elsewhere } from '../../support/elsewhere.js';
 import { codeOf, type Fact, gate } from './stage.js';
 
@@ -17,7 +17,7 @@ function testIncrements(fact: Fact): void {
     const keys = ['new', 'old', 'set', 'deleted', 'replaced', 'gone'];
     await store.setMany(keys.slice(1).map((key) => [key, 10]));
     const expected = [3.5, 13.5, 103.5, 3.5, 'text', undefined];
-    const write = (tx: BalsaTransaction): void => {
+    const write = (tx: Transaction): void => {
       tx.set('set', 100);
       tx.delete('deleted');
       for (const key of keys) tx.increment(key);
@@ -26,7 +26,7 @@ function testIncrements(fact: Fact): void {
       tx.delete('gone');
     };
 
-    const look = async (tx: BalsaTransaction): Promise<never> => {
+    const look = async (tx: Transaction): Promise<never> => {
       write(tx);
       throw await tx.getMany(keys);
     };
@@ -38,9 +38,9 @@ function testIncrements(fact: Fact): void {
 
   fact('an increment conflicts only if the run reads its key', async (t, { store, open }) => {
     const other = await open();
-    const runsOf = async (key: string, after: (tx: BalsaTransaction) => unknown) => {
+    const runsOf = async (key: string, after: (tx: Transaction) => unknown) => {
       let runs = 0;
-      await store.transaction(async (tx: BalsaTransaction) => {
+      await store.transaction(async (tx: Transaction) => {
         runs += 1;
         await tx.get('other');
         tx.increment(key);
@@ -57,13 +57,13 @@ function testIncrements(fact: Fact): void {
 
   fact('an increment of something else than a number writes nothing', async (t, { store }) => {
     await store.set('text', 'a');
-    const codes: readonly ((tx: BalsaTransaction) => unknown)[] = [
+    const codes: readonly ((tx: Transaction) => unknown)[] = [
       (tx) => tx.increment('text'),
       (tx) => [tx.increment('text'), tx.get('text')][1],
       (tx) => [tx.set('a', 'a'), tx.increment('a')],
       (tx) => [tx.increment('a', Number.MAX_VALUE), tx.increment('a', Number.MAX_VALUE)],
     ];
-    const run = (code: (tx: BalsaTransaction) => unknown): Promise<string> =>
+    const run = (code: (tx: Transaction) => unknown): Promise<string> =>
       codeOf(() => store.transaction((tx) => [tx.set('b', 1), code(tx)][1]));
 
     for (const code of codes) t.is(await run(code), 'RAFT_NOT_A_NUMBER', `${code}`);
@@ -77,7 +77,7 @@ function testIncrements(fact: Fact): void {
     const other = await stage.open();
     await store.set('kind', 'number');
 
-    await store.transaction(async (tx: BalsaTransaction) => {
+    await store.transaction(async (tx: Transaction) => {
       if ((await tx.get('kind')) !== 'number') return;
       await elsewhere(() => other.atomic().set('kind', 'text').set('a', 'a').commit());
       tx.increment('a');
@@ -102,7 +102,7 @@ function testNeighbours(fact: Fact): void {
     await read.opened;
 
     // A key lock would hold it up for a second.
-    await store.transaction((tx: BalsaTransaction) => tx.increment('a'), { timeoutMs: 990 });
+    await store.transaction((tx: Transaction) => tx.increment('a'), { timeoutMs: 990 });
     added.open();
 
     await first;
@@ -111,7 +111,7 @@ function testNeighbours(fact: Fact): void {
   });
 
   fact('the next transaction gets the sum of a key that was read', async (t, { store }) => {
-    const next = async (tx: BalsaTransaction): Promise<unknown> => {
+    const next = async (tx: Transaction): Promise<unknown> => {
       tx.increment('a');
       return await tx.get('a');
     };
@@ -125,7 +125,7 @@ function testNeighbours(fact: Fact): void {
 function testTtls(fact: Fact): void {
   fact('keepTtl and increment see the earlier writes of their run', async (t, { store }) => {
     await using lease = await store.lease({ ttlMs: 3 * hour });
-    const steps: Readonly<Record<string, (tx: BalsaTransaction, key: string) => void>> = {
+    const steps: Readonly<Record<string, (tx: Transaction, key: string) => void>> = {
       set: (tx, key) => tx.set(key, 1),
       ttl: (tx, key) => tx.set(key, 1, { ttlMs: 2 * hour }),
       lease: (tx, key) => tx.set(key, 1, { leaseId: lease.id }),
@@ -162,7 +162,7 @@ function testTtls(fact: Fact): void {
       { ttlMs: hour },
     );
 
-    await store.transaction((tx: BalsaTransaction) => {
+    await store.transaction((tx: Transaction) => {
       for (const name of cases) {
         for (const step of name.split(' ')) {
           for (const age of ['old', 'new']) steps[step](tx, `${age} ${name}`);

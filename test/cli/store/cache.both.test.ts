@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { openCache } from '../../../src/features/cache/index.js';
-import { type BalsaStore, openStore } from '../../../src/index.js';
+import { openStore, type Store } from '../../../src/index.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
 import { directoryOf } from '../../support/directory.js';
 import { soak, test } from '../../support/soak.js';
@@ -14,7 +14,7 @@ const etcd = etcdOfFile(quickEtcd);
 const odd = 'a/\u001b[2J';
 
 /** Resolves to the figures of the cache `pages`. */
-async function fill(store: BalsaStore) {
+async function fill(store: Store) {
   await openCache(store, odd, { bytesMax: 4_096 }).set('k', 1);
   const pages = openCache(store, 'pages', { bytesMax: 2 ** 20 });
   for (const key of ['a', 'b', 'a', 'a']) await pages.getOrLoad(key, () => 'x'.repeat(1_000));

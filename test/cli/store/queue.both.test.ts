@@ -9,7 +9,7 @@ import { ageText } from '../../../src/cli/commands/queue/job-text.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
 import { changeJobs } from '../../../src/features/queue/bulk.js';
 import { openQueue, type Queue } from '../../../src/features/queue/index.js';
-import { type BalsaStore, createCluster, openStore, RaftError } from '../../../src/index.js';
+import { createCluster, openStore, RaftError, type Store } from '../../../src/index.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
 import { directoryOf } from '../../support/directory.js';
 import { soak, test } from '../../support/soak.js';
@@ -33,7 +33,7 @@ async function failJobs(queue: Queue, count: number, message = 'no server'): Pro
   await until(async () => (await queue.counts()).failed === count);
 }
 
-async function fill(store: BalsaStore): Promise<void> {
+async function fill(store: Store): Promise<void> {
   const mails = openQueue(store, 'mails');
   for (const id of ['f1', 'f2', 'f3']) await mails.add({ to: id }, { id, attemptsMax: 1 });
   await failJobs(mails, 3);
@@ -67,7 +67,7 @@ async function tour(t: ExecutionContext, run: Run): Promise<void> {
 }
 
 /** The program can work on what the tour has written. */
-async function checkTour(t: ExecutionContext, store: BalsaStore): Promise<void> {
+async function checkTour(t: ExecutionContext, store: Store): Promise<void> {
   const mails = openQueue(store, 'mails');
   const found: unknown[] = [];
   await using _ = mails.work(({ data }) => found.push(data));

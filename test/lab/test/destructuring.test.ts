@@ -19,7 +19,7 @@ test.serial('every method of the store of sim.run can be destructured', (t) =>
 
 test.serial('every method of a simulated transaction can be destructured', (t) =>
   virtually(({ store }) => {
-    const members = membersOf('balsa Transaction', 'balsa BalsaTransaction');
+    const members = membersOf('balsa Transaction', 'balsa Transaction');
     return store.transaction((tx) => callDestructured(t, tx, members, storeCalls));
   }),
 );

@@ -6,7 +6,7 @@
  * - `balsa queue workers` lists the live workers of one queue.
  * - `balsa queue schedules` lists the cron schedules of one queue.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Store } from '../../../api/store.js';
 import { count } from '../../../base/format/figures.js';
 import { alignedLines } from '../../../base/format/table.js';
 import { integer, optional } from '../../../base/options/options.js';
@@ -100,7 +100,7 @@ export async function runList(
  * readings that far apart, because the store keeps only a running total of completed jobs.
  */
 async function measure(
-  store: BalsaStore,
+  store: Store,
   measureMs: number | undefined,
   signal: AbortSignal,
 ): Promise<Listed[]> {

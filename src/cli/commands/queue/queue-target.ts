@@ -2,7 +2,7 @@
  * Defines the flags and arguments that the `balsa queue` subcommands share, and opens the store and
  * the job queue that they name. A "word" is a raw command-line argument.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Store } from '../../../api/store.js';
 import { checkOption, flag } from '../../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
 import { untilAborted } from '../../../base/time/call-deadline.js';
@@ -39,7 +39,7 @@ export function parseJobId(word: string, flags: NamingFlags): string {
 export async function readQueues<T>(
   flags: TargetFlags,
   signal: AbortSignal,
-  read: (store: BalsaStore) => Promise<T>,
+  read: (store: Store) => Promise<T>,
 ): Promise<T> {
   await using target = await openDecoded(flags, { use: 'read', prefix: rootPrefix }, signal);
   return await untilAborted(read(target.store), signal);
@@ -53,7 +53,7 @@ export async function readQueues<T>(
 export async function withQueue(
   { word, use, flags }: { word: string; use: 'read' | 'write'; flags: Omit<NamingFlags, 'json'> },
   { stderr, signal }: Terminal,
-  code: (queue: BalsaQueue<unknown>, store: BalsaStore) => Promise<number>,
+  code: (queue: BalsaQueue<unknown>, store: Store) => Promise<number>,
 ): Promise<number> {
   const name = checkOption(nameOption, 'the queue', parseKey('the queue', word, flags));
   const prefix = prefixOf(name);

@@ -9,7 +9,6 @@
  * `balsa queue` and `balsa cache`.
  */
 
-import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
 import {
@@ -101,7 +100,7 @@ export async function openDecoded(
   flags: TargetFlags,
   { use, prefix }: { readonly use: 'read' | 'write'; readonly prefix: string },
   signal: AbortSignal,
-): Promise<{ readonly store: BalsaStore } & AsyncDisposable> {
+): Promise<{ readonly store: Store } & AsyncDisposable> {
   const place = placeOf(flags);
   const sampled = async (): Promise<CodecName> => {
     await using raw = await openTarget(flags, 'read', signal);
@@ -141,7 +140,7 @@ async function openEtcd(
   url: string,
   flags: TargetFlags,
   readAs: CodecName = 'bytes',
-): Promise<OpenedTarget & { readonly store: BalsaStore }> {
+): Promise<OpenedTarget & { readonly store: Store }> {
   const given: { codec?: unknown } = await readOptionsFile('--store-options', flags.storeOptions);
   const codec = flags.codec ?? checkOption(optional(codecOption), 'codec', given.codec);
   const options = { requestTimeoutMs: flags.timeoutMs, ...given, codec: readAs };

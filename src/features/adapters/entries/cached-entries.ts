@@ -9,9 +9,9 @@
  * never serves those. It does delete the plain entry for every key that it changes, because that
  * entry would be stale if `bytesMax` were later removed.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+
 import type { Call } from '../../../api/bounds/bounded-call.js';
-import type { ReadOptions, Value } from '../../../api/store.js';
+import type { ReadOptions, Store, Value } from '../../../api/store.js';
 import { failureOf } from '../../../api/write-outcome.js';
 import { invalidValue } from '../../../base/options/options.js';
 import { allSettled } from '../../../base/runtime/promises.js';
@@ -32,13 +32,13 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
   readonly #plain: PlainEntries<T>;
   readonly #call: Call;
   readonly #open: (name: string) => OpenedCache;
-  readonly #store: BalsaStore;
+  readonly #store: Store;
 
   constructor(plain: PlainEntries<T>, call: Call, open: (name: string) => OpenedCache) {
     this.#plain = plain;
     this.#call = call;
     this.#open = open;
-    this.#store = plain.opened.store as BalsaStore;
+    this.#store = plain.opened.store as Store;
   }
 
   get prefix(): string {

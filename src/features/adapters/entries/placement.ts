@@ -6,9 +6,9 @@
  * The adapter's first change would make that cache stale, so it also deletes the cache. Plain
  * entries are never deleted wholesale like this, because they may be the only copy of their data.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+
 import type { Call } from '../../../api/bounds/bounded-call.js';
-import type { Store } from '../../../api/store.js';
+import type { BasicStore, Store } from '../../../api/store.js';
 import { type OptionTable, optional } from '../../../base/options/options.js';
 import { StoreCache } from '../../cache/cache.js';
 import { CacheKeys } from '../../cache/format/keys.js';
@@ -71,7 +71,7 @@ export class Placement {
     const { bytesMax, timeoutMs } = this.#options;
     if (bytesMax === undefined) return undefined;
     return new CachedEntries(plain, call, (name) => {
-      const store = this.opened.store as BalsaStore;
+      const store = this.opened.store as Store;
       const opened = this.#caches.get(name) ?? {
         cache: new StoreCache(store, name, { bytesMax, timeoutMs }),
         scan: new CacheScan(store, name),
@@ -85,7 +85,7 @@ export class Placement {
    * Deletes the named caches while `change` runs, and settles like `change`. If a cache cannot be
    * deleted, the next change tries again.
    */
-  #alsoDropCaches<R>(store: Store, names: readonly string[], change: Promise<R>): Promise<R> {
+  #alsoDropCaches<R>(store: BasicStore, names: readonly string[], change: Promise<R>): Promise<R> {
     const drops: Promise<unknown>[] = [];
     for (const name of names) {
       if (this.#dropped.has(name)) continue;
@@ -97,7 +97,7 @@ export class Placement {
 }
 
 /** Deletes all keys of a cache. Writes nothing if the cache does not exist. */
-async function dropCache(store: Store, name: string): Promise<void> {
+async function dropCache(store: BasicStore, name: string): Promise<void> {
   const { state, prefix } = new CacheKeys(name);
   if ((await store.get(state)) !== undefined) await store.delete({ prefix });
 }

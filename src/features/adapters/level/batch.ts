@@ -4,7 +4,7 @@
  * `splitBatches` option written in several parts.
  */
 
-import type { Store, Value } from '../../../api/store.js';
+import type { BasicStore, Value } from '../../../api/store.js';
 import { tooLarge } from '../../../api/write-limits.js';
 import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { LevelSpace } from './level-space.js';
@@ -35,7 +35,10 @@ export function storeWrites(
 }
 
 /** Writes a batch atomically. If it is too large, the error suggests `splitBatches`. */
-export async function writeAtomically(store: Store, writes: readonly LevelWrite[]): Promise<void> {
+export async function writeAtomically(
+  store: BasicStore,
+  writes: readonly LevelWrite[],
+): Promise<void> {
   try {
     await commit(store, writes);
   } catch (cause) {
@@ -55,7 +58,10 @@ function batchTooLargeError(keys: number, cause: RaftError): RaftError {
  * Writes a batch in as many parts as needed. Size limits differ between stores, so any part that is
  * rejected as too large is split in half and retried.
  */
-export async function writeInParts(store: Store, writes: readonly LevelWrite[]): Promise<void> {
+export async function writeInParts(
+  store: BasicStore,
+  writes: readonly LevelWrite[],
+): Promise<void> {
   try {
     await commit(store, writes);
   } catch (error) {
@@ -66,7 +72,7 @@ export async function writeInParts(store: Store, writes: readonly LevelWrite[]):
   }
 }
 
-function commit(store: Store, writes: readonly LevelWrite[]): Promise<unknown> {
+function commit(store: BasicStore, writes: readonly LevelWrite[]): Promise<unknown> {
   // Prefer `setMany`, which in a balsa cluster accepts more keys than an atomic write.
   if (writes.every(([, value]) => value !== undefined)) return store.setMany(writes);
   const atomic = store.atomic();

@@ -14,7 +14,7 @@
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { Call } from '../../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../../api/bounds/call-limit.js';
-import type { KeyRange, Store, Value } from '../../../api/store.js';
+import type { BasicStore, KeyRange, Value } from '../../../api/store.js';
 import { checkOptions, copyOptions } from '../../../base/options/options.js';
 import { checkFramework, unsupportedVersionError } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
@@ -86,7 +86,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
    * invalid argument, or if another open database uses the same store and neither has a `namespace`.
    */
   constructor(
-    store: Store | PromiseLike<Store>,
+    store: BasicStore | PromiseLike<BasicStore>,
     options?: LevelOptions & AbstractDatabaseOptions<K, V>,
   ) {
     checkFramework('abstract-level');
@@ -238,7 +238,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     return reading;
   }
 
-  async #write(write: (store: Store) => Promise<unknown>): Promise<void> {
+  async #write(write: (store: BasicStore) => Promise<unknown>): Promise<void> {
     this.#claim?.use();
     const { store, late } = this.#space;
     const writing = this.#limit.run((call) =>
@@ -256,7 +256,7 @@ async function bothSettled(earlier: Promise<unknown>, later: Promise<unknown>): 
   await Promise.allSettled([earlier, later]);
 }
 
-async function deleteAll(store: Store, keys: AsyncIterable<string>): Promise<void> {
+async function deleteAll(store: BasicStore, keys: AsyncIterable<string>): Promise<void> {
   let atomic = store.atomic();
   let count = 0;
   for await (const key of keys) {

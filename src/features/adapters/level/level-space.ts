@@ -9,7 +9,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { CodecName } from '../../../api/codec.js';
 import { anyKey, keyBytes } from '../../../api/key-range.js';
-import type { KeyRange, Store, Value } from '../../../api/store.js';
+import type { BasicStore, KeyRange, Value } from '../../../api/store.js';
 import type { SizeLimits } from '../../../api/write-limits.js';
 import { describe, optionError } from '../../../base/options/options.js';
 import { plainBytesOf } from '../../../protocol/bytes.js';
@@ -36,7 +36,7 @@ export interface LevelBounds {
 }
 
 export class LevelSpace {
-  readonly store: Store;
+  readonly store: BasicStore;
   readonly late: OpenedStore['late'];
   readonly limits: SizeLimits;
   readonly #codec: CodecName;

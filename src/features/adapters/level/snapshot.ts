@@ -8,7 +8,7 @@
 import * as level from 'abstract-level';
 import type { Call } from '../../../api/bounds/bounded-call.js';
 import type { CallLimit } from '../../../api/bounds/call-limit.js';
-import type { KeyRange, Store } from '../../../api/store.js';
+import type { BasicStore, KeyRange } from '../../../api/store.js';
 import { allSettled } from '../../../base/runtime/promises.js';
 
 /** Pins the store's current revision for a key range, until `close` is called. */
@@ -18,7 +18,7 @@ export class HeldRevision {
   /** The open scan that makes the store keep the revision's history. */
   #scan: AsyncIterableIterator<string> | undefined;
 
-  constructor(store: Store, range: KeyRange | undefined, limit: CallLimit) {
+  constructor(store: BasicStore, range: KeyRange | undefined, limit: CallLimit) {
     this.revision = limit.run((call) => this.#hold(call, limit.forScans(store), range));
     // Avoid an unhandled rejection. Each read that awaits the revision gets the error.
     this.revision.catch(() => undefined);
@@ -32,7 +32,11 @@ export class HeldRevision {
     else closing?.catch(() => undefined);
   }
 
-  async #hold(call: Call, store: Store, range: KeyRange | undefined): Promise<number | undefined> {
+  async #hold(
+    call: Call,
+    store: BasicStore,
+    range: KeyRange | undefined,
+  ): Promise<number | undefined> {
     if (range === undefined) return undefined;
     // An empty commit changes nothing and returns the current revision.
     const { revision } = await store.atomic().commit();

@@ -13,7 +13,7 @@
  * (`Watchdog`), and limit the space that frames take (`FrameQuota`, `OrphanCleaner`).
  */
 import type { Adapter } from 'socket.io-adapter';
-import type { Store } from '../../../api/store.js';
+import type { BasicStore } from '../../../api/store.js';
 import { checkOptions } from '../../../base/options/options.js';
 import { checkFramework } from '../framework-version.js';
 import { whenOpen } from '../namespace.js';
@@ -41,7 +41,7 @@ export type { SocketIoOptions };
  * const io = new Server(3000, { adapter: createAdapter(store) });
  */
 export function createAdapter(
-  store: Store | PromiseLike<Store>,
+  store: BasicStore | PromiseLike<BasicStore>,
   options: SocketIoOptions = {},
 ): (namespace: object) => Adapter {
   checkFramework('socket.io-adapter');

@@ -7,7 +7,7 @@
  * `ItemWatch` turns changes in the store into unstorage events.
  */
 import { CallLimit } from '../../../api/bounds/call-limit.js';
-import type { Store } from '../../../api/store.js';
+import type { BasicStore } from '../../../api/store.js';
 import {
   anyList,
   callback,
@@ -56,7 +56,7 @@ export interface UnstorageDriver {
   /**
    * Resolves to the underlying balsa store, which you can use for transactions, locks and queues.
    */
-  getInstance(): Promise<Store>;
+  getInstance(): Promise<BasicStore>;
   /** Resolves to whether an item exists. */
   hasItem(key: string): Promise<boolean>;
   /**

@@ -1,5 +1,5 @@
 /** Declares and validates the options of `balsaDriver`, balsa's driver for unstorage. */
-import type { Store } from '../../../api/store.js';
+import type { BasicStore } from '../../../api/store.js';
 import {
   decimal,
   type Option,
@@ -14,7 +14,7 @@ import { type AdapterOptions, adapterOptions, type BoundOptions } from '../optio
 /** The options of the unstorage driver. Either `store` or `dataDir` is required. */
 export interface UnstorageOptions extends AdapterOptions, BoundOptions {
   /** The balsa store to keep the items in, or a promise of one. The driver never closes it. */
-  readonly store?: Store | PromiseLike<Store>;
+  readonly store?: BasicStore | PromiseLike<BasicStore>;
   /**
    * The data directory of a store for the driver to open, as an alternative to `store`. Several
    * processes can share the directory. The driver opens the store on first use, and `dispose`

@@ -6,7 +6,7 @@
  * and resumes. If the store no longer has the history needed to resume, the watch scans the current
  * keys instead, and compares them with the keys that it knew of.
  */
-import type { Store, Value } from '../../../api/store.js';
+import type { BasicStore, Value } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { sleep, systemClock, throwLater } from '../../../base/time/clock.js';
 import type { WatchedKeys } from '../entries/entries.js';
@@ -15,14 +15,14 @@ import { isHashed } from '../namespace.js';
 export type Listener = (event: 'update' | 'remove', key: string) => unknown;
 
 interface Source {
-  readonly store: Store;
+  readonly store: BasicStore;
   readonly keys: WatchedKeys;
 }
 
 const retryDelayMs = 1_000;
 
 export class ItemWatch {
-  readonly #store: Store;
+  readonly #store: BasicStore;
   readonly #keys: WatchedKeys;
   readonly #listener: Listener;
   readonly #signal: AbortSignal;

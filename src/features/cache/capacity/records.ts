@@ -3,7 +3,7 @@
  * of large values and access reports. Eviction and `stats` use these functions. Measuring a cache
  * requires reading its values, because the store does not report the size of a key.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Store } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
@@ -33,7 +33,7 @@ export const pageBytes: number = 2 ** 20;
 export async function* pagesOf(
   space: CacheSpace,
   [from, to]: readonly [string, string],
-  store: BalsaStore = space.store,
+  store: Store = space.store,
 ): AsyncGenerator<ScannedRecord[]> {
   const { prefix, state } = space.keys;
   let [page, bytesOfPage]: [ScannedRecord[], number] = [[], 0];

@@ -6,7 +6,7 @@
  * ms while it is changing. When the caches exceed their share, `shrinkCaches` runs an eviction pass
  * (`EvictionPass`) on each of them, including caches that this process never opened.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Store } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import { startBackgroundTimer } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
@@ -44,7 +44,7 @@ export function monitorFreeSpace({ store, traits, observer }: CacheSpace): void 
  * Schedules the next poll. `settledBytes` is the free space at the last poll that found nothing to
  * do. The caches are not inspected while the free space stays at that value.
  */
-function schedulePoll(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number): void {
+function schedulePoll(weak: WeakRef<Store>, ms: number, settledBytes: number): void {
   startBackgroundTimer(ms, async () => {
     const store = weak.deref();
     if (store === undefined) return;
@@ -61,7 +61,7 @@ function schedulePoll(weak: WeakRef<BalsaStore>, ms: number, settledBytes: numbe
 /**
  * Shrinks all caches by the same factor to fit their share. Resolves to true if they already fit.
  */
-export async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
+export async function shrinkCaches(store: Store, usage: Usage): Promise<boolean> {
   if (usage.storeBytes <= cacheShareOf(usage, usage.storeBytes)) return true;
   const caches = await upperBoundsOf(store);
   if (caches.length === 0 || shrinkFactorOf(usage, totalBytesOf(caches)) >= 1) return true;
@@ -98,7 +98,7 @@ function totalBytesOf(caches: readonly CacheSize[]): number {
 }
 
 /** Lists the caches with an upper bound on the size of each, taken from its usage counters. */
-async function upperBoundsOf(store: BalsaStore): Promise<CacheSize[]> {
+async function upperBoundsOf(store: Store): Promise<CacheSize[]> {
   const caches: CacheSize[] = [];
   for await (const name of cacheNamesFrom(store)) {
     const space = spaceOf(store, name);

@@ -6,9 +6,9 @@
  * store's codec accepts. It also computes a record's _cost_: the bytes that it takes in the store,
  * which count toward the cache's size limit.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+
 import { type LateWrites, lateWritesOf } from '../../../api/late-writes.js';
-import type { Value } from '../../../api/store.js';
+import type { Store, Value } from '../../../api/store.js';
 import { tryOrUndefined } from '../../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../../base/runtime/simulated.js';
 import { bufferOf } from '../../../protocol/bytes.js';
@@ -34,7 +34,7 @@ const commitBytesMax = 2 ** 20;
 const feature = { name: 'the cache', prefix: featurePrefix };
 
 export class CacheSpace {
-  readonly store: BalsaStore;
+  readonly store: Store;
   readonly traits: StoreTraits;
   readonly limits: CacheLimits;
   /** The failed writes that could still undo a later removal. */
@@ -49,7 +49,7 @@ export class CacheSpace {
   /** Whether the codec stores only raw bytes, so that records must be encoded as UTF-8. */
   readonly isRaw: boolean;
 
-  constructor(store: BalsaStore, name: string, traits: StoreTraits, limits: CacheLimits) {
+  constructor(store: Store, name: string, traits: StoreTraits, limits: CacheLimits) {
     const { codec, valueBytesMax, writeBytesMax } = traits;
     this.store = store;
     // On etcd, the idempotency key of each commit takes one of the 128 checks.
@@ -120,7 +120,7 @@ export class CacheSpace {
    */
   async readRecords(
     keys: readonly string[],
-    store: BalsaStore = this.store,
+    store: Store = this.store,
   ): Promise<(StoredRecord | undefined)[]> {
     if (keys.length === 0) return [];
     return (await store.getMany(keys)).map((value) => this.fromValue(value));

@@ -16,8 +16,7 @@
  * All values except `state` have a fixed length, so a full store still accepts an eviction pass's
  * updates.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
-import type { Atomic, StoreEntry } from '../../../api/store.js';
+import type { Atomic, Store, StoreEntry } from '../../../api/store.js';
 import { readBase36, toBase36 } from './keys.js';
 import type { CacheSpace } from './space.js';
 
@@ -98,7 +97,7 @@ export class UsageCounters {
     this.kind = isComplete ? 'whole' : entries.has(state) ? 'version 1' : 'none';
   }
 
-  static async read(space: CacheSpace, store: BalsaStore = space.store): Promise<UsageCounters> {
+  static async read(space: CacheSpace, store: Store = space.store): Promise<UsageCounters> {
     const entries = new Map<string, StoreEntry>();
     for await (const one of store.entries({ prefix: space.keys.state })) entries.set(one.key, one);
     return new UsageCounters(space, entries);

@@ -11,9 +11,8 @@
  * knowing the hint. Hints only ever go up, until `clear` deletes them.
  */
 
-import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import { optionalRead, optionalWrite } from '../../../api/optional-access.js';
-import type { Value } from '../../../api/store.js';
+import type { Transaction, Value } from '../../../api/store.js';
 import { failureOf } from '../../../api/write-outcome.js';
 import { reserve } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
@@ -46,7 +45,7 @@ interface OptionalAccess {
  * The hints that each run of a transaction has written, by key. A transaction cannot read its
  * optional writes back.
  */
-const hintsByTransaction = new WeakMap<BalsaTransaction, Map<string, Hints>>();
+const hintsByTransaction = new WeakMap<Transaction, Map<string, Hints>>();
 
 export async function readHints(jobStore: JobStore): Promise<Hints> {
   return (await jobStore.read<Hints>(hintsPath)).value ?? noHints;
@@ -92,7 +91,7 @@ async function raise(
  * conflict on it.
  */
 export async function raiseHintsWithin(
-  tx: BalsaTransaction,
+  tx: Transaction,
   jobStore: JobStore,
   wanted: Partial<Hints>,
 ): Promise<void> {
@@ -131,7 +130,7 @@ function raised(old: Hints, { priority = 0, hasLateJobs = false }: Partial<Hints
 export function raiseHintsFor(
   jobStore: JobStore,
   changes: readonly Change[],
-  tx?: BalsaTransaction,
+  tx?: Transaction,
 ): Promise<void> {
   const jobs = changes.filter(({ to }) => to?.state === 'blocked').map(({ job }) => job);
   const wanted = { priority: topPriorityOf(jobs), hasLateJobs: jobs.length > 0 };

@@ -11,7 +11,7 @@
  * The commit is conditional on the worker's key and on the queue's fence key, so it fails if the
  * worker lost its lease, the rules changed, or a running job was cancelled.
  */
-import type { MoveResult } from '../../../api/balsa-store.js';
+import type { MoveResult } from '../../../api/store.js';
 import { type Batch, batchOf, isFailure } from '../changes.js';
 import type { PriorityGate } from '../groups/priority-gate.js';
 import type { Check, StoredJob } from '../job-store.js';

@@ -14,7 +14,7 @@
  * `finish-retries.ts` has the rules for retries and their timeouts.
  */
 
-import type { BalsaTransaction } from '../../../api/balsa-store.js';
+import type { Transaction } from '../../../api/store.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { callback, checkOption } from '../../../base/options/options.js';
 import { onAbort } from '../../../base/time/on-abort.js';
@@ -172,7 +172,7 @@ export class FinishTransaction {
       const mayGrow = this.#detail === 'short';
       const options = { reserveBytes: mayGrow ? 2 * recordOverheadBytes : 0, ...limits } as object;
       try {
-        const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsAloneKey);
+        const run = (tx: Transaction): Promise<R> => this.#complete(tx, code, keepsAloneKey);
         const result = await this.#jobStore.store.transaction(run, options);
         if (keepsAloneKey) void this.#owner.setAloneKey(false);
         return result;
@@ -232,7 +232,7 @@ export class FinishTransaction {
    * The body of the transaction: completes the job and runs the user's code. No later claim reuses
    * the job's key, so the transaction commits only if nobody has taken the job away.
    */
-  async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>, keepsAloneKey = false): Promise<R> {
+  async #complete<R>(tx: Transaction, code: FinishCode<R>, keepsAloneKey = false): Promise<R> {
     const [jobStore, owner] = [this.#jobStore, this.#owner];
     const { stored: job, hasProgress } = owner;
     this.#isCommitting = false;

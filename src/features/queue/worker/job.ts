@@ -4,13 +4,12 @@
  * that is running the job (`attempt.ts`).
  */
 
-import type { BalsaTransaction } from '../../../api/balsa-store.js';
-import type { Value } from '../../../api/store.js';
+import type { Transaction, Value } from '../../../api/store.js';
 import { tryOrUndefined } from '../../../base/errors.js';
 import type { BalsaJob } from '../balsa-queue.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 
-export type FinishCode<R> = (tx: BalsaTransaction) => Promise<R> | R;
+export type FinishCode<R> = (tx: Transaction) => Promise<R> | R;
 
 /** The operations that a job object delegates to its attempt. */
 export interface JobControls {

@@ -11,7 +11,7 @@
  * later.
  */
 
-import type { MoveResult } from '../../../api/balsa-store.js';
+import type { MoveResult } from '../../../api/store.js';
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import {
   type Batch,

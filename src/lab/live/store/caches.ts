@@ -2,7 +2,7 @@
  * Lists a store's caches (`balsa/cache`) for the dashboard, ten per page. Each row has the cache's
  * size and statistics, plus its hits and misses in the last minute.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Store } from '../../../api/store.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.js';
 import type { CacheRow, StoreQueries, StoreResponses } from '../../recording/store-view.js';
@@ -16,10 +16,7 @@ export class CacheBrowser {
   readonly #rows = new QueryCache<CacheRow>();
   readonly #growth = new Growth();
 
-  async page(
-    store: BalsaStore,
-    { from }: StoreQueries['caches'],
-  ): Promise<StoreResponses['caches']> {
+  async page(store: Store, { from }: StoreQueries['caches']): Promise<StoreResponses['caches']> {
     const names: string[] = [];
     for await (const name of cacheNamesFrom(store, from)) if (names.push(name) > cachesMax) break;
     const rows = names.slice(0, cachesMax).map((name) => {
@@ -28,7 +25,7 @@ export class CacheBrowser {
     return { rows: await Promise.all(rows), next: names[cachesMax] };
   }
 
-  async #rowOf(store: BalsaStore, name: string): Promise<CacheRow> {
+  async #rowOf(store: Store, name: string): Promise<CacheRow> {
     const cache = await cacheOverviewOf(store, name);
     const atMs = systemClock.nowMs();
     const recently = (counter: 'hits' | 'misses'): number =>

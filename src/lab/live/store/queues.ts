@@ -3,7 +3,7 @@
  * their statistics, their schedules, and the jobs in a given state. Each function returns up to ten
  * rows and a `next` cursor. Job data, results and errors are converted to text of limited length.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Store } from '../../../api/store.js';
 import { shortened } from '../../../base/print/text-buffer.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { type JobInfo, openQueue } from '../../../features/queue/index.js';
@@ -27,7 +27,7 @@ const dataLengthMax = 10_000;
 const errorLengthMax = 300;
 
 export async function queuesOf(
-  { store, growth }: { readonly store: BalsaStore; readonly growth: Growth },
+  { store, growth }: { readonly store: Store; readonly growth: Growth },
   { from }: StoreQueries['queues'],
 ): Promise<StoreResponses['queues']> {
   const names: string[] = [];
@@ -45,7 +45,7 @@ export async function queuesOf(
  * `<index in queues>/<schedule name>`.
  */
 export async function schedulePageOf(
-  store: BalsaStore,
+  store: Store,
   { queues, from = '0/' }: StoreQueries['schedules'],
 ): Promise<StoreResponses['schedules']> {
   const start = Number.parseInt(from, 10);
@@ -63,7 +63,7 @@ export async function schedulePageOf(
 }
 
 export async function jobsOf(
-  store: BalsaStore,
+  store: Store,
   { queue, state, from, reverse = false }: StoreQueries['jobs'],
 ): Promise<StoreResponses['jobs']> {
   const page = { limit: jobsMax, after: from, reverse };

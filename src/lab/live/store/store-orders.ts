@@ -6,7 +6,7 @@
  * the user saw. If a command no longer applies, it changes nothing and rejects with a message for
  * the user.
  */
-import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Store } from '../../../api/store.js';
 import { assertNever, isRaftError, RaftError } from '../../../base/errors.js';
 import { describe } from '../../../base/options/options.js';
 import { clearCache } from '../../../features/cache/overview.js';
@@ -17,7 +17,7 @@ import { kindOf } from './keys.js';
 
 /** Executes one command and resolves to a confirmation message for the user. */
 export async function changeStore(
-  store: BalsaStore,
+  store: Store,
   order: StoreOrder,
   signal: AbortSignal,
 ): Promise<string> {
@@ -92,7 +92,7 @@ export async function changeStore(
   }
 }
 
-async function retryFailed(store: BalsaStore, name: string, signal: AbortSignal): Promise<string> {
+async function retryFailed(store: Store, name: string, signal: AbortSignal): Promise<string> {
   const { changed, failure } = await changeFailedJobs({ store, name }, 'retry', signal);
   const done = `Retried ${changed.toLocaleString('en')} ${changed === 1 ? 'job' : 'jobs'}`;
   if (failure) {

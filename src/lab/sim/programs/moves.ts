@@ -3,7 +3,7 @@
  * loop adds keys under `todo/`, while two workers repeatedly move the first few to their own
  * prefixes under `doing/`. No key may be moved twice, duplicated or lost.
  */
-import type { BalsaAtomic } from '../../../api/balsa-store.js';
+import type { BalsaAtomic } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import { listOf, longTimeout, type Program } from './program.js';

@@ -6,16 +6,11 @@
  * atomic writes, transactions, locks and state machine clients.
  */
 
-import type { BalsaAtomic, BalsaTransaction } from '../../../api/balsa-store.js';
 import { type MethodRow, methodTable, type Role } from '../../../api/method-table.js';
+import type { BalsaAtomic, Transaction } from '../../../api/store.js';
 import type { MachineClient } from '../../../client/client.js';
 
-type Name =
-  | keyof BalsaAtomic
-  | keyof BalsaTransaction
-  | keyof MachineClient
-  | 'release'
-  | 'readIndex';
+type Name = keyof BalsaAtomic | keyof Transaction | keyof MachineClient | 'release' | 'readIndex';
 
 const request = { effect: 'request', on: 'store', returns: 'promise' } as const;
 

@@ -10,7 +10,7 @@
  * merged. A copy is kept outside the queue's prefix, so that `clear` does not reset the rate limit.
  */
 
-import type { BalsaAtomic } from '../../../../api/balsa-store.js';
+import type { BalsaAtomic } from '../../../../api/store.js';
 import { nowMs } from '../../../shared/ambient.js';
 import { reserve } from '../../changes.js';
 import type { Check, JobStore } from '../../job-store.js';
