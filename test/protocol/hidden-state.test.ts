@@ -198,3 +198,37 @@ test('a subclass of DOMException with its own tag keeps its name and message', (
   t.true(copy instanceof DOMException);
   t.like(copy, { name: 'QuotaExceededError', message: 'too much' });
 });
+
+test('a QuotaExceededError keeps its quota and the requested amount', (t) => {
+  // Older versions of Node.js lack the class.
+  const Quota =
+    globalThis.QuotaExceededError ??
+    class QuotaExceededError extends DOMException {
+      #amounts;
+      constructor(message, amounts) {
+        super(message, 'QuotaExceededError');
+        this.#amounts = amounts;
+      }
+      get quota() {
+        return this.#amounts.quota;
+      }
+      get requested() {
+        return this.#amounts.requested;
+      }
+    };
+
+  const copy = copied(copied(new Quota('too much', { quota: 1, requested: 2 })));
+
+  t.like(copy, { name: 'QuotaExceededError', message: 'too much', quota: 1, requested: 2 });
+});
+
+test('an unrelated class named QuotaExceededError is rejected for its private fields', (t) => {
+  class QuotaExceededError extends Error {
+    #plan = 'free';
+    get plan() {
+      return this.#plan;
+    }
+  }
+
+  t.throws(() => copied(new QuotaExceededError()), { message: /private fields/ });
+});

@@ -178,6 +178,14 @@ function inspectClass(prototype: object): ClassFacts | undefined {
   if (prototype === Buffer.prototype) return undefined;
   if (isClass && (isNative(maker) || platformBases.includes(maker.name))) return undefined;
   const parent: object | null = Object.getPrototypeOf(prototype);
+  // The encoders store the private fields of this class (`hiddenFieldsOf`). Users' classes may have
+  // the same name, but not the same base.
+  if (
+    isClass &&
+    maker.name === 'QuotaExceededError' &&
+    parent?.constructor?.name === 'DOMException'
+  )
+    return undefined;
   const base = parent === null ? undefined : factsOf(parent);
   const members = Reflect.ownKeys(prototype)
     .filter((key) => key !== Symbol.toStringTag)

@@ -204,14 +204,14 @@ export function dataFieldsOf(error: Error, bytesMax: number): string[] {
 
 /**
  * Returns the names of the properties that describe an error, but are neither enumerable nor
- * restored by its class: a custom `name`, and the `errors` of an `AggregateError`.
+ * restored by its class: a custom `name`, the `errors` of an `AggregateError`, and the amounts of a
+ * `QuotaExceededError`.
  */
 export function hiddenFieldsOf(error: Error, kind: 'error' | 'domException'): string[] {
-  if (kind === 'domException') return [];
-  const isNeeded = {
-    name: !errorNames.includes(`${error.name}`),
-    errors: Object.hasOwn(error, 'errors'),
-  };
+  const isNeeded =
+    kind === 'domException'
+      ? { quota: 'quota' in error, requested: 'requested' in error }
+      : { name: !errorNames.includes(`${error.name}`), errors: Object.hasOwn(error, 'errors') };
   const isHidden = (key: string): boolean =>
     !Object.getOwnPropertyDescriptor(error, key)?.enumerable;
   return Object.entries(isNeeded).flatMap(([key, needed]) => (needed && isHidden(key) ? key : []));
