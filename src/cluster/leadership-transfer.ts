@@ -3,7 +3,7 @@
  *
  * A leader accepts no writes during a transfer, and abandons the transfer after an election
  * timeout. So that writes are held up only once, this waits until the target is ready, and then
- * makes a single attempt.
+ * makes a single attempt. It makes another only if a third node has become the leader.
  */
 import { isRaftError, RaftError } from '../base/errors.js';
 import { checkOptions, describe, optionError } from '../base/options/options.js';
@@ -38,25 +38,31 @@ export async function transferLeadership(
   // The deadline began before any of the waits, so it ends them before their own timeouts do.
   const limit = { timeoutMs, signal: deadline.signal };
   const committed = Math.max(...observer.status().nodes.map(({ commitIndex }) => commitIndex));
+  // A leader may tell the target to campaign until it abandons the transfer, and the election then
+  // takes at most another timeout.
+  const { minMs, maxMs } = assembly.options.electionTimeout;
+  let progressMs = clock.nowMs();
+  let asked: NodeId | undefined;
+
+  /** Returns `to` if it leads, another leader if that one should be asked now, or else nothing. */
+  const nextLeader = (): NodeId | undefined => {
+    const { leaderId } = observer.status();
+    if (leaderId === to) return to;
+    const target = checkSuccessor(parts, to);
+    const isReady = target.state !== 'starting' && target.lastLogIndex >= committed;
+    if (leaderId === undefined || (!isReady && isCatchingUp(target))) progressMs = clock.nowMs();
+    else if (isReady && leaderId !== asked) return leaderId;
+    else if (clock.nowMs() > progressMs + minMs + maxMs) throw abandoned(to);
+    return undefined;
+  };
 
   for (;;) {
-    const leader = await waits.until(what, limit, () =>
-      isCatchingUp(checkSuccessor(parts, to), committed) ? undefined : observer.status().leaderId,
-    );
-    if (leader === to || (await requestTransfer(assembly, leader, to, limit))) break;
-    await sleep(clock, assembly.options.heartbeatMs, limit);
+    const leader = await waits.until(what, limit, nextLeader);
+    if (leader === to) return;
+    if (await requestTransfer(assembly, leader, to, limit)) asked = leader;
+    else await sleep(clock, assembly.options.heartbeatMs, limit);
+    progressMs = clock.nowMs();
   }
-
-  // The leader may tell the target to campaign until it abandons the transfer, and the election
-  // then takes at most another timeout.
-  const { minMs, maxMs } = assembly.options.electionTimeout;
-  const endMs = clock.nowMs() + minMs + maxMs;
-  await waits.until(what, limit, () => {
-    if (observer.status().leaderId === to) return true;
-    checkSuccessor(parts, to);
-    if (clock.nowMs() > endMs) throw abandoned(to);
-    return undefined;
-  });
 }
 
 /** Returns the status of `to`. Throws unless it is a voting member of the cluster and not down. */
@@ -81,14 +87,9 @@ function checkSuccessor(
   );
 }
 
-/**
- * Whether a node is on its way to having the log up to `index`. A node that does not hear from the
- * leader soon stops being a follower.
- */
-function isCatchingUp({ state, role, lastLogIndex }: NodeStatus, index: number): boolean {
-  return (
-    state === 'starting' || (state === 'running' && role === 'follower' && lastLogIndex < index)
-  );
+/** For a node that is behind. One that does not hear from the leader soon stops being a follower. */
+function isCatchingUp({ state, role }: NodeStatus): boolean {
+  return state === 'starting' || (state === 'running' && role === 'follower');
 }
 
 /** Asks a node to hand over. Resolves to false if it no longer leads or rejects the request. */

@@ -77,6 +77,37 @@ test('writes continue while the target of a transfer is catching up', async (t) 
   t.is(cluster.leaderId, to);
 });
 
+test('writes continue while a target that is behind does not hear from the leader', async (t) => {
+  await using cluster = await createCluster(patient);
+  const to = await followerOf(cluster);
+  await cluster.pause(to);
+  await cluster.set('missed', 1, limit);
+
+  const transfer = cluster.transferLeadership(to, limit);
+  await cluster.metrics();
+  await cluster.set('meanwhile', 1);
+  await cluster.resume(to);
+  await transfer;
+
+  t.is(cluster.leaderId, to);
+});
+
+test('a transfer continues with the next leader if the first one is replaced', async (t) => {
+  await using cluster = await createCluster(patient);
+  const to = await followerOf(cluster);
+  const next = cluster.nodes.find((id) => id !== cluster.leaderId && id !== to) as string;
+  await cluster.get('k', { ...limit, node: to });
+  const held = cluster.rule({ between: { to }, effect: { kind: 'hold' } });
+
+  const transfer = cluster.transferLeadership(to);
+  await cluster.metrics();
+  await cluster.transferLeadership(next, limit);
+  held.release();
+  await transfer;
+
+  t.is(cluster.leaderId, to);
+});
+
 test('a transfer waits for a node that restarts automatically', async (t) => {
   await using cluster = await createCluster(patient);
   const to = await followerOf(cluster);
