@@ -114,7 +114,7 @@ export class CallTracker {
     // If a fault stops the client at the end of the call, the application must not see the result.
     const deliver = (result: 'ok' | 'failed', settle: () => unknown): unknown => {
       bed.faults.callEnds(thread, call, traits, result);
-      if (!fault.after?.()) return settle();
+      if (!fault.after?.() && !thread.isPaused) return settle();
       return new Promise<void>((resume) => thread.do(resume)).then(settle);
     };
     return this.#send(call, traits, fault, once === undefined ? send : sendDetectingDuplicate).then(

@@ -49,7 +49,7 @@ export interface FeatureHost {
  * which never finishes cannot suppress all faults.
  */
 const sparedPointsMax = 250;
-/** One in this many seeds spares nothing. */
+/** One in this many seeds spares nothing. It is an odd seed, because those combine faults. */
 const unsparedEvery = 4;
 const warningsMax = 3;
 
@@ -78,7 +78,7 @@ export class Features {
 
   constructor(bed: FeatureHost, seed: number) {
     this.#bed = bed;
-    this.#spares = seed % unsparedEvery !== 0;
+    this.#spares = seed % unsparedEvery !== 3;
   }
 
   observerOf(thread: SimThread, feature: Feature): FeatureObserver {

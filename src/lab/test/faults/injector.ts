@@ -129,7 +129,10 @@ export class Injector {
       case 'lease-end':
         return void clients.endLeases(thread);
       case 'client-crash':
-        return void clients.crash(thread);
+        // The client's code is on the stack and has callbacks pending. Stop it from sending now, and
+        // report the crash once those have run, so that they do not overlap with a restart.
+        thread.halt();
+        return void this.#bed.world.time.setTimer(0, () => clients.crash(thread));
       case 'compaction':
         return this.#compactBehind(hit);
       default: {

@@ -137,6 +137,8 @@ const lateRequest: Weight = (call) => {
 /** A very long pause lets everything expire, which hides a plain race as often as it shows one. */
 const lateBeyondTtls: Weight = (call) => {
   if (call.owns) return lateRequest(call);
+  // The handler of a job relies on its worker's lease.
+  if (call.holds && call.writes && call.origin === 'application') return 0.7;
   return call.hasLongWaits ? (call.holds ? 0.6 : 0.35) * lateRequest(call) : 0;
 };
 const lateResult: Weight = ({ acquires }) => (acquires ? 0.6 : rare);
