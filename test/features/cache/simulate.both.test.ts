@@ -49,8 +49,9 @@ soak(
         runs.push(await shop(sim));
       });
 
-      t.is(runs.length, 2);
-      t.deepEqual(runs[0], runs[1]);
+      // The first run surveys the calls.
+      t.is(runs.length, 3);
+      t.deepEqual(runs[1], runs[2]);
     }
   },
 );

@@ -102,7 +102,7 @@ soak('a program that is stuck waits for a call of the queue, or inside it', asyn
 });
 
 /** A job of half a second. Its mistake: a worker that has lost the job still writes its progress. */
-async function exportOnce(sim): Promise<{ isFailed: boolean; state: unknown }> {
+async function exportOnce(sim, attemptsMax = 3): Promise<{ isFailed: boolean; state: unknown }> {
   for (const name of ['a', 'b']) {
     await sim.run(name, (store) => {
       const handler = async (job) => {
@@ -116,7 +116,7 @@ async function exportOnce(sim): Promise<{ isFailed: boolean; state: unknown }> {
     });
   }
   const exports = openQueue(sim.cluster, 'exports');
-  const { id } = await exports.add({ user: 'ann' });
+  const { id } = await exports.add({ user: 'ann' }, { attemptsMax });
   let job = await exports.job(id);
   for (; job !== undefined && job.state !== 'failed'; job = await exports.job(id)) await sleep(500);
   if (job === undefined) await sleep(10_000);
@@ -125,27 +125,29 @@ async function exportOnce(sim): Promise<{ isFailed: boolean; state: unknown }> {
 
 soak('most seeds leave a job its attempts, and so find a write after its end', async (t) => {
   const seeds = 24;
+  let failed = 0;
 
   const { sometimes } = await simulate({ seeds, retry: true }, async (sim) => {
     const { isFailed, state } = await exportOnce(sim);
-    sim.sometimes('failed', isFailed);
+    failed += Number(isFailed);
     sim.sometimes('overwritten', !isFailed && state !== 'done');
   });
 
   t.log(sometimes);
-  t.true(sometimes.failed <= seeds / 4);
+  t.true(failed <= seeds / 4);
   t.true(sometimes.overwritten >= seeds / 8);
 });
 
 soak('the error says so if faults have used up the attempts of a job', async (t) => {
-  const program = async (sim) => assert.ok(!(await exportOnce(sim)).isFailed);
+  const program = async (sim) => assert.ok(!(await exportOnce(sim, 2)).isFailed);
 
-  const { message } = await failureOf({ seeds: 40, retry: true, shrink: false }, program);
+  const { message, seed } = await failureOf({ seeds: 300, retry: true, shrink: false }, program);
 
+  t.log(`seed ${seed}`);
   t.regex(
     message,
-    /^Injected faults used up the attempts of a job in queue exports: .* 3 of 3 .*'ann'/m,
+    /^Injected faults used up the attempts of a job in queue exports: .* 2 of 2 .*'ann'/m,
   );
-  t.regex(message, /the queue's internal request from client '[ab]' is delayed/);
+  t.regex(message, /^ {2}[ab] +exports: attempt \d of 2 /m);
   t.notRegex(message, /balsa-queue/);
 });

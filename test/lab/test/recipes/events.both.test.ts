@@ -113,7 +113,8 @@ holds('a browser gets each change once, or a reset', browsing());
 
 isFound(
   'a stream that ignores the id',
-  /lost or doubled/,
+  // If the stream misses the last change, the browser waits forever.
+  /lost or doubled|is waiting for watch/,
   browsing(['follow(Number(id))', 'follow(undefined)']),
 );
 isFound(

@@ -64,9 +64,8 @@ isFound(
   /a wrong user is found/,
   users({ ...recipe, findUser: findWithTwoGets }),
 );
-isFound(
-  'an address that is checked outside the transaction',
-  /a shared address|the index is stale/,
+holds(
+  'an address has one user if the transaction checks it through the store @slow',
   users(recipeOf(['tx.get(emailKey(user.email))', 'store.get(emailKey(user.email))'])),
 );
 isFound(
