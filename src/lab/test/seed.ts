@@ -220,7 +220,7 @@ class SeedRun {
   /** Fails the run if the test has returned without awaiting some of its work. */
   async #findForgottenWork(): Promise<void> {
     const { bed } = this;
-    const { test, setup, faults, calls } = bed;
+    const { unhandled, setup, faults, calls } = bed;
     const hadFaults = this.#randomFaults.begun.length > 0;
     const suspects = bed.work.suspects({ hadFaults, simulation: setup });
     if (suspects.length === 0) return;
@@ -229,8 +229,7 @@ class SeedRun {
     if (bed.unhandled.size > 0) return;
     const callCount = calls.length;
     bed.faults = noFaults;
-    const error = await bed.work.finish(suspects, { test, simulation: setup });
-    await nextTurn();
+    const error = await bed.work.finish(suspects, { unhandled, simulation: setup });
     Object.assign(bed, { faults, uncaught: undefined });
     bed.unhandled.clear();
     calls.length = callCount;

@@ -215,7 +215,8 @@ function run<T>(
       }
       thread.runs.delete(crashed);
     };
-    void start();
+    // A floating promise here would make every pending call of the run look forgotten.
+    start().catch(reject);
   });
   const result = bed.work.watch(thread, site, running);
   return result;

@@ -104,8 +104,8 @@ export class SimThread extends SimClient implements SimulationContext {
   /** One-shot callbacks, which are all called as soon as no store call is pending. */
   readonly whenIdle: (() => void)[] = [];
   hasCrashed = false;
-  /** Whether the callback of one of the application's timers is on the call stack. */
-  isInTimer = false;
+  /** The number of times that one of the application's timers has fired. */
+  timersFired = 0;
   readonly #host: ThreadHost;
   /** The thread's clients, keyed by their settings. The first is the thread itself. */
   readonly #clients = new Map<string, SimClient>();
@@ -115,6 +115,8 @@ export class SimThread extends SimClient implements SimulationContext {
   /** The active silences from `silenceName`, in a set that is passed on after a crash. */
   #cuts = new Set<{ endSilence: () => void }>();
   #pauses = 0;
+  /** Whether the callback of one of the application's timers is on the call stack. */
+  #isInTimer = false;
   #silences = 0;
 
   constructor(
@@ -193,11 +195,12 @@ export class SimThread extends SimClient implements SimulationContext {
     const timer = this.clock.setTimer(delayMs || immediateMs, () => {
       this.timers.delete(entry);
       if (isRef()) this.#host.activeAtMs = this.nowMs();
-      this.isInTimer = true;
+      this.timersFired += 1;
+      this.#isInTimer = true;
       try {
         callback();
       } finally {
-        this.isInTimer = false;
+        this.#isInTimer = false;
       }
     });
     return {
@@ -206,6 +209,10 @@ export class SimThread extends SimClient implements SimulationContext {
         timer[Symbol.dispose]();
       },
     };
+  }
+
+  onPromise(id: number): void {
+    if (this.#isInTimer) this.#host.work.timerPromises.add(id);
   }
 
   /** Makes the simulation run pending ticks and promise callbacks before time advances. */

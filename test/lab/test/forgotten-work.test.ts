@@ -21,6 +21,18 @@ async function beat(store: Client): Promise<never> {
   }
 }
 
+async function update(store: Client, key = 'a'): Promise<void> {
+  for (let count = 0; count < 10; count += 1) await store.set(key, count);
+}
+
+/** Runs `work` and then reads a key, so that forgotten work did not begin at the last instant. */
+const beforeRead =
+  (work: SimulatedTest): SimulatedTest =>
+  async (sim) => {
+    await work(sim);
+    await sim.cluster.get('a');
+  };
+
 const inShop =
   (work: (store: Client) => unknown): SimulatedTest =>
   (sim) =>
@@ -62,6 +74,42 @@ const wrong: Record<string, [message: string, SimulatedTest]> = {
     }),
   ],
   'an async function': [ofCall('set'), inShop((store) => void save(store))],
+  'an async function, before a read': [
+    ofCall('set'),
+    beforeRead(inShop((store) => void update(store))),
+  ],
+  'the callbacks of forEach, before a read': [
+    ofCall('set'),
+    beforeRead(inShop((store) => ['a', 'b'].forEach(async (key) => await update(store, key)))),
+  ],
+  'the results of map, before a read': [
+    ofRun,
+    beforeRead((sim) => ['shop'].map(async (name) => sim.run(name, save))),
+  ],
+  'a Promise.all, before a read': [
+    ofRun,
+    beforeRead((sim) => void Promise.all([sim.run('shop', save)])),
+  ],
+  'a then, before a read': [
+    ofRun,
+    beforeRead((sim) => void sim.run('shop', save).then(() => 'checked')),
+  ],
+  'a then that throws, on an async function': [
+    ofCall('set'),
+    inShop((store) => void update(store).then(() => Promise.reject(new Error()))),
+  ],
+  'withLock, before a read': [
+    ofCall('(lock|set)'),
+    beforeRead(inShop((store) => void store.withLock('x', () => update(store)))),
+  ],
+  'a loop over entries': [
+    ofCall('entries'),
+    inShop((store) => {
+      void (async () => {
+        for await (const _ of store.entries({ prefix: 'a' }));
+      })();
+    }),
+  ],
   'a job': [ofCall('jobs.add'), inShop((store) => void openQueue(store, 'jobs').add(1))],
   'a cache write': [
     ofCall('pages.set'),
@@ -118,6 +166,49 @@ const correct: Record<string, SimulatedTest> = {
   },
   'a run that loses a race': (sim) => Promise.race([sim.run('a', save), sleep(1)]),
   'a function that loses a race': inShop((store) => Promise.race([save(store), sleep(1)])),
+  'a run in a function that loses a race': (sim) =>
+    Promise.race([(async () => await sim.run('a', save))(), sleep(1)]),
+  'a function that loses a race between two calls': inShop((store) =>
+    Promise.race([update(store), store.get('k')]),
+  ),
+  'a function that times out': inShop(
+    (store) =>
+      new Promise((resolve, reject) => {
+        const timer = setTimeout(resolve, 1);
+        void update(store)
+          .then(resolve, reject)
+          .finally(() => clearTimeout(timer));
+      }),
+  ),
+  'a function with a catch': inShop((store) => void update(store).catch(() => {})),
+  'a run with a catch': (sim) => void sim.run('a', update).catch(() => {}),
+  'a write with a then and a catch': inShop(
+    (store) => void store.set('k', 1).then(String).catch(String),
+  ),
+  'a round of an async interval': inShop(async (store) => {
+    const timer = setInterval(() => update(store), 1_000);
+    await sleep(1_001);
+    clearInterval(timer);
+  }),
+  ...Object.fromEntries(
+    [50, 0.1].map((afterMs): [string, SimulatedTest] => [
+      `a polling worker that is told to stop ${afterMs} ms into a round`,
+      async (sim) => {
+        const events = new EventEmitter();
+        let isOn = true;
+        void sim.run('a', async (store) => {
+          for (let round = 0; isOn; round += 1) {
+            events.emit(`round ${round}`);
+            await store.set('seen', (await store.get('job')) ?? 0);
+            await sleep(100);
+          }
+        });
+        await once(events, 'round 2');
+        await (afterMs < 1 ? new Promise(setImmediate) : sleep(afterMs));
+        isOn = false;
+      },
+    ]),
+  ),
   'a wait for a lock that stays held': async (sim) => {
     await sim.cluster.lock('x');
     void sim.run('a', (store) => store.lock('x'));

@@ -152,6 +152,7 @@ class Installation implements Simulations {
     // owner.
     if (type === 'Timeout' && typeof (resource as NodeTimeout)._idleStart === 'number') return;
     resource[simulationContextKey] = simulationContext;
+    if (type === 'PROMISE') simulationContext.onPromise?.(id);
     if (type === 'PROMISE' || resource instanceof AsyncResource) return;
     try {
       if (type === 'TickObject') followTick(resource as NodeTick, simulationContext);

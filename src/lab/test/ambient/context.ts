@@ -35,6 +35,8 @@ export interface SimulationContext {
    * of ticks has run.
    */
   stir(): void;
+  /** Reports the async id of a new promise. */
+  onPromise?(id: number): void;
   /** Fails the run, for example because a tick or a microtask threw. */
   fail(error: unknown): void;
   /**

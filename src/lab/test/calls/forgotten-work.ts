@@ -2,22 +2,19 @@
  * Fails a seed of `simulate` whose test has returned without awaiting a `sim.run`, or a call to a
  * store, queue or cache. Whatever that work would have checked or written was never tested.
  *
- * A correct test may leave work pending too, so pending work is only a suspect if:
- *
- * - it began at the very instant at which the test returned, so that nothing can have waited for
- *   it, whichever faults were injected; or
- * - no random fault has slowed it down, and nothing handles its promise. For a `sim.run`, a plain
- *   `await` does not count, because the test would then not have returned.
- *
- * A suspect that never finishes is a background task, such as a worker, a watch or a heartbeat. To
- * tell, the simulation runs on for a while. Work with a `catch` handler, calls from a timer
- * callback, and clients that are crashed, paused or cut off are never suspects.
+ * A correct test may leave work pending too. Pending work is only a suspect in a run without random
+ * faults, or if it began at the very instant at which the test returned. The simulation then runs
+ * on for a while, and a suspect was forgotten if its result ends in a floating promise
+ * (`floating-promises.ts`). That never happens to the loser of a race, to work with a `catch`
+ * handler, or to an endless task such as a worker, a watch or a heartbeat.
  */
 import { RaftError } from '../../../base/errors.js';
 import type { FeatureObserver } from '../../../base/runtime/simulated.js';
+import { nextTurn } from '../../../base/time/clock.js';
 import type { World } from '../../sim/world.js';
 import { type Call, callText, clientSubject, clientText, featureOf } from './call.js';
 import { type CallSite, callSiteOf } from './call-site.js';
+import { caught, type Floating, FloatingPromises, markDirect } from './floating-promises.js';
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 
@@ -25,7 +22,7 @@ type Method = (...args: unknown[]) => Promise<unknown>;
 interface Process {
   readonly id: string;
   readonly isSilent: boolean;
-  readonly isInTimer: boolean;
+  readonly timersFired: number;
   readonly runs: ReadonlySet<unknown>;
   readonly calls: ReadonlySet<unknown>;
   readonly timers: ReadonlySet<{ readonly isRef: () => boolean }>;
@@ -37,45 +34,34 @@ export interface Work {
   readonly call: Call | undefined;
   readonly site: CallSite;
   readonly begunAtMs: number;
-  /** What the application has done with the promise. Combinators such as `race` call `then`. */
-  use: 'none' | 'await' | 'then' | 'catch';
+  /** Whether the process made the same call before it last slept, as a polling loop does. */
+  readonly isRepeated: boolean;
+  hasFailed: boolean;
+}
+
+/** The state of the check while the simulation runs on. */
+interface Inquiry {
+  readonly promises: FloatingPromises<Work>;
+  readonly suspects: readonly Work[];
+  /** The work that was pending when the test returned, or has begun since. */
+  readonly late: Work[];
 }
 
 /** The steps for which a suspect may run before it counts as a background task. */
 const stepsMax = 10_000;
 const shownMax = 8;
-/** The background tasks of each simulation, so that only the first seed has to wait for them. */
-const backgroundTasks = new WeakMap<object, Set<string>>();
-
-const workKey = Symbol('work');
-type Watched = Promise<unknown> & { [workKey]?: Work };
-
-/**
- * The prototype of a watched promise. `await` reads a promise's `constructor`, and calls no method
- * if that is `Promise`, so the getter notices an `await` without changing the order of callbacks.
- */
-const watchedPrototype: object = Object.create(Promise.prototype, {
-  constructor: {
-    get(this: Watched): PromiseConstructor {
-      const work = this[workKey];
-      if (work?.use === 'none') work.use = 'await';
-      return Promise;
-    },
-  },
-  // biome-ignore lint/suspicious/noThenProperty: this is the prototype of real promises
-  then: {
-    writable: true,
-    value(this: Watched, ...handlers: Parameters<Watched['then']>): Promise<unknown> {
-      const work = this[workKey];
-      if (work && work.use !== 'catch') work.use = handlers[0] ? 'then' : 'catch';
-      return Promise.prototype.then.apply(this, handlers);
-    },
-  },
-});
+/** The cleared suspects of each simulation, so that only one seed has to wait for them. */
+const cleared = new WeakMap<object, Set<string>>();
 
 export class ForgottenWork {
+  /** The async ids of the promises that timer callbacks have created, which no test can await. */
+  readonly timerPromises: Set<number> = new Set();
   readonly #world: World;
-  readonly #pending = new Set<Work>();
+  /** The pending work, with the promise that the application has for it. */
+  readonly #pending = new Map<Work, object>();
+  /** For each line of each process, its `timersFired` when it first ran. */
+  readonly #firstUses = new Map<string, number>();
+  #inquiry: Inquiry | undefined;
 
   constructor(world: World) {
     this.#world = world;
@@ -83,21 +69,26 @@ export class ForgottenWork {
 
   /** Returns the promise to give to the application for a call, or without one for a `sim.run`. */
   watch<T>(thread: Process, site: CallSite, result: Promise<T>, call?: Call): Promise<T> {
-    if (call && (thread.isInTimer || featureOf(call))) return result;
-    const work: Work = { thread, call, site, begunAtMs: this.#world.time.nowMs(), use: 'none' };
-    this.#pending.add(work);
+    if (call && featureOf(call)) return result;
+    const id = idOf({ thread, site });
+    const firstUse = this.#firstUses.get(id) ?? thread.timersFired;
+    this.#firstUses.set(id, firstUse);
+    const [begunAtMs, isRepeated] = [this.#world.time.nowMs(), firstUse < thread.timersFired];
+    const work: Work = { thread, call, site, begunAtMs, isRepeated, hasFailed: false };
+    this.#inquiry?.late.push(work);
     const watched = result.then(
       (value) => {
-        this.#pending.delete(work);
+        this.#end(work);
         return value;
       },
       (error: unknown) => {
-        this.#pending.delete(work);
+        work.hasFailed = true;
+        this.#end(work);
         throw error;
       },
     );
-    Object.defineProperty(watched, workKey, { value: work });
-    return Object.setPrototypeOf(watched, watchedPrototype);
+    this.#pending.set(work, watched);
+    return markDirect(watched);
   }
 
   /** Extends the observer of a queue or cache, so that the calls of its methods are watched. */
@@ -121,36 +112,65 @@ export class ForgottenWork {
    */
   suspects({ hadFaults, simulation }: { hadFaults: boolean; simulation: object }): Work[] {
     const nowMs = this.#world.time.nowMs();
-    const known = backgroundTasks.get(simulation);
-    return [...this.#pending].filter((work) => {
-      const { use, thread, call, begunAtMs } = work;
-      if (use === 'catch' || thread.isSilent || known?.has(idOf(work))) return false;
-      const isUnhandled = use === 'none' || (use === 'await' && call === undefined);
-      return begunAtMs === nowMs || (isUnhandled && !hadFaults);
+    const known = cleared.get(simulation);
+    return [...this.#pending].flatMap(([work, promise]) => {
+      if (caught.has(promise) || work.thread.isSilent || known?.has(idOf(work))) return [];
+      return work.begunAtMs === nowMs || !hadFaults ? work : [];
     });
   }
 
-  /** Runs the simulation on, and resolves to an error if any of the suspects finishes. */
+  /**
+   * Runs the simulation on, and resolves to an error if any of the suspects was forgotten.
+   * `unhandled` collects the unhandled rejections of the run.
+   */
   async finish(
     suspects: readonly Work[],
-    { test, simulation }: { test: Process; simulation: object },
+    { unhandled, simulation }: { unhandled: ReadonlyMap<object, unknown>; simulation: object },
   ): Promise<RaftError | undefined> {
-    // Work whose promise is handled is part of a larger task, which must finish as a whole.
-    const isFinished = (work: Work): boolean =>
-      !this.#pending.has(work) &&
-      (work.use === 'none' || (isIdle(work.thread) && (work.call !== undefined || isIdle(test))));
+    using promises = new FloatingPromises<Work>();
+    const [late, endMs] = [[...this.#pending.keys()], this.#world.time.nowMs()];
+    this.#inquiry = { promises, suspects, late };
+    const isForgotten = ({ id, cause, isDirect }: Floating<Work>): boolean => {
+      const { thread, call, begunAtMs, hasFailed } = cause;
+      if (this.timerPromises.has(id)) return false;
+      if (call && isDirect) return true;
+      // In a process that stays busy, a floating async function may be the handler of an event.
+      if (call && !isIdle(thread)) return false;
+      return begunAtMs === endMs || hasFailed || !hasOnlyStopped(thread, late);
+    };
+    const found = (): Floating<Work>[] => promises.list(unhandled).filter(isForgotten);
+    const isOpen = (): boolean =>
+      found().length === 0 && !suspects.every(({ thread }) => isIdle(thread));
     let steps = 0;
-    await this.#world.runWhile(() => steps++ < stepsMax && !suspects.some(isFinished));
-    const forgotten = suspects.filter(isFinished);
+    await this.#world.runWhile(() => steps++ < stepsMax && isOpen());
+    await nextTurn();
+    this.#inquiry = undefined;
+    const causes = found();
+    const forgotten = suspects.filter((work) => causes.some(({ cause }) => cause === work));
     if (forgotten.length > 0) return forgottenError(forgotten);
-    const known = backgroundTasks.get(simulation) ?? new Set();
+    const known = cleared.get(simulation) ?? new Set();
     for (const work of suspects) known.add(idOf(work));
-    backgroundTasks.set(simulation, known);
+    cleared.set(simulation, known);
     return undefined;
+  }
+
+  #end(work: Work): void {
+    this.#pending.delete(work);
+    if (this.#inquiry === undefined) return;
+    const { promises, suspects } = this.#inquiry;
+    if (suspects.includes(work)) promises.attribute(work);
+    else if (work.call === undefined) promises.attribute(undefined);
   }
 }
 
-function idOf({ thread, site }: Work): string {
+/** Whether a process has at most finished a round of a polling loop that the test told to stop. */
+function hasOnlyStopped(process: Process, late: readonly Work[]): boolean {
+  const calls = late.filter(({ thread, call }) => call && thread === process);
+  const sites = new Set(calls.map(({ site }) => site));
+  return sites.size === calls.length && calls.every(({ isRepeated }) => isRepeated);
+}
+
+function idOf({ thread, site }: Pick<Work, 'thread' | 'site'>): string {
   return `${site.id} ${thread.id}`;
 }
 
@@ -175,7 +195,7 @@ function forgottenError(forgotten: readonly Work[]): RaftError {
     ...lines.slice(0, shownMax),
     ...(more > 0 ? [`There are ${more} more.`] : []),
     'Await the work, and every async function that leads to it. If the result does not matter, ' +
-      'add .catch(() => {}) directly to the call.',
+      'add .catch(() => {}) to the outermost call.',
   ];
   return new RaftError('RAFT_SIMULATION_STUCK', text.join('\n  '));
 }

@@ -140,8 +140,9 @@ class TrackedStore {
           );
           return this.#finish(call, result as Promise<unknown>);
         });
-        // A pending `next` is how an iterator waits, for example in a watch.
-        return name === 'next' ? tracked : this.#bed.work.watch(this.#thread, site, tracked, call);
+        // A pending `next` is how a watch waits.
+        if (call.method === 'watch') return tracked;
+        return this.#bed.work.watch(this.#thread, site, tracked, call);
       };
       return entry;
     });
