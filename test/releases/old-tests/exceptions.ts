@@ -101,6 +101,28 @@ export const upgradeSteps: Record<string, Edits> = {
       "stdout: '2\\n', stderr": 'stdout: set.stdout.match(/^\\d{15,}\\n$/)?.[0], stderr',
     },
   },
+  'work that a simulated test abandons on purpose has a catch handler': {
+    'features/cache/races.test': {
+      "sleep(2_000, 'first'));": "sleep(2_000, 'first')).catch(() => {});",
+      "'first'), { tags: ['a'] });": "'first'), { tags: ['a'] }).catch(() => {});",
+    },
+    'lab/test/simulate.both.test': { 'rounds++, 10)));': 'rounds++, 10))).catch(() => {});' },
+  },
+  "simulated clients share a directory, and a test without calls has faults: 'none'": {
+    'lab/test/checked.both.test': {
+      'openStore({ retry: true })': "openStore('./data', { shared: true, retry: true })",
+      'simulate({ seed: 2 }': "simulate({ seed: 2, faults: 'none' }",
+    },
+  },
+  'a simulated test with faults runs once more, as seed 1': {
+    'lab/test/members.test': { '[expected, expected]': '[expected, expected, expected]' },
+    'lab/test/simulate.both.test': {
+      '[...alone].reverse()': '[...alone].sort(([one], [other]) => one - other)',
+    },
+  },
+  'a sweep is rejected only if all of its combinations are invalid': {
+    'cli/bench/virtual-time.both.test': { '--loss-rate 0.5,0.9': '--loss-rate 0.85,0.9' },
+  },
 };
 
 /** The titles of the tests that check the very behavior that has changed, by the reason. */
@@ -121,6 +143,15 @@ export const exceptions: Record<string, string[]> = {
   'rewritten history: a replay by changed code was only warned of, and is now checked': [
     'a first version replays the commands before it, with a warning @slow',
   ],
+  'a wrong result: simulate merged separate stores': [
+    'every way to open a store gives the simulated one',
+  ],
+  'a wrong result: simulate skipped the check of a module, or ran it only with a clock near today':
+    [
+      'a module that no thread can load is tried once @slow',
+      'a metric that steps through time need not cover decades @slow',
+      'a query that tosses a coin is not suspected of shared state @slow',
+    ],
   'a wrong result: a failed write could land late, so the store now settles it while it can': [
     'after idempotency keys end, writes go on and settle does not guess*',
   ],
