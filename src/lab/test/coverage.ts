@@ -3,6 +3,7 @@
  * the random faults did to each. The result tells the user how much a pass means.
  */
 import { counted } from '../../base/format/figures.js';
+import { printable } from '../../base/runtime/printable.js';
 import { type BegunCall, featureOf, valueText } from './calls/call.js';
 import { keysOf, namedCalls } from './calls/call-table.js';
 import type { InjectionPoint } from './faults/injection-points.js';
@@ -31,6 +32,9 @@ export interface SimulationCoverage {
   readonly unreached: readonly CoveredCall[];
 }
 
+/** Counts the outcome of a fault, or takes it back if the call turned out to be unaffected. */
+type CountOutcome = (variant: Variant, by: 1 | -1) => void;
+
 interface Row extends CoveredCall {
   count: number;
   readonly outcomes: Partial<Record<CallOutcome, number>>;
@@ -41,15 +45,18 @@ export class Coverage {
   readonly #rows = { ofTest: new Map<string, Row>(), ofClients: new Map<string, Row>() };
   readonly #byKind = new Map<string, Row>();
 
-  /** Counts a call, and returns the function that counts its fault. */
-  countCall({ kind, subject }: InjectionPoint, call: BegunCall): (variant: Variant) => void {
+  /** Counts a call, and returns the function that counts its outcome. */
+  countCall({ kind, subject }: InjectionPoint, call: BegunCall): CountOutcome {
     const isTest = Object(subject).isTest;
     const id = isTest ? `test ${kind}` : kind;
     const row = this.#byKind.get(id) ?? this.#rowOf(call, isTest);
     this.#byKind.set(id, row);
-    row.count += 1;
-    return ({ outcome }) => {
-      if (outcome !== undefined) row.outcomes[outcome] = (row.outcomes[outcome] ?? 0) + 1;
+    // One call of a queue or a cache may take several requests.
+    if (Object(subject).origin !== 'later') row.count += 1;
+    return ({ outcome }, by) => {
+      if (outcome === undefined) return;
+      row.outcomes[outcome] = (row.outcomes[outcome] ?? 0) + by;
+      if (row.outcomes[outcome] === 0) delete row.outcomes[outcome];
     };
   }
 
@@ -62,7 +69,7 @@ export class Coverage {
   #rowOf(call: BegunCall, isTest: boolean): Row {
     const rows = isTest ? this.#rows.ofTest : this.#rows.ofClients;
     const { line } = (call.outer ?? call).site;
-    const text = labelOf(call);
+    const text = printable(labelOf(call));
     const key = `${text} ${line}`;
     const row = rows.get(key) ?? { call: text, ...(line && { line }), count: 0, outcomes: {} };
     rows.set(key, row);

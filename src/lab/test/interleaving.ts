@@ -6,18 +6,23 @@
  * or a switch between clients, and the last ones.
  */
 import { counted } from '../../base/format/figures.js';
+import { printable } from '../../base/runtime/printable.js';
 import type { EndedCall } from './calls/call.js';
 import type { LoggedFault } from './faults/fault-log.js';
 
 const callsMax = 30;
 /** The number of calls at the end of the run that are always shown. */
 const lastCalls = 4;
+/** The number of equal calls in a row, such as polls, from which they share one line. */
+const foldedMin = 4;
 const nameWidthMax = 24;
 
 interface Line {
   readonly atMs: number;
   readonly client?: string;
   readonly text: string;
+  /** The number of equal calls that the line stands for. Default: 1. */
+  readonly count?: number;
 }
 
 /** Returns the lines of the interleaving, or none if the run made no calls and met no faults. */
@@ -25,27 +30,44 @@ export function interleavingOf(
   calls: readonly EndedCall[],
   faults: readonly LoggedFault[],
 ): string[] {
-  const lines: Line[] = [
+  const all: Line[] = [
     ...calls.filter(({ isHidden }) => !isHidden).map(lineOf),
     ...faults.map(({ atMs, text }) => ({ atMs, text })),
   ].sort((one, other) => one.atMs - other.atMs);
+  const lines = folded(all);
   const shown = selected(lines);
   const widths = [...shown].map((at) => lines[at]?.client?.length ?? 0);
   const width = Math.min(nameWidthMax, Math.max(0, ...widths));
   const texts: string[] = [];
   let omitted = 0;
-  for (const [at, { client, text }] of lines.entries()) {
+  for (const [at, { client, text, count = 1 }] of lines.entries()) {
     if (shown.has(at)) {
       if (omitted > 0) texts.push(`  … ${counted(omitted, 'more call')}`);
       texts.push(client === undefined ? `  ! ${text}` : `  ${client.padEnd(width)}  ${text}`);
     }
-    omitted = shown.has(at) ? 0 : omitted + 1;
+    omitted = shown.has(at) ? 0 : omitted + count;
   }
-  return texts;
+  return texts.map(printable);
 }
 
 function lineOf({ client, text, line, at, tookEffectAt }: EndedCall): Line {
   return { atMs: tookEffectAt ?? at, client, text: line ? `${text}  (${line})` : text };
+}
+
+/** Replaces each long series of equal calls with one line. */
+function folded(lines: readonly Line[]): Line[] {
+  const series: { readonly line: Line; count: number }[] = [];
+  for (const line of lines) {
+    const last = series.at(-1);
+    const isSame = line.client !== undefined && line.client === last?.line.client;
+    if (isSame && line.text === last?.line.text) last.count += 1;
+    else series.push({ line, count: 1 });
+  }
+  return series.flatMap(({ line, count }) =>
+    count < foldedMin
+      ? Array(count).fill(line)
+      : { ...line, text: `${line.text}, ${count} times`, count },
+  );
 }
 
 /** Returns the positions of the lines to show: all faults, and the calls nearest to a landmark. */

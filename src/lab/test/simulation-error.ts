@@ -9,6 +9,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { isRaftError, packError, RaftError } from '../../base/errors.js';
 import { describe } from '../../base/options/options.js';
+import { printable } from '../../base/runtime/printable.js';
 import { type BegunCall, callTextWithLine, clientSubject } from './calls/call.js';
 import { framesText, userFramesOf } from './calls/call-site.js';
 
@@ -61,7 +62,7 @@ export function failureText(thrown: unknown, call: BegunCall | undefined): strin
   // The message of a stuck simulation already names the client and the call.
   return call === undefined || isRaftError(thrown, 'RAFT_SIMULATION_STUCK')
     ? message
-    : `${clientSubject(call.client)} got an error from ${callTextWithLine(call)}: ${message}`;
+    : `${clientSubject(call.client)} got an error from ${printable(callTextWithLine(call))}: ${message}`;
 }
 
 /** Returns a thrown value and its causes, outermost first. */

@@ -248,7 +248,11 @@ export class TestBed implements ThreadHost, StoreCluster {
     const open = this.threads.flatMap(({ calls, featureCalls }) => [...calls, ...featureCalls]);
     return [
       ...this.calls,
-      ...open.map((call) => endedCall(call, { ...ending, asked: callText(call) })),
+      // An interleaving shows a pending call where it began.
+      ...open.map((call) => ({
+        tookEffectAt: call.begunAt,
+        ...endedCall(call, { ...ending, asked: callText(call) }),
+      })),
     ];
   }
 

@@ -36,6 +36,7 @@ test('each reported outcome is what the client and the store really experienced 
     'reply-lost': ['rejected 1 1'],
     late: ['rejected 0 1', 'rejected 1 1', 'resolved 1 1'],
     'leader-change': ['resolved 1 1'],
+    'cluster-fault': ['rejected 0 0'],
     'crash-before': ['crashed 0 0'],
     'crash-after': ['crashed 1 1'],
   };

@@ -115,7 +115,11 @@ test('replaying the listed calls of a generated program in order gives the liste
     });
 
     const model = new Map<string, number>();
-    t.is(calls.length, programs.flatMap(({ steps }) => steps).length);
+    const counts = calls.map((line) => Number(/(\d+) times$/.exec(line)?.[1] ?? 1));
+    t.is(
+      counts.reduce((sum, count) => sum + count),
+      programs.flatMap(({ steps }) => steps).length,
+    );
     for (const line of calls) {
       const [, method, key, result] = /(\w+)\('(\w)'\): (\w+)/.exec(line);
       if (method === 'increment') model.set(key, (model.get(key) ?? 0) + 1);

@@ -20,6 +20,8 @@ export interface CallSite {
    * break.
    */
   readonly frames: string;
+  /** Whether the application made the call itself, and not through balsa or a library. */
+  readonly isDirect: boolean;
 }
 
 type Entry = (...args: never[]) => unknown;
@@ -53,7 +55,8 @@ export function callSiteOf(entry: Entry): CallSite {
   if (site === undefined) {
     if (sites.size === sitesMax) sites.clear();
     lastId += 1;
-    site = { id: lastId, ...describe(String(capture(entry, Error.prepareStackTrace))) };
+    const stack = String(capture(entry, Error.prepareStackTrace));
+    site = { id: lastId, isDirect: caller === frame, ...describe(stack) };
     sites.set(key, site);
   }
   return site;
@@ -105,7 +108,7 @@ function placeOf(frame: NodeJS.CallSite | undefined): string {
   return `${frame?.getFileName()} ${frame?.getPosition()}`;
 }
 
-function describe(stack: string): Omit<CallSite, 'id'> {
+function describe(stack: string): Pick<CallSite, 'line' | 'frames'> {
   const frames = (stack.match(framePattern) ?? []).filter(isApplicationFile);
   const line = /(?<![^/\\( ])([^/\\( ]+:\d+):\d+\)?$/.exec(frames[0] ?? '')?.[1];
   return { line, frames: frames.join('') };

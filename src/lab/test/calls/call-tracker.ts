@@ -89,7 +89,8 @@ export class CallTracker {
     const { timeoutMs, once } = optionsOf(made);
     const untilMs = Number.isSafeInteger(timeoutMs) ? begunAt + (timeoutMs as number) : 0;
     const { method, args, steps, feature, isClaim } = made;
-    const outer = featureOf(made) && bed.features.outerCallOf(thread);
+    const maker = featureOf(made);
+    const outer = maker && bed.features.outerCallOf(thread, maker);
     const client = thread.id;
     const call: BegunCall = {
       ...{ method, args, steps, feature, isClaim },
@@ -108,7 +109,11 @@ export class CallTracker {
     };
     const sendDetectingDuplicate: Send = (given) =>
       send(withDuplicateCallback({ method, args: given }, markDuplicate));
-    const traits = traitsOf(call, thread, { ...this.#settings, isTest: thread === bed.test });
+    const traits = traitsOf(call, thread, {
+      ...this.#settings,
+      isTest: thread === bed.test,
+      isProtected: (one) => this.#isProtected(one),
+    });
     thread.hasWritten ||= traits.writes;
     const fault = bed.faults.callBegins(thread, call, traits) ?? {};
     // If a fault stops the client at the end of the call, the application must not see the result.
@@ -204,17 +209,13 @@ export class CallTracker {
    */
   async #loseConnection(call: BegunCall, loss: ConnectionLoss, send: Send): Promise<unknown> {
     const thread = this.#thread;
-    // A transaction is always sent immediately, because its callback must not run after the call
-    // has rejected.
-    const args =
-      loss.fate === 'done' || call.method === 'transaction' ? undefined : this.#copy(call);
+    const args = loss.fate === 'done' ? undefined : this.#copy(call);
     if (args === undefined) {
       const result = await send(call.args);
       if (call.method === 'transaction' && !call.steps?.some(isWrite)) return result;
     } else {
       const late = (): unknown => send(args).catch(() => undefined);
-      if (loss.fate === 'late' && !this.#isProtected(call))
-        thread.clock.setTimer(loss.lateMs, late);
+      if (loss.fate === 'late') thread.clock.setTimer(loss.lateMs, late);
       await sleep(thread.clock, 1);
     }
     throw connectionError(loss, thread, optionsOf(call).once);

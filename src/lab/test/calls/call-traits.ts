@@ -6,6 +6,12 @@
 import { type BegunCall, type Call, featureOf, isWrite } from './call.js';
 import { argumentOf, keysOf, namedCalls, rowOf } from './call-table.js';
 
+/**
+ * What happens to a write whose connection breaks. `late` means that it takes effect after its call
+ * has rejected.
+ */
+export type Fate = 'done' | 'lost' | 'late';
+
 export interface CallTraits {
   /** Whether the test function made the call. Such a call gets only node and network faults. */
   readonly isTest: boolean;
@@ -16,14 +22,17 @@ export interface CallTraits {
   readonly origin: 'application' | 'first' | 'later' | 'background';
   /** Whether the call asks for a lock, a lease or a key with a TTL. */
   readonly isClaim: boolean;
-  /** Whether the call adds an entry to the Raft log, as writes, locks and leases do. */
-  readonly writes: boolean;
+  /**
+   * Whether the call adds an entry to the Raft log, as writes, locks and leases do. A transaction
+   * counts until it has ended without a write.
+   */
+  writes: boolean;
   /** Whether applying the call twice is the same as applying it once. */
   readonly isIdempotent: boolean;
   /** Whether the store retries the call through faults, so that the application sees only a delay. */
   readonly isRetried: boolean;
-  /** Whether the call can fail as it would on a broken connection to etcd. */
-  readonly mayBreak: boolean;
+  /** What can become of the write if its connection to etcd breaks. Empty if it cannot break. */
+  fates: readonly Fate[];
   /** The longest time for which etcd could delay the call, or 0 if it cannot be delayed. */
   readonly delayMsMax: number;
   /** Whether the client holds a lock or a lease. */
@@ -50,6 +59,8 @@ export interface CallTraits {
   groups: readonly string[];
   /** Whether the client made another call while this one was pending. */
   isOverlapped: boolean;
+  /** Whether the call rejected. */
+  hasFailed: boolean;
   /** Whether the call acquired a lock, a lease or a key with a TTL. */
   acquires: boolean;
   /** Whether the call acquired a lock or a lease. */
@@ -83,12 +94,14 @@ interface Settings {
   readonly exactlyOnce: boolean;
   readonly requestTimeoutMs: number;
   readonly isTest: boolean;
+  /** Whether etcd never applies this write late. */
+  readonly isProtected: (call: Call) => boolean;
 }
 
 export function traitsOf(
   call: BegunCall,
   thread: Caller,
-  { retry, exactlyOnce, requestTimeoutMs, isTest }: Settings,
+  { retry, exactlyOnce, requestTimeoutMs, isTest, isProtected }: Settings,
 ): CallTraits {
   const { method, untilMs, begunAt } = call;
   const { effect, returns } = rowOf(method);
@@ -96,6 +109,8 @@ export function traitsOf(
   const writes = effect !== 'read' && !readRequests.includes(method);
   const isPlain = idempotentWrites.includes(method) && !ifAbsent && ifRevision === undefined;
   const mayWait = returns !== 'iterator' && !neverDelayed.includes(method);
+  // The etcd engine rejects writes that name a session, so they never get its connection errors.
+  const mayBreak = isWrite(call) && !retry && !exactlyOnce && once?.session === undefined;
   return {
     isTest,
     origin: originOf(call),
@@ -103,8 +118,7 @@ export function traitsOf(
     writes,
     isIdempotent: !writes || isPlain || once !== undefined,
     isRetried: retry,
-    // The etcd engine rejects writes that name a session, so they never get its connection errors.
-    mayBreak: isWrite(call) && !retry && !exactlyOnce && once?.session === undefined,
+    fates: mayBreak ? fatesOf(call, isProtected) : [],
     delayMsMax: mayWait ? (untilMs === 0 ? requestTimeoutMs : untilMs - begunAt) / 2 : 0,
     holds: thread.holdings > 0,
     owns: thread.hasClaimed,
@@ -115,10 +129,17 @@ export function traitsOf(
     hasWritten: thread.hasWritten,
     groups: keyGroupsOf(call),
     isOverlapped: false,
+    hasFailed: false,
     acquires: false,
     acquiresLease: false,
     gapMs: 0,
   };
+}
+
+function fatesOf(call: Call, isProtected: Settings['isProtected']): Fate[] {
+  // A transaction cannot be held back, because its callback must not run after it has rejected.
+  if (call.method === 'transaction') return ['done'];
+  return isProtected(call) ? ['done', 'lost'] : ['done', 'lost', 'late'];
 }
 
 function originOf(call: BegunCall): CallTraits['origin'] {

@@ -57,6 +57,8 @@ export interface BegunCall extends Call {
 
 /** A call of a feature's API, such as `jobs.add`. */
 export interface OuterCall extends Pick<BegunCall, 'method' | 'site'> {
+  /** The name of the feature. */
+  readonly feature: string;
   /** Whether the feature has made a store call for it yet. */
   hasStarted?: boolean;
 }

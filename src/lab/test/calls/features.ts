@@ -118,11 +118,13 @@ export class Features {
 
   /**
    * Returns the application's call that an internal store call of this client probably serves: the
-   * one that is starting, or else the oldest pending one.
+   * one that is starting, or else the oldest pending one of that feature.
    */
-  outerCallOf(thread: SimThread): OuterCall | undefined {
-    const [oldest] = this.#outerCalls.get(thread) ?? [];
-    return this.#running?.outer ?? oldest;
+  outerCallOf(thread: SimThread, feature: string): OuterCall | undefined {
+    const pending = this.#outerCalls.get(thread) ?? [];
+    if (this.#running?.outer) return this.#running.outer;
+    for (const outer of pending) if (outer.feature === feature) return outer;
+    return undefined;
   }
 
   /** The features' current warnings, as lines for the error of a failed run. */
@@ -191,7 +193,7 @@ export class Features {
     run: () => Promise<T>,
   ): Promise<T> {
     const bed = this.#bed;
-    const outer: OuterCall = { method, site };
+    const outer: OuterCall = { method, site, feature: feature.name };
     const running: Running = { feature, outer };
     const outerCalls = this.#outerCalls.get(thread) ?? new Set();
     this.#outerCalls.set(thread, outerCalls.add(outer));
@@ -216,7 +218,8 @@ export class Features {
     thread.featureCalls.add(call);
     return result.then(
       (value) => {
-        end('ok', () => (value === undefined ? '' : `: ${valueText(value)}`));
+        const isVoid = value === undefined && !method.endsWith('.get');
+        end('ok', () => (isVoid ? '' : `: ${valueText(value)}`));
         return value;
       },
       (error: unknown) => {

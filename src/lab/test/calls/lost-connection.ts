@@ -8,12 +8,7 @@ import { type ErrorCode, RaftError } from '../../../base/errors.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { SimThread } from '../thread.js';
 import { clientSubject } from './call.js';
-
-/**
- * What actually happens to the write. `late` means that it takes effect after its call has
- * rejected.
- */
-export type Fate = 'done' | 'lost' | 'late';
+import type { Fate } from './call-traits.js';
 
 export interface ConnectionLoss {
   readonly fate: Fate;

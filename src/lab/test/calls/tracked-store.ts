@@ -22,7 +22,7 @@ import { EtcdLikeClient, removeEmbeddedMethods } from '../stores/etcd-client.js'
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
 import type { Call, Step } from './call.js';
-import { callSiteOf } from './call-site.js';
+import { type CallSite, callSiteOf } from './call-site.js';
 import { positionOf, rowOf, valuesOf } from './call-table.js';
 import { CallTracker } from './call-tracker.js';
 
@@ -120,25 +120,27 @@ class TrackedStore {
   /**
    * Wraps a method so that its calls are tracked. `callOf` describes a call. With
    * `hasOwnArguments`, the arguments in that description are only for display, and the method
-   * receives the caller's original ones.
+   * receives the caller's original ones. If balsa makes the call, as `withLock` does to release its
+   * lock, the call is attributed to `origin`.
    */
   #wrap(
     object: Methods,
     name: string,
     callOf: (args: unknown[]) => Call,
-    { hasOwnArguments = false } = {},
+    { hasOwnArguments = false, origin }: { hasOwnArguments?: boolean; origin?: CallSite } = {},
   ): void {
     replace(object, name, (original) => {
       const entry: Method = (...given) => {
         if (this.#isInside) return original(...given);
         const made = this.#bed.features.mark(callOf(given));
         const call = hasOwnArguments ? made : this.#withTtl(made);
-        const site = callSiteOf(entry);
+        const caller = callSiteOf(entry);
+        const site = caller.isDirect ? caller : (origin ?? caller);
         const tracked = this.#tracker.track(call, site, (args) => {
           const result = this.#as({ isInside: true }, () =>
             original(...(hasOwnArguments ? given : args)),
           );
-          return this.#finish(call, result as Promise<unknown>);
+          return this.#finish(call, site, result as Promise<unknown>);
         });
         // A pending `next` is how a watch waits.
         if (call.method === 'watch') return tracked;
@@ -149,12 +151,16 @@ class TrackedStore {
   }
 
   /** Wraps the release method of a lock or lease that a call returns. */
-  #finish({ method, args, feature }: Call, result: Promise<unknown>): Promise<unknown> {
+  #finish(
+    { method, args, feature }: Call,
+    origin: CallSite,
+    result: Promise<unknown>,
+  ): Promise<unknown> {
     const name = resultCalls[method];
     if (name === undefined) return result;
     return result.then((holding) => {
       const call = { method: name, args: method === 'lock' ? args.slice(0, 1) : [], feature };
-      this.#wrap(holding as Methods, name, () => call, { hasOwnArguments: true });
+      this.#wrap(holding as Methods, name, () => call, { hasOwnArguments: true, origin });
       return holding;
     });
   }

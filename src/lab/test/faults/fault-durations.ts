@@ -111,6 +111,11 @@ export class FaultDurations {
     return outlasting(Math.max(this.#timeoutMs, ...this.#ttlsUpTo(busyMsMax)));
   }
 
+  /** Whether a long fault outlasts all existing leases. */
+  get outlastsLeases(): boolean {
+    return this.#sources.leases().every(({ ttlMs }) => ttlMs <= busyMsMax);
+  }
+
   /**
    * Returns the duration of a long pause. `choice` is a random number in [0, 1). Half of the pauses
    * outlast the longest TTL, a quarter outlast a random TTL, and the rest last `longMs`.

@@ -3,10 +3,11 @@
  * call is one. So are a client's first look at the wall clock and the application's first TTL.
  *
  * Points are grouped into kinds. Two calls are of the same kind if they come from the same place in
- * the source and use similar keys. Faults are aimed at kinds, so that a line that runs once, after
+ * the source and use similar keys and options. Faults are aimed at kinds, so that a line that runs once, after
  * a thousand writes, gets as much attention as the loop before it.
  */
-import { type BegunCall, keyPrefixOf } from '../calls/call.js';
+import { type BegunCall, callText, keyPrefixOf } from '../calls/call.js';
+import { argumentOf } from '../calls/call-table.js';
 import type { CallTraits } from '../calls/call-traits.js';
 
 /** An event at which a random fault may begin. */
@@ -17,35 +18,55 @@ export interface InjectionPoint {
   readonly kind: string;
   /** 1 for the first point of its kind in the run, 2 for the second, and so on. */
   readonly rank: number;
+  /** Whether the call repeats the client's previous one, which failed. */
+  readonly isRetry: boolean;
   readonly subject: CallTraits | 'wall clock' | 'first TTL';
 }
 
-/** The number of key prefixes that are told apart for one place in the source. */
-const prefixesMax = 8;
+/** The number of forms of a call that are told apart for one place in the source. */
+const formsMax = 8;
 
 export class InjectionPoints {
   /** The number of points so far, by kind, and by client and kind. */
   readonly #counts = new Map<string, number>();
-  /** The key prefixes that each place in the source has used. */
-  readonly #prefixes = new Map<string, Set<string>>();
+  /** The forms of the calls that each place in the source has made. */
+  readonly #forms = new Map<string, Set<string>>();
+  /** The text of each client's latest call, if that failed. */
+  readonly #failures = new Map<string, string>();
 
   /** Counts an injection point of a client, and returns it. */
-  next(client: string, kind: string, subject: InjectionPoint['subject']): InjectionPoint {
+  next(
+    client: string,
+    kind: string,
+    subject: InjectionPoint['subject'],
+    call?: BegunCall,
+  ): InjectionPoint {
     const own = `${client}\n${kind}`;
-    return { id: `${own} ${this.#count(own)}`, client, kind, rank: this.#count(kind), subject };
+    const failure = call && this.#failures.get(client);
+    const isRetry = call !== undefined && failure !== undefined && failure === requestText(call);
+    if (call !== undefined) this.#failures.delete(client);
+    // Retries are numbered separately, so that removing a fault does not renumber the later calls.
+    const series = isRetry ? `${own} ${this.#counts.get(own)} retry` : own;
+    const id = `${series} ${this.#count(series)}`;
+    return { id, client, kind, rank: this.#count(kind), isRetry, subject };
+  }
+
+  addFailure(call: BegunCall): void {
+    this.#failures.set(call.client, requestText(call));
   }
 
   /**
    * Returns the kind of a call. An application may make all its calls through one function, so the
-   * start of the key counts as well as the place.
+   * start of the key and the names of the options count as well as the place.
    */
   kindOf(call: BegunCall): string {
     const place = `${call.method} ${call.site.id} ${call.outer?.site.id ?? ''}`;
-    const prefixes = this.#prefixes.get(place) ?? new Set();
-    this.#prefixes.set(place, prefixes);
-    const prefix = keyPrefixOf(call);
-    if (prefixes.size < prefixesMax) prefixes.add(prefix);
-    return prefixes.has(prefix) ? `${place} ${prefix}` : place;
+    const forms = this.#forms.get(place) ?? new Set();
+    this.#forms.set(place, forms);
+    const options = Object.keys(Object(argumentOf(call, 'options')));
+    const form = `${keyPrefixOf(call)} ${options.join()}`;
+    if (forms.size < formsMax) forms.add(form);
+    return forms.has(form) ? `${place} ${form}` : place;
   }
 
   #count(name: string): number {
@@ -53,4 +74,9 @@ export class InjectionPoints {
     this.#counts.set(name, count);
     return count;
   }
+}
+
+/** Formats a call without its steps, which a transaction does not have when it begins. */
+function requestText(call: BegunCall): string {
+  return `${call.site.id} ${callText({ ...call, steps: undefined })}`;
 }

@@ -13,15 +13,16 @@ import type { FaultSpec } from '../../faults/fault.js';
 import { drawNamedFault } from '../../faults/fault-plan.js';
 import { type FaultTarget, Nemesis } from '../../faults/nemesis.js';
 import { faultSentence } from '../../faults/sentence.js';
-import { type BegunCall, callText, clientText } from '../calls/call.js';
-import type { CallTraits } from '../calls/call-traits.js';
-import { type Fate, lossCodes } from '../calls/lost-connection.js';
+import { callText, clientText } from '../calls/call.js';
+import type { CallTraits, Fate } from '../calls/call-traits.js';
+import { lossCodes } from '../calls/lost-connection.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import { ClientFaults } from './client-faults.js';
 import type { CallFault } from './fault-hooks.js';
 import { type FaultLog, type Heal, roundedText } from './fault-log.js';
 import { LongPause } from './long-pause.js';
+import type { Attempt } from './outcomes.js';
 import type { DrawnFault } from './plan.js';
 
 const skewsMs = [600_000, 40_000, 2_000, 50].flatMap((ms) => [ms, -ms]);
@@ -43,11 +44,9 @@ const fates: Readonly<Record<Fate, string>> = {
 type CallListener = (thread: SimThread, traits: CallTraits, result: 'ok' | 'failed') => boolean;
 
 /** A fault with its victim, and the source of its details. */
-interface Hit extends DrawnFault {
-  readonly thread: SimThread;
-  readonly call: BegunCall;
-  readonly traits: CallTraits;
+interface Hit extends DrawnFault, Attempt {
   readonly prng: Prng;
+  readonly onEffect: () => void;
 }
 
 export class Injector {
@@ -89,16 +88,16 @@ export class Injector {
     );
   }
 
-  /** Injects a fault that hits a call. Returns what remains to do for the sender of the call. */
-  inject(
-    fault: DrawnFault,
-    thread: SimThread,
-    call: BegunCall,
-    traits: CallTraits,
-  ): CallFault | undefined {
+  /**
+   * Injects a fault that hits a call, and calls `onEffect` when it takes effect. Returns what
+   * remains to do for the sender of the call.
+   */
+  inject(fault: DrawnFault & Attempt, onEffect: () => void): CallFault | undefined {
+    const { thread, call, traits } = fault;
     const prng = this.#bed.world.prng.fork(fault.choice);
-    const hit = { ...fault, thread, call, traits, prng };
+    const hit = { ...fault, prng, onEffect };
     const { name, fate } = fault.variant;
+    if (name !== 'compaction') onEffect();
     const named = (): string =>
       `${callText({ ...call, args: call.args.slice(0, 1) })} from ${clientText(thread.id)}`;
     if (name === 'slow-call') {
@@ -202,6 +201,7 @@ export class Injector {
     bed.world.time.setTimer(0.9 * forMs, () => {
       // Compaction must not break a watch or a scan of the test itself.
       if (bed.test.count('readers') > 0) return;
+      hit.onEffect();
       this.#clients.compact().catch((error: unknown) => bed.fail(error));
     });
     return hit.variant.through === 'client-pause'

@@ -22,6 +22,8 @@ export interface DrawnFault {
   readonly point: string;
   /** The delay of a fault that begins `between` two calls. */
   readonly delayMs: number;
+  /** Whether the call wrote in the survey. That matters for a transaction, which may only read. */
+  readonly expectsWrite: boolean;
   /** The length of the surveyed run, which a long pause outlasts. */
   readonly spanMs: number;
   /** Seeds the fault's remaining details, such as its length. 0 selects the most telling ones. */
@@ -48,7 +50,16 @@ const spreadFactor = 0.88;
 const telling = 0.5;
 /** The number of calls of each kind that count as the start of a loop. */
 const earlyRanks = 3;
-/** The probability of a fault at a call that the survey never saw, after an earlier fault. */
+/** The probability that a combination starts at a random round of a loop. */
+const midLoopRate = 0.7;
+/** The probability that such a combination repeats its fault in every round, as a _sweep_. */
+const sweepRate = 0.6;
+/** The number of rounds that a sweep hits. In a longer loop, they are chosen at random. */
+const sweptRounds = 40;
+/**
+ * The probability of a fault at a call that the survey never saw, after an earlier fault. Before
+ * any fault it is half as high: such a call belongs to a random workload or to a lost race.
+ */
 const recoveryRate = 0.7;
 
 // Each combination picks one value from each of these lists.
@@ -111,6 +122,7 @@ export class FaultPlan {
         variant,
         point: id,
         delayMs: gapMsOf(example) / 2,
+        expectsWrite: writesAt(example),
         spanMs: this.#survey.spanMs,
         choice: 0,
       };
@@ -161,8 +173,12 @@ export class FaultPlan {
    */
   #combination(prng: Prng): FaultSource {
     const first = pickWeighted(prng, this.#singles, ({ priority }) => priority ** 2);
-    const isInLoop = first !== undefined && first.example.rank > earlyRanks;
-    const firstRank = isInLoop ? prng.int(1, first.example.rank) : first?.example.rank;
+    // The single faults hit the ends of a loop. Its bug may lie at any one round in between.
+    const rounds = first === undefined ? 0 : this.#countOf(first.example.kind);
+    const isInLoop = rounds > earlyRanks && prng.chance(midLoopRate);
+    const firstRank = isInLoop ? prng.int(1, rounds) : first?.example.rank;
+    const isSweep = isInLoop && isSweeping(first?.variant) && prng.chance(sweepRate);
+    let sweepsLeft = isSweep ? sweptRounds : 0;
     const recurrenceRate = prng.pick(recurrenceRates);
     const retryRate = prng.pick(retryRates);
     // A long run has room for more faults.
@@ -175,10 +191,21 @@ export class FaultPlan {
 
     const variantAt = (point: InjectionPoint): Variant | undefined => {
       const { kind, rank, client } = point;
-      if (kind === first?.example.kind && rank === firstRank) return first.variant;
       const weightOf = (variant: Variant): number => this.#weightOf(variant, point);
+      if (kind === first?.example.kind && rank === firstRank) return first.variant;
+      const isRound = kind === first?.example.kind && !point.isRetry;
+      if (
+        isRound &&
+        sweepsLeft > 0 &&
+        weightOf(first.variant) > 0 &&
+        prng.next() < sweptRounds / rounds
+      ) {
+        sweepsLeft -= 1;
+        return first.variant;
+      }
       const count = this.#countOf(kind);
-      const isRecovery = faults > 0 && count === 0 && rank <= 2 && prng.chance(recoveryRate);
+      const isRecovery =
+        count === 0 && rank <= 2 && prng.chance(faults > 0 ? recoveryRate : recoveryRate / 2);
       // Recovery code is as likely to fail under one telling fault as under another.
       if (isRecovery || (hit.has(client) && prng.chance(retryRate)))
         return pickWeighted(prng, this.#variants, (one) => Math.min(weightOf(one), telling) ** 2);
@@ -202,9 +229,15 @@ export class FaultPlan {
       hit.add(point.client);
       faults += 1;
       const delayMs = gapMsOf(example) * prng.next();
-      return { variant, point: point.id, delayMs, spanMs, choice: prng.uint32() };
+      const expectsWrite = writesAt(example);
+      return { variant, point: point.id, delayMs, expectsWrite, spanMs, choice: prng.uint32() };
     };
   }
+}
+
+/** Whether the fault affects just one write, so that a loop can meet it in every round. */
+function isSweeping(variant: Variant | undefined): boolean {
+  return variant?.fate !== undefined || variant?.at === 'write';
 }
 
 /** Sorts faults by priority, and moves those back that resemble earlier ones in some respect. */
@@ -225,6 +258,10 @@ function withHindsight(point: InjectionPoint, { subject }: InjectionPoint): Inje
   const { groups, isOverlapped, acquires, acquiresLease, gapMs } = subject;
   const later = { groups, isOverlapped, acquires, acquiresLease, gapMs };
   return { ...point, subject: { ...point.subject, ...later } };
+}
+
+function writesAt({ subject }: InjectionPoint): boolean {
+  return typeof subject !== 'string' && subject.writes;
 }
 
 function gapMsOf({ subject }: InjectionPoint): number {

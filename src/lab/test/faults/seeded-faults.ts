@@ -9,7 +9,7 @@
  * fault begins while `features.isSparing`, that is, while a library such as the queue protects work
  * that one more fault would fail permanently.
  */
-import type { BegunCall } from '../calls/call.js';
+import { type BegunCall, isWrite } from '../calls/call.js';
 import { type CallTraits, keyGroupsOf } from '../calls/call-traits.js';
 import type { Coverage } from '../coverage.js';
 import type { TestBed } from '../test-bed.js';
@@ -18,6 +18,7 @@ import type { CallFault, FaultHooks } from './fault-hooks.js';
 import { FaultLog } from './fault-log.js';
 import { type InjectionPoint, InjectionPoints } from './injection-points.js';
 import { Injector } from './injector.js';
+import { isOnTarget, wasUnaffected } from './outcomes.js';
 import type { DrawnFault, FaultSource } from './plan.js';
 import type { Survey } from './survey.js';
 
@@ -37,6 +38,8 @@ export class SeededFaults implements FaultHooks {
   readonly #setup: FaultSetup;
   readonly #injector: Injector;
   readonly #points = new InjectionPoints();
+  /** For each pending call whose outcome has been counted: the check of that count. */
+  readonly #recounts = new WeakMap<CallTraits, () => void>();
   /** The number of simulation steps during which a random fault was active. */
   #steps = 0;
 
@@ -65,7 +68,7 @@ export class SeededFaults implements FaultHooks {
     else if (previous !== undefined) previous.traits.isOverlapped = true;
     const kind = this.#points.kindOf(call);
     thread.lastCall = { kind, traits };
-    const point = this.#points.next(thread.id, kind, traits);
+    const point = this.#points.next(thread.id, kind, traits, call);
     const countOutcome = this.#setup.coverage?.countCall(point, call);
     this.#bed.features.countInjectionPoint();
     const fault = this.#draw(point);
@@ -73,14 +76,28 @@ export class SeededFaults implements FaultHooks {
     return this.#schedule(fault, thread, call, () => {
       if (this.#bed.isOver || thread.hasCrashed || this.#bed.features.isSparing) return undefined;
       this.begun.push(fault);
-      countOutcome?.(fault.variant);
-      return this.#injector.inject(fault, thread, call, traits);
+      const attempt = { ...fault, thread, call, traits };
+      const isCounted = isOnTarget(attempt, this.#bed);
+      return this.#injector.inject(attempt, () => {
+        if (!isCounted) return;
+        countOutcome?.(fault.variant, 1);
+        this.#recounts.set(traits, () => {
+          if (wasUnaffected(attempt)) countOutcome?.(fault.variant, -1);
+        });
+      });
     });
   }
 
   callEnds(thread: SimThread, call: BegunCall, traits: CallTraits, result: 'ok' | 'failed'): void {
     if (thread.lastCall?.traits === traits) thread.lastCall.endedAtMs = thread.nowMs();
-    if (call.method === 'transaction') traits.groups = keyGroupsOf(call);
+    traits.hasFailed = result === 'failed';
+    if (traits.hasFailed) this.#points.addFailure(call);
+    if (call.method === 'transaction') {
+      traits.groups = keyGroupsOf(call);
+      if (!traits.hasFailed && !call.steps?.some(isWrite))
+        [traits.writes, traits.fates] = [false, []];
+    }
+    this.#recounts.get(traits)?.();
     this.#setup.survey?.addAccess(thread.id, traits, thread.nowMs());
     this.#injector.callEnds(thread, traits, result);
   }
@@ -106,7 +123,7 @@ export class SeededFaults implements FaultHooks {
 
   /** Calls `begin` at the moment of the call at which its fault is due. */
   #schedule(
-    { variant, delayMs, choice }: DrawnFault,
+    { variant, delayMs, choice, expectsWrite }: DrawnFault,
     thread: SimThread,
     call: BegunCall,
     begin: () => CallFault | undefined,
@@ -115,8 +132,11 @@ export class SeededFaults implements FaultHooks {
     switch (variant.at) {
       case 'before': {
         // A transaction is vulnerable when its callback has run, and the commit is still to come.
+        // One that only reads has no commit, so it is stopped before its reads.
         const stopsClient = ['client-pause', 'client-crash', 'lease-end'].includes(variant.name);
-        return call.method === 'transaction' && stopsClient ? { beforeCommit: begin } : begin();
+        return call.method === 'transaction' && expectsWrite && stopsClient
+          ? { beforeCommit: begin }
+          : begin();
       }
       case 'write':
         thread.beforeWrite.push(begin);

@@ -9,8 +9,7 @@
  * means that the variant does not apply. Weights decide only the order in which faults are tried.
  */
 import type { FaultSpec } from '../../faults/fault.js';
-import type { CallTraits } from '../calls/call-traits.js';
-import type { Fate } from '../calls/lost-connection.js';
+import type { CallTraits, Fate } from '../calls/call-traits.js';
 import type { InjectionPoint } from './injection-points.js';
 import type { FaultName } from './names.js';
 
@@ -102,6 +101,12 @@ function ofCall(row: Row, weight: Weight): Variant {
   };
 }
 
+function ofConnection(fate: Fate, outcome: CallOutcome, weight: Weight): Variant {
+  return ofClient({ name: 'connection-loss', at: 'before', fate, outcome }, (call) =>
+    call.fates.includes(fate) ? 1.05 * weight(call) : 0,
+  );
+}
+
 function ofFirstUse(of: string, row: Omit<Row, 'at'>, weight: number): Variant {
   return { ...row, at: 'before', weight: (subject) => (subject === of ? weight : 0) };
 }
@@ -116,10 +121,6 @@ const lostReply: Weight = (call) =>
 const lostRequest: Weight = (call) =>
   ifVisible(call, call.writes || call.origin === 'first' ? 0.65 : 0.4);
 const lateWrite: Weight = (call) => (call.writes ? ifVisible(call, 0.35) : 0);
-const ifBreaks =
-  (weight: Weight): Weight =>
-  (call) =>
-    call.mayBreak ? 1.05 * weight(call) : 0;
 
 /**
  * A pause exposes what a client assumes between two calls: that nobody else has changed the keys,
@@ -152,7 +153,6 @@ const leaderChange: Weight = ({ writes }) => (writes ? 1.1 * low : low);
 
 const crash = { name: 'client-crash' } as const;
 const pause = { name: 'client-pause', outcome: 'late' } as const;
-const loss = { name: 'connection-loss', at: 'before' } as const;
 const compaction = { name: 'compaction', outcome: 'compacted', at: 'before' } as const;
 const ofLeader = { outcome: 'leader-change', at: 'during', lasts: 'random' } as const;
 const isolatedLeader = {
@@ -230,16 +230,13 @@ export const variants: readonly Variant[] = [
   ofCall({ ...ofLeader, name: 'pause', spec: { kind: 'pause', nodes: 'leader' } }, () => rare),
   ofCall({ ...ofLeader, name: 'partition', spec: isolatedLeader }, () => rare),
   ofCall({ ...ofLeader, name: 'transfer' }, () => rare),
-  ofClient({ ...outage, outcome: 'request-lost' }, (call) => 0.25 * lostRequest(call)),
+  ofClient({ ...outage, outcome: 'cluster-fault' }, (call) => 0.25 * lostRequest(call)),
   ofCall({ ...ofCluster, name: 'partition', spec: isolatedFollower, lasts: 'long' }, lag),
   ...clusterNames.map((name) => ofCall({ ...ofCluster, name }, () => rare)),
 
-  ofClient({ ...loss, outcome: 'reply-lost', fate: 'done' }, ifBreaks(lostReply)),
-  ofClient({ ...loss, outcome: 'request-lost', fate: 'lost' }, ifBreaks(lostRequest)),
-  ofClient(
-    { ...loss, outcome: 'late', fate: 'late' },
-    ifBreaks(() => 0.6),
-  ),
+  ofConnection('done', 'reply-lost', lostReply),
+  ofConnection('lost', 'request-lost', lostRequest),
+  ofConnection('late', 'late', () => 0.6),
   ofClient({ name: 'slow-call', outcome: 'late', at: 'before' }, ({ delayMsMax, isOverlapped }) => {
     if (delayMsMax === 0) return 0;
     return isOverlapped ? 0.5 : rare;

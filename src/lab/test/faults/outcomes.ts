@@ -1,0 +1,45 @@
+/**
+ * Decides whether a random fault of `simulate` gave its call the outcome that it was aimed at. The
+ * coverage report counts only those that did. A fault can miss, for example because the call ended
+ * before the fault began, or was answered from a buffer without any request.
+ */
+import type { BegunCall } from '../calls/call.js';
+import type { CallTraits } from '../calls/call-traits.js';
+import type { TestBed } from '../test-bed.js';
+import type { SimThread } from '../thread.js';
+import type { Variant } from './variants.js';
+
+/** A fault, and the call at which it is aimed. */
+export interface Attempt {
+  readonly variant: Variant;
+  readonly thread: SimThread;
+  readonly call: BegunCall;
+  readonly traits: CallTraits;
+}
+
+/** Whether a fault that is about to begin finds the situation that its outcome needs. */
+export function isOnTarget({ variant, thread, call, traits }: Attempt, bed: TestBed): boolean {
+  const { name, at, outcome } = variant;
+  if (at === 'during' && !thread.calls.has(call)) return false;
+  switch (outcome) {
+    case 'leader-change': {
+      const needsFollower = name === 'transfer' || name === 'partition';
+      return bed.leader !== undefined && (!needsFollower || bed.world.nodes.length > 1);
+    }
+    case 'crash-after':
+      return !traits.hasFailed && (at === 'after' || thread.lastCall?.traits === traits);
+    case 'lease-lost':
+      return thread.holdings > 0 && (name === 'lease-end' || bed.limits.outlastsLeases);
+    default:
+      return true;
+  }
+}
+
+/** Whether a call that has just ended was unaffected by a fault that began during it. */
+export function wasUnaffected({ variant, thread, call, traits }: Attempt): boolean {
+  if (variant.fate !== undefined) return !traits.hasFailed;
+  // A slow call is always held back, even if the application aborts it at once.
+  if (variant.name === 'slow-call') return false;
+  const isOfMessage = variant.outcome === 'request-lost' || variant.outcome === 'late';
+  return isOfMessage && thread.nowMs() === call.begunAt;
+}
