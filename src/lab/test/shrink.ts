@@ -3,7 +3,7 @@
  * faults until every remaining fault is needed, and then does the same with the preemptions that
  * switch between clients (`order.ts`). The error message then shows only what matters.
  */
-import { listedFaults } from './faults/plan.js';
+import { listedFaults } from './faults/drawn-fault.js';
 import { listedPace, type Pace, paceOf } from './order.js';
 import type { SeedPlan, SeedResult } from './seed.js';
 

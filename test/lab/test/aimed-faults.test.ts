@@ -139,6 +139,14 @@ test('a run in which no fault reaches a call fails, unless faults are turned off
   t.like(await simulate({ seeds: 2, faults: 'none' }, read), { seeds: 2 });
 });
 
+test('one seed reaches a call, even if a skewed clock is the most promising fault', async (t) => {
+  const { coverage } = await simulate({ seeds: 1, retry: true }, (sim) =>
+    sim.run('a', (store) => store.set('seen', Date.now())),
+  );
+
+  t.deepEqual(coverage.unreached, []);
+});
+
 test('a failure without faults is reported even if the chosen seed passes', async (t) => {
   const error = await failureOf({ seed: 2 }, async (sim) => {
     await greet(sim);

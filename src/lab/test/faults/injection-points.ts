@@ -3,8 +3,8 @@
  * call is one. So are a client's first look at the wall clock and the application's first TTL.
  *
  * Points are grouped into kinds. Two calls are of the same kind if they come from the same place in
- * the source and use similar keys and options. Faults are aimed at kinds, so that a line that runs once, after
- * a thousand writes, gets as much attention as the loop before it.
+ * the source and use similar keys and options. Faults are aimed at kinds, so that a line that runs
+ * once, after a thousand writes, gets as much attention as the loop before it.
  */
 import { type BegunCall, callText, keyPrefixOf } from '../calls/call.js';
 import { argumentOf } from '../calls/call-table.js';

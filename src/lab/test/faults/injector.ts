@@ -19,11 +19,11 @@ import { lossCodes } from '../calls/lost-connection.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import { ClientFaults } from './client-faults.js';
+import type { DrawnFault } from './drawn-fault.js';
 import type { CallFault } from './fault-hooks.js';
 import { type FaultLog, type Heal, roundedText } from './fault-log.js';
 import { LongPause } from './long-pause.js';
 import type { Attempt } from './outcomes.js';
-import type { DrawnFault } from './plan.js';
 
 const skewsMs = [600_000, 40_000, 2_000, 50].flatMap((ms) => [ms, -ms]);
 /** The possible durations of a fault that lasts for a `random` time, unless it is a long one. */

@@ -14,12 +14,12 @@ import { type CallTraits, keyGroupsOf } from '../calls/call-traits.js';
 import type { Coverage } from '../coverage.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
+import type { DrawnFault, FaultSource } from './drawn-fault.js';
 import type { CallFault, FaultHooks } from './fault-hooks.js';
 import { FaultLog } from './fault-log.js';
 import { type InjectionPoint, InjectionPoints } from './injection-points.js';
 import { Injector } from './injector.js';
 import { isOnTarget, wasUnaffected } from './outcomes.js';
-import type { DrawnFault, FaultSource } from './plan.js';
 import type { Survey } from './survey.js';
 
 /** Where a run's faults come from, and who else wants to know about its calls. */

@@ -15,6 +15,8 @@ export interface SurveyedKind {
 export class Survey {
   /** The kinds, in the order in which they first occurred. */
   readonly kinds: Map<string, SurveyedKind> = new Map();
+  /** The number of injection points. */
+  size = 0;
   /** The names of the clients that made calls. */
   readonly clients: Set<string> = new Set();
   /** Whether any call accepted a value that is out of date. */
@@ -36,6 +38,12 @@ export class Survey {
     const last = kind.examples.at(-1);
     if (last !== undefined && !isKept(last.rank)) kind.examples.pop();
     kind.examples.push(point);
+    this.size += 1;
+  }
+
+  /** Returns the number of injection points of a kind. */
+  countOf(kind: string): number {
+    return this.kinds.get(kind)?.examples.at(-1)?.rank ?? 0;
   }
 
   /** Records the keys of a call that has ended. */

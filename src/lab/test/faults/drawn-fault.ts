@@ -1,0 +1,48 @@
+/** The random faults that `simulate` has chosen for a run, and the sources that supply them. */
+import type { Prng } from '../../../base/prng.js';
+import type { InjectionPoint } from './injection-points.js';
+import type { Survey } from './survey.js';
+import type { Variant } from './variants.js';
+
+/** A chosen fault. It is plain data, so that a seed can be rerun with a subset of its faults. */
+export interface DrawnFault {
+  readonly variant: Variant;
+  /** The `id` of the injection point that triggers the fault. */
+  readonly point: string;
+  /** The delay of a fault that begins `between` two calls. */
+  readonly delayMs: number;
+  /** Whether the call wrote in the survey. That matters for a transaction, which may only read. */
+  readonly expectsWrite: boolean;
+  /** The length of the surveyed run, which a long pause outlasts. */
+  readonly spanMs: number;
+  /** Seeds the fault's remaining details, such as its length. 0 selects the most telling ones. */
+  readonly choice: number;
+}
+
+/** Returns the fault that an injection point triggers, if any. */
+export type FaultSource = (point: InjectionPoint) => DrawnFault | undefined;
+
+/** Returns a source that replays exactly these faults, for shrinking. */
+export function listedFaults(faults: readonly DrawnFault[]): FaultSource {
+  const byPoint = new Map(faults.map((fault) => [fault.point, fault]));
+  return ({ id }) => byPoint.get(id);
+}
+
+/** A variant for an injection point, with a similar point that the survey saw to its end. */
+interface Choice {
+  readonly variant: Variant;
+  readonly point: InjectionPoint;
+  readonly example: InjectionPoint;
+}
+
+/** Completes a fault. Without `prng`, it gets the most telling details. */
+export function drawnFault(
+  { variant, point, example }: Choice,
+  { spanMs }: Survey,
+  prng?: Prng,
+): DrawnFault {
+  const call = typeof example.subject === 'string' ? undefined : example.subject;
+  const delayMs = (call?.gapMs ?? 0) * (prng?.next() ?? 0.5);
+  const choice = prng?.uint32() ?? 0;
+  return { variant, point: point.id, delayMs, expectsWrite: call?.writes ?? false, spanMs, choice };
+}
