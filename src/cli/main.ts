@@ -5,20 +5,20 @@
  */
 import { checkInChild, exitWithParent, isCheckChild } from './check-process.js';
 import { exitCode } from './command.js';
+import { runCommandLine } from './command-line.js';
 import { Interruption } from './terminal/interruption.js';
 import { createTerminal } from './terminal/terminal.js';
 
 const args = process.argv.slice(2);
 // For `balsa check`, exit code 1 means that a history is illegal, so no failure may end with it.
 const isCheck = args[0] === 'check';
-// A process that only waits for its child has no use for the commands, which are slow to load.
-const commands = isCheck && !isCheckChild ? undefined : await import('./command-line.js');
 using interruption = new Interruption(isCheck ? exitCode.badInput : exitCode.failed);
 const terminal = createTerminal(interruption.signal);
 if (isCheckChild) exitWithParent();
-process.exitCode = commands
-  ? await commands.runCommandLine(args, { terminal, interruption })
-  : await checkInChild(terminal, interruption);
+process.exitCode =
+  isCheck && !isCheckChild
+    ? await checkInChild(terminal, interruption)
+    : await runCommandLine(args, { terminal, interruption });
 // A user's benchmark workload may leave a timer or socket open, so flush the output and then exit
 // explicitly.
 if (args[0] === 'bench' && args.some((word) => word.startsWith('--workload'))) {
