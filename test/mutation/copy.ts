@@ -42,7 +42,9 @@ export async function copyWith(mutant: Mutant): Promise<{ root: URL } & AsyncDis
   const root = new URL(`${mutant.id}/`, copies);
   await rm(root, { recursive: true, force: true });
   await mkdir(root, { recursive: true });
-  const isUsed = (name: string) => !unused.includes(name) && (name !== 'etcd' || mutant.etcd);
+  // The seeds of the queue and the cache run in `simulate`, which applies etcd's limits.
+  const needsEtcd = mutant.etcd || mutant.queue || mutant.cache;
+  const isUsed = (name: string) => !unused.includes(name) && (name !== 'etcd' || needsEtcd);
   for (const capacity of (await readdir(sources)).filter(isUsed)) {
     await cp(new URL(capacity, sources), new URL(capacity, root), {
       recursive: true,
