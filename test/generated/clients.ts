@@ -56,7 +56,10 @@ export function clientsOn(stage: Stage, { onEvent, onCrash }: Listeners): Client
       name === observer
         ? performOn(name, call, stage.store)
         : new Promise((resolve) => {
-            stage.run(name, (store) => performOn(name, call, store)).then(resolve, () => {});
+            const running = stage.run(name, (store) => performOn(name, call, store));
+            // A call may still be waiting when the program ends. Tell `simulate` that this is intended.
+            running.catch(() => {});
+            running.then(resolve, () => {});
           }),
   };
 }
