@@ -48,9 +48,8 @@ export class Coverage {
   /** Counts a call, and returns the function that counts its outcome. */
   countCall({ kind, subject }: InjectionPoint, call: BegunCall): CountOutcome {
     const isTest = Object(subject).isTest;
-    const id = isTest ? `test ${kind}` : kind;
-    const row = this.#byKind.get(id) ?? this.#rowOf(call, isTest);
-    this.#byKind.set(id, row);
+    const row = this.#byKind.get(kind) ?? this.#rowOf(call, isTest);
+    this.#byKind.set(kind, row);
     // One call of a queue or a cache may take several requests.
     if (Object(subject).origin !== 'later') row.count += 1;
     return ({ outcome }, by) => {

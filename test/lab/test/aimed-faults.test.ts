@@ -147,6 +147,18 @@ test('one seed reaches a call, even if a skewed clock is the most promising faul
   t.deepEqual(coverage.unreached, []);
 });
 
+test('the test gets no client fault at a line that it shares with a client', async (t) => {
+  const save = (store) => store.set('k', 1);
+
+  const { faults } = await simulate({ seeds: 12, faults: ['client-crash'] }, async (sim) => {
+    const saving = sleep(Math.random() * 10).then(() => sim.run('a', save).catch(ignore));
+    await sleep(Math.random() * 10);
+    await Promise.all([save(sim.cluster), saving]);
+  });
+
+  t.true(faults['client-crash'] > 0);
+});
+
 test('a failure without faults is reported even if the chosen seed passes', async (t) => {
   const error = await failureOf({ seed: 2 }, async (sim) => {
     await greet(sim);

@@ -66,7 +66,8 @@ export class SeededFaults implements FaultHooks {
     if (previous?.endedAtMs !== undefined)
       previous.traits.gapMs = call.begunAt - previous.endedAtMs;
     else if (previous !== undefined) previous.traits.isOverlapped = true;
-    const kind = this.#points.kindOf(call);
+    // The test may share a line with the clients, and must not get the faults that aim at them.
+    const kind = `${traits.isTest ? 'test ' : ''}${this.#points.kindOf(call)}`;
     thread.lastCall = { kind, traits };
     const point = this.#points.next(thread.id, kind, traits, call);
     const countOutcome = this.#setup.coverage?.countCall(point, call);
