@@ -74,7 +74,7 @@ const lies = {
 for (const [feature, own] of Object.entries(lies)) {
   test.serial(`the model of a ${feature} rejects each kind of wrong result`, async (t) => {
     const left = new Map(Object.entries(own));
-    for (let seed = 1; left.size > 0 && seed < 40; seed += 2) {
+    for (let seed = 1; left.size > 0 && seed < 200; seed += 2) {
       let program: ReturnType<(typeof programs)[string]>;
       const keep = (run) => {
         program = programs[feature](run);
