@@ -4,15 +4,7 @@
  */
 import { methodTable } from '../api/method-table.js';
 
-const names = [
-  ...Object.keys(methodTable),
-  'readIndex',
-  'machine',
-  'submit',
-  'query',
-  'stop',
-  'toString',
-];
+const names = [...Object.keys(methodTable), 'readIndex', 'machine', 'submit', 'query', 'toString'];
 
 /** Binds the inherited public methods in place. Own properties are left as they are. */
 export function bindMethods(client: object): void {

@@ -64,12 +64,6 @@ export interface Client<V = Value> extends Store<V> {
    * with `RAFT_MACHINE_FAILED` if the state machine throws.
    */
   query(question: Value, options?: ReadOptions): Promise<Value>;
-  /**
-   * Closes the client without waiting for it to finish closing.
-   *
-   * @deprecated Use `close`.
-   */
-  stop(): void;
   /** Returns the one-line summary that `console.log(client)` prints. */
   toString(): string;
   /** Closes the client, for `await using`. */

@@ -50,8 +50,6 @@ export interface DashboardOptions {
    * connects later can then replay the last five minutes. Default: false.
    */
   readonly isAlwaysRecording?: boolean;
-  /** @deprecated Use `isAlwaysRecording`, which means the same. */
-  readonly isAlwaysFilming?: boolean;
 }
 
 export const portOption: Option<number> = integer({ min: 0, max: 65_535, default: 0 });
@@ -61,7 +59,6 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
   access: accessOption,
   hasClients: flag(false),
   isAlwaysRecording: flag(false),
-  isAlwaysFilming: flag(false),
 };
 
 /** A running dashboard server. It closes automatically when its cluster closes. */
@@ -96,9 +93,7 @@ export async function dashboard(
   cluster: Cluster,
   options: DashboardOptions = {},
 ): Promise<Dashboard> {
-  const checked = checkOptions(dashboardOptions, options);
-  const { port, access, hasClients } = checked;
-  const isAlwaysRecording = checked.isAlwaysRecording || checked.isAlwaysFilming;
+  const { port, access, hasClients, isAlwaysRecording } = checkOptions(dashboardOptions, options);
   if (typeof cluster?.onMessage !== 'function') {
     throw invalidValue('cluster', cluster, 'a Cluster from createCluster()');
   }
@@ -114,7 +109,7 @@ export async function dashboard(
   return await servePage(cluster, { port, access, hasClients, isAlwaysRecording });
 }
 
-export interface PageOptions extends Required<Omit<DashboardOptions, 'isAlwaysFilming'>> {
+export interface PageOptions extends Required<DashboardOptions> {
   readonly handover?: ControlOptions['handover'];
   readonly isDemonstration?: ControlOptions['isDemonstration'];
   /** Whether the page opens on the data view instead of the node view. Default: false. */

@@ -85,7 +85,7 @@ export class PageServer implements AsyncDisposable {
       this.#end(response, rejection, 'text/plain');
     } else if (path === '/') {
       this.#end(response, { status: 200, text: this.#parts.html }, 'text/html');
-    } else if (path === '/events' || path === '/film') {
+    } else if (path === '/events') {
       this.#stream(response);
     } else {
       await this.#post(request, response, this.#parts[path === '/store' ? 'answer' : 'carryOut']);
@@ -129,8 +129,6 @@ export class PageServer implements AsyncDisposable {
 const methods = new Map([
   ['/', 'GET'],
   ['/events', 'GET'],
-  // The name of /events in earlier releases.
-  ['/film', 'GET'],
   ['/order', 'POST'],
   ['/store', 'POST'],
 ]);

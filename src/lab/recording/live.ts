@@ -4,7 +4,6 @@
  *     GET  /?token=T        the page; its element `data` holds a `PageData`
  *     GET  /events?token=T  server-sent events; each message is a JSON array of recorded events,
  *                           and the first has all events that the server has retained
- *     GET  /film?token=T    a deprecated alias of /events
  *     POST /order?token=T   an `Order` as JSON; the response is an `OrderResult`
  *     POST /store?token=T   `part` plus a query from `store-view.ts`; the response is a `Reply`
  *

@@ -175,7 +175,7 @@ soak('an order that cannot be carried out says why', async (t) => {
 
 soak('who comes gets the whole recording, then what is new, and a verdict', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
-  await using page = await dashboard(cluster, { isAlwaysFilming: true });
+  await using page = await dashboard(cluster, { isAlwaysRecording: true });
   await cluster.set('</script><b>', '\n\ndata: []\n\n');
 
   const viewer = await watch(page.url);

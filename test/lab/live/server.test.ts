@@ -116,7 +116,7 @@ test('a reader that is too slow is disconnected, and its recording stops @slow',
   const { url } = await serve(t, { show });
   const long = 'x'.repeat(2 ** 20);
 
-  const response = await begin(pathOf(url, '/film'));
+  const response = await begin(pathOf(url, '/events'));
   response.on('error', () => {});
   t.is(ends, 0);
   for (let sent = 0; sent < 100; sent += 1) {
