@@ -65,7 +65,7 @@ withBrowser(
     await page.locator('#events').getByText("'receipt' (duplicate, nothing changed)").waitFor();
     t.regex(await page.locator('#lanes').textContent(), /lock: \[ { name: 'cron', token: \d+ } \]/);
     for (const id of ['#lanes', '#events', '#moment']) {
-      t.regex(await page.locator(id).textContent(), /40:00:00\.\d/, id);
+      t.regex(await page.locator(id).textContent(), /1 d 16 h 0\.\d+ s/, id);
     }
     t.is(await page.evaluate('document.documentElement.scrollWidth'), 390);
   },

@@ -3,7 +3,7 @@
  * elections and faults, as sentences in chronological order. It scrolls to keep the current event
  * in view, unless the user has scrolled away. Clicking an event seeks playback to its time.
  */
-import { timeText } from '../../src/lab/recording/lanes.js';
+import { momentText } from '../../src/lab/recording/times.js';
 import { element, make, makeButton } from './elements.js';
 import type { NotableEvent, RecordingSummary } from './recording-summary.js';
 
@@ -72,9 +72,4 @@ export class EventList {
     line.append(button);
     return line;
   }
-}
-
-/** Formats a time in a recording, such as `12.3 s` or `0:02:05.0`. */
-export function momentText(at: number): string {
-  return timeText(at, { decimals: 1 });
 }

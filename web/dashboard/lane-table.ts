@@ -3,8 +3,10 @@
  * (column) that shows its calls and faults in time order, and clicking a row's time seeks the
  * cluster view to that moment. `lanesOf` computes the rows from the recording.
  */
-import { type LaneRow, type Lanes, lanesOf, lengthText } from '../../src/lab/recording/lanes.js';
+
+import { type LaneRow, type Lanes, lanesOf } from '../../src/lab/recording/lanes.js';
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
+import { momentText } from '../../src/lab/recording/times.js';
 import { element, make, makeButton, setText } from './elements.js';
 
 /**
@@ -57,7 +59,8 @@ export class LaneTable {
   #rowOf(row: LaneRow, names: readonly string[]): HTMLElement {
     const time = make('th');
     time.scope = 'row';
-    const button = makeButton(lengthText(row.at), () => {
+    // Simulated calls are often less than a millisecond apart.
+    const button = makeButton(momentText(row.at, { decimals: 4 }), () => {
       this.#seek(row.at);
       element('cluster').scrollIntoView();
     });

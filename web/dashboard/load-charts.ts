@@ -4,8 +4,8 @@
  */
 import uPlot from 'uplot';
 import type { Scene } from '../../src/lab/recording/scene.js';
+import { durationText, exactDurationText } from '../../src/lab/recording/times.js';
 import { element, setText } from './elements.js';
-import { momentText } from './event-list.js';
 import type { RecordingSummary } from './recording-summary.js';
 
 /** How often the time axis of a live cluster is extended, even without new load samples. */
@@ -47,8 +47,8 @@ export class LoadCharts {
     const { callsPerSecond = 0, p50Ms = null, p99Ms = null } = scene.load ?? {};
     setText(element('calls'), Math.round(callsPerSecond).toLocaleString('en'));
     setText(element('latency-name'), scene.load?.isOfLeader ? 'Write latency' : 'Latency');
-    setText(element('median'), msText(p50Ms));
-    setText(element('slowest'), msText(p99Ms));
+    setText(element('median'), p50Ms === null ? '–' : durationText(p50Ms));
+    setText(element('slowest'), p99Ms === null ? '–' : durationText(p99Ms));
     // Quantize the time to about half a pixel, because a smaller move would not be visible.
     const step = (span.to - span.from) / 500;
     const drawn = [
@@ -105,7 +105,7 @@ export class LoadCharts {
       cursor: { show: false },
       scales: { x: { time: false }, y: { range: (_chart, _least, most) => [0, most * 1.1 || 1] } },
       axes: [
-        { ...axis, size: 18, gap: 3, values: (_chart, splits) => splits.map(axisText) },
+        { ...axis, size: 18, gap: 3, space: 70, values: (_chart, splits) => splits.map(axisText) },
         { ...axis, size: 48, space: 20 },
       ],
       series: [{}, ...series],
@@ -120,9 +120,9 @@ export class LoadCharts {
   }
 }
 
-/** Formats an axis label in seconds, or from two minutes on in the timeline's `h:mm:ss` format. */
+/** Formats a label of the time axis, without the decimals that a round number does not need. */
 function axisText(seconds: number): string {
-  return seconds < 120 ? `${seconds} s` : momentText(1_000 * seconds).replace(/\.0$/, '');
+  return seconds === 0 ? '0 s' : exactDurationText(Math.round(1_000 * seconds));
 }
 
 function sizeIn(view: HTMLElement | null): { width: number; height: number } {
@@ -140,10 +140,4 @@ function colourOf(value: string): string {
   const { color } = getComputedStyle(probe);
   probe.remove();
   return color;
-}
-
-export function msText(ms: number | null): string {
-  if (ms === null) return '–';
-  const rounded = Number(ms.toPrecision(2));
-  return rounded < 1_000 ? `${rounded} ms` : `${rounded / 1_000} s`;
 }

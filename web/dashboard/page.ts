@@ -24,10 +24,11 @@ import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.
 import { jointExplained, learnerExplained } from '../../src/lab/recording/members.js';
 import type { MembersEvent, RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
+import { momentText } from '../../src/lab/recording/times.js';
 import { ServerConnection } from './connection.js';
 import { ControlPanel } from './controls.js';
 import { element, make, setText } from './elements.js';
-import { EventList, momentText } from './event-list.js';
+import { EventList } from './event-list.js';
 import { LaneTable } from './lane-table.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';

@@ -3,6 +3,7 @@
  * button that returns to normal speed. While the page follows a live cluster, it slows down the
  * cluster itself by delaying every message. Otherwise it sets the playback speed of the recording.
  */
+import { exactDurationText } from '../../src/lab/recording/times.js';
 import { element, setText } from './elements.js';
 
 /** The steps for a live cluster: the delay per message in milliseconds. 0 is normal speed. */
@@ -81,7 +82,7 @@ export class SpeedSlider {
 
 function hopText(hopMs: number): string {
   if (hopMs === 0) return 'Normal speed';
-  return `Slow motion: ${hopMs < 1_000 ? `${hopMs} ms` : `${hopMs / 1_000} s`} per message`;
+  return `Slow motion: ${exactDurationText(hopMs)} per message`;
 }
 
 function slownessText(times: number): string {

@@ -6,11 +6,13 @@
  * cluster's current state. From the two, this file predicts whether the application will lose its
  * quorum, wait for an election, slow down or carry on.
  */
+
 import { hasQuorum } from '../../raft/quorum.js';
 import { groupBy } from '../check/groups.js';
 import { leadersOf } from './headline.js';
 import type { Order } from './live.js';
 import type { Scene } from './scene.js';
+import { exactDurationText } from './times.js';
 
 /** The nodes and links that a fault or a command takes out of service. */
 interface Outage {
@@ -59,7 +61,9 @@ function actionOf(order: Order, count: number): string | undefined {
       if (order.fault === 'sound') return undefined;
       return `Make ${order.node}'s disk ${order.fault === 'failing' ? 'fail' : order.fault}`;
     case 'pace':
-      return order.hopMs > 0 ? `Delay every message between nodes by ${order.hopMs} ms` : undefined;
+      return order.hopMs > 0
+        ? `Delay every message between nodes by ${exactDurationText(order.hopMs)}`
+        : undefined;
     case 'load':
       return order.isOn ? 'Start the demo clients' : undefined;
     case 'add':

@@ -4,10 +4,12 @@
  * per call, fault or election, in time order.
  *
  * Each event is first split into start and end marks, which are sorted and then merged again where
- * nothing happened in between. The file also holds the dashboard's time formatting.
+ * nothing happened in between.
  */
+
 import { faultEndText } from './headline.js';
 import type { CallEvent, FaultEvent, RecordedEvent } from './recording.js';
+import { durationText } from './times.js';
 
 export interface LaneRow {
   readonly at: number;
@@ -120,7 +122,7 @@ function rowContentOf(
   if (isEnd && before?.event === event) return undefined;
   const kind = isEnd ? 'answer' : 'call';
   if (!isEnd && after?.event !== event) return { kind, text: asked, note: line ?? '' };
-  const note = [isEnd ? undefined : line, lengthText(event.at - begunAt)]
+  const note = [isEnd ? undefined : line, durationText(event.at - begunAt)]
     .filter(Boolean)
     .join(', ');
   const resultText = text.slice(asked.length).replace(/^: /, '') || 'done';
@@ -129,25 +131,4 @@ function rowContentOf(
       ? `${resultText}, outcome unknown`
       : resultText;
   return { kind, text: asked, result, outcome, note, ...(isRepeat && { isRepeat }) };
-}
-
-/**
- * Formats a duration, such as `3.2 ms`, `5.800 s` or `1:06:00.300`. Calls can be anything from less
- * than a millisecond to hours apart.
- */
-export function lengthText(ms: number): string {
-  return ms < 1_000 ? `${ms.toFixed(1)} ms` : timeText(ms, { decimals: 3 });
-}
-
-/**
- * Formats a time as `5.8 s` below two minutes, and as `1:06:00.3` from then on. The dashboard uses
- * this format for all times.
- */
-export function timeText(ms: number, { decimals }: { readonly decimals: 1 | 3 }): string {
-  const unitMs = 10 ** (3 - decimals);
-  const whole = Math.round(ms / unitMs) * unitMs;
-  if (whole < 120_000) return `${(whole / 1_000).toFixed(decimals)} s`;
-  const minutes = String(Math.floor(whole / 60_000) % 60).padStart(2, '0');
-  const seconds = ((whole % 60_000) / 1_000).toFixed(decimals).padStart(3 + decimals, '0');
-  return `${Math.floor(whole / 3_600_000)}:${minutes}:${seconds}`;
 }

@@ -1,6 +1,6 @@
 /** The lanes of a failed simulation. */
 import test from 'ava';
-import { lanesOf, lengthText, timeText } from '../../../src/lab/recording/lanes.js';
+import { lanesOf } from '../../../src/lab/recording/lanes.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 
 const failure: RecordedEvent = { at: 99, kind: 'failure', text: 'wrong' };
@@ -45,14 +45,4 @@ test('clients after the eighth share a lane, and other recordings have none', (t
   t.deepEqual(names.slice(7), ['c7', '12 more', 'Nodes']);
   t.like(rows.at(-1), { lane: 8, text: 'c19: get x' });
   t.is(lanesOf(events), undefined);
-});
-
-test('times are exact to a ms, also after hours', (t) => {
-  t.deepEqual([3.24, 5_800, 3_960_300].map(lengthText), ['3.2 ms', '5.800 s', '1:06:00.300']);
-});
-
-test('a time in tenths has the same form, and rounds up into the next minute', (t) => {
-  const texts = [65_040, 119_960, 179_960, 144_000_000].map((ms) => timeText(ms, { decimals: 1 }));
-
-  t.deepEqual(texts, ['65.0 s', '0:02:00.0', '0:03:00.0', '40:00:00.0']);
 });

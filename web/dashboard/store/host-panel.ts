@@ -10,9 +10,10 @@ import type {
   SpaceRow,
   TakeoverRow,
 } from '../../../src/lab/recording/store-view.js';
+import { clockText, durationText } from '../../../src/lab/recording/times.js';
 import { counted } from '../../shared/words.js';
 import { element, setText } from '../elements.js';
-import { bytesText, clockText, countText, durationText, escapeInvisible } from './figures.js';
+import { bytesText, countText, escapeInvisible } from './figures.js';
 import { type Cell, Table } from './table.js';
 
 const resources = { bytes: 'Data', keys: 'Keys', memory: 'Memory', disk: 'Disk' } as const;
@@ -86,7 +87,7 @@ function causeOf({ cause }: TakeoverRow): Cell {
 
 function downtimeText({ downtimeMs }: TakeoverRow): string {
   if (downtimeMs === undefined) return 'unknown';
-  return downtimeMs < 10_000 ? `${countText(downtimeMs)} ms` : durationText(downtimeMs);
+  return durationText(downtimeMs);
 }
 
 /**

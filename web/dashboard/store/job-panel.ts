@@ -4,8 +4,9 @@
  * remove each.
  */
 import type { JobRow, JobState } from '../../../src/lab/recording/store-view.js';
+import { clockText } from '../../../src/lab/recording/times.js';
 import { element, setText } from '../elements.js';
-import { clockText, escapeInvisible } from './figures.js';
+import { escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Action, type Cell, Table } from './table.js';
 

@@ -4,9 +4,10 @@
  * button. The user navigates by clicking a prefix, typing one or going up a level.
  */
 import type { KeyRow, PrefixRow } from '../../../src/lab/recording/store-view.js';
+import { durationText } from '../../../src/lab/recording/times.js';
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';
-import { bytesText, countText, durationText, escapeInvisible } from './figures.js';
+import { bytesText, countText, escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 

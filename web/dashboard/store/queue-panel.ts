@@ -4,8 +4,9 @@
  * jobs. It also owns the schedules panel and the jobs panel, which opens when a count is clicked.
  */
 import type { JobState, QueueRow } from '../../../src/lab/recording/store-view.js';
+import { clockText, durationText, exactDurationText } from '../../../src/lab/recording/times.js';
 import { counted } from '../../shared/words.js';
-import { clockText, countText, durationText, escapeInvisible } from './figures.js';
+import { countText, escapeInvisible } from './figures.js';
 import { JobPanel, stateHeads } from './job-panel.js';
 import { Panel, type Refreshable, type StoreContext } from './panel.js';
 import { SchedulePanel } from './schedule-panel.js';
@@ -115,14 +116,9 @@ function rateText({ recentlyCompleted: { by, withinMs } }: QueueRow): string {
 function limitsOf({ isPaused, limits: { activeMax, startsMax, windowMs = 0 } }: QueueRow): Cell {
   const texts = [
     ...(activeMax === undefined ? [] : [`${countText(activeMax)} at a time`]),
-    ...(startsMax === undefined ? [] : [`${countText(startsMax)} per ${windowText(windowMs)}`]),
+    ...(startsMax === undefined
+      ? []
+      : [`${countText(startsMax)} per ${exactDurationText(windowMs)}`]),
   ];
   return isPaused ? { warning: ['paused', ...texts].join(', ') } : texts.join(', ') || '–';
-}
-
-/**
- * Formats a rate limit's window exactly, since `durationText` would show 1,500 ms as one second.
- */
-function windowText(windowMs: number): string {
-  return windowMs % 1_000 === 0 ? durationText(windowMs) : `${countText(windowMs)} ms`;
 }

@@ -4,8 +4,9 @@
  * panel is hidden if those queues have no schedules.
  */
 import type { ScheduleRow } from '../../../src/lab/recording/store-view.js';
+import { clockText, durationText } from '../../../src/lab/recording/times.js';
 import { element } from '../elements.js';
-import { clockText, durationText, escapeInvisible } from './figures.js';
+import { escapeInvisible } from './figures.js';
 import { Panel, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 

@@ -14,9 +14,9 @@
 import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
 import type { LoadEvent } from '../../../src/lab/recording/recording.js';
 import type { Overview } from '../../../src/lab/recording/store-view.js';
+import { durationText } from '../../../src/lab/recording/times.js';
 import { counted } from '../../shared/words.js';
 import { element, setText } from '../elements.js';
-import { msText } from '../load-charts.js';
 import { cachePanel } from './cache-panel.js';
 import { HostPanel } from './host-panel.js';
 import { KeyPanel } from './key-panel.js';
@@ -95,7 +95,10 @@ export class StorePage {
   /** Shows the current write rate and latency. */
   showLoad(load: LoadEvent | undefined): void {
     const { writesPerSecond = 0, p50Ms = null, p99Ms = null } = load ?? {};
-    const latency = p50Ms === null ? '' : `, median ${msText(p50Ms)}, p99 ${msText(p99Ms)}`;
+    const latency =
+      p50Ms === null || p99Ms === null
+        ? ''
+        : `, median ${durationText(p50Ms)}, p99 ${durationText(p99Ms)}`;
     setText(element('store-load'), `${counted(writesPerSecond, 'write')} per second${latency}`);
   }
 
