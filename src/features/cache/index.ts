@@ -13,7 +13,7 @@
  *   key.
  * - `capacity/` enforces the size limit. Writers reserve space from shared counters, and an
  *   eviction pass deletes the least recently used entries when space runs low.
- * - `format/` defines the stored keys and values.
+ * - `format/` defines the stored keys and values, and `old-layout.ts` converts an earlier layout.
  */
 import type { Store, Value } from '../../api/store.js';
 import { StoreCache } from './cache.js';

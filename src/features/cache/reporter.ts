@@ -15,7 +15,8 @@ import { pause } from './backoff.js';
 import type { SpaceAllocator } from './capacity/space-allocator.js';
 import { accessHashDigits, accessHashOf, toBase36 } from './format/keys.js';
 import type { CacheSpace } from './format/space.js';
-import { UsageCounters } from './format/usage-counters.js';
+import type { UsageCounters } from './format/usage-counters.js';
+import { readConvertedCounters } from './old-layout.js';
 import type { ReadLog } from './read-log.js';
 
 interface ReporterParts {
@@ -111,7 +112,7 @@ export class Reporter {
   async #reportCounts(): Promise<void> {
     const { space, readLog, allocator } = this.#parts;
     for (; ; await pause(random() * delayMs.retry)) {
-      const [usageCounters, counts] = [await UsageCounters.read(space), { ...readLog.counts }];
+      const [usageCounters, counts] = [await readConvertedCounters(space), { ...readLog.counts }];
       // Don't create the keys of an empty cache just to store statistics.
       if (usageCounters.kind === 'none') return;
       const names = (['hits', 'misses', 'loads'] as const).filter((name) => counts[name] > 0);

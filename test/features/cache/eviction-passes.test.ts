@@ -173,7 +173,7 @@ test('the claims of a burst of misses do not evict each other @slow', async (t) 
   t.true(evictions < entries / 10, `${evictions} evictions`);
 });
 
-test('a burst of misses is cached whole if it was in 0.5.0 @slow', async (t) => {
+test('a burst of misses that nearly fills the cache is cached whole @slow', async (t) => {
   const [cache, keys] = [cacheOf(await storeOf(t), 100_000), keysOf('k', 530)];
 
   await Promise.all(keys.map((key, at) => cache.getOrLoad(key, () => at)));

@@ -1,20 +1,17 @@
-/** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
+/**
+ * Tests that caches stored in key layout 1 keep their entries and their size limit, and lose their
+ * page directory. `fixtures/stored/` has each value in Latin-1, by codec.
+ */
 import { readFileSync } from 'node:fs';
-import { EvictionPass } from '../../../src/features/cache/capacity/eviction-pass.js';
-import {
-  UsageCounters,
-  usageCountersBytes,
-} from '../../../src/features/cache/format/usage-counters.js';
-import {
-  hasLegacyPages,
-  isSharedWithVersion1,
-  replaceDirectory,
-} from '../../../src/features/cache/format/version-1.js';
+import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.js';
+import { UsageCounters } from '../../../src/features/cache/format/usage-counters.js';
 import { openCache } from '../../../src/features/cache/index.js';
+import { readConvertedCounters } from '../../../src/features/cache/old-layout.js';
 import { spaceOf } from '../../../src/features/cache/overview.js';
+import { usageOf } from '../../../src/features/shared/usage.js';
 import { codecs } from '../../../src/protocol/codecs.js';
 import { soak, test } from '../../support/soak.js';
-import { keysOf, setAll, storedBytes, storeOf } from './helpers.js';
+import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.js';
 
 const path = new URL('../../../../test/features/cache/fixtures/stored/v1.json', import.meta.url);
 const writtenAtMs = 1_800_000_000_000;
@@ -68,6 +65,23 @@ for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')
 
     t.is(await countChunks(), 0);
   });
+
+  register(`the first write deletes the page directory, and no entry (${codec})`, async (t) => {
+    const { store, cache } = await inherit(t);
+    const space = spaceOf(store, 'pages/eu');
+    t.is(await countDirectory(space), 9);
+
+    await cache.set('new', 1);
+
+    t.is(await countDirectory(space), 0);
+    t.like(await cache.stats(), { entries: 8, evictions: 0 });
+    t.true((await UsageCounters.read(space)).allocatedBytes >= (await storedBytes(store)));
+  });
+}
+
+async function countDirectory({ store, keys }): Promise<number> {
+  const count = (path: string) => store.count({ prefix: keys.prefix + path });
+  return (await count('o/')) + (await count('p/')) + (await count('x/'));
 }
 
 for (const [length, bytesMax] of [
@@ -77,144 +91,102 @@ for (const [length, bytesMax] of [
   [128, 2_048],
 ]) {
   test.serial(
-    `a limit of ${bytesMax} bytes holds alongside version 1, with a name of length ${length} @slow`,
+    `a limit of ${bytesMax} bytes holds with a name of length ${length} @slow`,
     async (t) => {
       const store = await storeOf(t);
-      const name = 'c'.repeat(length);
-      const cache = openCache(store, name, { bytesMax });
+      const cache = openCache(store, 'c'.repeat(length), { bytesMax });
       const stored = [];
       for (let bytes = 0; bytes < bytesMax / 4; bytes += 40) {
         stored.push(await cache.set('k', 'v'.repeat(bytes)));
         t.true((await storedBytes(store)) <= bytesMax);
-        // A process of version 1 has stored a record.
-        await store.set(`balsa-cache/v1/${name}/o/00000000001-000000001`, '');
       }
 
+      // With its key, the fourth value can take more than the quarter of the limit that an entry may.
       const isCramped = length === 60 && bytesMax === 1_024;
-      t.deepEqual(stored.slice(0, 4), [true, ...Array(3).fill(!isCramped)]);
+      t.deepEqual(stored.slice(0, 4), [true, true, true, !isCramped]);
     },
   );
 }
 
-/** A process of version 1 that counts these bytes has written, and the next write sweeps. */
-async function besideVersion1(t, options) {
-  const store = await storeOf(t, options);
-  const cache = openCache(store, 'c', { bytesMax: 100_000, onError: () => {} });
-  await cache.set('k', 1);
-  const [prefix, key] = ['balsa-cache/v1/c/', 'balsa-cache/v1/c/state'];
-  await store.set(key, (await store.get(key)).replace(/^\d+/, '90000'));
-  await store.set(`${prefix}o/00000000001-000000001`, '');
-  const countedBytes = async () => Number.parseInt(await store.get(key), 10);
-  return { store, space: spaceOf(store, 'c'), countedBytes };
+/**
+ * Creates a cache as two releases left it after a rolling upgrade. It has usage counters, and also
+ * 60 entries of about 1 kB that only the page directory accounts for.
+ */
+async function withBothLayouts(t, options = {}) {
+  const [earlier, store] = [await storeOf(t), await storeOf(t, options)];
+  const space = spaceOf(store, 'c');
+  const { prefix, state } = space.keys;
+  // The cache is filled elsewhere, so that its handle does not convert it.
+  await setAll(cacheOf(earlier, 100_000), ['k']);
+  for await (const { key, value } of earlier.entries()) await store.set(key, value);
+  const record = await store.get(`${prefix}e/k`);
+  await store.setMany(keysOf(`${prefix}e/old`, 60).map((key) => [key, record]));
+  await store.setMany(['o/1-1', 'p/1', 'x/1-1'].map((path) => [prefix + path, '']));
+  await store.set(state, (await store.get(state)).replace(/^\d+/, '70000'));
+  return { store, space };
 }
 
-// Version 1 would try to evict those bytes for ever, and all its writes would wait.
-test.serial('a full store leaves version 1 no count of pages that are gone @slow', async (t) => {
-  const { store, space, countedBytes } = await besideVersion1(t, { storeBytesMax: 8_000 });
-  await t.throwsAsync(
-    async () => {
-      for (let key = 0; key < 1_000; key += 1) await store.set(`${key}`, 0);
-    },
-    { code: 'RAFT_OVERLOADED' },
-  );
+test.serial(
+  'entries that only the page directory accounts for count toward the limit @slow',
+  async (t) => {
+    const { store, space } = await withBothLayouts(t);
+    const cache = cacheOf(store, 100_000);
 
-  await replaceDirectory(space);
+    for (const key of keysOf('new', 60)) {
+      await setAll(cache, [key]);
+      t.true((await storedBytes(store)) <= 100_000);
+    }
 
-  t.deepEqual([await hasLegacyPages(space), await countedBytes()], [false, 0]);
+    t.is(await countDirectory(space), 0);
+  },
+);
+
+test.serial('an overstated size in the page directory evicts no entry @slow', async (t) => {
+  const { store, space } = await withBothLayouts(t);
+  await store.set(space.keys.state, (await store.get(space.keys.state)).replace(/^\d+/, '200000'));
+  const cache = cacheOf(store, 100_000);
+
+  t.true(await cache.set('new', 1));
+
+  t.is(await hitsOf(cache, keysOf('old', 60)), 60);
+});
+
+test.serial('a cache in a full store is converted and shrunk without a handle @slow', async (t) => {
+  const { store, space } = await withBothLayouts(t, { storeBytesMax: 80_000 });
+  const fill = async () => {
+    for (const key of keysOf('', 1_000)) await store.set(key, 0);
+  };
+  await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED' });
+
+  await shrinkCaches(store, await usageOf(store));
+
+  const entries = await store.count({ prefix: `${space.keys.prefix}e/` });
+  t.true(entries > 30 && entries < 60, `${entries}`);
+  t.is(await countDirectory(space), 0);
 });
 
 test.serial(
-  "an eviction pass interrupted at any step leaves no count for version 1's deleted pages @slow",
+  'a conversion that is interrupted at any step is completed exactly once @slow',
   async (t) => {
     for (let calls = 0, hasEnded = false; !hasEnded; calls += 1) {
-      const { store, space, countedBytes } = await besideVersion1(t);
-      const page = 'balsa-cache/v1/c/p/000000001';
-      await store.set(page, '');
+      const { store, space } = await withBothLayouts(t);
+      const { allocatedBytes } = await UsageCounters.read(space);
       let left = calls;
       const dying = new Proxy(store, {
         get: (_, name) => (left-- > 0 ? store[name].bind(store) : undefined),
       });
-
-      hasEnded = await replaceDirectory(Object.create(space, { store: { value: dying } })).then(
+      hasEnded = await readConvertedCounters(
+        Object.create(space, { store: { value: dying } }),
+      ).then(
         () => true,
         () => false,
       );
 
-      t.true((await store.has(page)) || (await countedBytes()) < 90_000, `after ${calls} calls`);
-      t.is(await hasLegacyPages(space), !hasEnded, 'the next sweep finishes the work');
-      if (calls > 20) throw new Error('the sweep does not end');
+      const both = await Promise.all([readConvertedCounters(space), readConvertedCounters(space)]);
+
+      for (const counters of both) t.is(counters.allocatedBytes, allocatedBytes + 70_000);
+      t.is(await countDirectory(space), 0);
+      if (calls > 20) throw new Error('The conversion does not end.');
     }
-  },
-);
-
-// Otherwise each short process would give version 1 new room, and end before it has freed any.
-test.serial(
-  'an eviction pass evicts entries before it removes the pages of version 1 @slow',
-  async (t) => {
-    const store = await storeOf(t);
-    const prefix = 'balsa-cache/v1/c/';
-    await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 10));
-    const record = await store.get(`${prefix}e/old0`);
-    await store.setMany(keysOf(`${prefix}e/unpaid`, 200).map((key) => [key, record]));
-    await store.set(`${prefix}o/00000000001-000000001`, '');
-    const watch = store.watch({ prefix }, { signal: AbortSignal.timeout(60_000) });
-
-    await openCache(store, 'c', { bytesMax: 100_000 }).set('k', 1);
-
-    let evictions = 0;
-    for await (const { changes } of watch) {
-      const deleted = changes.filter(({ type }) => type === 'delete');
-      if (deleted.some(({ key }) => key.startsWith(`${prefix}o/`))) break;
-      evictions += deleted.length;
-    }
-    t.true(evictions > 110, `${evictions}`);
-  },
-);
-
-test.serial(
-  'pages left by a failed first eviction pass do not halve the size limit @slow',
-  async (t) => {
-    const { store, space } = await besideVersion1(t);
-    const failing = new Proxy(store, {
-      get: (_, name) => (name === 'keys' ? undefined : store[name].bind(store)),
-    });
-    const sweepIn = async (own) => {
-      const sweep = new EvictionPass(own, await UsageCounters.read(space), {
-        hasLegacyPages: true,
-      });
-      await sweep.begin();
-      await sweep.run({ capacityOf: () => 100_000 });
-    };
-
-    await t.throwsAsync(sweepIn(Object.create(space, { store: { value: failing } })));
-    await sweepIn(space);
-
-    t.deepEqual(
-      [await hasLegacyPages(space), isSharedWithVersion1(await UsageCounters.read(space))],
-      [false, false],
-    );
-  },
-);
-
-test.serial(
-  'removing the directory of version 1 frees space, so no entry is evicted @slow',
-  async (t) => {
-    const store = await storeOf(t);
-    const [prefix, space] = ['balsa-cache/v1/c/', spaceOf(store, 'c')];
-    await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 60));
-    await store.set(`${prefix}p/000000001`, '0'.repeat(30_000));
-    await store.set(`${prefix}o/00000000001-000000001`, '');
-    const sweep = new EvictionPass(space, await UsageCounters.read(space), {
-      hasLegacyPages: true,
-    });
-
-    await sweep.begin();
-    await sweep.run({ capacityOf: () => 100_000 });
-
-    const { allocatedBytes, eviction: last } = await UsageCounters.read(space);
-    const unpaidBytes = (await storedBytes(store)) - allocatedBytes;
-    t.is(await store.count({ prefix: `${prefix}e/` }), 60);
-    t.is(last.keptBytes, allocatedBytes);
-    t.true(unpaidBytes > 0 && unpaidBytes <= usageCountersBytes(space), `${unpaidBytes}`);
   },
 );

@@ -85,11 +85,6 @@ export class Directory {
     return text;
   }
 
-  /** Whether a process of version 1 has written. Its directory pays for its records. */
-  get hasPages(): boolean {
-    return [...this.#keys.keys()].some((path) => path.startsWith('p/'));
-  }
-
   /** What is inconsistent, if anything is. */
   flaw(): string | undefined {
     const records = [...this.#keys].filter(([path]) => !path.startsWith('state'));

@@ -114,8 +114,7 @@ class Model {
       const isSettled = kind === 'unknown' && code !== 'crashed' && !this.#facts.clients.isMixed;
       return beginMs > source.endMs || (isNext && (kind === 'ok' || isSettled));
     };
-    // Release 0.5.0 does not compare the tags of a call with those of the entry.
-    const asked = this.#facts.clients.hasPre060 ? [] : (read.call.options?.tags ?? []);
+    const asked = read.call.options?.tags ?? [];
     const later = this.#sources
       .changesOf({ ...source, tags: [...source.tags, ...asked] })
       .find((one) => one.made.outcome?.kind === 'ok' && one.endMs < beginOf(read) && follows(one));

@@ -54,8 +54,6 @@ class CacheProgram implements Program {
   /** The bound that the keys must keep to now. */
   #bytesMax = 0;
   #loweredUntilMs = 0;
-  /** Whether processes of two versions have written. */
-  #isMixed = false;
   #flaw: { what: string; atMs: number } | undefined;
   /** The size of the cache when the current sweep began. */
   #sweptBytes = Infinity;
@@ -349,15 +347,14 @@ class CacheProgram implements Program {
       else flaws.push(`${shown(change.key)} is no key of the cache, and has changed`);
     }
     const { bytes, isEmpty } = this.#directory;
-    this.#isMixed ||= this.#directory.hasPages;
-    if (isEmpty || this.#isMixed || nowMs() >= this.#loweredUntilMs) this.#forgetBound();
-    const bytesMax = (this.#isMixed ? 2 : 1) * this.#bytesMax;
+    if (isEmpty || nowMs() >= this.#loweredUntilMs) this.#forgetBound();
+    const bytesMax = this.#bytesMax;
     if (bytes > bytesMax) flaws.push(`it takes ${bytes} bytes, above ${bytesMax}`);
     if (changes.some(({ key }) => key === `${prefix}state-epoch`)) this.#noteEpoch(isSweeping);
     if (!isSnapshot && this.#directory.evictions > evictions && !this.#mayEvict()) {
       flaws.push(`it evicted entries although it held only ${this.#sweptBytes} bytes`);
     }
-    const flaw = flaws[0] ?? (this.#isMixed ? undefined : this.#directory.flaw());
+    const flaw = flaws[0] ?? this.#directory.flaw();
     if (flaw) this.#flaw ??= { what: `the cache at revision ${revision}: ${flaw}`, atMs: nowMs() };
   }
 
@@ -375,7 +372,7 @@ class CacheProgram implements Program {
   #mayEvict(): boolean {
     const { clients, history } = this.#run;
     const limits = [...this.#handles.values()].map(({ bytesMax }) => bytesMax);
-    // 0.6.0 evicts too early. Sharing with 0.5.0, or a full store, lowers the limit.
+    // 0.6.0 evicts too early. A full store lowers the limit.
     const isStoreTight =
       this.#filledMs < Infinity || 2 * Math.max(...limits) > clients.storeBytesMax;
     if (clients.isMixed || isStoreTight) return true;

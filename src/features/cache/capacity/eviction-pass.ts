@@ -16,14 +16,10 @@
  * No record from before the epoch can appear later, so the measured size remains a valid upper
  * bound forever. A pass can therefore crash at any step, or run concurrently with another. Its
  * heartbeat only avoids duplicate work.
- *
- * Processes that use format version 1 account for space in a directory of pages instead
- * (`version-1.ts`). If `hasLegacyPages` is set, the pass also replaces that directory.
  */
 import { nowMs, startBackgroundTimer } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
 import { type EvictionState, UsageCounters } from '../format/usage-counters.js';
-import { placeholderPageBytes, replaceDirectory } from '../format/version-1.js';
 import { EvictionScan } from './eviction-scan.js';
 import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.js';
 
@@ -77,22 +73,14 @@ export class EvictionPass {
   epoch = 0;
   readonly #space: CacheSpace;
   readonly #usageCounters: UsageCounters;
-  readonly #hasLegacyPages: boolean;
   /** An upper bound on the size of the remaining records from before the epoch. */
   #keptBytes: number;
-  /** Whether the first scan has finished, so that `#keptBytes` is based on a measurement. */
-  #isCounted = false;
   /** The number of evictions not yet added to the stored statistics. */
   #evictions = 0;
 
-  constructor(
-    space: CacheSpace,
-    usageCounters: UsageCounters,
-    { hasLegacyPages }: { hasLegacyPages: boolean },
-  ) {
+  constructor(space: CacheSpace, usageCounters: UsageCounters) {
     this.#space = space;
     this.#usageCounters = usageCounters;
-    this.#hasLegacyPages = hasLegacyPages;
     this.#keptBytes = usageCounters.allocatedBytes;
   }
 
@@ -101,10 +89,6 @@ export class EvictionPass {
    */
   async begin(): Promise<boolean> {
     const [space, usageCounters] = [this.#space, this.#usageCounters];
-    // Until one pass has deleted them, version 1 pages may be left over from a process that exited
-    // long ago. After that, they show that such a process is still writing.
-    const isInherited = usageCounters.eviction.keptBytes === 0;
-    if (this.#hasLegacyPages && !isInherited) usageCounters.eviction.sharedAt = nowMs();
     const write = usageCounters
       .withEviction({ aliveAt: nowMs() })
       .set(space.keys.epoch, space.toValue(''));
@@ -116,62 +100,40 @@ export class EvictionPass {
   async run({ capacityOf, writeBytes = 0, hits = [] }: EvictionPlan): Promise<void> {
     const [space, { allocatedBytes }] = [this.#space, this.#usageCounters];
     const stopHeartbeat = this.#startHeartbeat();
-    let hasRemainingLegacyPages = this.#hasLegacyPages;
     try {
       const setup = { epoch: this.epoch, capacity: capacityOf(allocatedBytes), hits: [...hits] };
       const scan = new EvictionScan(space, setup);
       for await (const _ of this.#runScan(scan));
       this.#keptBytes += scan.bytes - allocatedBytes;
-      this.#isCounted = true;
-      const legacyBytes = this.#hasLegacyPages
-        ? scan.directoryBytes - placeholderPageBytes(space)
-        : 0;
       const capacity = capacityOf(scan.bytes);
-      await this.#evict(scan, () => new EvictionScan(space, setup), {
-        capacity,
-        legacyBytes,
-        writeBytes,
-      });
-      if (!this.#hasLegacyPages) return;
-      // Replacing the directory gives version 1 processes new space, so do it last: a short-lived
-      // process may exit before it gets to evict.
-      await replaceDirectory(space);
-      hasRemainingLegacyPages = false;
-      this.#keptBytes -= legacyBytes;
+      await this.#evict(scan, () => new EvictionScan(space, setup), { capacity, writeBytes });
     } finally {
       await stopHeartbeat();
-      const keptBytes = Math.max(0, this.#keptBytes);
-      await this.#saveProgress(
-        hasRemainingLegacyPages ? { aliveAt: 0 } : { aliveAt: 0, keptBytes },
-      );
+      await this.#saveProgress({ aliveAt: 0, keptBytes: Math.max(0, this.#keptBytes) });
     }
   }
 
-  /**
-   * Evicts records if the scan shows that the cache is full. `legacyBytes` is the size of the
-   * version 1 page directory, which the pass deletes afterwards in any case.
-   */
+  /** Evicts records if the scan shows that the cache is full. */
   async #evict(
     scan: EvictionScan,
     newScan: () => EvictionScan,
-    sizes: { capacity: number; legacyBytes: number; writeBytes: number },
+    sizes: { capacity: number; writeBytes: number },
   ): Promise<void> {
-    const [{ capacity, legacyBytes, writeBytes }, { low, high }] = [sizes, watermarks];
+    const [{ capacity, writeBytes }, { low, high }] = [sizes, watermarks];
     // Stay below the high watermark even after the triggering write. Otherwise another pass would
     // begin and cancel the grant for that write.
     const fullBytes = Math.min(low * capacity, high * capacity - writeBytes);
-    const liveBytes = this.#keptBytes - bytesOf(scan.garbage) - legacyBytes;
+    const liveBytes = this.#keptBytes - bytesOf(scan.garbage);
     if (liveBytes <= fullBytes) return void (await this.#shrink(scan, Infinity, 0));
     // Also make space for the other waiting writers, plus a margin that delays the next pass.
     const newGrantBytes = await this.#newGrantBytes();
     const spareBytes = Math.min(newGrantBytes, (high - low) * capacity);
-    const targetBytes =
-      legacyBytes + Math.min(fullBytes, high * capacity - newGrantBytes - spareBytes);
+    const targetBytes = Math.min(fullBytes, high * capacity - newGrantBytes - spareBytes);
     await this.#shrink(scan, targetBytes, scan.pool.droppedRank);
     if (this.#keptBytes <= targetBytes || scan.pool.droppedRank === 0) return;
     // During a flood of writes, a second scan would read many new records that only the next pass
     // may evict. Skip it if the waiting writers already have enough space.
-    const isCovered = this.#keptBytes - legacyBytes + newGrantBytes <= capacity;
+    const isCovered = this.#keptBytes + newGrantBytes <= capacity;
     if (newGrantBytes > (1 - high) * capacity && isCovered) return;
     // The pool did not hold enough candidates, but its histogram gives the age above which records
     // must be evicted. Scan again and evict those.
@@ -222,10 +184,7 @@ export class EvictionPass {
     }
   }
 
-  /**
-   * Stores the new `freed`, which makes the space available to writers. `freed` can fall only
-   * because of records from version 1 processes, which do not reserve space through `taken`.
-   */
+  /** Stores the new `freed`, which makes the space available to writers. */
   async #saveProgress(change?: Partial<EvictionState>): Promise<void> {
     const [freed, evictions] = [
       this.#usageCounters.taken - Math.max(0, this.#keptBytes),
@@ -233,7 +192,7 @@ export class EvictionPass {
     ];
     this.#evictions = 0;
     await this.#update((eviction) => ({
-      freed: this.#hasLegacyPages && this.#isCounted ? freed : Math.max(eviction.freed, freed),
+      freed: Math.max(eviction.freed, freed),
       evictions: eviction.evictions + evictions,
       ...change,
     }));

@@ -44,8 +44,6 @@ export class EvictionScan {
    * space that their writers reserved in this epoch.
    */
   bytes = 0;
-  /** The part of `bytes` that is taken by the page directory of format version 1. */
-  directoryBytes = 0;
   readonly pool: EvictionPool;
   /** The records to delete even if there is enough space. The eviction pass drains this list. */
   readonly garbage: RecordRef[] = [];
@@ -149,12 +147,7 @@ export class EvictionScan {
   ): void {
     const { key, revision, bytes, record } = one;
     const [keyType, isOld] = [this.#keyTypeOf(one), this.#count(one)];
-    if ('opx'.includes(keyType)) {
-      // The page directory of format version 1 is not covered by reserved space, so count even the
-      // keys that were written after the epoch.
-      if (!isOld) this.bytes += bytes;
-      this.directoryBytes += bytes;
-    } else if (keyType === 't') {
+    if (keyType === 't') {
       // A writer may be about to reuse an unused tag, so keep the tag while there is space. Its age
       // makes it the first to be evicted.
       const isUnused = this.#addTagRefs(this.#space.keys.pathOf(key), 0) === 0;
@@ -281,8 +274,7 @@ export class EvictionScan {
 
   /**
    * The first character after the cache's prefix, which gives the type of key: `a` for an access
-   * report, `c` for a chunk, `e` for an entry or load lock, `t` for a tag, and `o`, `p` or `x` for
-   * the page directory of format version 1.
+   * report, `c` for a chunk, `e` for an entry or load lock, and `t` for a tag.
    */
   #keyTypeOf({ key }: RecordRef): string {
     return key.charAt(this.#space.keys.prefix.length);

@@ -21,7 +21,7 @@ import { checkConflicts, pause } from '../backoff.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { type CacheState, UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
-import { hasLegacyPages, isSharedWithVersion1, placeholderPageBytes } from '../format/version-1.js';
+import { readConvertedCounters } from '../old-layout.js';
 import {
   EvictionPass,
   evictionThresholdOf,
@@ -45,13 +45,11 @@ export interface SpaceAllocatorParts {
 
 /**
  * One reading of everything that determines the capacity. `usageCounters.kind` is `whole` if all
- * the counter keys exist. `usage` is the store's free space, if it reports that. `hasLegacyPages`
- * is whether a process with the older format, version 1, has written since the last eviction pass.
+ * the counter keys exist. `usage` is the store's free space, if it reports that.
  */
 interface CapacitySnapshot {
   readonly usageCounters: UsageCounters;
   readonly usage: Usage | undefined;
-  readonly hasLegacyPages: boolean;
 }
 
 /**
@@ -68,12 +66,10 @@ const pollMsMax = 50;
 export class SpaceAllocator {
   /**
    * How many bytes the records may take, as of the last reading. This is the size limit minus
-   * overhead, or less if the store is low on space or the cache is shared with format version 1.
+   * overhead, or less if the store is low on space.
    */
   capacity: number;
   readonly #parts: SpaceAllocatorParts;
-  /** The part of the capacity that eviction cannot free. */
-  #fixedBytes = 0;
   /** The unused part of this handle's grant. Epoch 0 means that there is none. */
   #grant = { epoch: 0, bytes: 0 };
   /**
@@ -95,14 +91,10 @@ export class SpaceAllocator {
     return this.#grant.bytes >= bytes;
   }
 
-  /**
-   * Whether a write of `bytes` is too large for the capacity. The maximum is about half the
-   * capacity, which equals a quarter of the size limit when the cache is shared with format version
-   * 1.
-   */
+  /** Whether a write of `bytes` is too large. The maximum is about half the capacity. */
   isTooLarge(bytes: number, capacity: number = this.capacity): boolean {
     const bytesMax = capacity / 2 + usageCountersBytes(this.#parts.space) / 4;
-    return bytes > Math.min(Math.max(0, capacity - this.#fixedBytes), bytesMax);
+    return bytes > Math.min(capacity, bytesMax);
   }
 
   /**
@@ -198,7 +190,7 @@ export class SpaceAllocator {
       return;
     if (usageCounters.state.bytesMax !== this.#parts.sizeLimit.bytesMax) return;
     if (usageCounters.allocatedBytes <= this.#capacityIn(snapshot)) return;
-    const eviction = new EvictionPass(this.#parts.space, usageCounters, snapshot);
+    const eviction = new EvictionPass(this.#parts.space, usageCounters);
     if (await eviction.begin()) this.#runEviction(eviction, snapshot, 0);
   }
 
@@ -233,10 +225,11 @@ export class SpaceAllocator {
         attempts = Math.min(attempts, 1);
 
       const wanted = this.#grantBytesFor(bytes, capacity);
-      const eviction = new EvictionPass(space, usageCounters, snapshot);
+      const eviction = new EvictionPass(space, usageCounters);
       const canBeginEviction = this.#canBeginEviction(usageCounters, outcome);
       outcome = undefined;
-      if (canBeginEviction && isEvictionDue(snapshot, wanted, capacity)) {
+      const threshold = evictionThresholdOf(usageCounters, capacity);
+      if (canBeginEviction && usageCounters.allocatedBytes + wanted > threshold) {
         // Other writers are already waiting. Let one of them begin the pass, which gives it the
         // first grant.
         if (attempts === 0 && usageCounters.allocatedBytes > capacity) {
@@ -327,16 +320,13 @@ export class SpaceAllocator {
   /** Reads the usage counters and the store's free space, and updates `capacity`. */
   async #readSnapshot(): Promise<CapacitySnapshot> {
     const { space, onUsageCounters } = this.#parts;
-    const found = await Promise.all([
-      UsageCounters.read(space),
+    const [usageCounters, usage] = await Promise.all([
+      readConvertedCounters(space),
       usageOf(space.store),
-      hasLegacyPages(space),
     ]);
-    const snapshot = { usageCounters: found[0], usage: found[1], hasLegacyPages: found[2] };
-    const isInherited = snapshot.hasLegacyPages || snapshot.usageCounters.state.nextPage > 0;
-    this.#fixedBytes = isInherited ? placeholderPageBytes(space) : 0;
+    const snapshot = { usageCounters, usage };
     this.capacity = this.#capacityIn(snapshot);
-    onUsageCounters(snapshot.usageCounters);
+    onUsageCounters(usageCounters);
     return snapshot;
   }
 
@@ -346,21 +336,7 @@ export class SpaceAllocator {
   ): number {
     const { space, sizeLimit } = this.#parts;
     const bytesMax = sizeLimit.effectiveBytesMax(usageCounters.state);
-    const whole = bytesMax - usageCountersBytes(space);
-    // Even with a tiny size limit, our half must have space for the largest allowed entry.
-    const half = Math.max(whole / 2, bytesMax / 4 + this.#fixedBytes);
-    const own = isSharedWithVersion1(usageCounters) ? Math.min(whole, half) : whole;
+    const own = bytesMax - usageCountersBytes(space);
     return Math.max(0, Math.min(own, usage ? cacheShareOf(usage, bytes) : own));
   }
-}
-
-/**
- * Whether a grant of `wanted` bytes calls for an eviction pass. So do pages of format version 1,
- * unless a process of that version is known to be writing.
- */
-function isEvictionDue(snapshot: CapacitySnapshot, wanted: number, capacity: number): boolean {
-  const { usageCounters } = snapshot;
-  const threshold = evictionThresholdOf(usageCounters, capacity);
-  if (usageCounters.allocatedBytes + wanted > threshold) return true;
-  return snapshot.hasLegacyPages && !isSharedWithVersion1(usageCounters);
 }

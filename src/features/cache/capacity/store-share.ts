@@ -12,7 +12,7 @@ import { startBackgroundTimer } from '../../shared/ambient.js';
 import { type Usage, usageOf } from '../../shared/usage.js';
 import type { CacheSpace } from '../format/space.js';
 import { UsageCounters, usageCountersBytes } from '../format/usage-counters.js';
-import { hasLegacyPages } from '../format/version-1.js';
+import { readConvertedCounters } from '../old-layout.js';
 import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
 import { EvictionPass, isEvictionRunning } from './eviction-pass.js';
 
@@ -111,23 +111,21 @@ async function upperBoundsOf(store: Store): Promise<CacheSize[]> {
 }
 
 /**
- * Runs one eviction pass, unless one is already running. A cache of format version 1 only gets its
- * missing usage counters, so that a later call can evict from it.
+ * Runs one eviction pass, unless one is already running. A cache with missing usage counters only
+ * gets them, so that a later call can evict from it.
  */
 async function runEviction(
   space: CacheSpace,
   capacityOf: (bytes: number) => number,
 ): Promise<void> {
   try {
-    const usageCounters = await UsageCounters.read(space);
+    const usageCounters = await readConvertedCounters(space);
     if (usageCounters.kind === 'none' || isEvictionRunning(usageCounters)) return;
     if (usageCounters.kind !== 'whole') return void (await usageCounters.withState({}).commit());
-    const eviction = new EvictionPass(space, usageCounters, {
-      hasLegacyPages: await hasLegacyPages(space),
-    });
+    const eviction = new EvictionPass(space, usageCounters);
     if (await eviction.begin()) await eviction.run({ capacityOf });
   } catch (error) {
-    // A cache of format version 1 lacks the usage counters, and a full store has no space to create
+    // A cache of key layout 1 lacks the usage counters, and a full store has no space to create
     // them. Delete the whole cache instead.
     if (!isRaftError(error, 'RAFT_OVERLOADED') || error.details['resource'] !== 'store')
       throw error;

@@ -5,7 +5,7 @@
  *     field    PAGE  EXPIRY  KIND  LINKS  newline  payload
  *     length   9     9       1     JSON
  *
- * - PAGE is used only by format version 1 (`version-1.ts`), and is all `z` otherwise.
+ * - PAGE is all `z`, except in records of key layout 1 (`old-layout.ts`). It is never read.
  * - EXPIRY is the expiry time in ms since 1970, in base 36. 0 means that the record never expires.
  * - KIND is a `RecordKind`.
  * - LINKS lists the tags and chunks that the record depends on. Most records have none.
@@ -38,10 +38,10 @@ export interface Links {
   readonly tags?: readonly TagLink[];
   /**
    * Set if the value is stored in chunks, whose keys contain `token`. `pages` has one number per
-   * chunk. Version 2 writes zeros and uses only the length.
+   * chunk. Only its length matters.
    */
   readonly chunks?: { readonly token: string; readonly pages: readonly number[] };
-  /** The total stored size of the chunks. Absent in records written by format version 1. */
+  /** The total stored size of the chunks. Absent in records of key layout 1. */
   readonly bytes?: number;
   /** The unique token of a load lock. Set only if the record is one. */
   readonly claim?: string;

@@ -22,7 +22,7 @@ import type { CacheSpace } from './space.js';
 
 /**
  * The fields of the `state` key, in stored order. `bytes`, `clock`, `evicted`, `nextPage` and
- * `evictions` belong to the page directory of format version 1 (`version-1.ts`).
+ * `evictions` belong to key layout 1 (`old-layout.ts`).
  */
 const stateFields = [
   'bytes',
@@ -54,7 +54,7 @@ export type CacheState = Record<(typeof stateFields)[number], number>;
  *
  * - `freed`: the total bytes reclaimed, on the same scale as `taken`.
  * - `aliveAt`: the time of the running pass's last heartbeat, or 0 if no pass is running.
- * - `sharedAt`: when a pass last found that a process of format version 1 was also writing.
+ * - `sharedAt`: unused. The field keeps its place in the stored format.
  * - `evictions`: the number of entries evicted.
  * - `keptBytes`: the bytes that the last pass counted and did not delete.
  */
@@ -73,10 +73,10 @@ export class UsageCounters {
    */
   readonly createdAt: number;
   /**
-   * `whole` if all four keys exist and `taken` is at least `initialTaken`. Otherwise `version 1` if
-   * the `state` key exists, and `none` if it does not.
+   * `whole` if all four keys exist and `taken` is at least `initialTaken`. Otherwise `partial` if
+   * the `state` key exists, as in key layout 1, and `none` if it does not.
    */
-  readonly kind: 'none' | 'version 1' | 'whole';
+  readonly kind: 'none' | 'partial' | 'whole';
   readonly #space: CacheSpace;
   readonly #entries: ReadonlyMap<string, StoreEntry>;
 
@@ -94,7 +94,7 @@ export class UsageCounters {
     this.epoch = this.revisionOf(epoch);
     this.createdAt = entries.get(epoch)?.createRevision ?? 0;
     const isComplete = entries.size >= 4 && this.taken >= initialTaken;
-    this.kind = isComplete ? 'whole' : entries.has(state) ? 'version 1' : 'none';
+    this.kind = isComplete ? 'whole' : entries.has(state) ? 'partial' : 'none';
   }
 
   static async read(space: CacheSpace, store: Store = space.store): Promise<UsageCounters> {
@@ -128,13 +128,13 @@ export class UsageCounters {
     return this.#replace(write, space.keys.state, stateFields.map((name) => state[name]).join());
   }
 
-  /** Builds a write that changes `state-sweep`, provided that nobody has changed it since. */
-  withEviction(change: Partial<EvictionState>): Atomic {
-    const [{ store, keys }, eviction] = [this.#space, { ...this.eviction, ...change }];
+  /** Adds a change of `state-sweep` to a write, provided that nobody has changed it since. */
+  withEviction(change: Partial<EvictionState>, write: Atomic = this.#space.store.atomic()): Atomic {
+    const eviction = { ...this.eviction, ...change };
     const texts = evictionFields.map((name) =>
       toBase36(Math.floor(eviction[name]), evictionDigits),
     );
-    return this.#replace(store.atomic(), keys.eviction, texts.join(''));
+    return this.#replace(write, this.#space.keys.eviction, texts.join(''));
   }
 
   #replace(write: Atomic, key: string, text: string): Atomic {

@@ -132,7 +132,6 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
     const content = (): RecordContent => ({ kind: 'c', expiresAt, payload });
     return putStep(space, { kind: 'put', key: space.keys.chunk(token, at), content, expiry });
   });
-  // `pages` needs one element per chunk. Only format version 1 uses their values.
   const chunks = { token, pages: parts.map(() => 0) };
   const costOf = ({ key, content }: PutStep): number =>
     space.costOfRecord(key, space.fromValue(space.toValue(recordOf(content()))) as StoredRecord);
