@@ -63,6 +63,23 @@ const counts = {
    * rejected.
    */
   usedRatio: 0,
+  /**
+   * The number of records that the store keeps to recognize retried writes. Writes that pass an
+   * idempotency key in the `once` option create them.
+   */
+  onceRecords: 0,
+  /**
+   * The bytes that the store uses to recognize retried writes (those with the `once` option). They
+   * are included in `storeBytes`.
+   */
+  onceBytes: 0,
+  /**
+   * The number of writes that the node has responded to since it last started. A transaction counts
+   * as one.
+   */
+  writesServed: 0,
+  /** How many more bytes the store can hold. */
+  storeFreeBytes: 0,
 };
 
 export interface Gauges extends Readonly<typeof counts> {
@@ -72,43 +89,17 @@ export interface Gauges extends Readonly<typeof counts> {
   readonly leaderId: NodeId | undefined;
   /** The candidate that the node voted for in its current term. */
   readonly votedFor: NodeId | undefined;
-  /**
-   * The number of records that the store keeps to recognize retried writes. Writes that pass an
-   * idempotency key in the `once` option create them. Absent if the process that runs the nodes
-   * uses balsa 0.3.0 or earlier.
-   */
-  readonly onceRecords?: number;
-  /**
-   * The bytes that the store uses to recognize retried writes (those with the `once` option). They
-   * are included in `storeBytes`. Absent if the process that runs the nodes uses balsa 0.3.0 or
-   * earlier.
-   */
-  readonly onceBytes?: number;
-  /**
-   * The number of writes that the node has responded to since it last started. A transaction counts
-   * as one. Absent if the process that runs the nodes uses balsa 0.3.0 or earlier.
-   */
-  readonly writesServed?: number;
-  /**
-   * How many more bytes the store can hold. Absent if the process that runs the nodes uses balsa
-   * 0.4.0 or earlier.
-   */
-  readonly storeFreeBytes?: number;
 }
 
 const fields = Object.keys(counts) as readonly (keyof typeof counts)[];
 
 const sequenceBytes = 8;
 const f64 = 8;
-// The positions of the remaining gauges in a copy. `onceAt` has two values: the count and the
-// bytes.
+// The positions of the remaining gauges in a copy.
 const roleAt = fields.length;
 const leaderAt = fields.length + 1;
 const votedForAt = fields.length + 2;
-const onceAt = fields.length + 3;
-const writesAt = fields.length + 5;
-const freeAt = fields.length + 6;
-const copyLength = fields.length + 7;
+const copyLength = fields.length + 3;
 
 export function allocateGauges(): SharedArrayBuffer {
   return new SharedArrayBuffer(sequenceBytes + 2 * copyLength * f64);
@@ -162,10 +153,10 @@ export class GaugeBoard {
     values[15] = gauges.pending;
     values[16] = gauges.storeBytes;
     values[17] = gauges.usedRatio;
-    values[onceAt] = gauges.onceRecords ?? 0;
-    values[onceAt + 1] = gauges.onceBytes ?? 0;
-    values[writesAt] = gauges.writesServed ?? 0;
-    values[freeAt] = gauges.storeFreeBytes ?? 0;
+    values[18] = gauges.onceRecords;
+    values[19] = gauges.onceBytes;
+    values[20] = gauges.writesServed;
+    values[21] = gauges.storeFreeBytes;
     values[roleAt] = roles.indexOf(gauges.role);
     const leader = this.#numberOf(gauges.leaderId);
     values[leaderAt] = leader;
@@ -197,10 +188,6 @@ export class GaugeBoard {
     for (const [at, field] of fields.entries()) copy[field] = values[at] ?? 0;
     return {
       ...copy,
-      onceRecords: values[onceAt] ?? 0,
-      onceBytes: values[onceAt + 1] ?? 0,
-      writesServed: values[writesAt] ?? 0,
-      storeFreeBytes: values[freeAt] ?? 0,
       role: roles[values[roleAt] ?? 0] ?? 'follower',
       leaderId: this.#memberOf(values[leaderAt]),
       votedFor: this.#memberOf(values[votedForAt]),

@@ -14,7 +14,6 @@
 import type { Store } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
-import type { WaitOptions } from '../../base/time/waiting.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,
@@ -26,7 +25,6 @@ import {
   type MembersView,
   type NumberedFault,
   type OperatorConnection,
-  type OperatorMethods,
   type OrderOutcome,
 } from '../../sharing/socket/operator-messages.js';
 import { type HostRun, mergeHosts, type Presence } from '../../sharing/socket/presence.js';
@@ -60,9 +58,6 @@ const orderMsMax = 120_000;
 const latencyEveryMs = 250;
 const latencyMsMax = 500;
 
-const oldHostMessage =
-  'The dashboard cannot show this information, because the process that hosts the store runs ' +
-  'balsa 0.3.0 or earlier. Upgrade balsa in that application.';
 const unresponsiveMessage = 'The process that runs this cluster is not responding';
 /** The fault state of a healthy cluster. */
 const healthy: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };
@@ -129,8 +124,11 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly watch: LiveStore['watch'] = this.#method('watch');
 
   readonly reports: LiveCluster['reports'] = {
-    report: async (node, [name, query], limit) =>
-      (await this.#callNewerHost(['report', node, name, query], limit)) as Reports[typeof name],
+    report: async (node, [name, query], { timeoutMs = pollMsMax }) => {
+      const limit = { timeoutMs, signal: this.#ending.signal };
+      const report = await callGateway(this.#attached, ['report', node, name, query], limit);
+      return report as Reports[typeof name];
+    },
   };
 
   get client(): Store {
@@ -138,7 +136,8 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   async presence(): Promise<Presence> {
-    const { hosts, clients } = (await this.#callNewerHost(['presence'], {})) as Presence;
+    const limit = { timeoutMs: pollMsMax, signal: this.#ending.signal };
+    const { hosts, clients } = await callGateway(this.#attached, ['presence'], limit);
     this.#hosts = mergeHosts(hosts, this.#hosts);
     return { hosts: this.#hosts, clients };
   }
@@ -260,23 +259,6 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
         this.#markUnreachable(absenceReasonOf(error));
         await this.#detach();
       }
-    }
-  }
-
-  /** Calls a method that hosts running 0.3.0 or earlier do not support. */
-  async #callNewerHost(
-    call: ['presence'] | ['report', ...Parameters<OperatorMethods['report']>],
-    { timeoutMs = pollMsMax }: WaitOptions,
-  ): Promise<unknown> {
-    const [method, ...args] = call;
-    try {
-      return await this.#attached.call(method, args, { timeoutMs, signal: this.#ending.signal });
-    } catch (error) {
-      if (!isRaftError(error, 'RAFT_INVALID_OPTION') || error.details.option !== 'method')
-        throw error;
-      throw new RaftError('RAFT_WRONG_SERVER', oldHostMessage, {
-        details: { outcome: 'rejected' },
-      });
     }
   }
 

@@ -80,7 +80,6 @@ export class ElectionWatch {
         if (!isRaftError(error) && !signal.aborted) throw error;
       });
     node.isRequestPending = false;
-    // Hosts before 0.6.0 do not support this report.
     if (!report || this.#nodes.get(id) !== node) return;
     const events = voteRejectionEvents(id, report.refusals, node.recordedCount ?? Infinity);
     for (const event of events) add({ at: nowMs(), ...event });

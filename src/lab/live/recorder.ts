@@ -30,7 +30,7 @@ import type {
 import { type ActiveFault, absenceOf, faultsOf } from './active-faults.js';
 import { CallWatch } from './calls.js';
 import { ElectionWatch } from './election-watch.js';
-import { isSettledLeader, type ObservedCluster, type ObservedStatus } from './live-cluster.js';
+import type { ObservedCluster, ObservedStatus } from './live-cluster.js';
 import { summarizeMessage } from './message-summary.js';
 
 export interface RecordingOptions {
@@ -341,23 +341,12 @@ function measure(cluster: ObservedCluster): Measure {
  * node responds to each write, whereas every node applies it, and again when replaying its log.
  */
 function writesOf(before: Measure, now: Measure): number {
-  if (now.nodes.some((node) => 'writesServed' in node)) return growth('writesServed', before, now);
-  // Hosts running 0.3.0 or earlier count only applied commands. That count is meaningful only on a
-  // leader that has finished replaying its log.
-  const nodes = before.nodes.filter((first) => {
-    const last = now.nodes.find(({ id }) => id === first.id);
-    return isSettledLeader(first) && last?.currentTerm === first.currentTerm;
-  });
-  return growth('commandsApplied', { ...before, nodes }, now);
+  return growth('writesServed', before, now);
 }
 
 /** Returns the total increase of a counter over the nodes that appear in both measurements. */
-function growth(
-  counter: 'writesServed' | 'readsServed' | 'commandsApplied',
-  before: Measure,
-  now: Measure,
-): number {
-  return before.nodes.reduce((sum, { id, [counter]: first = 0 }) => {
+function growth(counter: 'writesServed' | 'readsServed', before: Measure, now: Measure): number {
+  return before.nodes.reduce((sum, { id, [counter]: first }) => {
     const last = now.nodes.find((node) => node.id === id)?.[counter] ?? first;
     // A restarted node counts from 0 again.
     return sum + (last < first ? last : last - first);

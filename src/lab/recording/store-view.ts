@@ -102,7 +102,7 @@ export interface TakeoverRow {
 }
 
 export interface ProcessRow {
-  /** `pid`, `name` and `since` are absent for a process that runs release 0.3.0 or earlier. */
+  /** `pid`, `name` and `since` are absent for a client that did not describe its process. */
   readonly pid?: number;
   readonly name?: string;
   readonly since?: number;

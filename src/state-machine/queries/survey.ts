@@ -32,8 +32,7 @@ export interface KeyFacts {
   readonly key: string;
   readonly valueBytes: number;
   readonly hasLease: boolean;
-  /** Absent if the store's host runs release 0.4.0, which does not report it. */
-  readonly revision?: number;
+  readonly revision: number;
   /** The remaining TTL. Absent if the key has none. */
   readonly ttlMs?: number;
 }

@@ -24,7 +24,7 @@ export class HostPanel {
     {
       head: 'Name',
       kind: 'wide',
-      of: ({ name }) => escapeInvisible(name ?? 'unknown (older balsa version)'),
+      of: ({ name }) => escapeInvisible(name ?? 'unknown'),
     },
     { head: 'Role', of: ({ role }) => (role === 'guest' ? 'client' : role) },
     { head: 'Since', of: ({ since }) => (since === undefined ? '' : clockText(since)) },

@@ -134,7 +134,7 @@ function divergenceOf({ id, isDiverged }: NodeStatus): Problem | undefined {
  * are a notable share of it, the message says how to free them.
  */
 function fullnessOf(node: NodeStatus): Problem | undefined {
-  const { id, usedRatio, storeBytes, onceRecords = 0, onceBytes = 0 } = node;
+  const { id, usedRatio, storeBytes, onceRecords, onceBytes } = node;
   if (usedRatio < fullRatio) return undefined;
   const message = `${id} is ${percent(usedRatio)} full. Writes that do not fit are rejected.`;
   const records =
@@ -152,7 +152,7 @@ function rowOf(node: NodeStatus, problem: Problem | undefined): NodeHealth {
   if (state === 'down' || state === 'starting') {
     return nodeHealth({ id, state: 'down' }, { problem: problem ?? null });
   }
-  const { storeBytes, usedRatio, onceRecords = null, onceBytes = null } = node;
+  const { storeBytes, usedRatio, onceRecords, onceBytes } = node;
   const figures = { role, term, lastLogIndex, commitIndex, lastApplied, storeBytes, usedRatio };
   return nodeHealth(
     { id, state },

@@ -96,5 +96,5 @@ function nameOfOwner(owner: string, { hosts, clients }: Presence): string {
     : { process: hosts.at(-1) };
   if (client === undefined) return 'a disconnected process';
   const { process: run } = client;
-  return run === undefined ? 'a process running an older balsa version' : `${run.pid} ${run.name}`;
+  return run === undefined ? 'an unknown process' : `${run.pid} ${run.name}`;
 }
