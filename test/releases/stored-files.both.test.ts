@@ -24,6 +24,8 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   '93bf763-replayed': {},
   'f8e6013-deferred': {},
   'f4595cf-closed': {},
+  'f4595cf-imported': {},
+  'f4595cf-machine-imported': machine,
 };
 
 /** Threads do not change how a file is read, so one directory and one export stand for all. */

@@ -60,6 +60,8 @@ const storedChecksums = {
   '93bf763-replayed': '792d87ca0a0efc34',
   'f4595cf-buffers': '86554a1e51ace938',
   'f4595cf-closed': '3b14314e3d3f54e4',
+  'f4595cf-imported': 'cdb0687d380cbe5a',
+  'f4595cf-machine-imported': '6375e58cf46e1924',
   'f8e6013-deferred': '6e9e577944b42cf7',
   'f8e6013-submitted': '5eb254cb3dd5795b',
 };
