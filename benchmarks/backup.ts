@@ -1,13 +1,12 @@
 /**
- * `balsa bench backup` measures how long it takes to export a cluster's state to a file and import
- * it again, and how much each operation delays concurrent writes.
+ * `balsa bench backup` measures how long it takes to export a cluster's state to a file, and how
+ * much that delays concurrent writes.
  *
  * After the keys are written, one client writes continuously while these steps repeat:
  *
- *     writes only (baseline) │ export │ change some keys │ import │ verify the keys
+ *     writes only (baseline) │ export
  *
- * Changing keys after the export lets the verification prove that the import restored the exported
- * values.
+ * Finally, a second cluster is restored from the last export, and its keys are verified.
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +17,6 @@ import { setting } from '../src/base/options/setting.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
 import { verifyRun } from '../src/lab/load/verdict.js';
-import { verifyLoad } from '../src/lab/load/write-record.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
@@ -27,29 +25,22 @@ import { Subject } from './harness/subject.js';
 
 /** The duration of each round's baseline stage, in which the client writes undisturbed. */
 const baselineMs = 1_000;
-/** The maximum number of keys that are changed between the export and the import. */
-const changedMax = 1_000;
-/** Large enough to hold both the current state and the imported one. */
-const snapshotBytesMax = 2 ** 30;
 const timeoutMs = 600_000;
 
 export const backup: Benchmark = benchmark({
   name: 'backup',
-  summary: 'measure export and import time',
-  question: 'How long do an export and an import take, and do they delay writes?',
+  summary: 'measure export time',
+  question: 'How long does an export take, and does it delay writes?',
   method:
-    'Exports an in-memory cluster to a file, changes some keys, and imports the file. ' +
-    'Meanwhile, one client writes continuously, one write at a time. The latency columns ' +
-    'describe those writes, so `max` shows how long the cluster was blocked. After each ' +
-    'import, the benchmark verifies that all keys have their exported values.',
+    'Exports an in-memory cluster to a file. Meanwhile, one client writes continuously, one ' +
+    'write at a time. The latency columns describe those writes, so `max` shows how long the ' +
+    'cluster was blocked. Finally, the benchmark restores a second cluster from the file, and ' +
+    'verifies its keys.',
   options: {
     nodes: settings.nodes,
     keys: { ...settings.keys, default: 1_000_000 },
     valueBytes: settings.valueBytes,
-    rounds: setting(
-      'number of export and import rounds',
-      integer({ min: 1, max: 1_000, default: 3 }),
-    ),
+    rounds: setting('number of exports', integer({ min: 1, max: 1_000, default: 3 })),
     dataDir: settings.dataDir,
   },
   examples: { '1,000,000 keys': '' },
@@ -58,7 +49,7 @@ export const backup: Benchmark = benchmark({
   run: async ({ nodes: size, keys, valueBytes, rounds, dataDir }, context) => {
     using directory = new ScratchDirectory(dataDir);
     using subject = new Subject({}, context);
-    await using cluster = await subject.open({ size, snapshotBytesMax });
+    await using cluster = await subject.open({ size });
     const { signal } = subject;
     const file = join(directory.path, 'backup');
     context.reportProgress(0, 'writing the keys');
@@ -70,10 +61,10 @@ export const backup: Benchmark = benchmark({
       signal,
     });
     const backgroundLoad = { keyPrefix: 'meanwhile', keys: 100, valueBytes: 8, outstanding: 1 };
-    const tookMs = { alone: [] as number[], exporting: [] as number[], importing: [] as number[] };
+    const tookMs = { alone: [] as number[], exporting: [] as number[] };
     using load = new SteadyLoad({ store: cluster, ...backgroundLoad, signal });
     const measure = async (stage: keyof typeof tookMs, work: () => Promise<unknown>) => {
-      context.reportProgress(tookMs.importing.length / rounds, stage);
+      context.reportProgress(tookMs.exporting.length / rounds, stage);
       load.begin(stage);
       const elapsed = stopwatch();
       await work();
@@ -82,35 +73,27 @@ export const backup: Benchmark = benchmark({
       await load.nextAcknowledged();
       load.begin();
     };
-    const changed = Array.from({ length: Math.min(keys, changedMax) }, (_, at) => `key${at}`);
-    while (tookMs.importing.length < rounds) {
+    while (tookMs.exporting.length < rounds) {
       await measure('alone', () => pause(baselineMs, signal));
       await measure('exporting', () => cluster.exportSnapshot(file, { timeoutMs, signal }));
-      await cluster.setMany(changed.map((key) => [key, 'changed']));
-      await measure('importing', () => cluster.importSnapshot(file, { timeoutMs, signal }));
-      // Stop on a mismatch. `verifyRun` below reports the details.
-      if ((await verifyLoad(cluster, [writeRecord], signal)).samples.length > 0) break;
     }
     const { errors } = await load.end();
+    await cluster.close();
+    context.reportProgress(1, 'restoring');
+    await using restored = await subject.open({ size, restoreFrom: file });
     const writesOf = (stage: keyof typeof tookMs) => load.figures(stage).latencyMicros;
     return {
       fileBytes: statSync(file).size,
       fileSystem: directory.fileSystem,
       exportedMs: spreadOf(tookMs.exporting),
-      importedMs: spreadOf(tookMs.importing),
-      writes: {
-        alone: writesOf('alone'),
-        exporting: writesOf('exporting'),
-        importing: writesOf('importing'),
-      },
-      verified: await verifyRun(cluster, [writeRecord], signal),
+      writes: { alone: writesOf('alone'), exporting: writesOf('exporting') },
+      verified: await verifyRun(restored, [writeRecord], signal),
       errors,
     };
   },
-  rows: ({ writes, exportedMs, importedMs, fileBytes }) => [
+  rows: ({ writes, exportedMs, fileBytes }) => [
     { name: 'only writes', latencyMicros: writes.alone, took: undefined, fileBytes: undefined },
     { name: 'an export', latencyMicros: writes.exporting, took: exportedMs, fileBytes },
-    { name: 'an import', latencyMicros: writes.importing, took: importedMs, fileBytes },
   ],
   columns: [
     { head: 'during', of: ({ name }) => name },

@@ -43,7 +43,7 @@ export const restart: Benchmark = benchmark({
   examples: { '100,000 writes': '', '2,000,000 writes': '--writes 2000000' },
   tiny: '--keys 100 --writes 1000 --restarts 1',
   readsBack: true,
-  // The state must fit within the cluster's `snapshotBytesMax`.
+  // The state must fit within the cluster's `storeBytesMax`.
   dataBytesMax: 2 ** 29 - 2 ** 26,
   run: async ({ restarts, writes = 0, dataDir, ...size }, context) => {
     using subject = new Subject({ dataDir }, context);

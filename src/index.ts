@@ -76,7 +76,6 @@ export { type ConnectOptions, connect } from './client/open-clusters.js';
 export type { ClientPort, PortOptions } from './client/port.js';
 export type { MachineSource, TypedMachineClient } from './client/typed-machine.js';
 export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.js';
-export type { ImportedSnapshot } from './cluster/backups/import.js';
 export type { Cluster } from './cluster/cluster.js';
 export { createCluster } from './cluster/create-cluster.js';
 export type { OrClient, WithClients } from './cluster/faults/client-objects.js';

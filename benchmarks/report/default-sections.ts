@@ -370,9 +370,8 @@ const replacing = excerptOf(replace, {
 
 const exporting = excerptOf(backup, {
   method:
-    'Exports a million keys to a file and imports them again, while a client makes one write ' +
-    "at a time. That client's longest write shows how long the export or import blocked the " +
-    'cluster.',
+    'Exports a million keys to a file, while a client makes one write at a time. That ' +
+    "client's longest write shows how long the export blocked the cluster.",
   rows: ['duration', /./],
   columns: [['during', 'operation'], 'duration', 'file size', ['max', 'longest write']],
   isSteady: true,

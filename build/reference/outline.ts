@@ -103,7 +103,7 @@ const cluster: PageOutline = {
         '.inspect .log .leases .turns .toString',
     ),
     section('Shared stores', '', 'SharedStore SharedStatus'),
-    section('Backups', 'Cluster', '.exportSnapshot .importSnapshot'),
+    section('Backups', 'Cluster', '.exportSnapshot'),
     section(
       'Custom state machines',
       'Cluster',

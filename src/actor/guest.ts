@@ -23,7 +23,7 @@ import {
   receiveMessageOnPort,
   threadId,
 } from 'node:worker_threads';
-import { type ErrorRecord, packError, unpackError } from '../base/errors.js';
+import { type ErrorRecord, unpackError } from '../base/errors.js';
 import { checkOption, type Option } from '../base/options/options.js';
 import { type Clock, mainProcess, systemClock } from '../base/time/clock.js';
 import { packDeath, throwUncaught } from './actor.js';
@@ -49,11 +49,6 @@ export interface GuestPort {
   readonly space: SpaceBuffers;
   /** The actors that a new guest is connected to. */
   readonly peers: readonly ActorId[];
-  /**
-   * An empty buffer. It exists for compatibility with applications written for earlier releases,
-   * which put it in a transfer list.
-   */
-  readonly control: ArrayBuffer;
   /** @internal The name that the guest requests for itself. */
   readonly guestName?: string | undefined;
 }
@@ -101,9 +96,6 @@ export interface GuestEnd {
  * (`ask`). A guest keeps the process alive only while an `ask` is pending, and it cannot be paused.
  * `clock` measures the timeouts of `ask`.
  *
- * The returned promise is also a `Guest` itself, for applications that do not await it. Reading its
- * `context` blocks the thread until the supervisor responds, for at most 10 s, so prefer `await`.
- *
  * Rejects with `RAFT_INVALID_OPTION` if the port is invalid, `RAFT_STOPPED` if the supervisor is
  * gone, `RAFT_OVERLOADED` if all its actor ids are in use, or the error that `start` throws.
  *
@@ -117,77 +109,23 @@ export function openGuest(
   port: GuestPort,
   start: StartGuest = messageActor(() => ({})),
   { clock = systemClock }: { readonly clock?: Clock } = {},
-): Promise<Guest> & Guest {
-  // Returns the guest synchronously for the `context` getter, blocking if it is not admitted yet.
-  let guestSync: () => Guest;
-  const opening = new Promise<Guest>((resolve, reject) => {
-    let guest: Guest | undefined;
-    let control: MessagePort | undefined;
-    const fail = (error: unknown): void => {
-      reject(error);
-      control?.close();
-      guestSync = () => {
-        // The error is thrown to the caller here, so suppress the unhandled rejection.
-        opening.catch(() => {});
-        throw error;
-      };
-    };
-    const admit = (response: ActorRecord | ErrorRecord): void => {
+): Promise<Guest> {
+  return new Promise((resolve, reject) => {
+    const control = requestToJoin(checkOption(portOption, 'port', port));
+    control.once('close', () => reject(portClosed()));
+    // Start the guest within the event, so that it misses no later event of the channel.
+    control.once('message', (response: ActorRecord | ErrorRecord) => {
       try {
         if ('message' in response) throw unpackError(response);
         // A guest in the supervisor's own thread shares the supervisor's loop.
         const loop = port.threadId === threadId ? acceptors.get(port.supervisor)?.loop : undefined;
-        guest = startGuest(control as MessagePort, response, { start, loop, clock });
-        resolve(guest);
+        resolve(startGuest(control, response, { start, loop, clock }));
       } catch (error) {
-        fail(error);
+        reject(error);
+        control.close();
       }
-    };
-    guestSync = () => {
-      if (guest === undefined) {
-        control?.off('message', admit);
-        admit(waitForResponse(control as MessagePort, port));
-      }
-      return guest ?? guestSync();
-    };
-    try {
-      control = requestToJoin(checkOption(portOption, 'port', port));
-      control.once('close', () => guest ?? fail(portClosed()));
-      control.once('message', admit);
-    } catch (error) {
-      fail(error);
-    }
+    });
   });
-  const close = (): Promise<void> => opening.then((guest) => guest.close());
-  Object.assign(opening, { close, [Symbol.asyncDispose]: close });
-  Object.defineProperty(opening, 'context', { get: () => guestSync().context });
-  return opening as Promise<Guest> & Guest;
-}
-
-/** How long a synchronous open blocks for the supervisor's response, in ms. */
-const blockMsMax = 10_000;
-
-/**
- * Blocks this thread until the supervisor responds, and returns the guest's record or an error. A
- * supervisor in the same thread has always responded already.
- */
-function waitForResponse(control: MessagePort, port: GuestPort): ActorRecord | ErrorRecord {
-  const sleeper = new Int32Array(new SharedArrayBuffer(4));
-  const space = new Space(port.space);
-  for (let waitedMs = 0; waitedMs < blockMsMax; waitedMs += 1) {
-    const response = receiveMessageOnPort(control);
-    if (response !== undefined) return response.message;
-    if (space.incarnation(supervisorId) === 0) return packError(portClosed());
-    Atomics.wait(sleeper, 0, 0, 1);
-  }
-  return packError(
-    rejected(
-      'RAFT_TIMEOUT',
-      `Cannot connect through this port: the thread that created it did not respond ` +
-        `within ${blockMsMax} ms. Using a connection before it is open blocks this thread, ` +
-        'so await the connection first.',
-    ),
-  );
 }
 
 function portClosed(): Error {

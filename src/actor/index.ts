@@ -39,19 +39,13 @@ export type {
   LinkWriter,
   Refusal,
   RingOptions,
-  /** @deprecated Use `RingOptions`. */
-  RingOptions as LinkOptions,
 } from './mailbox/link.js';
 export type { DrainBudget, Frame, Mailbox, MailboxCounters } from './mailbox/mailbox.js';
 export type * from './messages/message.js';
 export { actorRef } from './messages/message.js';
 export { messageActor, type StartHandlers } from './messages/message-actor.js';
 export type { Messenger, MessengerCounters } from './messages/messenger.js';
-export type {
-  AskOptions,
-  /** @deprecated Use `AskOptions`. */
-  AskOptions as CallOptions,
-} from './messages/wait.js';
+export type { AskOptions } from './messages/wait.js';
 export type { ActorCounters } from './running-actor.js';
 export { type ActorId, supervisorId } from './space.js';
 export type { Child, ChildState } from './supervisor/child.js';

@@ -21,6 +21,7 @@ import { type ErrorCode, isRaftError, tryOrUndefined } from '../base/errors.js';
 import { isAddress } from '../base/options/address.js';
 import { optionError, withoutPasswords } from '../base/options/options.js';
 import { sleep, systemClock } from '../base/time/clock.js';
+import { isAddressSpaceLimited } from '../cluster/address-space.js';
 import { Cluster } from '../cluster/cluster.js';
 import { checkDirectoryName } from '../cluster/data-dir-names.js';
 import { homeOf } from '../cluster/directories/layout.js';
@@ -66,8 +67,6 @@ export interface OpenedDirectory extends Operator {
   readonly outdated?: () => AbortSignal;
 }
 
-/** The largest allowed snapshot size limit, used for a cluster that has not recorded its own. */
-export const snapshotBytesMax: number = 2 ** 31;
 /**
  * How many times a reader tries to connect or copy while an application keeps starting and exiting.
  */
@@ -247,11 +246,19 @@ async function pollOriginal(
 }
 
 /**
+ * The size limit for data that has not recorded its own: the largest one allowed. If the address
+ * space is limited, the default applies instead, because only a default is lowered to fit.
+ */
+export function largestStore(): Pick<ClusterOptions, 'storeBytesMax'> {
+  return isAddressSpaceLimited() ? {} : { storeBytesMax: 2 ** 31 };
+}
+
+/**
  * Applies `given` over the stored options. The nodes and their directories cannot be overridden.
  */
 function optionsOf({ options }: StoredCluster, given: ClusterOptions): ClusterOptions {
   const { dataDir = '', nodes = [] } = options;
-  return { snapshotBytesMax, ...options, ...given, dataDir, nodes };
+  return { ...largestStore(), ...options, ...given, dataDir, nodes };
 }
 
 /**

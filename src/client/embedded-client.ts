@@ -45,14 +45,13 @@ import type { StoreSize } from '../base/memory/size-board.js';
 import { anyList, checkOption, integer, type Option } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
-import { EncodedValue, type Value } from '../protocol/value.js';
+import type { Value } from '../protocol/value.js';
 import { BatchOptionsResolver } from './batch-options.js';
 import type { DecodedResponse } from './batches/responses.js';
 import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
 import { type ClientCore, coreOf } from './core.js';
-import type { ImportStep } from './import-step.js';
 import { Holdings } from './leases/holdings.js';
 import { LocalLeases } from './leases/local-leases.js';
 import { listLocks } from './leases/lock-list.js';
@@ -443,22 +442,6 @@ export class EmbeddedClient extends StoreMethods implements Client {
     requests.close();
     this.#localLeases.stop();
     this.#core.memory.close();
-  }
-
-  /** Sends one of the commands that make up `Cluster.importSnapshot`. */
-  async importStep(
-    { code, id, part, args }: ImportStep,
-    call: CheckedCall,
-  ): Promise<DecodedResponse> {
-    const { writes, owner } = this.#core;
-    const value = part && new EncodedValue(part);
-    return await writes.add(
-      this.#batchOptions.of(call, false),
-      code,
-      `${owner} ${id}`,
-      value,
-      args,
-    );
   }
 
   // ── closing ──

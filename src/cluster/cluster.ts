@@ -24,7 +24,7 @@ import type { PassedOn } from '../base/options/callback-options.js';
 import { callback, checkOption } from '../base/options/options.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../base/runtime/events.js';
 import { holdThread } from '../base/runtime/keep-alive.js';
-import type { WaitLimit, WaitOptions } from '../base/time/waiting.js';
+import type { WaitOptions } from '../base/time/waiting.js';
 import type { Client } from '../client/client.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
@@ -47,7 +47,6 @@ import type {
 } from '../status/status.js';
 import type { Assembly } from './assembly.js';
 import { type BackupOptions, type ExportedSnapshot, exportSnapshot } from './backups/backup.js';
-import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
 import type { OrClient, WithClients } from './faults/client-objects.js';
 import type { DiskFaults } from './faults/disk-faults.js';
 import { endLeases } from './faults/lease-revocation.js';
@@ -315,14 +314,6 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#waits.waitForConverged(options);
   }
 
-  /**
-   * @internal Omitted from the published types, but kept because JavaScript applications could call
-   * it in earlier releases.
-   */
-  waitUntil<T>(what: string, limit: WaitLimit, look: () => T | undefined): Promise<T> {
-    return this.#waits.until(what, limit, look);
-  }
-
   // ── backup ──
 
   /**
@@ -344,26 +335,6 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
     const parts = { assembly: this.#assembly, client: this.client, waitForLeader };
     return exportSnapshot(parts, path, options);
-  }
-
-  /**
-   * Replaces all keys and the state of all custom state machines with the contents of a backup
-   * file.
-   *
-   * The import takes effect on all nodes in the same revision, or not at all. The cluster keeps the
-   * records with which it detects duplicate writes. It also keeps the keys that last only as long
-   * as a running thread, such as the keys of held locks. The nodes do no other work while they
-   * switch to the imported state, which takes seconds for a million keys and may cause an election.
-   *
-   * Rejects with `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or
-   * `RAFT_WRONG_MACHINE` for an invalid file, and with `RAFT_STORAGE_FAILED` if the file cannot be
-   * read. Rejects with `RAFT_OVERLOADED` if another import starts, or if the current state and the
-   * file together exceed `storeBytesMax`. Can also reject for the same reasons as a write.
-   *
-   * @deprecated Use `createCluster({ restoreFrom })`, which does not need space for two states.
-   */
-  async importSnapshot(path: string, options: BackupOptions = {}): Promise<ImportedSnapshot> {
-    return await importSnapshot({ client: this.#client, options: this.options }, path, options);
   }
 
   // ── members ──

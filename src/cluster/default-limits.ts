@@ -34,7 +34,7 @@ export function fitToProcess<Options extends Sizes>(
   const partBytes = logBudgetOf(reserved, bytes);
   const logBytes = reserved.dataDir ? Number.POSITIVE_INFINITY : partBytes;
   const nodes = applyCeilings(reserved, given, { logBytes, historyBytes: partBytes });
-  if ((given.storeBytesMax ?? given.snapshotBytesMax ?? undefined) !== undefined) {
+  if ((given.storeBytesMax ?? undefined) !== undefined) {
     return applyCeilings(nodes, given, {
       callBytes: callBytesOf(nodes, bytes, nodes.storeBytesMax),
     });
@@ -57,13 +57,11 @@ function applyCeilings<Options extends Sizes>(
   const { historyBytes = Infinity, callBytes = Infinity } = ceilings;
   const limit = (name: keyof Limits, bytesMax: number): number =>
     given[name] ?? Math.min(options[name], bytesMax);
-  const storeBytesMax = limit('storeBytesMax', storeBytes);
   const logBytesMin = Math.max(16 * options.entryBytesMax, 2 * (given.checkpointBytes ?? 0));
   const logBytesMax = limit('logBytesMax', Math.max(logBytesMin, logBytes));
   return {
     ...options,
-    storeBytesMax,
-    snapshotBytesMax: storeBytesMax,
+    storeBytesMax: limit('storeBytesMax', storeBytes),
     logBytesMax,
     checkpointBytes: limit('checkpointBytes', Math.floor(logBytesMax / 4)),
     historyBytesMax: limit('historyBytesMax', Math.max(options.historyBytes, historyBytes)),

@@ -62,7 +62,6 @@ export interface MemoryLimit {
 /** The options whose defaults may be lowered. */
 export interface Limits {
   readonly storeBytesMax: number;
-  readonly snapshotBytesMax: number;
   readonly logBytesMax: number;
   readonly checkpointBytes: number;
   readonly historyBytesMax: number;

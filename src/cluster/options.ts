@@ -114,35 +114,6 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly callBudget: CallBudget | undefined;
   /** @internal Where the cluster's files are, or `undefined` if the data is in memory. */
   readonly layout: Layout | undefined;
-  /**
-   * The storage settings of a cluster that keeps its data on disk.
-   *
-   * @deprecated Use `dataDir`, `syncPolicy` and `syncIntervalMs` instead.
-   */
-  readonly durability: ResolvedDurability | undefined;
-  /**
-   * The module URL of the custom state machine that was set with the `stateMachine` option, or
-   * `undefined` if there is none.
-   *
-   * @deprecated Use `machines['']` instead.
-   */
-  readonly stateMachine: string | undefined;
-}
-
-/**
- * The type of `cluster.options.durability`: where the nodes keep their data, and when they call
- * fsync.
- */
-interface ResolvedDurability {
-  /** The directory of each node. */
-  readonly directories: Readonly<Record<string, string>>;
-  /**
-   * When a node calls fsync: before it acknowledges a write (`always`), periodically (`interval`),
-   * or never for writes, which leaves flushing to the operating system (`none`).
-   */
-  readonly syncPolicy: SyncPolicy;
-  /** The time between fsyncs when `syncPolicy` is `interval`, in milliseconds. */
-  readonly syncIntervalMs: number;
 }
 
 const dayMs = 86_400_000;
@@ -183,9 +154,7 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
     const standard = Math.min(16 * mebibyte, Math.floor(logBytesMax / 4));
     return integer({ min: entryBytesMax, max: Math.floor(logBytesMax / 2), default: standard });
   },
-  snapshotBytesMax: integer({ min: 4_096, max: 2 ** 31, default: storeBytesDefault }),
-  storeBytesMax: ({ snapshotBytesMax }) =>
-    integer({ min: 4_096, max: 2 ** 31, default: snapshotBytesMax }),
+  storeBytesMax: integer({ min: 4_096, max: 2 ** 31, default: storeBytesDefault }),
   historyBytes: integer({ min: 0, max: 256 * mebibyte, default: history.historyBytes }),
   historyBytesMax: ({ historyBytes: min }) =>
     integer({ min, max: 512 * mebibyte, default: Math.max(min, history.historyBytesMax) }),
@@ -259,10 +228,9 @@ export function withDefaults(options: ClusterOptions): ResolvedOptions {
   const machines =
     stateMachine === undefined ? checked.machines : { ...checked.machines, '': stateMachine };
   const newClusterId = `${randomSeed().toString(16)}-${randomSeed().toString(16)}`;
-  const { dataDir: directories, syncPolicy, syncIntervalMs } = checked;
+  const { dataDir: directories } = checked;
   return {
     ...checked,
-    snapshotBytesMax: checked.storeBytesMax,
     machines,
     nodes: nodesOf(checked),
     newClusterId,
@@ -275,8 +243,6 @@ export function withDefaults(options: ClusterOptions): ResolvedOptions {
       founders: directories,
       isPerNode: typeof options.dataDir !== 'string',
     },
-    durability: directories && { directories, syncPolicy, syncIntervalMs },
-    stateMachine,
   };
 }
 

@@ -161,8 +161,6 @@ export interface ClusterOptions {
    * current size.
    */
   readonly storeBytesMax?: number;
-  /** @deprecated Use `storeBytesMax`. This option only sets the default of `storeBytesMax`. */
-  readonly snapshotBytesMax?: number;
   /**
    * How many bytes of past changes each node always keeps. Watches and reads of earlier store
    * revisions are served from this history. 0 to 256 MiB, default 4 MiB.

@@ -14,8 +14,8 @@ export const clusterMethods: readonly string[] = [
   ...['partition', 'isolate', 'link', 'rule', 'held', 'inject', 'heal', 'disk', 'slowMotion'],
   ...['endLeases', 'addNode', 'promoteNode', 'removeNode', 'replaceNode', 'resize'],
   ...['on', 'onAny', 'onMessage', 'once', 'status', 'metrics', 'prometheus', 'inspect', 'log'],
-  ...['traffic', 'leases', 'turns', 'importSnapshot'],
-  ...['waitForLeader', 'waitForApplied', 'waitForConverged', 'waitUntil'],
+  ...['traffic', 'leases', 'turns'],
+  ...['waitForLeader', 'waitForApplied', 'waitForConverged'],
 ];
 
 /** Defines each of `clusterMethods` on `store` as a stub that throws `RAFT_WRONG_SERVER`. */

@@ -14,16 +14,6 @@ import type { Prng } from '../base/prng.js';
  * milliseconds, from 0 to 3,600,000, and may be fractional.
  */
 export type Distribution =
-  /** A fixed delay, the same for every message. */
-  | {
-      readonly kind: 'fixed';
-      /**
-       * The fixed delay in milliseconds.
-       *
-       * @deprecated Pass the number itself instead of a distribution.
-       */
-      readonly ms: number;
-    }
   /** Every delay from `minMs` to `maxMs` is equally likely. */
   | { readonly kind: 'uniform'; readonly minMs: number; readonly maxMs: number }
   /**
@@ -62,7 +52,6 @@ export type CheckedDelay = number | Required<Distribution>;
 const anyMs = msFrom(0);
 
 export const distributions: Option<Required<Distribution>> = variants<Required<Distribution>>({
-  fixed: { ms: anyMs },
   uniform: { minMs: anyMs, maxMs: ({ minMs }) => msFrom(minMs) },
   exponential: {
     minMs: { ...anyMs, default: 0 },
@@ -86,8 +75,6 @@ export const delayOption: Option<CheckedDelay> = {
 export function drawMs(delay: CheckedDelay, prng: Prng): number {
   if (typeof delay === 'number') return delay;
   switch (delay.kind) {
-    case 'fixed':
-      return delay.ms;
     case 'uniform':
       return delay.minMs + (delay.maxMs - delay.minMs) * prng.next();
     case 'exponential': {

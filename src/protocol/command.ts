@@ -128,7 +128,7 @@ export const op = {
   /**
    * Stages one chunk of a snapshot import, whose id is the key. Arguments: the chunk's offset, the
    * space needed for all chunks, the maximum combined size of the old and new state, and the
-   * milliseconds until the import expires.
+   * milliseconds until the import expires. Only logs of 0.7.0 and earlier contain imports.
    */
   stage: 19,
   /**

@@ -155,7 +155,6 @@ export {
 } from './membership/change.js';
 export type { ChangeOptions } from './membership/reconfiguration.js';
 export type * from './message.js';
-export type * from './message-names.js';
 export type { RaftOptions, RecoveredLog } from './options.js';
 export { Raft, type TickOptions } from './raft.js';
 export type * from './ready.js';

@@ -1,6 +1,7 @@
 // What a program and its operator see of a live cluster, without asking its nodes.
 import { execFile } from 'node:child_process';
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel';
+import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { inspect, promisify } from 'node:util';
 import test from 'ava';
@@ -99,4 +100,20 @@ test.serial('the leader knows how long each lease lasts', async (t) => {
   const leftMs = leases.get(leaseId) ?? 0;
   // A tick more, so that the key lives its whole time.
   t.true(leftMs > 0 && leftMs <= 80_000 + cluster.options.tickMs, `${leftMs}`);
+});
+
+test.serial('turns() reports a save, and how late the event loop was', async (t) => {
+  await using cluster = await createCluster({ size: 1, checkpointBytes: 2 ** 20 });
+  await cluster.turns('n1');
+  const value = new Uint8Array(100_000);
+
+  let report = await cluster.turns('n1');
+  while (report.saved.length === 0) {
+    await cluster.set('a', value);
+    report = await cluster.turns('n1');
+  }
+
+  t.true(report.saved.every(({ beganMs, endedMs }) => beganMs < endedMs));
+  t.true(report.otherwise.loopDelayMs.p99 <= report.otherwise.loopDelayMs.max);
+  t.is(report.otherwise.own !== undefined, existsSync('/proc/thread-self/schedstat'));
 });

@@ -62,6 +62,84 @@ const program = `
   }
 `;
 
+/** An application's own store, and wrappers around one of balsa's. */
+const wrappers = `
+  import type { Atomic, BasicStore, BasicTransaction, LockedStore } from 'balsa';
+  import type { Store, TransactionOptions } from 'balsa';
+
+  declare const store: Store;
+  const tx: BasicTransaction = {
+    get: async () => undefined,
+    getMany: async () => [],
+    set: () => {},
+    delete: () => {},
+  };
+  const own: BasicStore = { ...store, transaction: async (run) => await run(tx) };
+  ({ ...store, transaction: (run, options) => store.transaction(run, options) }) satisfies Store;
+  ({
+    ...store,
+    transaction<T>(run: (tx: BasicTransaction) => Promise<T> | T, options?: TransactionOptions) {
+      return store.transaction(run, options);
+    },
+  }) satisfies Store;
+  ({ ...store, atomic: (): Atomic => own.atomic() }) satisfies Store;
+  own satisfies Pick<LockedStore, 'atomic'>;
+  (own as BasicStore | Store).atomic().set('a', 1) satisfies Atomic;
+  own satisfies Pick<LockedStore, 'transaction'>;
+
+  await store.transaction((given: BasicTransaction) => given.get('a'));
+  await (own as BasicStore | Store).transaction((given) => given.get('a'));
+  (await store.transaction((given) => given.count())) satisfies number;
+`;
+
+/** `cluster.port` takes options, and is also usable as a callback. */
+const ports = `
+  import type { ClientPort, Cluster, PortOptions } from 'balsa';
+
+  declare const cluster: Cluster;
+  const port = cluster.port.bind(cluster);
+  (await Promise.all(['mailer'].map(cluster.port, cluster))) satisfies ClientPort[];
+  (await Promise.all([{ name: 'mailer' }].map(port))) satisfies ClientPort[];
+  (await cluster.set('a', 1).then(port)) satisfies ClientPort;
+  cluster.on('leader-elected', port);
+  ([] as unknown[]).forEach(cluster.port, cluster);
+  (() => cluster.port()) satisfies Cluster['port'];
+  await port();
+  await cluster.port.call(cluster);
+
+  await cluster.port({ memoryReads: false });
+  await cluster.port.call(cluster, { resendMs: 100 });
+  ({ memoryReads: false }) satisfies Parameters<Cluster['port']>[0];
+  ((...words) => cluster.port(...words)) satisfies Cluster['port'];
+  ((options) => cluster.port(options)) satisfies Cluster['port'];
+  ((options?: PortOptions) => cluster.port(options)) satisfies Cluster['port'];
+  // @ts-expect-error
+  await cluster.port({ memoryRead: false });
+`;
+
+/** Options and results that the main program does not use. */
+const details = `
+  import { type Cluster, type Distribution } from 'balsa';
+  import { checkCalls, checkHistory, registerModel } from 'balsa/chaos';
+  import { openQueue } from 'balsa/queue';
+
+  declare const cluster: Cluster;
+  const delayMs: Distribution = { kind: 'pareto', minMs: 10, shape: 30 };
+  cluster.link({ delayMs, content: (message: unknown) => !message });
+  cluster.rule({ effect: { kind: 'hold' }, content: { to: 'n1' }, seed: 'any' });
+  const { saved, otherwise } = await cluster.turns('n1');
+  [saved[0]?.beganMs, otherwise.loopDelayMs.p99] satisfies (number | undefined)[];
+
+  checkCalls(registerModel, [], { clock: { nowMs: () => 0 } });
+  await checkHistory([], { threads: 1 });
+
+  const mails = openQueue<string>(cluster, 'mails');
+  // @ts-expect-error
+  await mails.retry('a', { timeout: 1 });
+  // @ts-expect-error
+  mails.work(() => {}).on('done', () => {});
+`;
+
 const files = {
   'package.json': '{ "private": true }',
   'app.ts': program,
@@ -97,6 +175,16 @@ test('CommonJS and ES modules have the same types, and the examples compile', as
     link(cwd, name);
   const words = `--module esnext --moduleResolution bundler ${examples.join(' ')}`;
   await t.notThrowsAsync(compile(copy, root, words));
+});
+
+test('wrapped stores, cluster.port as a callback, and rarely used options compile', async (t) => {
+  const programs = { 'wrappers.mts': wrappers, 'ports.mts': ports, 'details.mts': details };
+  const cwd = await unpacked(t, programs);
+  link(cwd, '@types/node');
+
+  await t.notThrowsAsync(
+    compile(cwd, root, `--module nodenext ${Object.keys(programs).join(' ')}`),
+  );
 });
 
 // Only this version still resolves `--module commonjs` without the field `exports`.

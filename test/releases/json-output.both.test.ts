@@ -69,9 +69,9 @@ const meanings: Readonly<Record<string, (last: Parsed, all: Parsed[]) => unknown
       [true, 0],
     ],
   ],
-  'bench backup': ({ fileBytes, importedMs, verified }) => [
+  'bench backup': ({ fileBytes, exportedMs, verified }) => [
     [
-      [fileBytes > 100_000, importedMs.count, verified.lost],
+      [fileBytes > 100_000, exportedMs.count, verified.lost],
       [true, 1, 0],
     ],
   ],

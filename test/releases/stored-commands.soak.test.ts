@@ -124,25 +124,3 @@ test.serial('import --replace rejects a file written for other state machines', 
     t.deepEqual(bytesIn(dataDir), before);
   }
 });
-
-test.serial(
-  'options.durability and options.stateMachine are those of the first release',
-  async (t) => {
-    const { dataDir } = unpack(t, '015d181-machine');
-    await using cluster = await createCluster({
-      dataDir,
-      stateMachine: listMachine,
-      autostart: false,
-    });
-    await using plain = await createCluster({ autostart: false });
-
-    const directories = Object.fromEntries(['n1', 'n2', 'n3'].map((id) => [id, join(dataDir, id)]));
-    t.deepEqual(cluster.options.durability, {
-      directories,
-      syncPolicy: 'always',
-      syncIntervalMs: 100,
-    });
-    t.is(cluster.options.stateMachine, listMachine.href);
-    t.deepEqual([plain.options.durability, plain.options.stateMachine], [undefined, undefined]);
-  },
-);

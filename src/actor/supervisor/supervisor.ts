@@ -431,7 +431,6 @@ export class Supervisor implements AsyncDisposable {
       supervisor: this.#createdMs,
       space: this.space.buffers,
       peers: list.map((peer) => this.#resolveEndpoint(peer)),
-      control: new ArrayBuffer(0),
     };
   }
 

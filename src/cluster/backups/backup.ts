@@ -25,12 +25,12 @@ import { type ExportedSnapshot, writeExport } from './export-file.js';
 
 export type { ExportedSnapshot };
 
-/** The timeout and abort signal of a snapshot export or import. */
+/** The timeout and abort signal of a snapshot export. */
 export interface BackupOptions {
-  /** The timeout of the export or import, in ms. An integer > 0, default 60,000. */
+  /** The timeout of the export, in ms. An integer > 0, default 60,000. */
   readonly timeoutMs?: number;
   /**
-   * A signal that aborts the export or import, which then rejects with the signal's reason. A
+   * A signal that aborts the export, which then rejects with the signal's reason. A
    * backup file that is already complete is kept.
    */
   readonly signal?: AbortSignal;

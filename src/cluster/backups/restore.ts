@@ -170,17 +170,13 @@ function withoutJoint(membershipRecord: MembershipRecord): MembershipRecord {
 }
 
 /**
- * Opens a backup of any format, and validates it by reading it completely. `option` is the name of
- * the option that the path came from, for error messages.
+ * Opens a backup of any format, and validates it by reading it completely.
  *
  * Rejects with `RAFT_INVALID_OPTION` if the file cannot be opened, and with
  * `RAFT_SNAPSHOT_FOREIGN`, `RAFT_SNAPSHOT_NEWER` or `RAFT_STORAGE_CORRUPT` if it is invalid.
  */
-export async function openBackup(
-  file: string,
-  option = 'restoreFrom',
-): Promise<RestoredState & Disposable> {
-  const reader = openFile(file, option);
+export async function openBackup(file: string): Promise<RestoredState & Disposable> {
+  const reader = openFile(file);
   const close = (): void => reader[Symbol.dispose]();
   try {
     const snapshot = readableSnapshot(reader);
@@ -202,7 +198,7 @@ export async function openBackup(
   }
 }
 
-function openFile(file: string, option: string): BackupReader {
+function openFile(file: string): BackupReader {
   try {
     return new BackupReader(readOnlyFileSystem, file);
   } catch (error) {
@@ -210,7 +206,7 @@ function openFile(file: string, option: string): BackupReader {
     const { message } = error.cause as Error;
     throw new RaftError('RAFT_INVALID_OPTION', `Cannot read the backup ${file}: ${message}`, {
       cause: error,
-      details: { outcome: 'rejected', option },
+      details: { outcome: 'rejected', option: 'restoreFrom' },
     });
   }
 }

@@ -15,7 +15,7 @@ import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { Direction, Ends, LinkOptions, Rule } from '../../network/rule.js';
 import { isRole, resolve, type Selector, type SelectorContext } from '../../network/selector.js';
 import { type WithClients, withIds } from './client-objects.js';
-import { checkCut, checkLinkScope, checkRuleScope, withCurrentKinds } from './fault-scope.js';
+import { checkCut, checkLinkScope, checkRuleScope } from './fault-scope.js';
 
 /**
  * Accessors for the current state of the cluster, which are called each time a fault is resolved.
@@ -88,8 +88,8 @@ export class FaultResolver {
   }
 
   /** Replaces the roles in a rule with the nodes that currently have them. */
-  #withoutRoles<T extends Pick<Rule, 'between' | 'kinds'>>(name: string, given: T): T {
-    const accept = (rule: unknown): T => withCurrentKinds(this.#resolveRoles(rule as T));
+  #withoutRoles<T extends Pick<Rule, 'between'>>(name: string, given: T): T {
+    const accept = (rule: unknown): T => this.#resolveRoles(rule as T);
     return checkOption({ expected: 'an options object', accept }, name, given);
   }
 

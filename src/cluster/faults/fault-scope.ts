@@ -35,16 +35,6 @@ const clientKinds: readonly string[] = [write, read, leaderHint, leaseUpdates, w
 /** The valid entries of a rule's `kinds`. */
 const kindOption = oneOf([...raftKinds, ...Object.values(clientFrame).map(frameName)]);
 
-/** Maps the names that the first release used for message kinds to their current names. */
-const formerKinds: ReadonlyMap<unknown, string> = new Map([['read-reply', 'part-of-reply']]);
-
-/** Returns the rule with old kind names replaced by the current ones. */
-export function withCurrentKinds<T extends Pick<Rule, 'kinds'>>(rule: T): T {
-  const kinds = rule?.kinds;
-  if (!Array.isArray(kinds) || !kinds.some((kind) => formerKinds.has(kind))) return rule;
-  return { ...rule, kinds: kinds.map((kind) => formerKinds.get(kind) ?? kind) };
-}
-
 /** Throws `RAFT_INVALID_OPTION` for an empty list of nodes. */
 export function rejectEmptyList(name: string, who: unknown): void {
   if (Array.isArray(who) && who.length === 0)

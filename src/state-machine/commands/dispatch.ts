@@ -12,11 +12,11 @@ import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import type { ResponseWriter } from '../../protocol/response.js';
 import { pushFailure } from '../queries/failure-response.js';
+import { adoptImport, stagePart } from '../replay/import-commands.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { setClock } from './clock-commands.js';
 import { applyCommit } from './commit.js';
-import { adoptImport, stagePart } from './import-commands.js';
 import { changeKey, deleteSpan, isKeyCommand, problemWith } from './key-commands.js';
 import { applyLeaseCommand, isLeaseCommand } from './lease-commands.js';
 import {

@@ -24,10 +24,10 @@ import { outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { revisionOf } from '../keys/version.js';
 import { type CommandResult, commandResult } from '../machine-host.js';
+import { firstUseInRecord, firstUseInSession } from '../replay/once-sessions.js';
 import type { State } from '../state.js';
 import { loggedMachine } from './logged-machine.js';
 import { recordOfSuccess, storedIn, storeRecord } from './once-command.js';
-import { firstUseInRecord, firstUseInSession } from './once-sessions.js';
 import { exceedsQuota, rejectAsFull } from './quota.js';
 
 /**

@@ -35,7 +35,7 @@ const badOptions: readonly (readonly [option: string, options: ClusterOptions, s
   ['entryBytesMax', { entryBytesMax: 1 }],
   ['logBytesMax', { logBytesMax: 1000 }],
   ['checkpointBytes', { checkpointBytes: 1 }],
-  ['snapshotBytesMax', { snapshotBytesMax: 0 }],
+  ['storeBytesMax', { storeBytesMax: 0 }],
   ['seed', { seed: -1 }],
   ['restart.intensity', { restart: { intensity: -1 } }],
   ['startTimeoutMs', { startTimeoutMs: 0 }],

@@ -47,9 +47,8 @@ test.serial('the time in which the store is closed counts, also for an export', 
 
   setWallClock(2 * hourMs);
 
-  for (const options of [{ dataDir }, { restoreFrom: path }, undefined]) {
+  for (const options of [{ dataDir }, { restoreFrom: path }]) {
     await using cluster = await createCluster({ ...patient, ...options });
-    if (options === undefined) await cluster.importSnapshot(path);
     t.deepEqual(await cluster.getMany(keys), [undefined, 2]);
     const [leftMs = 0] = (await cluster.leases(await cluster.waitForLeader())).values();
     t.is(Math.round(leftMs / hourMs), 1);

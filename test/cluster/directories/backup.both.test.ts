@@ -148,7 +148,7 @@ soak('a damaged, foreign or newer file does not bootstrap a cluster', async (t) 
   for (const length of [20, 47, 60, 1000, sound.length - 1]) {
     t.is(await codeOf(sound.subarray(0, length)), 'RAFT_STORAGE_CORRUPT', `cut at ${length}`);
   }
-  t.is(await codeOf(sound, { snapshotBytesMax: 4096 }), 'RAFT_INVALID_OPTION');
+  t.is(await codeOf(sound, { storeBytesMax: 4096 }), 'RAFT_INVALID_OPTION');
   const missing = createCluster({ dataDir, restoreFrom: join(directory, 'missing') });
   await t.throwsAsync(missing, {
     code: 'RAFT_INVALID_OPTION',

@@ -70,7 +70,7 @@ test('an empty list may be repaired, and a cluster may be too small for a fault'
   cluster.isolate('leader');
   cluster.partition({ kind: 'halves' });
   cluster.link({ lossRate: 0, between: { from: 'leader', to: 'followers' } });
-  cluster.rule({ effect, kinds: ['read-reply'] });
+  cluster.rule({ effect, kinds: ['part-of-reply'] });
 
   t.is(cluster.faults.length, 4);
 });

@@ -183,12 +183,6 @@ soak('a log replays alike under a lower limit, and under a higher one', async (t
   t.is(await higher.count({}), count);
 });
 
-soak('snapshotBytesMax sets the limit, too', async (t) => {
-  await using cluster = await createCluster({ threads: 0, snapshotBytesMax: storeBytesMax });
-
-  t.is(await untilFull((at) => cluster.set(`file/${at}`, value)), 104);
-});
-
 soak('an event and the metrics warn at 80 %, once', async (t) => {
   await using cluster = await createCluster(small);
   const events: ClusterEvent[] = [];

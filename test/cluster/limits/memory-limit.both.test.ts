@@ -103,7 +103,6 @@ test.serial('stated options win over the memory limit', (t) => {
   const others = { logBytesMax: stated, historyBytesMax: stated, outstandingBytesMax: stated };
 
   t.deepEqual(limitsOf({ storeBytesMax: stated, ...others }), [300, 300, 300, 300]);
-  t.deepEqual(limitsOf({ snapshotBytesMax: stated }), [300, 16, 8, 9]);
   t.deepEqual(limitsOf({ storeBytesMax: 8 * mebi }), [8, 16, 8, 64]);
   t.deepEqual(limitsOf({ storeBytesMax: 22 * mebi }), [22, 16, 8, 36]);
   t.deepEqual(limitsOf({ outstandingBytesMax: stated }), [26, 16, 8, 300]);

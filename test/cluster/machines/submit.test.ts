@@ -77,8 +77,6 @@ for (const codec of ['balsa', 'json', 'bytes']) {
     t.deepEqual(await cluster.submit(0, { once: 'old' }), ofOld);
     await using restored = await open({ codec, restoreFrom: file });
     t.deepEqual(await restored.submit(chars, { once }), first);
-    await restored.importSnapshot(file);
-    t.deepEqual(await restored.submit(chars, { once }), first);
     t.deepEqual([await cluster.query(), await restored.query()], [2, 2]);
   });
 }
@@ -177,23 +175,6 @@ test('an export with many records of commands is restored under the same limit @
 
   t.is(numberOf(await restored.submit(4_000, { once: '7' })), 7);
   await t.notThrowsAsync(restored.set('key', 1));
-});
-
-test('an import needs space for its keys, but not for its command records @slow', async (t) => {
-  const [fitting, large] = ['a', 'b'].map((name) => join(directoryOf(t), name));
-  await using source = await openWithRecords({ storeBytesMax: 2 ** 20 });
-  await source.set('a', 'x'.repeat(60_000));
-  await source.exportSnapshot(fitting);
-  await source.set('b', 'x'.repeat(10_000));
-  await source.exportSnapshot(large);
-  await using cluster = await open(smallStore);
-
-  await t.throwsAsync(cluster.importSnapshot(large), { code: 'RAFT_OVERLOADED' });
-  await cluster.importSnapshot(fitting);
-
-  t.is(numberOf(await cluster.submit(4_000, { once: '7' })), 7);
-  t.is(await cluster.count({}), 1);
-  await t.notThrowsAsync(cluster.set('key', 1));
 });
 
 test("a full store's error blames its keys, not the records, which have separate space @slow", async (t) => {

@@ -107,10 +107,8 @@ test.serial('an export tells the next state machine version which version wrote 
   await first.exportSnapshot(file);
 
   await using restored = await open(':memory:', 'version=2', { restoreFrom: file });
-  await using imported = await open(':memory:', 'version=2');
-  await imported.importSnapshot(file);
 
-  for (const cluster of [restored, imported]) t.is(await cluster.query('restored from'), '1');
+  t.is(await restored.query('restored from'), '1');
 });
 
 test.serial('names and versions too long for a log entry are rejected at startup', async (t) => {

@@ -22,7 +22,7 @@ import { dataFormat } from '../../../storage/format.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { checkEtcdUrl } from '../../etcd-url.js';
-import { openDirectory, openExclusively, openRaw, snapshotBytesMax } from '../../open-directory.js';
+import { largestStore, openDirectory, openExclusively, openRaw } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
@@ -234,7 +234,7 @@ async function openSource(
 
 /** Opens an exported snapshot by restoring it into a temporary single-node cluster. */
 async function openExport(file: string, given: ClusterOptions): Promise<OpenedSource> {
-  const cluster = await openRaw({ snapshotBytesMax, size: 1, ...given, restoreFrom: file });
+  const cluster = await openRaw({ ...largestStore(), size: 1, ...given, restoreFrom: file });
   let leases: Promise<ReadonlyMap<LeaseId, number>> | undefined;
   const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
     leases ??= cluster.waitForLeader().then((leader) => cluster.leases(leader));

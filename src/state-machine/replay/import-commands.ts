@@ -1,5 +1,6 @@
 /**
- * The state machine's side of `importSnapshot`, which replaces the data of a running store.
+ * Replays a snapshot import, which replaced the data of a running store. No client sends one, but
+ * the logs of 0.7.0 and earlier may contain it, and later entries depend on its exact effect.
  *
  * The new state arrives through the log in parts (`op.stage`), which are buffered alongside the old
  * state. A final `op.adopt` then replaces the old state, in one revision. Both commands have the
@@ -22,13 +23,13 @@ import { BatchReader } from '../../protocol/batch-reader.js';
 import { batchField, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import type { ResponseWriter } from '../../protocol/response.js';
+import { changeKey } from '../commands/key-commands.js';
+import { loggedMachine } from '../commands/logged-machine.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf } from '../keys/version.js';
 import { type MachineHost, messageOf, messageToBytes } from '../machine-host.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
-import { changeKey } from './key-commands.js';
-import { loggedMachine } from './logged-machine.js';
 
 interface MachineState {
   readonly bytes: Buffer;

@@ -1,11 +1,12 @@
 /**
- * Bridges the two representations of an idempotency key for a custom state machine's command.
+ * Recognizes the idempotency keys that 0.5.0 and earlier stored for commands of a custom state
+ * machine.
  *
- * Current clients store the first result in an idempotency record (`op.once`). Releases up to 0.5.0
- * instead open a named client session, `once/KEY`, and send the command with serial number 1.
- * Stored data contains such sessions, and old clients still open them. A retry in either form
- * therefore also looks for a first use in the other form, so that the command is never applied
- * twice.
+ * Clients store the first result in an idempotency record (`op.once`). Those releases instead
+ * opened a named client session, `once/KEY`, and sent the command with serial number 1. Snapshots
+ * still contain such sessions. A log written by 0.6.0 or 0.7.0 for an older client can contain both
+ * forms of one key, in either order. Each form therefore looks for a first use in the other, so
+ * that the command is never applied twice.
  */
 import { tryOrUndefined } from '../../base/errors.js';
 import type { BatchReader } from '../../protocol/batch-reader.js';
@@ -22,9 +23,9 @@ import {
 import { type RecordedCommand, recordIn } from '../../protocol/once-record.js';
 import { outcome } from '../../protocol/outcome.js';
 import { ResponseReader } from '../../protocol/response.js';
+import { recordOfSuccess, storedIn } from '../commands/once-command.js';
 import { type CommandResult, commandResult } from '../machine-host.js';
 import type { State } from '../state.js';
-import { recordOfSuccess, storedIn } from './once-command.js';
 
 interface FirstUse {
   readonly revision: number;
@@ -33,7 +34,7 @@ interface FirstUse {
 }
 
 /**
- * For an `op.once` command, returns what a legacy session applied under the same idempotency key,
+ * For an `op.once` command, returns what a `once/` session applied under the same idempotency key,
  * if anything. Sessions do not record the state machine, so its name is ignored.
  */
 export function firstUseInSession(
@@ -57,7 +58,7 @@ export function firstUseInSession(
 }
 
 /**
- * For a command sent in a legacy session, returns the result in the idempotency record with the
+ * For a command sent in a `once/` session, returns the result in the idempotency record with the
  * same key, if there is one.
  */
 export function firstUseInRecord(

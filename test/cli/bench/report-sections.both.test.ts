@@ -1,13 +1,15 @@
-/** Command lines of earlier releases. json-output.test.ts has those that only print figures. */
+/**
+ * Tests the sections that `balsa bench report` writes only when they are named, the size limit of
+ * `bench restart`, and `bench etcd` on a machine without h2load.
+ */
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { createCluster } from '../../src/index.js';
-import { balsa } from '../cli/balsa.js';
-import { balsaHere } from '../cli/in-process.js';
-import { directoryOf } from '../support/directory.js';
-import { needing } from '../support/slow.js';
-import { soak, test } from '../support/soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { needing } from '../../support/slow.js';
+import { soak, test } from '../../support/soak.js';
+import { balsa } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
 
 const etcdFile = process.env['PATH']
   ?.split(':')
@@ -25,21 +27,6 @@ async function reportOf(t: ExecutionContext, words: string): Promise<string> {
   t.notRegex(page, /NaN|undefined/);
   return page;
 }
-
-test.serial('sim playback --json counts the input logs, and has no departure @slow', async (t) => {
-  const recordTo = join(directoryOf(t), 'inputs');
-  const cluster = await createCluster({ recordTo });
-  await cluster.set('a', 1).finally(() => cluster.close());
-
-  const { exitCode, stdout } = await balsaHere(['sim', 'playback', recordTo, '--json']);
-
-  t.is(exitCode, 0);
-  const report = JSON.parse(stdout);
-  t.like(report, { tapes: 3, tapesCutOff: 0, departure: null });
-  for (const name of ['turns', 'frames', 'elections', 'commitIndex'])
-    t.true(report[name] > 0, name);
-  t.is(typeof report.digests, 'number');
-});
 
 soak('bench report passes --kills on to failover', async (t) => {
   const page = await reportOf(t, 'failover --kills 1 --trials 1');
@@ -87,17 +74,17 @@ test.serial('bench restart accepts 448 MiB of values, and no more', async (t) =>
   t.regex(more.stderr, /data limit of 448 MiB\. Reduce --keys/);
 });
 
-withEtcd('bench --peers etcd measures without h2load, too', async (t) => {
+withEtcd('bench etcd measures without h2load, too', async (t) => {
   const PATH = directoryOf(t);
   symlinkSync(etcdFile as string, join(PATH, 'etcd'));
   symlinkSync('/bin/sh', join(PATH, 'sh'));
   const size = ['--nodes', '1', '--seconds', '0.1', '--keys', '10', '--outstanding', '2'];
 
-  const ended = await balsa(['bench', '--peers', 'etcd', ...size, '--json'], { env: { PATH } });
+  const ended = await balsa(['bench', 'etcd', ...size, '--json'], { env: { PATH } });
 
   t.like(ended, { exitCode: 0, stderr: '' });
-  const { h2load, verified } = JSON.parse(ended.stdout);
-  t.is(h2load, undefined);
+  const { etcd, verified } = JSON.parse(ended.stdout);
+  t.is(etcd.generator, undefined);
   t.like(verified, { balsa: { lost: 0 }, etcd: { lost: 0, done: verified.etcd.acknowledged } });
   t.true(verified.etcd.done > 0);
 });
