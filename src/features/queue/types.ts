@@ -243,8 +243,8 @@ export interface Job<T = Value> {
   readonly schedule: string | undefined;
   /**
    * A signal that tells the handler to stop. It aborts when the job times out or is cancelled, when
-   * `worker.close()` stops waiting for running jobs, or when the worker no longer owns the job, for
-   * example because it was cut off from the store and its lease expired.
+   * `worker.close()` stops waiting for running jobs, when the store is closed, or when the worker
+   * no longer owns the job, for example because it was cut off and its lease expired.
    */
   readonly signal: AbortSignal;
   /**

@@ -1,8 +1,13 @@
-/** A handler that goes on after its `finish`, while its worker loses the lease. Virtual time. */
+/**
+ * Tests a handler that keeps running after `job.finish`, when its worker loses the lease or the
+ * store is closed.
+ */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import type { Worker } from '../../../src/features/queue/index.js';
+import { openQueue, type Worker } from '../../../src/features/queue/index.js';
+import { openStore } from '../../../src/index.js';
+import { until } from '../../support/until.js';
 import { gate, untilAbort, virtually } from './helpers.js';
 
 /** Resolves when the worker has lost its lease beside a handler that awaits `goOn`. */
@@ -78,4 +83,31 @@ for (const [when, waitMs] of Object.entries({ 'without a lease': 0, 'with a new 
       t.is(signal.reason?.code, 'RAFT_STOPPED');
       t.is(await world.queue.result(id), 'of finish');
     }));
+}
+
+for (const [kind, options] of Object.entries({ plain: {}, kept: { keepMs: 600_000 } })) {
+  test(`closing the store aborts a ${kind} job's finished handler before the worker closes`, async (t) => {
+    const store = await openStore({ threads: 0 });
+    t.teardown(() => store.close());
+    const [queue, events] = [openQueue(store, 'q'), []];
+    await queue.add('job', options);
+    queue
+      .work(async (job) => {
+        await job.finish(() => 'of finish');
+        events.push('finished');
+        await once(job.signal, 'abort');
+      })
+      .on('error', (error) => events.push(error))
+      .on('completed', (job, result) => events.push(result, job.signal))
+      .on('close', () => events.push('close'));
+    await until(() => events.includes('finished'));
+
+    await store.close();
+    await until(() => events.includes('close'));
+
+    const [, error, result, signal, ...rest] = events;
+    t.is(error.code, 'RAFT_STOPPED');
+    t.is(signal?.reason, error);
+    t.deepEqual([result, ...rest], ['of finish', 'close']);
+  });
 }

@@ -14,7 +14,8 @@
  * - `PriorityGate` delays a claim while a job with a higher priority is about to become available.
  *
  * `close` stops claiming and waits for the running handlers. If its timeout or signal fires first,
- * the handlers are aborted and their attempts count as failed.
+ * the handlers are aborted and their attempts count as failed. Closing the store aborts them
+ * immediately. Either way, every handler has exited or been aborted before the `close` event.
  */
 
 import { AsyncResource } from 'node:async_hooks';
@@ -64,14 +65,15 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   readonly #parts: WorkerParts;
   /** Aborted by `close`, or because the store is closed. */
   readonly #closing = new AbortController();
-  /** Aborted when `close` stops waiting for the handlers. */
+  /** Aborted when `close` stops waiting for the handlers, or because the store is closed. */
   readonly #stopWaiting = new AbortController();
   readonly #warnings: Warnings;
   readonly #slots = new Slots();
   readonly #listeners = new Listeners(this);
   readonly #ended: Promise<void>;
   #presence: Presence | undefined;
-  #isStoreClosed = false;
+  /** The error that stopped the worker, once it has found its store closed. */
+  #storeClosed: RaftError | undefined;
   #hasInterrupted = false;
 
   constructor(parts: WorkerParts) {
@@ -125,7 +127,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       if (this.#presence) await waitBriefly(this.#presence.close());
       await retries.pause(signal);
     }
-    if (this.#slots.taken > 0 && !this.#isStoreClosed && !this.#hasInterrupted) {
+    if (this.#slots.taken > 0 && !this.#hasInterrupted) {
       // These handlers called `finish`, and are still running after the last lease was lost.
       const emptied = this.#slots.whenEmpty();
       await Promise.race([emptied, aborted(this.#stopWaiting.signal)]);
@@ -175,7 +177,8 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   #interrupt(written: Promise<void>): Promise<void> {
     this.#hasInterrupted = true;
     const why = 'The worker was closed before the job finished.';
-    const reason = new RaftError('RAFT_STOPPED', why, { cause: this.#stopWaiting.signal.reason });
+    const cause = this.#stopWaiting.signal.reason;
+    const reason = this.#storeClosed ?? new RaftError('RAFT_STOPPED', why, { cause });
     for (const attempt of this.#slots.attempts) attempt.interrupt(reason);
     return waitBriefly(written);
   }
@@ -185,19 +188,20 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
    * other error may be transient, so the worker reports it and retries.
    */
   #handleStoreError(error: unknown): void {
-    if (this.#isStoreClosed) return;
+    if (this.#storeClosed) return;
     if (isRaftError(error, 'RAFT_STOPPED')) this.#stop(error);
     else this.#report(error);
   }
 
   #stop(cause: unknown): void {
-    this.#isStoreClosed = true;
     const queue = JSON.stringify(this.#parts.jobStore.name);
     const why =
       `A worker of queue ${queue} stopped because its store was closed. ` +
       'Close the worker before you close the store.';
     const reason = new RaftError('RAFT_STOPPED', why, { cause });
+    this.#storeClosed = reason;
     this.#closing.abort(reason);
+    this.#stopWaiting.abort(reason);
     this.#presence?.end(reason);
     this.#report(reason);
   }
