@@ -8,10 +8,6 @@
  * A call with `tx` writes its jobs into that transaction. Other calls are split into chunks that
  * fit into one commit, and concurrent calls share commits (group commit). Only one commit is in
  * flight at a time, which preserves the order of the calls.
- *
- * Workers of different balsa releases can share a queue, but a 0.4.0 worker would ignore newer
- * features such as `group`. A job that needs such a feature is rejected while a 0.4.0 worker is
- * alive.
  */
 
 import type { Call } from '../../api/bounds/bounded-call.js';
@@ -25,10 +21,9 @@ import { checkSameStore } from '../shared/arguments.js';
 import { CommitCapacity, noReserve } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints, raiseHintsWithin } from './groups/hints.js';
-import type { JobStore, WorkerRecord } from './job-store.js';
+import type { JobStore } from './job-store.js';
 import { candidatePathsOf, generatedId, groupSuffixOf, rankOf, successorPath } from './keys.js';
 import type { JobRecord, SizedBody } from './records.js';
-import { isLegacyWorker, legacyWorkerError } from './rules.js';
 import type { AddResult } from './types.js';
 import { initialStateOf, JobWriter } from './writer.js';
 
@@ -61,12 +56,6 @@ interface PendingChunk extends Chunk {
   readonly reject: (reason: unknown) => void;
 }
 
-/** What is read before jobs are written: the queue's position, and a live 0.4.0 worker, if any. */
-interface PositionRead {
-  readonly position: number;
-  readonly oldWorker?: WorkerRecord | undefined;
-}
-
 /** Estimated overhead of a new job in addition to its data, both in a commit and in memory. */
 const jobOverheadBytes = 400;
 
@@ -83,15 +72,10 @@ export class Adder {
   #waitingBytes = 0;
   #isSending = false;
   #lastRead: Promise<unknown> = Promise.resolve();
-  #nextRead: Promise<PositionRead> | undefined;
+  #nextRead: Promise<number> | undefined;
   #startedReads = 0;
   /** The `staleReads` of the most recent call. */
   #lastStaleReads = 0;
-  /**
-   * Whether this handle has used a feature that a 0.4.0 worker would ignore. From then on, each
-   * position read also lists the workers.
-   */
-  #usesNewerFeatures = false;
   #lastGroup = { group: '', suffix: '' };
 
   constructor(jobStore: JobStore) {
@@ -109,14 +93,12 @@ export class Adder {
     call: Call,
   ): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
-    const feature = jobs[0] && newerFeatureOf(jobs[0]);
     if (tx) return await this.#addWithin(tx, jobs, call);
     // The commit detects duplicates by the key `id/ID`, but a job with a generated id may not have
     // that key. An id that looks generated therefore needs an explicit lookup.
     if (id !== undefined && candidatePathsOf(id).length > 0) {
       if (await this.#jobStore.boundTo(call).find(id)) return [{ id, added: false }];
     }
-    if (feature) this.#usesNewerFeatures = true;
     call.signal?.throwIfAborted();
     const { waitingBytesMax } = this.#jobStore.limits;
     if (this.#waitingBytes > waitingBytesMax) throw overloaded(waitingBytesMax);
@@ -149,14 +131,18 @@ export class Adder {
   }
 
   /**
-   * Reads the position for new jobs. Throws `RAFT_OLD_WORKER` if a live worker would ignore
-   * `feature`.
+   * Reads the position for new jobs, sharing the read with other callers until it starts. Reads run
+   * one at a time, so a later call never gets a lower position.
    */
-  async positionFor(feature: string | undefined): Promise<number> {
-    if (feature) this.#usesNewerFeatures = true;
-    const { position, oldWorker } = await this.#readPosition();
-    if (feature && oldWorker) throw legacyWorkerError(this.#jobStore, oldWorker, feature);
-    return position;
+  readPosition(): Promise<number> {
+    this.#nextRead ??= this.#lastRead.then(() => {
+      const read = this.#jobStore.counters.position();
+      this.#startedReads += 1;
+      this.#nextRead = undefined;
+      this.#lastRead = read.catch(() => {});
+      return read;
+    });
+    return this.#nextRead;
   }
 
   /**
@@ -164,8 +150,7 @@ export class Adder {
    * (`groups/hints.ts`), to cover these jobs. Must be called before the jobs are committed.
    */
   async raisePriorityHint(jobs: readonly NewJob[], tx?: Transaction): Promise<void> {
-    const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
-    const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
+    const priority = jobs.filter(needsHint).reduce((top, job) => Math.max(top, job.priority), 0);
     if (tx) await raiseHintsWithin(tx, this.#jobStore, { priority });
     else await raiseHints(this.#jobStore, { priority }, noReserve);
   }
@@ -184,8 +169,8 @@ export class Adder {
     const { signal } = call;
     const id = jobs[0]?.fields.id;
     checkSameStore(this.#jobStore.traits, tx, 'openQueue');
-    const position = await this.positionFor(jobs[0] && newerFeatureOf(jobs[0]));
-    if (this.#usesNewerFeatures) await this.raisePriorityHint(jobs, tx);
+    const position = await this.readPosition();
+    if (jobs.some(needsHint)) await this.raisePriorityHint(jobs, tx);
     // After an abort, the caller has been told that nothing was added and may still commit its
     // transaction, so nothing may be written.
     signal?.throwIfAborted();
@@ -199,28 +184,6 @@ export class Adder {
     const results = add(writer);
     writer.flush();
     return results;
-  }
-
-  /**
-   * Reads the position, sharing the read with other callers until it starts. Reads run one at a
-   * time, so a later call never gets a lower position.
-   */
-  #readPosition(): Promise<PositionRead> {
-    this.#nextRead ??= this.#lastRead.then(() => {
-      const read = this.#read();
-      this.#startedReads += 1;
-      this.#nextRead = undefined;
-      this.#lastRead = read.catch(() => {});
-      return read;
-    });
-    return this.#nextRead;
-  }
-
-  async #read(): Promise<PositionRead> {
-    const reading = this.#jobStore.counters.position();
-    if (!this.#usesNewerFeatures) return { position: await reading };
-    const [position, workers] = await Promise.all([reading, this.#jobStore.workers()]);
-    return { position, oldWorker: workers.find(isLegacyWorker) };
   }
 
   *#chunksOf(jobs: readonly NewJob[]): Generator<Chunk> {
@@ -286,17 +249,18 @@ export class Adder {
       let calls: PendingChunk[] = [];
       try {
         let read = this.#startedReads + 1;
-        let positionRead = await this.#readPosition();
+        let position = await this.readPosition();
         // More calls arrived during the read. A second read is cheaper than a separate commit for
         // them.
         if (this.#lastStaleReads >= read) {
           read = this.#startedReads + 1;
-          positionRead = await this.#readPosition();
+          position = await this.readPosition();
         }
-        calls = this.#takeCalls(read, positionRead);
-        if (this.#usesNewerFeatures)
-          await this.raisePriorityHint(calls.flatMap(({ jobs }) => jobs.slice(0, 1)));
-        while (calls.length > 0) calls = await this.#commit(calls, positionRead.position);
+        calls = this.#takeCalls(read);
+        // All jobs of a chunk have the same options.
+        const firstJobs = calls.map(({ jobs }) => jobs[0] as NewJob);
+        if (firstJobs.some(needsHint)) await this.raisePriorityHint(firstJobs);
+        while (calls.length > 0) calls = await this.#commit(calls, position);
       } catch (error) {
         for (const { reject } of calls) reject(error);
         // Reject the waiting calls too. Each of them would either run into the same timeout, or
@@ -313,17 +277,15 @@ export class Adder {
 
   /**
    * Dequeues as many chunks as fit into one commit, from the calls that were made before position
-   * read number `read` started. Rejects those that need a feature that `oldWorker` would ignore.
+   * read number `read` started.
    */
-  #takeCalls(read: number, { oldWorker }: PositionRead): PendingChunk[] {
+  #takeCalls(read: number): PendingChunk[] {
     const capacity = new CommitCapacity(this.#jobStore);
     const calls: PendingChunk[] = [];
     for (const chunk of this.#waiting) {
       if (chunk.staleReads >= read || !capacity.take(chunk.operations, chunk.bytes)) break;
       this.#dequeue(chunk);
-      const feature = oldWorker && newerFeatureOf(chunk.jobs[0] as NewJob);
-      if (feature) chunk.reject(legacyWorkerError(this.#jobStore, oldWorker, feature));
-      else calls.push(chunk);
+      calls.push(chunk);
     }
     return calls;
   }
@@ -364,10 +326,9 @@ export class Adder {
   }
 }
 
-/** Returns the name of an option of this job that a 0.4.0 worker would ignore, if it has one. */
-export function newerFeatureOf({ body }: Pick<NewJob, 'body'>): string | undefined {
-  if (body.group !== undefined) return 'group';
-  return body.keepMs ? 'keepMs' : undefined;
+/** Whether the priority hint may have to be raised for this job. */
+function needsHint({ body, priority }: NewJob): boolean {
+  return priority > 0 && body.group !== undefined;
 }
 
 function overloaded(waitingBytesMax: number): RaftError {

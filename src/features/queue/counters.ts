@@ -47,9 +47,8 @@ const mergeOperations = 16;
 /**
  * Returns the name (`DIRECTION/STATE`) of the counter for a job that leaves `state`.
  *
- * Release 0.4.0 writes only the direction `departed`, but subtracts any other direction too. This
- * release uses `departed` only for failed jobs, so any other `departed` counter shows that 0.4.0
- * has moved a job (`groups/repair.ts`).
+ * The direction `departed` is used only for failed jobs, so any other `departed` counter shows that
+ * release 0.4.0 has moved a job (`old-layout.ts`).
  */
 export function departureCounterOf(state: CountedState, isCompleted = false): string {
   if (state === 'failed') return 'departed/failed';

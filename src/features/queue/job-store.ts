@@ -58,7 +58,7 @@ export interface PathRange {
 export interface WorkerRecord {
   readonly pid: number;
   readonly startedAt: number;
-  /** The version of the key layout that the worker understands. Absent for a 0.4.0 worker. */
+  /** The version of the key layout that the worker understands. Present since version 2. */
   readonly version?: number;
   /** How many jobs the worker can run concurrently. Present since key layout version 3. */
   readonly concurrency?: number;

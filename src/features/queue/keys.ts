@@ -50,7 +50,7 @@ export const rootPrefix = 'balsa-queue/v1/';
 
 /**
  * The version of the key layout. Each version only adds keys and fields, and keeps the prefix, so
- * workers of different releases can share a queue.
+ * stored jobs need no migration.
  */
 export const keysVersion = 3;
 
@@ -94,8 +94,8 @@ export function rulesKeyOf(name: string): string {
 }
 
 /**
- * The key of a copy of `starts` that survives `clear`, as the rate limit does. Release 0.5.0 knows
- * only the original key.
+ * The key of a copy of `starts` that survives `clear`, as the rate limit does. Workers of 0.7.0 use
+ * both keys, so the two cannot be merged.
  */
 export function startsCopyKeyOf(name: string): string {
   return `balsa-queue/starts/${name}`;

@@ -43,21 +43,14 @@ import type {
 import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
 import { checkCursor, jobInfo, jobPage, stateOf } from './job-info.js';
-import type { JobStore, StoredJob, WorkerRecord } from './job-store.js';
+import type { JobStore, StoredJob } from './job-store.js';
 import { isPending, workerPath } from './keys.js';
 import type { FailedJobLimits } from './maintenance/trimming.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
 import { Replacer } from './replacer.js';
 import { resultOf, waitForFinishedJob } from './results.js';
-import {
-  changeRules,
-  isCurrentWorker,
-  isLegacyWorker,
-  legacyWorkerError,
-  readRules,
-  rejectLegacyWorkers,
-} from './rules.js';
+import { changeRules, readRules } from './rules.js';
 import { deleteSchedule, readSchedules, saveSchedule, scheduleInfoOf } from './schedules.js';
 import { keepsId } from './succession.js';
 import type * as api from './types.js';
@@ -232,7 +225,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       const visible = keepsId(job, successor) ? job : successor;
       if (visible === undefined || (state ?? stateOf(visible)) !== stateOf(visible))
         return undefined;
-      return (await workerOf(jobStore, job)) ? undefined : { changes: removalsOf(successor, job) };
+      return (await isRunning(jobStore, job)) ? undefined : { changes: removalsOf(successor, job) };
     });
   }
 
@@ -247,11 +240,8 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       (jobStore) =>
         async ({ job, successor }) => {
           if (!successor && !isPending(job)) return undefined;
-          const worker = await workerOf(jobStore, job);
-          if (worker && isLegacyWorker(worker)) throw legacyWorkerError(jobStore, worker, 'cancel');
-          const isCancelled = worker !== undefined;
-          const isOfGroup = isCancelled && job?.record.group !== undefined;
-          const hasGrace = isOfGroup && (await jobStore.workers()).every(isCurrentWorker);
+          const isCancelled = await isRunning(jobStore, job);
+          const hasGrace = isCancelled && job?.record.group !== undefined;
           return {
             changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled, hasGrace })),
           };
@@ -260,10 +250,9 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async pause(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(checkCallOptions(options), async (jobStore) => {
-      await rejectLegacyWorkers(jobStore, 'pause');
-      await changeRules(jobStore, (rules) => ({ ...rules, isPaused: true }));
-    });
+    await this.#run(checkCallOptions(options), (jobStore) =>
+      changeRules(jobStore, (rules) => ({ ...rules, isPaused: true })),
+    );
   }
 
   async resume(options?: api.QueueCallOptions): Promise<void> {
@@ -278,13 +267,9 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
     const checked = tables.limitsOf(limits);
-    await this.#run(checkCallOptions(options), async (jobStore) => {
-      if (Object.keys(checked).length > 0) await rejectLegacyWorkers(jobStore, 'setLimits');
-      await changeRules(jobStore, ({ isPaused }) => ({
-        ...checked,
-        ...(isPaused && { isPaused }),
-      }));
-    });
+    await this.#run(checkCallOptions(options), (jobStore) =>
+      changeRules(jobStore, ({ isPaused }) => ({ ...checked, ...(isPaused && { isPaused }) })),
+    );
   }
 
   async limits(options?: api.QueueCallOptions): Promise<WorkLimits> {
@@ -354,10 +339,9 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 }
 
-/** Returns the live worker that is running the job, if any. */
-async function workerOf(jobStore: JobStore, job?: StoredJob): Promise<WorkerRecord | undefined> {
-  if (job?.state !== 'active') return undefined;
-  return (await jobStore.read<WorkerRecord>(workerPath + job.section)).value;
+/** Whether a live worker is running the job. */
+async function isRunning(jobStore: JobStore, job?: StoredJob): Promise<boolean> {
+  return job?.state === 'active' && (await jobStore.read(workerPath + job.section)).revision > 0;
 }
 
 function callLimitsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): CallLimitOptions {

@@ -76,7 +76,7 @@ export class Replacer {
 
   #decide(next: NewJob, tx?: Transaction): Decide {
     return async ({ job, successor }) => {
-      const position = await this.#adder.positionFor('replace');
+      const position = await this.#adder.readPosition();
       await this.#adder.raisePriorityHint([next], tx);
       const replaces = job?.state === 'active' ? job.rank : undefined;
       return {

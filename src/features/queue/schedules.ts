@@ -18,13 +18,12 @@ import {
   text,
 } from '../../base/options/options.js';
 import { nowMs } from '../shared/ambient.js';
-import { type Adder, newerFeatureOf } from './adder.js';
+import type { Adder } from './adder.js';
 import { CommitCapacity } from './changes.js';
 import type { JobStore } from './job-store.js';
 import { hasEnded, schedulePath } from './keys.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
 import { type JobBody, recordOverheadBytes } from './records.js';
-import { rejectLegacyWorkers } from './rules.js';
 import type { ScheduleInfo } from './types.js';
 import { JobWriter } from './writer.js';
 
@@ -75,8 +74,6 @@ export async function saveSchedule(
   // Halve the size limit, because the commit that fires a schedule writes the data twice: in the
   // job and in the schedule.
   const { body } = records.bodyOf(data, options, records.bytesMax / 2);
-  const feature = overlap === 'skip' ? "overlap: 'skip'" : newerFeatureOf({ body });
-  if (feature) await rejectLegacyWorkers(jobStore, feature);
   const key = prefix + schedulePath + name;
   await store.transaction(async (tx) => {
     const value = await tx.get(key);

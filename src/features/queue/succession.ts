@@ -19,7 +19,7 @@ type LocatedJob = JobLocation & { readonly record: JobRecord };
  * the successor.
  *
  * The check compares ranks because revisions are unreliable here: a migration renumbers them, and a
- * 0.4.0 worker rewrites a replaced job to retry it.
+ * stored queue may contain a replaced job that release 0.4.0 rewrote to retry it.
  */
 export function isReplacedBy(job: LocatedJob, successor: LocatedJob | undefined): boolean {
   return successor !== undefined && (successor.record.replaces ?? job.rank) === job.rank;

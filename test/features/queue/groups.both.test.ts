@@ -63,29 +63,24 @@ soak('the jobs of a busy group are listed and changed like others, and cost no r
   }),
 );
 
-soak('a group continues if a 0.4.0 worker has finished its first job', (t) =>
+test('a new worker frees a stored group whose job was finished by release 0.4.0', (t) =>
   virtually(async ({ queue, store }) => {
     const prefix = 'balsa-queue/v1/q/';
     await queue.addMany([1, 2, 3], { group: 'ann' });
+    // In a paused queue, a worker admits the group's first job without running it.
     await queue.pause();
-    const runs = [];
-    const endAsOldWorker = async () => {
-      await sleep(1_000);
-      const { value: key } = await store.keys({ prefix: `${prefix}waiting/` }).next();
-      await store.atomic().delete(key).increment(`${prefix}meta/departed/waiting-0`).commit();
-    };
-    const first = queue.work(() => {});
-    await endAsOldWorker();
+    const admitting = queue.work(() => {});
     await sleep(1_000);
-    await first.close();
-    await endAsOldWorker();
+    await admitting.close();
+    const { value: key } = await store.keys({ prefix: `${prefix}waiting/` }).next();
+    await store.atomic().delete(key).increment(`${prefix}meta/departed/waiting-0`).commit();
 
     await queue.resume();
+    const runs = [];
     queue.work(({ data }) => void runs.push(data));
     await drainedSoon(queue);
-    t.deepEqual([runs, await otherKeysOf(store)], [[3], []]);
-  }),
-);
+    t.deepEqual([runs, await otherKeysOf(store)], [[2, 3], []]);
+  }));
 
 test('replace takes the place of a job, or runs after it', (t) =>
   virtually(async ({ queue, store }) => {

@@ -82,22 +82,24 @@ for (const [title, [handler, options, expected, limits = {}]] of Object.entries(
   );
 }
 
-test.serial('the commits of a 0.5.0 worker leave space for a pause and a newer worker', (t) =>
-  inFullStore({}, async (queue, store) => {
-    const keep = (at: number) =>
-      store
-        .atomic()
-        .set(`old/${at}`, 'x'.repeat(at < 300 ? 900 : 0))
-        .commit({ reserveBytes: 2 ** 20 });
-    await Promise.allSettled(upTo(340).map(keep));
+test.serial(
+  'commits that use up the first two parts of the reserve leave space for a pause and a worker',
+  (t) =>
+    inFullStore({}, async (queue, store) => {
+      const keep = (at: number) =>
+        store
+          .atomic()
+          .set(`old/${at}`, 'x'.repeat(at < 300 ? 900 : 0))
+          .commit({ reserveBytes: 2 ** 20 });
+      await Promise.allSettled(upTo(340).map(keep));
 
-    await queue.pause();
-    await queue.resume();
-    queue.work(() => {}, { concurrency: 32 }).on('error', () => {});
-    await sleep(5_000);
+      await queue.pause();
+      await queue.resume();
+      queue.work(() => {}, { concurrency: 32 }).on('error', () => {});
+      await sleep(5_000);
 
-    t.like(await queue.metrics(), { completedTotal: count + 20 });
-  }),
+      t.like(await queue.metrics(), { completedTotal: count + 20 });
+    }),
 );
 
 for (const [title, options] of Object.entries({

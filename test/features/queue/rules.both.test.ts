@@ -174,26 +174,3 @@ soak('a slow claim does not let the next window have more starts', (t) =>
     t.true(starts[2] - starts[0] >= 1_000, `${starts}`);
   }),
 );
-
-soak('while a 0.4.0 worker is present, each call whose rule it would ignore is rejected', (t) =>
-  virtually(async ({ queue, store }) => {
-    const key = 'balsa-queue/v1/q/meta/worker/old';
-    await store.set(key, { pid: 7, startedAt: 0 });
-    const calls = () => [
-      queue.pause(),
-      queue.setLimits({ activeMax: 1 }),
-      queue.add(0, { group: 'a' }),
-      queue.addMany([0], { keepMs: 1 }),
-      queue.add(0, { id: 'a', replace: true }),
-      store.transaction((tx) => queue.add(0, { tx, group: 'a' })),
-      queue.schedule('s', '@daily', { overlap: 'skip' }),
-    ];
-    const plain = queue.add('plain');
-
-    t.deepEqual(await Promise.all(calls().map(codeOf)), Array(7).fill('RAFT_OLD_WORKER'));
-    await Promise.all([plain, queue.resume(), queue.setLimits({})]);
-    t.deepEqual([await queue.counts(), await queue.schedules()], [{ ...none, waiting: 1 }, []]);
-    await store.delete(key);
-    await t.notThrowsAsync(Promise.all(calls()));
-  }),
-);

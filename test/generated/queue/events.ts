@@ -26,14 +26,12 @@ function mayBeTaken({ start, stop }: Attempt, { rounds }: History): boolean {
 const isOver = ({ stop }: Attempt, { code, endMs }) => stop?.atMs <= endMs && code === stop.how;
 
 function faultOfEnd(run: Attempt, history: History): string | false {
-  const { start, stop, failed, completed, finishing, finished, worker } = run;
+  const { start, stop, failed, completed, finishing, finished } = run;
   const { how, result } = stop;
   const isFinished = finished?.outcome.kind === 'ok';
-  // An old worker tells of a failure before it knows what has become of its `finish`.
-  const isTooLate = isFinished && !worker.isOld;
   if (failed && completed) return 'has both events';
   if (failed)
-    return (isTooLate || failed.code !== how) && `has an event failed with ${failed.code}`;
+    return (isFinished || failed.code !== how) && `has an event failed with ${failed.code}`;
   if (completed) {
     const hasReturned = how === 'returned';
     if (!hasReturned && !finishing) return 'has an event completed';
@@ -55,7 +53,7 @@ function faultOfEnd(run: Attempt, history: History): string | false {
   const isUnsure =
     finished?.outcome.kind === 'unknown' || (finishing && !(finished?.atMs <= stop.atMs));
   if (isUnsure || mayBeTaken(run, history)) return false;
-  if (how === 'returned' || isFinished) return !worker.isOld && 'has no event completed';
+  if (how === 'returned' || isFinished) return 'has no event completed';
   return how !== 'snoozed' && 'has no event failed';
 }
 

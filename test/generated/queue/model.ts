@@ -137,7 +137,7 @@ const gives = ({ isUnknown, result }, expected: unknown) => isUnknown || result 
 /** When an attempt ends, the job keeps the last value of its progress. */
 const withProgress = (job: Job, { progress = job.progress }): Job => ({ ...job, progress });
 
-function shows(job: Job, { info: { dueAtMs, ...found }, isOld, isOfList }): boolean {
+function shows(job: Job, { info: { dueAtMs, ...found }, isOfList }): boolean {
   const { token, state, attempts, error, dueMs, options, progress, result } = job;
   const { priority, attemptsMax, group } = options;
   const expected = {
@@ -152,7 +152,7 @@ function shows(job: Job, { info: { dueAtMs, ...found }, isOld, isOfList }): bool
     result,
   };
   // A list may read the progress when the attempt has ended.
-  const isBlind = isOld || (isOfList && state === 'active' && found.progress === undefined);
+  const isBlind = isOfList && state === 'active' && found.progress === undefined;
   const isDue = dueAtMs >= dueMs[0] && dueAtMs <= dueMs[1];
   return isDue && isSame({ ...found, ...(isBlind && { progress }) }, expected);
 }

@@ -110,7 +110,7 @@ function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
     yield [key, { ...common, type: method.slice('queue.'.length), state: options.state, mark }];
   }
   if (common.isUnknown) return;
-  const read = { ...common, type: 'read', isRead: true, isOld: made.isOld };
+  const read = { ...common, type: 'read', isRead: true };
   if (method === 'queue.result') yield [key, { ...read, type: 'result' }];
   if (method === 'queue.job' && !common.result) yield [key, read];
   for (const one of infosIn(made)) {
@@ -165,7 +165,7 @@ function* operationsOfRun(run: Attempt) {
     // The worker decides a moment before it aborts the signal, and a moment after a handler's end.
     const times = { beginMs: stop.atMs - worker.lagMs, latestMs: stop.atMs + worker.lagMs };
     // An event comes after its commit. That of `completed` may be the commit of `finish`.
-    const event = worker.isOld ? undefined : (failed ?? (finishing ? undefined : completed));
+    const event = failed ?? (finishing ? undefined : completed);
     yield { ...stop, ...times, progress, state: event?.state, endMs: event?.atMs ?? Infinity };
   }
   const made = finishing && { sentMs: finishing.atMs, outcome: finished?.outcome };

@@ -16,7 +16,6 @@ import { addedBy, infosIn, jobOperations, scheduleOperations } from './operation
 import { faultOf, hasCalled, type Sight } from './rests.js';
 import { faultOfRules } from './rules.js';
 import { holdMsOf, stallsOf } from './stalls.js';
-import { Upgrade } from './upgrade.js';
 
 /** What a failed job takes at most beside its padding, with the stack of its error. */
 const failedBytes = 4_000;
@@ -31,7 +30,6 @@ class QueueProgram implements Program {
   readonly storesStacks = true;
   readonly #run: Run;
   readonly #open: Call;
-  readonly #upgrade: Upgrade;
   /** Those that have neither closed nor crashed, by handle. */
   readonly #workers = new Map();
   /** The runs of handlers, by handle. Each has its events by their type, and its worker. */
@@ -51,7 +49,6 @@ class QueueProgram implements Program {
 
   constructor(run: Run) {
     this.#run = run;
-    this.#upgrade = new Upgrade(run, this.#workers);
     this.#open = run.dice.call(openCalls, undefined);
   }
 
@@ -62,22 +59,17 @@ class QueueProgram implements Program {
 
   draw(name: string): Call | undefined {
     const { dice, clients, history, send } = this.#run;
-    if (clients.knows?.(name, { method: 'openQueue' }) === false) return undefined;
     if (!this.#opened.has(name)) {
-      const isKnown = clients.knows?.(name, this.#open) !== false;
-      const { failedMax } = this.#open.options;
-      send(name, isKnown ? this.#open : { ...this.#open, options: { failedMax } });
+      send(name, this.#open);
       this.#opened.add(name);
     }
     const call = dice.call(queueCalls, this.#contextOf(name));
     if (clients.knows?.(name, call) === false) return undefined;
-    if (!this.#upgrade.allows(name, call)) return undefined;
-    const isOld = this.#upgrade.isOld(name);
     const { method, handle, options } = call;
     if (method === 'queue.work') {
       const { concurrency = 1 } = options;
       const times = { beginMs: nowMs(), lagMs: clients.isRealTime ? 1_000 : 0 };
-      this.#workers.set(handle, { name, handle, concurrency, slots: concurrency, isOld, ...times });
+      this.#workers.set(handle, { name, handle, concurrency, slots: concurrency, ...times });
     }
     // In real time, an idle worker may hear of it only in the next round.
     if (method === 'queue.clear' && clients.isRealTime) history.noteFault();
@@ -90,15 +82,13 @@ class QueueProgram implements Program {
     const { history } = this.#run;
     const run = this.#runs.get(handle);
     if (type === 'close') {
-      if (this.#runningOn({ handle }).length > 0 && !this.#workers.get(handle)?.isOld)
+      if (this.#runningOn({ handle }).length > 0)
         this.#fault ??= `${handle} has closed beside a handler that it has not aborted`;
       this.#workers.delete(handle);
     } else if (type === 'start') {
       const dateMs = atMs - history.dateToNowMs;
       const own = this.#workers.get(worker);
-      // A worker of 0.4.0 forgets a finished handler when it loses its lease.
-      const isCounted = ({ finishing }) => !(own.isOld && finishing);
-      const beside = own && this.#runningOn(own).filter(isCounted).length;
+      const beside = own && this.#runningOn(own).length;
       const fields = {
         worker: own,
         beside,
@@ -106,7 +96,6 @@ class QueueProgram implements Program {
         holdMs: holdMsOf(event, this.#runs.values(), history),
       };
       this.#runs.set(handle, { start: { ...event, dateMs }, ...fields });
-      if (own) own.ranMs = atMs;
       this.#learn(id, key);
     } else if (type === 'taken') {
       event.sinceMs = this.#workers.get(handle)?.beginMs ?? 0;
@@ -145,7 +134,6 @@ class QueueProgram implements Program {
       call: { method, options },
       outcome: { code, beginMs, endMs },
     } = made;
-    if (code === 'RAFT_OLD_WORKER') return this.#upgrade.mayRefuse(made);
     if (method === 'queue.result')
       return code === 'RAFT_TIMEOUT' && endMs + roundingMs >= beginMs + options.timeoutMs;
     // With tiny limits, a call can take seconds. `awaitProgress` decides whether it was stuck.
@@ -173,7 +161,6 @@ class QueueProgram implements Program {
       clients: { openQueue },
       history,
     } = this.#run;
-    if (this.#upgrade.isBroken()) return [];
     const sight = await this.#readSight();
     this.#sight = sight;
     const workers = [...this.#workers.values()].map((one) => ({
@@ -194,7 +181,6 @@ class QueueProgram implements Program {
       runs,
       storedAt,
       options,
-      hasOldWorked: this.#upgrade.hasOldWorked,
       mergedStarts: openQueue && this.#commits?.startsAfter(sight.atMs - sight.limits.windowMs),
     });
     const unanswered = runs.filter((run) => this.#awaitsAnswer(run));
@@ -209,7 +195,6 @@ class QueueProgram implements Program {
 
   rest(): boolean {
     const { history, clients } = this.#run;
-    if (this.#upgrade.isBroken()) return false;
     const sight = this.#sight;
     const seen = new Set(this.#keys.values());
     for (const run of [...this.#workers.values()].flatMap((worker) => this.#runningOn(worker)))
@@ -228,13 +213,10 @@ class QueueProgram implements Program {
   async verify(): Promise<void> {
     this.#commits?.close();
     const { history, clients } = this.#run;
-    if (this.#upgrade.isBroken()) return;
     this.#marks ??= await this.#readMarks();
     const marks = this.#marks;
     this.#learnFromCalls();
     for (const run of this.#runs.values()) run.claimMs = this.#earliestClaimOf(run);
-    for (const made of history.calls)
-      made.isOld = clients.hasPre060 && this.#upgrade.isOld(made.name);
     const model = jobModel({
       mayLose: (moment) => history.roundsAt(moment).some(({ hasFaults }) => hasFaults),
       mayTrim: (moment, failedMs) => this.#mayTrim(moment, failedMs),
@@ -249,9 +231,9 @@ class QueueProgram implements Program {
         if (deadEnd) history.failAt(key, deadEnd);
       }
     }
-    const { isRealTime, hasPre060 } = clients;
-    const past = { history, runs: this.#runs, sights: this.#sights, isRealTime, hasPre060 };
-    const fault = faultOfRules(past) ?? (hasPre060 ? undefined : faultOfGroups(past));
+    const { isRealTime } = clients;
+    const past = { history, runs: this.#runs, sights: this.#sights, isRealTime };
+    const fault = faultOfRules(past) ?? faultOfGroups(past);
     if (fault) history.fail(fault.text, fault.atMs);
   }
 

@@ -13,8 +13,6 @@ export interface Past {
   readonly runs: Runs;
   readonly sights: readonly Sight[];
   readonly isRealTime: boolean;
-  /** Workers of 0.5.0 let a replacement or a retried job be overtaken. */
-  readonly hasPre060: boolean;
 }
 
 /** A run whose worker has surely had the job from `startMs` to `heldMs`. */
@@ -113,9 +111,9 @@ function holdsOf({ history, runs, sights }: Past): Hold[] {
 }
 
 /** Only the owner of a job can commit its end. */
-function heldMsOf({ stop, finishing, finished, failed, completed, worker, restMs }: Attempt) {
+function heldMsOf({ stop, finishing, finished, failed, completed, restMs }: Attempt) {
   if (finished?.outcome.kind === 'ok') return finishing.atMs;
-  if (worker.isOld || !(failed || completed)) return restMs;
+  if (!(failed || completed)) return restMs;
   return Math.min(stop?.atMs ?? Infinity, finishing?.atMs ?? Infinity);
 }
 
@@ -161,11 +159,8 @@ export function linesOf({ group, overlap } = {}, origin: string): string[] {
  * A job has the turn from its first start until its end, and no later job of its group passes it.
  * Only `retry` brings back a job that has ended.
  */
-function faultOfTurns(
-  holds: readonly Hold[],
-  { history, sights, runs, hasPre060 }: Past,
-): Fault | undefined {
-  const { isEarlier, replaces } = orderOf(history);
+function faultOfTurns(holds: readonly Hold[], { history, sights, runs }: Past): Fault | undefined {
+  const { isEarlier } = orderOf(history);
   const retries = history.calls.filter(
     (made) =>
       made.call.method === 'queue.retry' &&
@@ -201,9 +196,8 @@ function faultOfTurns(
         if (!linesOf(job.options, job.origin).includes(line)) return false;
         if (job.startMs <= hold.startMs) return true;
         if (retriesOf(job.id, job.untilMs).length > 0)
-          return !hasPre060 && line.startsWith('the group') && isRetriedBefore(job, hold);
+          return line.startsWith('the group') && isRetriedBefore(job, hold);
         const hasBegun = held.some((one) => one.token === job.token && one.startMs < hold.startMs);
-        if (hasPre060 && replaces(job.token)) return hasBegun;
         const isRetried = retriesOf(hold.start.id, hold.startMs).length > 0;
         return hasBegun || (!job.options.delayMs && !isRetried && isEarlier(job.token, token));
       };

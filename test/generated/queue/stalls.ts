@@ -22,8 +22,6 @@ export interface Scene {
   readonly options: QueueOptions;
   /** With tiny bounds: the starts that the queue counts in the present window. */
   readonly mergedStarts: number | undefined;
-  /** A worker of 0.4.0 does not count the jobs that it completes. */
-  readonly hasOldWorked: boolean;
 }
 
 /** A job that runs alone holds the other starts of its client back for so long, at first. */
@@ -100,7 +98,7 @@ function* ofJobs({ sight, history, runs }: Scene) {
     if (!pending.some(({ id }) => id === made.call.args[0])) yield `no answer to ${lineOf(made)}`;
 }
 
-function* ofMetrics({ sight, history, runs, storedAt, hasOldWorked }: Scene) {
+function* ofMetrics({ sight, history, runs, storedAt }: Scene) {
   const { counts, waiting, delayed, atMs, nowMs, endMs } = sight;
   if (counts.oldestDueMs === undefined) return;
   // A job may count from its call of `add`, or only from the commit of that.
@@ -116,9 +114,6 @@ function* ofMetrics({ sight, history, runs, storedAt, hasOldWorked }: Scene) {
   if (!(counts.oldestDueMs >= least && counts.oldestDueMs <= most))
     yield `oldestDueMs is not the age of the job that is due at ${firstAt}`;
   const totals = totalsOf(history, runs);
-  if (hasOldWorked) totals.completedTotal[0] = 0;
-  // Its event `failed` does not say whether the job has failed for good.
-  if (hasOldWorked) totals.failedTotal[1] = Infinity;
   for (const [name, [least, most]] of Object.entries(totals))
     if (!(counts[name] >= least && counts[name] <= most))
       yield `${name} is ${counts[name]}, and not within ${least} and ${most}`;
@@ -235,13 +230,12 @@ function isBehindAnother(info: JobInfo, { sight, runs, history }: Scene): boolea
   return isHeir(info, sight) || (info.group && turns.some(({ group }) => group === info.group));
 }
 
-function* ofMaintenance({ sight, workers, options }: Scene) {
+function* ofMaintenance({ sight, options }: Scene) {
   const { delayed, failed, schedules, atMs } = sight;
   const { failedMax, failedBytesMax, failedKeepMs } = options;
   for (const info of delayed) if (info.dueAt < atMs) yield `${attemptOf(info)} is due, but delayed`;
   for (const one of schedules) if (one.nextAt < atMs) yield `${shown(one)} has no job`;
   if (failed.length > failedMax) yield `${failed.length} failed jobs are kept`;
-  if (workers.some(({ isOld }) => isOld)) return;
   const bytes = failed.reduce((sum, { data }) => sum + 50 + (data?.padding?.length ?? 0), 0);
   if (bytes > failedBytesMax) yield `failed jobs of ${bytes} bytes are kept`;
   for (const info of failed)

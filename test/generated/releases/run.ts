@@ -6,7 +6,6 @@
 import { buildRelease } from '../../releases/checkout.js';
 import { raftPrograms } from '../programs.js';
 import { thisCheckout as newer, runMixed } from './mixed.js';
-import { checkOldWorkers } from './old-workers.js';
 import { offersOf } from './surface.js';
 
 /** An old host should log much before the takeover, because few calls mean something else to it. */
@@ -39,7 +38,3 @@ for (const [name, program] of Object.entries(raftPrograms)) {
     }
   }
 }
-
-const offers = offersOf(older);
-const has = (method: string): boolean => offers({ method, args: [] });
-if (has('openQueue') && !has('queue.pause')) await checkOldWorkers(older);

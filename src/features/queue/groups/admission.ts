@@ -19,8 +19,7 @@
  * - `fairness.ts` chooses an admitted job's place among the waiting jobs.
  * - `priority-gate.ts` and `hints.ts` keep claims from overtaking a job that is about to be
  *   admitted.
- * - `grace.ts` and `repair.ts` free groups after a cancellation, or after a 0.4.0 worker ran their
- *   job.
+ * - `grace.ts` frees a group after a cancellation.
  */
 
 import { assert } from '../../../raft/assert.js';
@@ -150,7 +149,7 @@ export class Admission {
       groups.splice(0, Math.ceil(0.8 * jobStore.limits.pageJobs)),
     );
     // The priority hint, a stored upper bound on the priority of the jobs in groups, may be too
-    // low, because schedules and release 0.5.0 add jobs without raising it.
+    // low, because schedules add jobs without raising it.
     await raiseHints(jobStore, { priority: topPriorityOf(heads) });
     // A follower is admitted because the previous job of its group (its `section`) finished. It
     // lets another waiting job go first, whereas the other jobs keep their original place.

@@ -9,11 +9,12 @@
  */
 import type { Change as KeyChange } from '../../../api/store.js';
 import { type Cancel, startRealTimer } from '../../shared/ambient.js';
+import { reserve } from '../changes.js';
 import type { Check, JobStore } from '../job-store.js';
-import { stoppingPath } from '../keys.js';
+import { groupIn, stoppingPath } from '../keys.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
 import { retryUntilDone } from '../worker/task.js';
-import { freeGroupIfUnheld } from './repair.js';
+import { holdsGroup, JobWriter } from '../writer.js';
 
 /** How long a group waits for a handler whose job was cancelled or timed out. */
 export const groupGraceMs = 5_000;
@@ -31,6 +32,30 @@ export async function readStopping(jobStore: JobStore): Promise<StoppingGroup[]>
     marks.push({ key, revision, group: groupOf(key), worker });
   }
   return marks;
+}
+
+/**
+ * Frees a group unless the job in `busy/GROUP` still holds it. `mark` is the group's
+ * `meta/stopping/` key, which stands for its grace period. If it is given, the same commit checks
+ * and deletes that key.
+ */
+export async function freeGroupIfUnheld(
+  jobStore: JobStore,
+  group: string,
+  mark?: Check,
+): Promise<void> {
+  const busy = await jobStore.read<string>(`busy/${group}`);
+  const job = busy.value === undefined ? undefined : await jobStore.find(busy.value);
+  const isTaken = job && groupIn(job.rank) === group && holdsGroup(job);
+  if (isTaken && !mark) return;
+  const write = jobStore.store.atomic();
+  if (mark) write.check(mark).delete(mark.key);
+  if (!isTaken) {
+    const writer = new JobWriter(jobStore, write.check(busy));
+    writer.releaseGroup(group, { isFollower: true });
+    writer.flush();
+  }
+  await write.commit(reserve);
 }
 
 /**

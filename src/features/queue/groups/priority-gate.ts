@@ -35,10 +35,9 @@ import type { Slots } from '../worker/slots.js';
 import { type Change, keepsGroup } from '../writer.js';
 import { freeGroupsAmong } from './admission.js';
 import { readMarkers } from './change-markers.js';
-import { readStopping, type StoppingGroup } from './grace.js';
+import { freeGroupIfUnheld, readStopping, type StoppingGroup } from './grace.js';
 import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './group-queue.js';
 import { type Hints, noHints, readHints } from './hints.js';
-import { freeGroupIfUnheld } from './repair.js';
 
 export interface PriorityGateParts extends MaintenanceScope {
   readonly successors: Successors;

@@ -6,8 +6,8 @@
  *
  * - Promotion (in this file) moves delayed jobs into the queue when they become due.
  * - `Recovery` takes over the jobs of dead workers.
- * - `Admission` lets the next job of a group start. `GracePeriods` and `repairGroups` free stuck
- *   groups.
+ * - `Admission` lets the next job of a group start. `GracePeriods` frees the group of a
+ *   cancelled job.
  * - `Successors` puts a replacement job in the place of the job that it replaces.
  * - `ScheduleTimer` fires cron schedules.
  * - `Trimming` removes old failed jobs.
@@ -27,14 +27,14 @@ import { Admission } from '../groups/admission.js';
 import { GracePeriods } from '../groups/grace.js';
 import { raiseHintsFor } from '../groups/hints.js';
 import type { PriorityGate } from '../groups/priority-gate.js';
-import { repairGroups, repairIntervalMs } from '../groups/repair.js';
 import * as keys from '../keys.js';
+import { repairGroups } from '../old-layout.js';
 import { totalSlotsOf } from '../rules.js';
 import { currentRevision } from '../simulation-hooks.js';
 import type { EmitEvent } from '../worker/attempt.js';
 import type { ClaimLoop } from '../worker/claim-loop.js';
 import { rotationStepMs } from '../worker/rotation.js';
-import { Task } from '../worker/task.js';
+import { retryUntilDone, Task } from '../worker/task.js';
 import { Recovery } from './recovery.js';
 import { ScheduleTimer } from './schedule-timer.js';
 import type { MaintenanceScope } from './scope.js';
@@ -61,7 +61,6 @@ export class Maintenance {
   readonly #promotion: Task;
   readonly #recovery: Recovery;
   readonly #admission: Admission;
-  readonly #repair: Task;
   readonly #gracePeriods: GracePeriods;
   readonly #successors: Successors;
   readonly #scheduleTimer: ScheduleTimer;
@@ -83,7 +82,6 @@ export class Maintenance {
       if (involvesOrphans) parts.claimLoop.wake();
     });
     this.#admission = new Admission(parts, parts.successors);
-    this.#repair = new Task(parts.presence, () => repairGroups(parts.jobStore));
     this.#gracePeriods = new GracePeriods(parts);
     this.#successors = parts.successors;
     this.#scheduleTimer = new ScheduleTimer(parts, () => this.#recovery.sinceMs);
@@ -96,11 +94,12 @@ export class Maintenance {
    * step would cancel their timers.
    */
   async start(): Promise<void> {
-    const { report, revision, signal } = this.#parts.presence;
+    const { jobStore, presence } = this.#parts;
+    const { report, revision, signal } = presence;
     const recovering = this.#recovery.step();
     const steps = await allSettled([
       recovering,
-      this.#promote(this.#parts.jobStore.limits.firstPages),
+      this.#promote(jobStore.limits.firstPages),
       this.#admission.step(recovering),
     ]);
     const failure = steps.find((step) => step.status === 'rejected');
@@ -108,6 +107,7 @@ export class Maintenance {
     if (failure) for (const task of this.#firstTasks) task.wake();
     this.#firstRevision = revision;
     this.#watchTask.wake();
+    if (!signal.aborted) void retryUntilDone(presence, () => repairGroups(jobStore));
   }
 
   /** The tasks whose first step runs before the first claim. */
@@ -137,13 +137,13 @@ export class Maintenance {
     ]);
     this.#successors.revision = since;
     this.#successors.checkAll();
-    const others = [this.#repair, this.#scheduleTimer.task, this.#trimming.task];
+    const others = [this.#scheduleTimer.task, this.#trimming.task];
     for (const task of isFirst ? others : [...this.#firstTasks, ...others]) task.wake();
-    // This leaves out the `completed` and `deducted` counters, which sort first.
-    const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
+    // This leaves out the counters of jobs that leave a state, which sort first.
+    const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/entered/` };
     try {
       for await (const { changes, revision } of store.watch(range, { since, signal })) {
-        for (const change of changes) this.#handleChange(change, changes);
+        for (const change of changes) this.#handleChange(change);
         this.#successors.revision = revision;
       }
     } catch (error) {
@@ -152,10 +152,8 @@ export class Maintenance {
     }
   }
 
-  /**
-   * Dispatches one changed key. `commit` contains all the changes that the watch delivered with it.
-   */
-  #handleChange(change: KeyChange, commit: readonly KeyChange[]): void {
+  /** Dispatches one changed key. */
+  #handleChange(change: KeyChange): void {
     const { jobStore, claimLoop, presence, rotation } = this.#parts;
     const path = jobStore.pathOf(change.key);
     const isDeleted = change.type === 'delete';
@@ -170,15 +168,10 @@ export class Maintenance {
       this.#promotion.wake(rotation.maintenanceDelayMs);
     else if (path.startsWith('meta/entered/failed')) this.#trimming.handleJobFailure();
     else if (path.startsWith(keys.schedulePath)) this.#scheduleTimer.handleChange(change);
-    else if (path.startsWith(keys.successorPath)) {
-      this.#successors.handleChange(change, this.#markedGroupsIn(commit));
-    } else if (path === keys.fencePath) claimLoop.handleFence(change.revision);
+    else if (path.startsWith(keys.successorPath)) this.#successors.handleChange(change);
+    else if (path === keys.fencePath) claimLoop.handleFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
     else if (path.startsWith(keys.workerPath)) this.#handleWorkerChange(change);
-    else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
-      this.#repair.wake(rotation.maintenanceDelayMs + repairIntervalMs);
-      this.#successors.checkAll();
-    }
   }
 
   /**
@@ -192,13 +185,6 @@ export class Maintenance {
     else if (change.version === 1)
       rotation.slots += totalSlotsOf([jobStore.records.fromValue(change.value)]);
     this.#recovery.task.wake(rotation.maintenanceDelayMs);
-  }
-
-  /** Returns the groups in the change marker that this commit wrote, if any. */
-  #markedGroupsIn(commit: readonly KeyChange[]): string[] {
-    const { prefix, records } = this.#parts.jobStore;
-    const marker = commit.find(({ key }) => key.startsWith(prefix + keys.markerPath));
-    return marker && marker.type !== 'delete' ? records.fromValue(marker.value) : [];
   }
 
   /**

@@ -24,7 +24,7 @@ import { stateOf } from '../job-info.js';
 import type { StoredJob } from '../job-store.js';
 import { locationOf } from '../keys.js';
 import { jobLostError } from '../records.js';
-import { isCurrentWorker, totalSlotsOf } from '../rules.js';
+import { totalSlotsOf } from '../rules.js';
 import type { EmitEvent } from '../worker/attempt.js';
 import { fullStoreError } from '../worker/full-store.js';
 import { lostJob } from '../worker/job.js';
@@ -74,7 +74,7 @@ export class Recovery {
     if (index < 0) return presence.lose();
     [rotation.index, rotation.count] = [index, workers.length];
     rotation.slots = totalSlotsOf(workers);
-    rotation.hasPeers = workers.filter(isCurrentWorker).length > 1;
+    rotation.hasPeers = workers.length > 1;
     this.sinceMs = workers.reduce((first, { startedAt }) => Math.min(first, startedAt), Infinity);
     for (const change of this.#inDoubt) {
       this.#inDoubt.delete(change);

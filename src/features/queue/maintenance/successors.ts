@@ -13,14 +13,14 @@
 import type { Change as KeyChange } from '../../../api/store.js';
 import { allSettled } from '../../../base/runtime/promises.js';
 import { nowMs } from '../../shared/ambient.js';
-import { moved, reserve } from '../changes.js';
+import { moved } from '../changes.js';
 import { type Edit, edit, type JobsWithId, removalsOf } from '../edits.js';
 import type { StoredJob } from '../job-store.js';
 import { groupIn, successorPath } from '../keys.js';
 import { without } from '../records.js';
 import { keepsId } from '../succession.js';
-import { retryUntilDone, Task } from '../worker/task.js';
-import { initialStateOf, JobWriter } from '../writer.js';
+import { Task } from '../worker/task.js';
+import { initialStateOf } from '../writer.js';
 import type { MaintenanceScope } from './scope.js';
 
 export class Successors {
@@ -63,23 +63,13 @@ export class Successors {
     return jobs.some(({ revision, rank }) => revision > this.revision || groups.has(groupIn(rank)));
   }
 
-  /**
-   * Handles a change to a `meta/next/ID` key. `markedGroups` lists the groups in the change marker
-   * of the same commit. Such a marker tells the admission step, which starts the next job of each
-   * group, which groups to check.
-   *
-   * When a successor leaves a group, that group has to be checked again. Release 0.5.0 writes no
-   * marker for that, so a missing one is written here.
-   */
-  handleChange(change: KeyChange, markedGroups: readonly string[]): void {
-    const { jobStore, presence, rotation } = this.#scope;
+  /** Handles a change to a `meta/next/ID` key. */
+  handleChange(change: KeyChange): void {
+    const { jobStore, rotation } = this.#scope;
     const id = this.#idIn(change.key);
-    const group = this.#groupsById.get(id);
     if (change.type === 'delete') this.#groupsById.delete(id);
     else this.#groupsById.set(id, groupIn(jobStore.records.fromValue<string>(change.value)));
     this.check(id, rotation.maintenanceDelayMs);
-    if (group !== undefined && !markedGroups.includes(group))
-      void retryUntilDone(presence, () => this.#writeMarker(group));
   }
 
   /**
@@ -118,15 +108,6 @@ export class Successors {
 
   #idIn(key: string): string {
     return this.#scope.jobStore.pathOf(key).slice(successorPath.length);
-  }
-
-  async #writeMarker(group: string): Promise<void> {
-    const { jobStore } = this.#scope;
-    const write = jobStore.store.atomic();
-    const writer = new JobWriter(jobStore, write);
-    writer.markGroupChanged(group);
-    writer.flush();
-    await write.commit(reserve);
   }
 
   async #step(): Promise<void> {

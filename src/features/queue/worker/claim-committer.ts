@@ -34,7 +34,7 @@ interface ClaimRequest {
   readonly wanted: number;
   readonly fence: Check;
   /** Starts the claimed jobs, and resolves to the number started. */
-  readonly startJobs: (jobs: readonly StoredJob[], isUncounted: boolean) => Promise<number>;
+  readonly startJobs: (jobs: readonly StoredJob[]) => Promise<number>;
 }
 
 /**
@@ -61,11 +61,6 @@ export class ClaimCommitter {
    * never reused.
    */
   serial = 0;
-  /**
-   * Whether the last claim skipped counting the active jobs, because the slots of all workers
-   * appeared to fit within `activeMax`.
-   */
-  wasUncounted = false;
   /** The path prefix of this worker's active jobs. */
   readonly path: string;
   readonly #parts: ExchangeParts;
@@ -158,7 +153,6 @@ export class ClaimCommitter {
   ): Promise<ClaimResult> {
     const { jobStore, limiter } = this.#parts;
     const to = `${jobStore.prefix}${this.path}${(this.serial++).toString(36)}/`;
-    this.wasUncounted = limiter.isAmple && limit > batch.count;
     let share: Share | undefined;
     let result: Partial<MoveResult> | undefined;
     let count: number;
@@ -172,10 +166,7 @@ export class ClaimCommitter {
 
       const { revision = 0, moved = [] } = result;
       const entries = share?.entries.map((entry) => ({ ...entry, revision })) ?? moved;
-      count = await startJobs(
-        entries.map((entry) => jobStore.jobOf(entry)),
-        this.wasUncounted,
-      );
+      count = await startJobs(entries.map((entry) => jobStore.jobOf(entry)));
     } catch (error) {
       this.#tickets.invalidate();
       // The claim may have committed despite the error. Its jobs then start once the worker finds

@@ -294,7 +294,7 @@ export class ClaimLoop {
       outcomes,
       wanted,
       fence: this.#fence as Check,
-      startJobs: (jobs, isUncounted) => this.#startClaimed(jobs, isUncounted),
+      startJobs: (jobs) => this.#startClaimed(jobs),
     });
     if (result === 'more') this.#claimInMs = Math.min(this.#claimInMs, restMs);
     else if (result === 'promised') this.#claimInMs = Math.min(this.#claimInMs, ticketRecheckMs);
@@ -374,25 +374,17 @@ export class ClaimLoop {
     await this.#outcomes.keepOnly(owned, dropReplaced);
     await this.#parts.priorityGate.readStopping();
     this.#parts.priorityGate.forgetLastClaim();
-    await this.#startClaimed(
-      jobs.filter(({ key }) => !known.has(key)),
-      this.#committer.wasUncounted,
-    );
+    await this.#startClaimed(jobs.filter(({ key }) => !known.has(key)));
   }
 
   /**
    * Starts an attempt for each claimed job, and returns to the queue those that must not start.
    * Resolves to the number started.
-   *
-   * `isUncounted` means that the claim did not count the active jobs, because the slots of all
-   * workers appeared to fit within `activeMax`.
    */
-  async #startClaimed(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
+  async #startClaimed(jobs: readonly StoredJob[]): Promise<number> {
     const { listeners, closing } = this.#parts;
     const checking = this.#parts.priorityGate.recordClaim(jobs);
     const isOutrankedAt = checking ? await checking : [];
-    const hasCapacity =
-      !isUncounted || jobs.length === 0 || (await this.#limiter.mayStartUncounted());
     const isDisplacedAt = jobs.some(isNewlyAdmitted)
       ? await this.#parts.priorityGate.displacedAmong(jobs)
       : [];
@@ -400,7 +392,7 @@ export class ClaimLoop {
     let count = 0;
     for (const [at, job] of jobs.entries()) {
       const mustYield = isDisplacedAt[at] || isOutrankedAt[at];
-      if (mustYield || !hasCapacity || closing.aborted || this.#presence.signal.aborted) {
+      if (mustYield || closing.aborted || this.#presence.signal.aborted) {
         this.#outcomes.pending.push(moved(job, isDisplacedAt[at] ? 'blocked' : 'waiting'));
         continue;
       }

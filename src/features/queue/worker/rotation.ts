@@ -16,7 +16,7 @@ export class Rotation {
   count = 1;
   /** The total concurrency of all workers. */
   slots = 0;
-  /** Whether another worker uses tickets to claim jobs on etcd (`tickets.ts`). */
+  /** Whether the queue has other workers. On etcd, claims then use tickets (`tickets.ts`). */
   hasPeers = false;
   /**
    * The number of jobs of dead workers that stay active because a full store rejects their

@@ -25,7 +25,7 @@ import { type Batch, reserve } from '../../changes.js';
 import type { Check, JobStore } from '../../job-store.js';
 import { joinedPath, locationOf } from '../../keys.js';
 import type { MaintenanceScope } from '../../maintenance/scope.js';
-import { isCurrentWorker, type Rules, totalSlotsOf } from '../../rules.js';
+import { type Rules, totalSlotsOf } from '../../rules.js';
 import { currentRevision } from '../../simulation-hooks.js';
 import type { Presence } from '../presence.js';
 import type { Rotation } from '../rotation.js';
@@ -168,8 +168,7 @@ export class Limiter {
   async allowance(claim: { wanted: number; ending: number }, mayPrepay = true): Promise<Allowance> {
     const [rate, prepaid] = [this.#rate, this.#prepaid];
     const { wanted, ending } = claim;
-    // More slots have joined than the limit covers. A fast-path claim would fail, or would have to
-    // be undone if the new worker runs 0.5.0.
+    // More slots have joined than the limit covers, so a fast-path claim would fail.
     if (this.isAmple && this.#rotation.slots > (this.#rules.activeMax ?? 0))
       this.#setCapacity('scarce');
     if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle(true);
@@ -219,20 +218,8 @@ export class Limiter {
   }
 
   /**
-   * Whether jobs that were claimed on the ample fast path may start. They must not if a 0.5.0
-   * worker has joined: it does not write `meta/joined`, and may have counted the active jobs
-   * without them.
-   */
-  async mayStartUncounted(): Promise<boolean> {
-    if (this.#capacity === 'unlimited' || (await this.#jobStore.workers()).every(isCurrentWorker))
-      return true;
-    this.#setCapacity('scarce');
-    return false;
-  }
-
-  /**
    * Whether `activeMax` covers the slots of all workers. If so, a claim that adds active jobs needs
-   * no guard, but must call `mayStartUncounted`.
+   * no guard, and only checks `meta/joined`.
    */
   get isAmple(): boolean {
     return this.#capacity === 'ample';

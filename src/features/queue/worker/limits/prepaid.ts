@@ -3,9 +3,9 @@
  * that its claims do not contend for the shared log of recent starts (`start-log.ts`).
  *
  * The worker adds one entry to the log for a part of the remaining quota, with a timestamp one
- * second in the future. This reservation is called a _grant_. All workers, including those of
- * release 0.5.0, count the entry like real starts. When the grant is used up or the second is over,
- * the worker _settles_ it: it replaces the entry with the starts that it actually made.
+ * second in the future. This reservation is called a _grant_. All workers count the entry like
+ * real starts. When the grant is used up or the second is over, the worker _settles_ it: it
+ * replaces the entry with the starts that it actually made.
  */
 
 import { assert } from '../../../../raft/assert.js';
