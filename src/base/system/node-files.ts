@@ -6,11 +6,11 @@
  * while another program holds the file open.
  */
 import * as fs from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { tryOrUndefined } from '../errors.js';
 import { platform } from '../runtime/platform.js';
-import { syncFolder } from './folder-sync.js';
 import { createWhenFree, isHeldExclusively, whenFreeSync } from './held-files.js';
+import { giveToOwnerOfFolder, makeDirectory } from './make-directory.js';
 import { codeOf, type Files } from './system.js';
 
 /**
@@ -40,7 +40,7 @@ export const nodeFiles: Files = {
     ),
   rename: (from, to) => whenFreeSync(() => fs.renameSync(from, to)),
   remove,
-  makeFolders: (path) => makeFolders(resolve(path)),
+  makeDirectory,
   makePrivateFolder,
   removeFolder: (path) => fs.rmdirSync(path),
 };
@@ -75,23 +75,6 @@ function remove(path: string): void {
   }
 }
 
-/**
- * Durably creates a directory and its missing parents. This avoids the `recursive` option of
- * `mkdir`, which loops forever in /proc or under an automounter.
- */
-function makeFolders(path: string): void {
-  const parent = dirname(path);
-  if (fs.existsSync(`${path}/.`)) return;
-  if (parent !== path && !fs.existsSync(parent)) makeFolders(parent);
-  try {
-    fs.mkdirSync(path, { mode: 0o700 });
-    tryOrUndefined(() => giveToOwnerOfFolder(path));
-  } catch (error) {
-    if (codeOf(error) !== 'EEXIST' || !fs.existsSync(`${path}/.`)) throw error;
-  }
-  syncFolder(parent);
-}
-
 function makePrivateFolder(path: string): void {
   try {
     fs.mkdirSync(path, { mode: 0o700 });
@@ -122,14 +105,4 @@ function restrictToOwner(folder: string): void {
     });
   }
   if (user === uid || !isOfGroup) fs.chmodSync(folder, 0o700);
-}
-
-/**
- * When running as root, gives a new file to the owner of its parent directory, so that an
- * administrator's command does not lock the owner out of the data.
- */
-export function giveToOwnerOfFolder(path: string): void {
-  if (process.getuid?.() !== 0) return;
-  const { uid, gid } = fs.statSync(dirname(path));
-  if (uid !== 0) fs.lchownSync(path, uid, gid);
 }

@@ -16,7 +16,8 @@ import { DenoServer } from '../runtime/deno-server.js';
 import { leaksListeners } from '../runtime/engine.js';
 import { platform } from '../runtime/platform.js';
 import { afterInput, systemClock } from '../time/clock.js';
-import { giveToOwnerOfFolder, stickyBit } from './node-files.js';
+import { giveToOwnerOfFolder } from './make-directory.js';
+import { stickyBit } from './node-files.js';
 import {
   type Connection,
   codeOf,

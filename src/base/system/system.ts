@@ -107,7 +107,7 @@ export interface Disk {
 
 export type FileKind = 'socket' | 'folder' | 'file';
 
-/** Basic file and directory operations. Changes are not synced to disk, except by `makeFolders`. */
+/** Basic file and directory operations. Only `makeDirectory` syncs its changes to disk. */
 export interface Files {
   list(folder: string): { readonly name: string; readonly kind: FileKind }[];
   exists(path: string): boolean;
@@ -129,7 +129,7 @@ export interface Files {
    * Durably creates a directory and its missing parents. Other processes may be creating them
    * concurrently.
    */
-  makeFolders(path: string): void;
+  makeDirectory(path: string): void;
   /**
    * Ensures that a directory exists and that only the owner of its parent can access it. The parent
    * must exist.

@@ -93,8 +93,8 @@ export async function openLivenessSocket(
   if (isVisitor) return await renew().then(() => livenessSocket);
   try {
     // Ignore a failure if the socket directory has other possible locations.
-    if (folder.places.length > 1) tryOrUndefined(() => files.makeFolders(directory));
-    else files.makeFolders(directory);
+    if (folder.places.length > 1) tryOrUndefined(() => files.makeDirectory(directory));
+    else files.makeDirectory(directory);
     listener = await folder.listen(owner, keep, { group: keepAlive });
     return livenessSocket;
   } catch (error) {

@@ -11,7 +11,7 @@
 import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
 import { platform } from '../../base/runtime/platform.js';
 import { closeInBackground } from '../../base/system/background-close.js';
@@ -23,6 +23,7 @@ import {
   isListed,
   whenFreeSync,
 } from '../../base/system/held-files.js';
+import { makeDirectory, ownerToInherit } from '../../base/system/make-directory.js';
 import { codeOf } from '../../base/system/system.js';
 import { fileRemovedError } from '../storage-error.js';
 
@@ -109,7 +110,7 @@ export const nodeFileSystem: FileSystem = {
     else change(() => removeFile(path), ifHeld);
   },
   list: (directory) => fs.readdirSync(directory),
-  makeDirectory: (path) => makeDirectory(nodeFileSystem, path),
+  makeDirectory,
   syncDirectory: syncFolder,
   freeBytes: freeBytesOf,
 };
@@ -193,46 +194,6 @@ export const readOnlyFileSystem: FileSystem = {
   makeDirectory: (path) => rejectChange(path),
   syncDirectory: (path) => rejectChange(path),
 };
-
-/**
- * Creates a directory and its missing parents, and syncs them through `disk`. The `recursive`
- * option of Node.js is not used, because it retries forever in a directory that exists but accepts
- * no subdirectories, such as /proc or an automount point.
- */
-export function makeDirectory(disk: FileSystem, directory: string): void {
-  const path = resolve(directory);
-  if (fs.existsSync(path) && fs.statSync(path).isDirectory()) return;
-  const missing = [path];
-  for (let above = dirname(path); !fs.existsSync(above); above = dirname(above)) {
-    missing.push(above);
-    if (above === dirname(above)) break;
-  }
-  for (const made of missing.toReversed()) {
-    try {
-      fs.mkdirSync(made, { mode: 0o700 });
-    } catch (error) {
-      // Another process may be creating the same directory, as the parent of its own store.
-      if (codeOf(error) === 'EEXIST' && tryOrUndefined(() => fs.statSync(made).isDirectory()))
-        continue;
-      throw error;
-    }
-    const owner = ownerToInherit(made);
-    if (owner) tryOrUndefined(() => fs.lchownSync(made, owner.uid, owner.gid));
-  }
-  // Each new directory is an entry in its parent, so the parent is what must be synced.
-  for (const made of missing) disk.syncDirectory(dirname(made));
-}
-
-/**
- * When running as root inside another user's directory, returns that user, who should own the new
- * file. Files are accessible only to their owner, so one root-owned file would lock a service out
- * of its own store.
- */
-function ownerToInherit(path: string): fs.Stats | undefined {
-  if (process.geteuid?.() !== 0) return undefined;
-  const folder = tryOrUndefined(() => fs.statSync(dirname(path)));
-  return folder?.uid === 0 ? undefined : folder;
-}
 
 /**
  * Whether a file is part of a node's data, rather than a backup, which stays with the user who made

@@ -17,11 +17,11 @@ import { closeSync, openSync, promises, read } from 'node:fs';
 import { basename, join } from 'node:path';
 import { syncFolderLater } from '../../base/system/folder-sync.js';
 import { isHeld, whenFree } from '../../base/system/held-files.js';
+import { makeDirectory } from '../../base/system/make-directory.js';
 import {
   type FileSystem,
   freeBytesOf,
   type IfHeld,
-  makeDirectory,
   nodeFileSystem,
   type OpenFile,
 } from './file-system.js';
@@ -129,7 +129,7 @@ export class QueuedFileSystem implements FileSystem {
 
   /** Creates the directory immediately. Only its syncs are queued. */
   makeDirectory(path: string): void {
-    makeDirectory(this, path);
+    makeDirectory(path, (parent) => this.syncDirectory(parent));
   }
 
   syncDirectory(path: string): void {

@@ -18,13 +18,13 @@ function onBoth(title: string, run: Case): void {
   test(`${title} (real)`, async (t) => {
     // Longer than the address of a socket.
     const folder = join(directoryOf(t), 'long'.repeat(30));
-    nodeSystem.files.makeFolders(folder);
+    nodeSystem.files.makeDirectory(folder);
     await run(t, nodeSystem, folder);
   });
   test(`${title} (simulated)`, async (t) => {
     const kernel = newKernel();
     const process = kernel.spawn();
-    process.files.makeFolders('/a/b');
+    process.files.makeDirectory('/a/b');
     await Promise.all([run(t, process, '/a/b'), kernel.runUntil(60_000)]);
   });
 }

@@ -32,7 +32,7 @@ for (const [title, first, fate, second, expected] of cases) {
   test(`${title}: the directory is ${expected}`, async (t) => {
     const kernel = new SimulatedKernel({ time: new VirtualTime(), prng: new Prng(1) });
     const owner = kernel.spawn(first);
-    owner.files.makeFolders('/data');
+    owner.files.makeDirectory('/data');
     await Promise.all([lockDirectory('/data', owner), kernel.runUntil(100)]);
     if (fate.includes('frozen')) owner.freeze();
     else owner.kill();
@@ -58,7 +58,7 @@ for (const [title, first, fate, second, expected] of cases) {
 test('an owner gives way to an earlier release that came while its socket was gone', async (t) => {
   const kernel = new SimulatedKernel({ time: new VirtualTime(), prng: new Prng(1) });
   const owner = kernel.spawn();
-  owner.files.makeFolders('/data');
+  owner.files.makeDirectory('/data');
   const [lock] = await Promise.all([lockDirectory('/data', owner), kernel.runUntil(100)]);
   let losses = 0;
   lock.onLost(() => losses++);

@@ -58,7 +58,7 @@ export class SharingMachine {
     this.world = world;
     this.places = hasOwnPaths ? [`${firstDisk}/.sockets`, socketFolder] : [socketFolder];
     this.kernel = new SimulatedKernel({ time: world.time, prng: world.prng.fork('kernel') });
-    this.kernel.spawn().files.makeFolders(nodeDirectory);
+    this.kernel.spawn().files.makeDirectory(nodeDirectory);
     this.kernel.beforeCall = (process, call, path) => {
       const isAttempt = call === 'connect' && path === `${this.places[0]}/${hostName}`;
       if (isAttempt) this.#attempts?.set(process, (this.#attempts.get(process) ?? 0) + 1);

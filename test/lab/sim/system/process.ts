@@ -288,8 +288,8 @@ export class SimulatedProcess implements System, EndOwner {
       this.#call('makeFolder', path);
       if (!kernel.files.has(path)) this.#put(path, { kind: 'folder' });
     };
-    const makeFolders = (path: string): void => {
-      if (!kernel.files.has(dirname(path))) makeFolders(dirname(path));
+    const makeDirectory = (path: string): void => {
+      if (!kernel.files.has(dirname(path))) makeDirectory(dirname(path));
       makeFolder(path);
     };
     return {
@@ -316,7 +316,7 @@ export class SimulatedProcess implements System, EndOwner {
         // Code that cleans up expects no error here.
         if (this.isAlive) kernel.unlink(path);
       },
-      makeFolders,
+      makeDirectory,
       makePrivateFolder: makeFolder,
       removeFolder: (path) => {
         this.#find('removeFolder', path);
