@@ -239,7 +239,7 @@ test.serial(
     await cluster.close();
     await page.close();
 
-    t.true(text.includes('<title>&#60;/title&#62;&#60;script&#62;</title>'));
+    t.true(text.includes('<title>&lt;/title&gt;&lt;script&gt;</title>'));
     await t.throwsAsync(ask(page.url), { code: 'ECONNREFUSED' });
     await t.throwsAsync(dashboard(cluster), { code: 'RAFT_STOPPED' });
     await t.throwsAsync(dashboard({} as Cluster), { code: 'RAFT_INVALID_OPTION' });

@@ -4,6 +4,7 @@
  * result needs no other files and no network access.
  */
 import { readFileSync } from 'node:fs';
+import { escaped } from '../../../base/format/markup.js';
 import { builtFile, embeddedText } from '../../../built-file.js';
 import { formatJson, type Json } from '../json.js';
 
@@ -24,7 +25,7 @@ export function webPage(name: string, { title, data }: PageContent): string {
   // Escape `<` so that nothing in the data can close its script element.
   const json = formatJson(data).replace(/</g, '\\u003c');
   return read('page.html')
-    .replace(/<title>.*<\/title>/, () => `<title>${escapeHtml(title)}</title>`)
+    .replace(/<title>.*<\/title>/, () => `<title>${escaped(title)}</title>`)
     .replace('<link rel="stylesheet" href="page.css">', () => `<style>${read('page.css')}</style>`)
     .replace('id="data">', () => `id="data">${json}`)
     .replace('<script src="page.js">', () => `<script>${read('page.js')}`);
@@ -38,8 +39,4 @@ export function webFile(path: string): string {
   if (typeof WEB_FILES === 'undefined') return readFileSync(builtFile(`web/${path}`), 'utf8');
   webFiles ??= JSON.parse(embeddedText(WEB_FILES));
   return webFiles?.[path] as string;
-}
-
-function escapeHtml(text: string): string {
-  return text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
 }
