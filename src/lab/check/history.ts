@@ -16,7 +16,7 @@ import { type Operation, pairEvents } from './operation.js';
  * invocation order.
  *
  * The input is either JSON events, one per line or all in an array, or a Jepsen register history in
- * EDN, JSON or log form. The encoding can be UTF-8, UTF-16 or Windows-1252.
+ * EDN, JSON or log form. The encoding can be UTF-8, or UTF-16 with a byte order mark.
  *
  * Rejects with `RAFT_INVALID_HISTORY` if the history is malformed or has a field that the checker
  * does not know, with `RAFT_INVALID_OPTION` if `chunks` does not yield bytes, or with any error that

@@ -5,6 +5,8 @@
  * The methods that report a problem also record the current script line as a `Mistake`, so that the
  * caller can fail a run that the original would let pass.
  */
+// biome-ignore lint/correctness/noUndeclaredDependencies: the build bundles this package.
+import styles from 'ansi-styles';
 import type { Clock } from '../../base/time/clock.js';
 import { type Mistake, mistakesMax } from './mistake.js';
 
@@ -27,11 +29,7 @@ export interface PrinterOptions {
   readonly clock: Clock;
 }
 
-const colours = { red: '\u001b[31m', green: '\u001b[32m', yellow: '\u001b[33m' } as const;
-const bright = '\u001b[1m';
-const reset = '\u001b[0m';
-
-type Colour = keyof typeof colours;
+type Colour = 'red' | 'green' | 'yellow';
 
 export class Printer {
   /** The first script lines that did not do what they say. */
@@ -90,7 +88,7 @@ export class Printer {
 
   /** Prints a node's response, or a warning about one, on standard output. */
   response(colour: Colour, text: string): void {
-    this.line(painted(this.#options.stdout, bright + colours[colour], text));
+    this.line(painted(this.#options.stdout, styles.bold.open + styles[colour].open, text));
   }
 
   /** Prints `ERROR: TEXT` on standard error, and records a mistake. */
@@ -141,10 +139,11 @@ export class Printer {
   }
 
   #printToStderr(colour: Colour, text: string): void {
-    this.trace(painted(this.#options.stderr, colours[colour], text));
+    this.trace(painted(this.#options.stderr, styles[colour].open, text));
   }
 }
 
+/** Like the original, ends the text with a full reset instead of closing each style. */
 function painted(output: ChiOutput, codes: string, text: string): string {
-  return output.isTTY === true ? `${codes}${text}${reset}` : text;
+  return output.isTTY === true ? `${codes}${text}${styles.reset.open}` : text;
 }

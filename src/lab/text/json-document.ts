@@ -4,93 +4,66 @@
  * Unlike `JSON.parse`, it reports the line of a syntax error, names common mistakes (trailing
  * commas, comments, curly quotes), and rejects duplicate keys.
  */
+// biome-ignore lint/correctness/noUndeclaredDependencies: the build bundles this package.
+import { printParseErrorCode, visit } from 'jsonc-parser';
 import { TextError } from './line-reader.js';
-import { stringEnd } from './scanning.js';
 import { lookalikeIn } from './typography.js';
 
-interface Token {
-  readonly at: number;
-  readonly word: string;
-  /** Whether the token is a character that is not valid anywhere in JSON outside a string. */
-  readonly isStray: boolean;
-}
+const badString = 'a string is not closed, or contains an unescaped backslash';
+
+/** The causes of the parser's errors, except for those about commas and brackets. */
+const causes: Partial<Record<ReturnType<typeof printParseErrorCode>, string>> = {
+  InvalidSymbol: 'keys and strings must be in double quotes',
+  InvalidCommentToken: 'comments are not allowed',
+  InvalidCharacter: 'a string contains a tab or another control character',
+  InvalidEscapeCharacter: badString,
+  InvalidUnicode: badString,
+  UnexpectedEndOfString: badString,
+  UnexpectedEndOfNumber: 'a number is incomplete',
+  ColonExpected: 'a colon is missing',
+};
 
 /**
  * Parses JSON text, or throws a `TextError`. The error never quotes a value, which could be a
  * password.
  */
 export function parseDocument(text: string): unknown {
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch (error) {
-    const position = /position (\d+)/.exec(String(error))?.[1];
-    const { at, cause } = syntaxErrorIn(text) ?? { at: Number(position ?? text.trimEnd().length) };
-    const guess =
-      position === undefined
-        ? 'the text ends unexpectedly'
-        : 'a comma or a bracket is missing or misplaced';
-    throw new TextError(lineAt(text, at), `is not valid JSON: ${cause ?? guess}.`);
-  }
-  rejectDuplicateKeys(text);
-  return document;
+  /** The keys so far of each open object. `JSON.parse` would silently keep only the last value. */
+  const keys: Set<string>[] = [];
+  const invalid = (offset: number, cause: string): TextError =>
+    new TextError(lineAt(text, offset), `is not valid JSON: ${cause}.`);
+  visit(
+    text,
+    {
+      onObjectBegin: () => void keys.push(new Set()),
+      onObjectEnd: () => void keys.pop(),
+      onObjectProperty: (key, offset, length) => {
+        if (keys.at(-1)?.has(key)) {
+          const quoted = text.slice(offset, offset + length);
+          const problem = `repeats the key ${quoted}. A key may appear only once in an object.`;
+          throw new TextError(lineAt(text, offset), problem);
+        }
+        keys.at(-1)?.add(key);
+      },
+      onError: (code, offset, length) => {
+        const token = text.slice(offset, offset + length);
+        const before = text.slice(0, offset).trimEnd();
+        if (token === '') throw invalid(before.length, 'the text ends unexpectedly');
+        if (before.endsWith(',') && (token === '}' || token === ']')) {
+          throw invalid(before.length, 'it has a trailing comma');
+        }
+        const lookalike = lookalikeIn(token.charAt(0));
+        if (lookalike !== undefined) throw invalid(offset, `it has ${lookalike}`);
+        const cause =
+          causes[token.startsWith('#') ? 'InvalidCommentToken' : printParseErrorCode(code)];
+        throw invalid(offset, cause ?? 'a comma or a bracket is missing or misplaced');
+      },
+    },
+    { disallowComments: true },
+  );
+  return JSON.parse(text);
 }
 
-function lineAt(text: string, at: number): number {
-  return text.slice(0, at).split('\n').length;
-}
-
-function* tokensOf(text: string): Generator<Token> {
-  const token = /[-+.\d][\d.eE+-]*|true|false|null|[{}[\]:,]|(\S)/g;
-  for (let found = token.exec(text); found !== null; found = token.exec(text)) {
-    const at = found.index;
-    const string = found[0] === '"' ? text.slice(at, stringEnd(text, at) ?? at) : '';
-    const isString = string !== '' && !/[\\\n]/.test(string.replace(/\\["\\/bfnrtu]/g, ''));
-    if (isString) token.lastIndex = at + string.length;
-    yield { at, word: isString ? string : found[0], isStray: !isString && found[1] !== undefined };
-  }
-}
-
-/**
- * Throws if an object has a duplicate key, because `JSON.parse` would silently keep only the last
- * value.
- */
-function rejectDuplicateKeys(text: string): void {
-  const open: Set<string>[] = [];
-  let previous = '';
-  for (const { at, word } of tokensOf(text)) {
-    if (word === '{') open.push(new Set());
-    if (word === '}') open.pop();
-    if (word === ':') {
-      const name: string = JSON.parse(previous);
-      if (open.at(-1)?.has(name)) {
-        const problem = `repeats the key ${previous}. A key may appear only once in an object.`;
-        throw new TextError(lineAt(text, at), problem);
-      }
-      open.at(-1)?.add(name);
-    }
-    previous = word;
-  }
-}
-
-/** Finds the first trailing comma or stray character, and explains it. */
-function syntaxErrorIn(text: string): { readonly at: number; readonly cause?: string } | undefined {
-  let previous: Token | undefined;
-  for (const token of tokensOf(text)) {
-    const { at, word, isStray } = token;
-    if (previous?.word === ',' && (word === '}' || word === ']')) {
-      return { at: previous.at, cause: 'it has a trailing comma' };
-    }
-    if (isStray) return { at, cause: causeOf(word) };
-    previous = token;
-  }
-  return undefined;
-}
-
-function causeOf(stray: string): string {
-  const lookalike = lookalikeIn(stray);
-  if (lookalike !== undefined) return `it has ${lookalike}`;
-  if (stray === '/' || stray === '#') return 'comments are not allowed';
-  if (stray === '"') return 'a string is not closed, or contains an unescaped backslash';
-  return 'keys and strings must be in double quotes';
+function lineAt(text: string, offset: number): number {
+  return text.slice(0, offset).split('\n').length;
 }

@@ -3,13 +3,15 @@
  * configuration files, and splits them into lines. The testing tools and the command line read all
  * such files through `LineReader`, `decodeText` or `linesOf`.
  *
- * The reader detects UTF-8, UTF-16 and Windows-1252, with or without a byte order mark. Lines may
- * end in LF, CRLF or CR. Invalid input is an error and never becomes a replacement character
- * (U+FFFD), because that would make different values compare equal.
+ * A file is UTF-8, unless its byte order mark says that it is UTF-16, as in the WHATWG Encoding
+ * Standard's "decode" algorithm. Lines may end in LF, CRLF or CR. Invalid input is an error and
+ * never becomes a replacement character (U+FFFD), because that would make different values compare
+ * equal.
  *
  * The other files in this directory help to parse the decoded text and to explain mistakes in it.
  */
-import { isUtf8 } from 'node:buffer';
+// biome-ignore lint/correctness/noUndeclaredDependencies: the build bundles this package.
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 
 /** An error at a specific line of a text. The caller adds an error code and the file name. */
 export class TextError extends Error {
@@ -28,12 +30,6 @@ export class TextError extends Error {
 /** The maximum line length, so that a file without line breaks cannot exhaust memory. */
 const lineLengthMax = 2 ** 26;
 
-/**
- * The characters for bytes 0x80 to 0x9f in Windows-1252. Some versions of Node.js decode them
- * incorrectly.
- */
-const windowsCharacters = '€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ';
-
 const advice = 'Save the file as UTF-8.';
 
 /**
@@ -42,21 +38,9 @@ const advice = 'Save the file as UTF-8.';
  */
 export class LineReader {
   readonly #onLine: (text: string, line: number) => void;
-  /**
-   * Bytes that cannot be decoded until more arrive: the first byte of the file, or half of a UTF-16
-   * code unit.
-   */
-  #held: Buffer = Buffer.alloc(0);
-  /**
-   * The kind of code unit, detected from the first two bytes. `bytes` means UTF-8 or Windows-1252:
-   * the input is split into lines as Latin-1, and each line is decoded once it is complete.
-   */
-  #units: 'bytes' | 'utf-16le' | 'utf-16be' | undefined;
-  /**
-   * The encoding and number of the first non-ASCII line. All later lines must use the same
-   * encoding.
-   */
-  #seen: { readonly isUtf8: boolean; readonly line: number } | undefined;
+  /** The start of the file, held back until it is long enough to be a UTF-16 byte order mark. */
+  #head: Uint8Array = new Uint8Array();
+  #decoders: Decoders | undefined;
   #line = 1;
   /** The current, incomplete line. */
   #rest = '';
@@ -70,25 +54,39 @@ export class LineReader {
    * Decodes a chunk and emits the lines that it completes. Throws a `TextError` for invalid input.
    */
   add(chunk: Uint8Array): void {
-    const bytes = Buffer.concat([this.#held, chunk]);
-    if (bytes.length >= 2) this.#units ??= unitsOf(bytes);
-    const isBytes = this.#units === 'bytes';
-    const whole = bytes.subarray(0, isBytes ? bytes.length : bytes.length & ~1);
-    this.#held = bytes.subarray(whole.length);
-    if (this.#units === 'utf-16be') whole.swap16();
-    this.#splitLines(whole.toString(isBytes ? 'latin1' : 'utf16le'));
+    if (this.#decoders !== undefined) {
+      this.#decode(chunk, { stream: true });
+      return;
+    }
+    this.#head = Buffer.concat([this.#head, chunk]);
+    if (this.#head.length >= 2) this.#decode(this.#head, { stream: true });
   }
 
   /** Emits the last line, which is empty if the text ends with a line break. */
   end(): void {
-    this.#units ??= 'bytes';
-    if (this.#units === 'bytes') this.#splitLines(this.#held.toString('latin1'));
-    else if (this.#held.length > 0) {
-      throw this.#error('ends in the middle of a UTF-16 character. The file may be truncated.');
-    }
+    this.#decode(this.#decoders ? new Uint8Array() : this.#head, { stream: false });
     // Some DOS and Windows tools mark the end of a file with Ctrl-Z.
     if (this.#rest.endsWith('\x1a')) this.#rest = this.#rest.slice(0, -1);
     this.#emitLine();
+  }
+
+  #decode(bytes: Uint8Array, options: { readonly stream: boolean }): void {
+    this.#decoders ??= decodersFor(bytes);
+    const { strict, lenient } = this.#decoders;
+    const text = lenient.decode(bytes, options);
+    try {
+      strict.decode(bytes, options);
+    } catch {
+      this.#splitLines(text.slice(0, text.indexOf('\ufffd')));
+      const invalid = `is not valid ${strict.encoding.toUpperCase()}`;
+      throw this.#error(
+        options.stream
+          ? `${invalid}. The file may be binary or in a code page such as Windows-1252. ${advice}`
+          : `${invalid}: it ends in the middle of a character. If the file is not truncated, ` +
+              'save it as UTF-8.',
+      );
+    }
+    this.#splitLines(text);
   }
 
   #splitLines(text: string): void {
@@ -107,13 +105,12 @@ export class LineReader {
   }
 
   #emitLine(): void {
-    const raw = this.#rest;
-    const text = this.#units === 'bytes' && /[\x80-\xff]/.test(raw) ? this.#decode(raw) : raw;
+    const text = this.#rest;
     if (text.includes('\0')) {
-      throw this.#error(`is not valid UTF-8, UTF-16 or Windows-1252 text. ${advice}`);
-    }
-    if (this.#units !== 'bytes' && /\p{Surrogate}/u.test(text)) {
-      throw this.#error('is not valid UTF-16: it contains an unpaired surrogate.');
+      throw this.#error(
+        'contains a zero byte, so the file is binary, UTF-32, or UTF-16 without a byte order ' +
+          `mark. ${advice}`,
+      );
     }
     // Check every line for a byte order mark, because concatenated files have one at the start of
     // each part.
@@ -122,37 +119,20 @@ export class LineReader {
     this.#rest = '';
   }
 
-  #decode(raw: string): string {
-    const bytes = Buffer.from(raw, 'latin1');
-    const own = { isUtf8: isUtf8(bytes), line: this.#line };
-    this.#seen ??= own;
-    if (this.#seen.isUtf8 !== own.isUtf8) {
-      const [is, other] = own.isUtf8 ? ['is', 'is not'] : ['is not', 'is'];
-      throw this.#error(`${is} encoded as UTF-8, but line ${this.#seen.line} ${other}. ${advice}`);
-    }
-    if (own.isUtf8) return bytes.toString();
-    if (raw.startsWith('\xef\xbb\xbf')) {
-      throw this.#error(`starts with a UTF-8 byte order mark, but is not valid UTF-8. ${advice}`);
-    }
-    return raw.replace(/[\x80-\x9f]/g, (byte) =>
-      windowsCharacters.charAt(byte.charCodeAt(0) - 128),
-    );
-  }
-
   #error(problem: string): TextError {
     return new TextError(this.#line, problem);
   }
 }
 
-const tab = 9;
-
 /**
- * Detects UTF-16 by its byte order mark or, without one, by the zero byte in its first character.
+ * Two decoders that read the same bytes. The strict one tells whether they are valid. The lenient
+ * one marks invalid bytes with U+FFFD, which gives an error its line number.
  */
-function unitsOf([first = 0, second = 0]: Buffer): 'bytes' | 'utf-16le' | 'utf-16be' {
-  if ((first === 0xff && second === 0xfe) || (first >= tab && second === 0)) return 'utf-16le';
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second >= tab)) return 'utf-16be';
-  return 'bytes';
+type Decoders = Readonly<Record<'strict' | 'lenient', InstanceType<typeof TextDecoder>>>;
+
+function decodersFor(head: Uint8Array): Decoders {
+  const encoding = getBOMEncoding(head) ?? 'utf-8';
+  return { strict: new TextDecoder(encoding, { fatal: true }), lenient: new TextDecoder(encoding) };
 }
 
 /**

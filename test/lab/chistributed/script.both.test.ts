@@ -27,14 +27,18 @@ test('CRLF changes nothing in what a script does', async (t) => {
   t.is(dos.stderr, '');
 });
 
-const noText =
-  'cannot be read: Line 1 is not valid UTF-8, UTF-16 or Windows-1252 text. Save the file as UTF-8.';
+const binary =
+  'cannot be read: Line 1 contains a zero byte, so the file is binary, UTF-32, or UTF-16 without ' +
+  'a byte order mark. Save the file as UTF-8.';
+const notUtf8 =
+  'cannot be read: Line 1 is not valid UTF-8. The file may be binary or in a code page such as ' +
+  'Windows-1252. Save the file as UTF-8.';
 
 /** What is wrong, what stands in the file, what is said about it. */
 const unusable: readonly (readonly [string, string | Uint8Array, string])[] = [
   ['empty', '', 'is empty'],
-  ['binary', new Uint8Array([0x7f, 0x45, 0x4c, 0x46, 0, 1]), noText],
-  ['in another encoding', new Uint8Array([0x67, 0x81, 0x74, 0x0a]), noText],
+  ['binary', new Uint8Array([0x7f, 0x45, 0x4c, 0x46, 0, 1]), binary],
+  ['in another encoding', new Uint8Array([0x67, 0x81, 0x74, 0x0a]), notUtf8],
 ];
 
 for (const [what, content, said] of unusable) {

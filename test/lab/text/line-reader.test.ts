@@ -1,60 +1,60 @@
+/** Tests how users' text files are decoded and split into lines, and how JSON files are parsed. */
 import test from 'ava';
 import { parseDocument } from '../../../src/lab/text/json-document.js';
-import { decodeText, LineReader } from '../../../src/lab/text/line-reader.js';
+import { decodeText, LineReader, TextError } from '../../../src/lab/text/line-reader.js';
 import { savings } from './saved.js';
 
-const text = 'größe\t5 €\n\n“two words”\n';
+const text = 'größe\t5 €\n\n“two words” 𝄞 \ufffd\n';
+
+/** Reads `bytes` in chunks of `size` bytes. */
+function linesIn(bytes: Buffer, size: number): string[] {
+  const lines: string[] = [];
+  const reader = new LineReader((line) => lines.push(line));
+  for (let at = 0; at < bytes.length; at += size) reader.add(bytes.subarray(at, at + size));
+  reader.end();
+  return lines;
+}
 
 for (const [name, save] of Object.entries(savings)) {
   test(`a text with ${name} is read alike, however it is cut into chunks`, (t) => {
     const bytes = save(text);
 
     for (let size = 1; size <= bytes.length; size += 1) {
-      const lines: string[] = [];
-      const reader = new LineReader((line) => lines.push(line));
-      for (let at = 0; at < bytes.length; at += size) reader.add(bytes.subarray(at, at + size));
-      reader.end();
-      t.is(lines.join('\n'), text);
+      t.is(linesIn(bytes, size).join('\n'), text);
     }
     t.deepEqual(bytes, save(text));
   });
 }
 
+test('a file that is shorter than a byte order mark is read as UTF-8', (t) => {
+  for (const short of ['', 'a', '\n']) t.is(decodeText(Buffer.from(short)), short);
+});
+
 test('files that were joined lose all their byte order marks', (t) => {
   t.is(decodeText(Buffer.from('\ufeffa\n\ufeffb')), 'a\nb');
 });
 
-const unreadable: readonly (readonly [what: string, bytes: Buffer, message: RegExp])[] = [
-  [
-    'two encodings',
-    Buffer.from('\xc3\xa9\na\n\xe9', 'latin1'),
-    /^Line 3 is not encoded as UTF-8, but line 1/,
-  ],
-  [
-    'UTF-16 added to UTF-8',
-    Buffer.from('a\nb\0\n\0'),
-    /^Line 2 is not valid UTF-8, UTF-16 or Windows-1252/,
-  ],
-  [
-    'UTF-32',
-    Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]),
-    /^Line 1 is not valid UTF-8, UTF-16 or Windows-1252/,
-  ],
-  [
-    'half a code unit',
-    Buffer.from([0xff, 0xfe, 0x61]),
-    /^Line 1 ends in the middle of a UTF-16 character/,
-  ],
-  [
-    'half a character',
-    Buffer.from('\ufeff\n\ud83d', 'utf16le'),
-    /^Line 2 .* an unpaired surrogate/,
-  ],
-];
+const latin1 = (bytes: string): Buffer => Buffer.from(bytes, 'latin1');
+const zeroByte = /contains a zero byte, .* UTF-32, or UTF-16 without a byte order mark\. Save/;
 
-for (const [what, bytes, message] of unreadable) {
-  test(`${what} is rejected with its line number`, (t) => {
-    t.throws(() => decodeText(bytes), { message });
+const unreadable: readonly (readonly [what: string, bytes: Buffer, line: number, cause: RegExp])[] =
+  [
+    ['Windows-1252', latin1('a\r\ngr\xf6\xdfe\r\n'), 2, /not valid UTF-8\. .*Windows-1252\. Save/],
+    ['two encodings', latin1('\xc3\xa9\ra\r\xe9\r'), 3, /not valid UTF-8/],
+    ['UTF-16 without a byte order mark', Buffer.from('a\nb', 'utf16le'), 1, zeroByte],
+    ['UTF-16 added to UTF-8', Buffer.from('a\nb\0\n\0'), 2, zeroByte],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 1, zeroByte],
+    ['half a UTF-8 character', latin1('a\n\xe2\x82'), 2, /UTF-8: it ends in the middle/],
+    ['half a code unit', Buffer.from([0xff, 0xfe, 0x61]), 1, /UTF-16LE: it ends in the middle/],
+    ['half a surrogate pair', Buffer.from('\ufeff\n\ud83d', 'utf16le'), 2, /ends in the middle/],
+    ['an unpaired surrogate', Buffer.from('\ufeff\n\udc00\n', 'utf16le'), 2, /not valid UTF-16LE/],
+  ];
+
+for (const [what, bytes, line, message] of unreadable) {
+  test(`a file with ${what} is rejected with the line and the cause`, (t) => {
+    for (let size = 1; size <= bytes.length; size += 1) {
+      t.is(t.throws(() => linesIn(bytes, size), { instanceOf: TextError, message }).line, line);
+    }
   });
 }
 
@@ -65,6 +65,10 @@ for (const [json, message] of [
   ['{\n"ca": "C:\\secret"}', /^Line 2 .* unescaped backslash\.$/],
   ["{'password': 'secret'}", /^Line 1 .* must be in double quotes\.$/],
   ['{"a": "secret"\n"b": 2}', /^Line 2 .* a comma or a bracket/],
+  ['{\n# secret\n}', /^Line 2 .* comments are not allowed\.$/],
+  ['{\n"a":\u00a0"secret"}', /^Line 2 .* a special space \(U\+00A0\)/],
+  ['{\n"a": "secret"\n', /^Line 2 .* the text ends unexpectedly\.$/],
+  ['{"a": "se\tcret"}', /^Line 1 .* a tab/],
 ] as const) {
   test(`the JSON ${JSON.stringify(json)} is rejected with line and cause, and is not quoted`, (t) => {
     t.notRegex(t.throws(() => parseDocument(json), { message }).message, /secret/);
