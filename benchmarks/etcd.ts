@@ -47,8 +47,6 @@ interface Case {
   readonly etcd: Figures;
   readonly ratio?: number;
   readonly p99Ratio?: number;
-  /** @deprecated A copy of `etcd` and the ratios. Present only if h2load generated the load. */
-  readonly h2load?: Figures;
 }
 
 const options = {
@@ -83,7 +81,7 @@ export const etcd: Benchmark = benchmark({
   readsBack: true,
   run,
   rows: ({ cases }: Comparison) =>
-    cases.flatMap(({ outstanding, balsa, etcd: theirs, h2load: _, ...ratios }) => [
+    cases.flatMap(({ outstanding, balsa, etcd: theirs, ...ratios }) => [
       { outstanding, store: 'balsa', ...balsa },
       { outstanding, store: 'etcd', ...theirs, ...ratios },
     ]),
@@ -154,14 +152,7 @@ async function run(
     writeRecords.etcd.push(...turns.etcd.writeRecords);
     const figures = figuresOf(turns.etcd, memberSeconds);
     const ratios = ratiosOf(figuresOf(turns.balsa), figures);
-    const alias = generator !== undefined && { h2load: { ...figures, ...ratios } };
-    measured.push({
-      outstanding,
-      balsa: figuresOf(turns.balsa),
-      etcd: figures,
-      ...ratios,
-      ...alias,
-    });
+    measured.push({ outstanding, balsa: figuresOf(turns.balsa), etcd: figures, ...ratios });
   }
   context.reportProgress(1, 'verifying the writes');
   const ours = await verifyRun(cluster, writeRecords.balsa, signal);
@@ -171,7 +162,6 @@ async function run(
   return {
     ...{ cases: measured, verified, rounds, disk: subject.disk },
     etcd: { version, generator: generator ?? '@grpc/grpc-js', acknowledged, done },
-    h2load: generator && { version: generator },
   };
 }
 

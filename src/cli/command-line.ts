@@ -2,7 +2,7 @@
  * The top level of the `balsa` command-line tool: registers all commands and runs the requested
  * one.
  *
- * A call goes from `main.ts` to `runCommandLine`, which expands shorthands such as a bare `balsa`,
+ * A call goes from `main.ts` to `runCommandLine`, which supplies the default command,
  * and then to `runProgram` (`command.ts`), which checks the arguments, lets Commander dispatch
  * them, and maps errors to exit codes. Each command is a `CommandMaker` built with `define`
  * (`define-command.ts`), which parses and validates its flags. A command writes its output to a
@@ -35,6 +35,7 @@ import { setCommand } from './commands/store/set.js';
 import { watchCommand } from './commands/store/watch.js';
 import { topCommand } from './commands/top/top.js';
 import { unlockCommand } from './commands/unlock.js';
+import { groupedCommands } from './help-layout.js';
 import { reportCommand } from './report/report.js';
 import { simCommand } from './sim/sim.js';
 import type { Terminal } from './terminal/terminal.js';
@@ -62,33 +63,18 @@ export async function runCommandLine(
   args: readonly string[],
   context: CommandContext,
 ): Promise<number> {
-  const words = expandShorthands(args);
+  const words = withCommand(args);
   const code = await runProgram(words, context, createProgram);
   return code === exitCode.brokenPipe && displayCommands.includes(words[0]) ? exitCode.ok : code;
 }
 
-/**
- * Expands shorthands so that the arguments begin with a command name: `balsa --nodes 5` becomes
- * `balsa start --nodes 5`, and `balsa bench --peers etcd` becomes `balsa bench etcd`.
- */
-function expandShorthands(args: readonly string[]): readonly string[] {
+/** Makes the arguments begin with a command: `balsa --nodes 5` becomes `balsa start --nodes 5`. */
+function withCommand(args: readonly string[]): readonly string[] {
   const [first] = args;
-  const others = without(args, '--peers', 'etcd');
-  if (first === 'bench' && others.length < args.length) {
-    // The comparison with etcd always syncs and has no baseline run, so these flags are redundant.
-    const rest = without(others.slice(1), '--sync-policy', 'always');
-    return ['bench', 'etcd', ...rest.filter((word) => word !== '--no-baseline')];
-  }
   const isForProgram = first !== undefined && ['-h', '--help', '-V', '--version'].includes(first);
   return first === undefined || (first.startsWith('-') && !isForProgram)
     ? [defaultCommand, ...args]
     : args;
-}
-
-/** Returns `args` with every `FLAG VALUE` and `FLAG=VALUE` removed. */
-function without(args: readonly string[], flag: string, value: string): readonly string[] {
-  const begins = (at: number): boolean => args[at] === flag && args[at + 1] === value;
-  return args.filter((word, at) => word !== `${flag}=${value}` && !begins(at) && !begins(at - 1));
 }
 
 /** The commands, under their headings in `balsa --help`. */
@@ -135,7 +121,10 @@ export function createProgram(terminal: Terminal, end: (exitCode: number) => voi
       writeErr: (text) => terminal.stderr.write(text),
     })
     // Without the arguments of each command, its summary fits on one line.
-    .configureHelp({ subcommandTerm: (command) => command.name(), formatItemList })
+    .configureHelp({
+      subcommandTerm: (command) => command.name(),
+      ...groupedCommands(Object.keys(groups)),
+    })
     .addHelpText('after', examples);
   for (const [heading, makers] of Object.entries(groups)) {
     program.commandsGroup(heading);
@@ -144,17 +133,6 @@ export function createProgram(terminal: Terminal, end: (exitCode: number) => voi
   program.helpCommand('help [command]', 'print the help of a command');
   reportUsageErrors(program, terminal.stderr);
   return program;
-}
-
-/**
- * Formats one list of the help. The groups form a single `Commands:` section, because tools that
- * parse the help look for that heading. They stop at an empty line, so the separators hold a space.
- */
-function formatItemList(heading: string, items: string[]): string[] {
-  const headings = Object.keys(groups);
-  if (!headings.includes(heading)) return items.length === 0 ? [] : [heading, ...items, ''];
-  const before = heading === headings[0] ? ['Commands:'] : [];
-  return [...before, ` ${heading}`, ...items, heading === headings.at(-1) ? '' : ' '];
 }
 
 const examples = `

@@ -77,8 +77,8 @@ const refused: readonly Refusal[] = [
     args: 'bench --data-dir /nowhere/at/all',
     says: /^RAFT_INVALID_OPTION: Cannot create a temporary directory in .* \(from --data-dir\): ENOENT: /,
   },
-  { args: 'bench --peers zookeeper', says: /--peers is 'zookeeper'; expected one of etcd$/ },
-  { args: 'bench --peers etcd --rate 5', says: /^Unknown option '--rate'/ },
+  { args: 'bench --peers etcd', says: /^Unknown option '--peers'/ },
+  { args: 'bench etcd --rate 5', says: /^Unknown option '--rate'/ },
   { args: 'bench etcd --sync-policy none', says: /^Unknown option '--sync-policy'/ },
   {
     args: 'bench etcd --outstanding 64,0',

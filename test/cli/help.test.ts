@@ -27,6 +27,22 @@ test('the help lists every command under a heading, on one line each', async (t)
   );
 });
 
+test('the help of balsa bench lists the benchmarks for users first, and its options last', async (t) => {
+  const { stdout } = await balsaHere(['bench', '--help']);
+
+  const groups = /\nCommands:\n(.*?)\n\nOptions:\n/s.exec(stdout)[1].split('\n \n');
+  const listed = groups.map((group) => group.match(/(?<=^ {2})[\w-]+/gm));
+  t.deepEqual(listed.slice(0, 2), [
+    ['failover', 'downtime', 'reelection'],
+    ['etcd', 'outgrow', 'single'],
+  ]);
+  t.regex(groups[2], /^ Measure balsa itself:\n/);
+  t.deepEqual(
+    listed.flat(),
+    paths.filter(([first]) => first === 'bench').flatMap((path) => path.slice(1)),
+  );
+});
+
 test('the help of every command has an example of that command', async (t) => {
   t.true(paths.length > 26);
   for (const path of paths) {

@@ -37,16 +37,15 @@ const meanings: Readonly<Record<string, (last: Parsed, all: Parsed[]) => unknown
       [{ first: 1, last: 2 }, 2, true],
     ],
   ],
-  'bench --seconds': ({ config, seed, rssBytes, rssBytesAtStart }) => [
+  'bench --seconds': ({ config, rssBytes, rssBytesAtStart }) => [
     [
-      [config.warmupSeconds, config.syncPolicy, seed],
-      [0.1, 'always', config.seed],
+      [config.warmup, config.syncPolicy],
+      [0.1, 'always'],
     ],
     [rssBytesAtStart > 0 && rssBytesAtStart <= rssBytes, true],
   ],
-  'bench restart': ({ openedMs, servedMs, fileSystem, disk }) => [
+  'bench restart': ({ openedMs, servedMs }) => [
     [openedMs[0] > 0 && openedMs[0] <= servedMs[0], true],
-    [fileSystem, disk.fileSystem],
   ],
   'bench recovery': ({ cases: [{ steps }] }) => [
     [

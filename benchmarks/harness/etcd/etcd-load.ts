@@ -21,8 +21,6 @@ import { h2load, h2loadKey } from './h2load.js';
 export interface EtcdVerdict extends Omit<Verification, 'samples'> {
   /** The number of writes that etcd applied, according to its key versions. */
   readonly done: number;
-  /** @deprecated Duplicates `acknowledged` and `done` if h2load generated the load. */
-  readonly h2load?: { readonly acknowledged: number; readonly done: number };
   /** A description of what is wrong. Absent if verification passed. */
   readonly problem?: string;
 }
@@ -57,7 +55,7 @@ export async function openEtcdLoad(
       const done = await members.version(h2loadKey, signal);
       const lost = Math.max(0, acknowledged - done);
       return {
-        ...{ acknowledged, done, lost, h2load: { acknowledged, done } },
+        ...{ acknowledged, done, lost },
         // These counts are always 0, because any failed call aborts the measurement.
         ...{ rejected: 0, ghosts: 0, unknown: 0, unknownDone: 0 },
         ...(lost > 0 && {

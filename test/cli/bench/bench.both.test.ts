@@ -99,7 +99,7 @@ soak('without a terminal, the table is plain text and there is no progress bar',
   t.false(ended.stdout.includes('\u001b'));
   t.regex(ended.stdout, /^ {2}operations\/s +[\d,]+\n {2}ratio +[\d,]+\.\d\d\n {2}p50 /m);
   t.regex(ended.stdout, /acknowledged writes, 0 lost; all nodes have the same state\n\n/);
-  t.regex(ended.stdout, /\n {2}balsa bench ratios .+\n {2}balsa bench growth .+\n/);
+  t.regex(ended.stdout, /\n {2}balsa bench failover .+\n {2}balsa bench etcd .+\n/);
 });
 
 test.serial('more clients than calls is an option out of range', async (t) => {

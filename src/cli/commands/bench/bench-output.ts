@@ -6,7 +6,7 @@
 import { Help } from 'commander';
 import type { Result } from '../../../../benchmarks/harness/benchmark.js';
 import type { DiskFigures } from '../../../../benchmarks/harness/disk.js';
-import type { Durability } from '../../../../benchmarks/harness/settings.js';
+import { type Durability, warmupOf } from '../../../../benchmarks/harness/settings.js';
 import { count, counted, micros, rounded } from '../../../base/format/figures.js';
 import type { Table } from '../../../base/format/table.js';
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
@@ -22,6 +22,12 @@ import type { Output } from '../../terminal/terminal.js';
 export function syncPolicyOf(options: Partial<Durability>): Partial<Durability> {
   const isOnDisk = 'syncPolicy' in options && options.dataDir !== undefined;
   return isOnDisk ? { syncPolicy: options.syncPolicy ?? 'always' } : {};
+}
+
+/** Fills in the default of the `warmup` option, if the benchmark has one, for the JSON output. */
+export function withWarmup(config: object): object {
+  if (!('warmup' in config)) return config;
+  return { ...config, warmup: warmupOf(config as Parameters<typeof warmupOf>[0]) };
 }
 
 /** Adds the machine, the Git commit and the command line to a result, for the JSON output. */

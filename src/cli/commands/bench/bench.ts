@@ -15,16 +15,16 @@ import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.js';
 import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.js';
 import { PeerFailure } from '../../../../benchmarks/harness/peer-failure.js';
 import { alignedLines } from '../../../base/format/table.js';
-import { flag, integer, oneOf, optional } from '../../../base/options/options.js';
+import { flag, integer, optional } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { resolveOptions } from '../../../cluster/options.js';
 import { describeCommit } from '../../../lab/measure/machine.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
+import { commandsFirst, groupedCommands } from '../../help-layout.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { withAliases } from './bench-aliases.js';
-import { jsonLine, reportOf, syncPolicyOf, textOf } from './bench-output.js';
+import { jsonLine, reportOf, syncPolicyOf, textOf, withWarmup } from './bench-output.js';
 import { reportCommand } from './bench-report.js';
 import { sweepHelp, sweepSettings } from './sweep/flags.js';
 import { runSweep } from './sweep/sweep-command.js';
@@ -38,17 +38,22 @@ const common = {
   json: setting('print the results as one JSON object', flag(false)),
 };
 
-const peers = setting('deprecated alias of "balsa bench etcd"', optional(oneOf(['etcd'])));
-
 type Options = ValuesOf<typeof common>;
 
-/**
- * Hints about other benchmarks, which plain `balsa bench` shows in its help and below its results.
- */
+/** The benchmarks that answer a user's question, under their headings in the help. */
+const featured: Readonly<Record<string, readonly string[]>> = {
+  'See how Raft handles failures:': ['failover', 'downtime', 'reelection'],
+  'Plan a deployment:': ['etcd', 'outgrow', 'single'],
+};
+
+/** The heading of all other subcommands. */
+const ownHeading = 'Measure balsa itself:';
+
+/** Hints about other benchmarks, which plain `balsa bench` shows below its results. */
 const hints = [
-  'balsa bench ratios  # relative costs of memory, disk and calls, or compare two builds',
-  'balsa bench growth  # latency, memory and startup time, from 10,000 to 4 million keys',
-  'balsa bench --help  # list all benchmarks',
+  'balsa bench failover  # how long writes are unavailable when the leader crashes',
+  'balsa bench etcd      # durable writes, compared with etcd',
+  'balsa bench --help    # list all benchmarks',
 ];
 
 /**
@@ -67,15 +72,42 @@ const [bench, ...others] = benchmarks.map((benchmark) => ({
 export const benchCommand: CommandMaker = define({
   ...(bench as NonNullable<typeof bench>),
   name: 'bench',
-  // `expandShorthands` in `command-line.ts` rewrites `--peers etcd` to `balsa bench etcd`, so only
-  // invalid values of the deprecated flag arrive here.
-  options: { ...sweepSettings, ...common, peers },
+  options: { ...sweepSettings, ...common },
   description: `${bench?.description}\n\n${sweepHelp.description}`,
-  run: ({ peers: _, seed, ...flags }, terminal) =>
+  run: ({ seed, ...flags }, terminal) =>
     runSweep({ ...flags, seed: seedOf(seed) }, terminal, hints),
-  examples: `${bench?.examples}${sweepHelp.examples}\n\nMore benchmarks:\n  ${hints.slice(0, -1).join('\n  ')}`,
-  commands: [...others.map((benchmark) => define(benchmark)), reportCommand],
+  examples: `${bench?.examples}${sweepHelp.examples}`,
+  extend: (command) =>
+    command.configureHelp({
+      ...command.configureHelp(),
+      ...groupedCommands([...Object.keys(featured), ownHeading]),
+      ...commandsFirst,
+    }),
+  commands: [
+    ...Object.entries(featured).map(([heading, names]) =>
+      group(
+        heading,
+        names.flatMap((name) => others.filter((one) => one.name === name)).map(define),
+      ),
+    ),
+    group(ownHeading, [
+      ...others.filter(({ name }) => !isFeatured(name)).map(define),
+      reportCommand,
+    ]),
+  ],
 });
+
+function isFeatured(name: string): boolean {
+  return Object.values(featured).some((names) => names.includes(name));
+}
+
+/** Registers commands under a heading of the help. */
+function group(heading: string, commands: readonly CommandMaker[]): CommandMaker {
+  return (parent, terminal, end) => {
+    parent.commandsGroup(heading);
+    for (const add of commands) add(parent, terminal, end);
+  };
+}
 
 function examplesOf(benchmark: Benchmark): string[] {
   const commands = Object.entries(benchmark.examples).map(([what, words]) => [
@@ -106,7 +138,7 @@ async function run(benchmark: Benchmark, given: Options, terminal: Terminal): Pr
   }
   const config = { ...options, ...syncPolicyOf(options), seed };
   if (json) {
-    const report = reportOf(withAliases(benchmark.name, config, result), await describeCommit());
+    const report = reportOf({ config: withWarmup(config), ...result }, await describeCommit());
     stdout.write(jsonLine(report));
   } else if (result.skipped === undefined) {
     const presentation = { question: benchmark.question, table: benchmark.table([result]) };

@@ -23,8 +23,7 @@ import { exitCode } from '../../../command.js';
 import { checkOutputFile, replaceOutput } from '../../../output-file.js';
 import { createProgress, type ProgressBar } from '../../../terminal/progress.js';
 import type { Output, Terminal } from '../../../terminal/terminal.js';
-import { withAliases } from '../bench-aliases.js';
-import { jsonLine, reportOf, textOf, wrapped } from '../bench-output.js';
+import { jsonLine, reportOf, textOf, withWarmup, wrapped } from '../bench-output.js';
 import { pointsOf, type SweepFlags } from './flags.js';
 import { guardModules } from './module-guard.js';
 import { pageOf } from './page.js';
@@ -139,7 +138,7 @@ async function measure(
 function jsonOf(outcome: SweepResult, commit: string | undefined): object {
   const { measured, varied, runs, isComplete } = outcome;
   const points = measured.map(({ point, figures }) => {
-    return reportOf(withAliases(throughput.name, configOf(point, outcome), { ...figures }), commit);
+    return reportOf({ config: withWarmup(configOf(point, outcome)), ...figures }, commit);
   });
   if (varied.length === 0) return { ...points[0], isComplete };
   const config = sharedConfigOf(outcome);

@@ -1,6 +1,6 @@
 /**
- * `balsa bench --peers etcd`: what is said where etcd is missing or ends, and that nothing of it is
- * left. Some tests run a real etcd where it is installed.
+ * Tests `balsa bench etcd`: its results, its messages when etcd is missing or exits, and that it
+ * leaves no process or file behind. Some tests run a real etcd if it is installed.
  */
 import { once } from 'node:events';
 import {
@@ -42,7 +42,7 @@ async function withScript(t: ExecutionContext, script: string): Promise<Ended & 
   }
   const env = { PATH: `${places.bin}:${process.env['PATH']}`, SEEN: seen };
 
-  const ended = await balsa(['bench', '--peers', 'etcd', '--data-dir', places.data], { env });
+  const ended = await balsa(['bench', 'etcd', '--data-dir', places.data], { env });
 
   t.deepEqual(readdirSync(places.data), [], 'what was made there is gone');
   return { ...ended, seen: readFileSync(seen, 'utf8') };
@@ -53,8 +53,8 @@ const version = `if [ "$1" = --version ]; then echo 'etcd Version: 9.9.9'; exit;
 test.serial('where etcd is not installed the comparison is skipped, with a word', async (t) => {
   const env = { PATH: folderFor(t) };
   const [text, json] = await Promise.all([
-    balsa(['bench', '--peers', 'etcd'], { env }),
-    balsa(['bench', '--peers', 'etcd', '--json'], { env }),
+    balsa(['bench', 'etcd'], { env }),
+    balsa(['bench', 'etcd', '--json'], { env }),
   ]);
 
   const why = 'etcd is not installed. On Debian, run "apt-get install etcd-server".';
@@ -124,7 +124,7 @@ test.serial('variables of etcd in the environment are not for this cluster', asy
 
 withEtcd('balsa and etcd are measured in turn, and all their writes are there', async (t) => {
   const folder = folderFor(t);
-  const args = ['--peers', 'etcd', '--data-dir', folder, '--seconds', '0.5', '--keys', '500'];
+  const args = ['etcd', '--data-dir', folder, '--seconds', '0.5', '--keys', '500'];
 
   const { exitCode, stdout, stderr } = await balsa(['bench', ...args, '--json']);
 
@@ -166,7 +166,7 @@ async function withH2load(t: ExecutionContext, script: string): Promise<Ended> {
   chmodSync(file, 0o755);
   const env = { PATH: `${places.bin}:${process.env['PATH']}` };
   const size = ['--nodes', '1', '--seconds', '0.1', '--outstanding', '1'];
-  const args = ['bench', '--peers', 'etcd', '--data-dir', places.data, ...size, '--json'];
+  const args = ['bench', 'etcd', '--data-dir', places.data, ...size, '--json'];
 
   const ended = await balsa(args, { env });
 
@@ -203,7 +203,7 @@ interface InTheMiddle extends Running {
 /** A comparison that has begun to put load on both. */
 async function inTheMiddle(t: ExecutionContext): Promise<InTheMiddle> {
   const folder = folderFor(t);
-  const args = ['bench', '--peers', 'etcd', '--data-dir', folder, '--seconds', '40', '--json'];
+  const args = ['bench', 'etcd', '--data-dir', folder, '--seconds', '40', '--json'];
   const running = start(args, { preload: 'tells-of-load' });
   t.teardown(() => running.process.kill('SIGKILL'));
   await lineWith(running, 'load begins');
