@@ -57,6 +57,8 @@ import { transferLeadership } from './leadership-transfer.js';
 import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membership/options.js';
 import type { ClusterObserver } from './observer.js';
 import { type ClusterParts, type Listing, startParts } from './opening.js';
+import { applyFault } from './operators/apply-fault.js';
+import type { ApplyOptions, OperatorOrder } from './operators/operator-faults.js';
 import type { ResolvedOptions } from './options.js';
 import { type LeaderOptions, Waits } from './waits.js';
 
@@ -267,6 +269,12 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    */
   turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
     return this.#observer.turns(node, options);
+  }
+
+  /** @internal Lets the dashboard inject faults in the same way as a CLI command. */
+  applyFault(order: OperatorOrder, options: ApplyOptions): Promise<Fault | undefined> {
+    const parts = { assembly: this.#assembly, observer: this.#observer, waits: this.#waits };
+    return applyFault(parts, order, options);
   }
 
   /** @internal Gives the dashboard access to the nodes' reports. */

@@ -274,6 +274,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   'lab/live': [
+    'cluster/operators/operator-faults',
     'sharing/socket/operator-messages',
     'sharing/socket/presence',
     'features/shared/arguments',

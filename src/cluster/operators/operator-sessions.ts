@@ -21,8 +21,10 @@ import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
+import { Waits } from '../waits.js';
+import { applyFault } from './apply-fault.js';
 import { busyTooLong, carryOutChange } from './operator-change.js';
-import { OperatorFaults } from './operator-faults.js';
+import { type FaultTarget, OperatorFaults } from './operator-faults.js';
 import { UpdateBuffer } from './update-buffer.js';
 
 const sessionsMax = 32;
@@ -34,7 +36,7 @@ const idleMsMax = 30_000;
 
 interface Session {
   readonly updates: UpdateBuffer;
-  readonly faults: OperatorFaults;
+  readonly faults: OperatorFaults<Fault>;
   idle: Timer | undefined;
 }
 
@@ -42,6 +44,7 @@ export class OperatorSessions {
   readonly #assembly: Assembly;
   readonly #observer: ClusterObserver;
   readonly #changes: MemberChanges;
+  readonly #target: FaultTarget<Fault>;
   readonly #sessions = new Map<string, Session>();
   readonly #numbers = new WeakMap<Fault, number>();
   #lastNumber = 0;
@@ -50,6 +53,18 @@ export class OperatorSessions {
     this.#changes = changes;
     this.#assembly = assembly;
     this.#observer = observer;
+    const parts = { assembly, observer, waits: new Waits(assembly, observer) };
+    this.#target = {
+      get faults() {
+        return assembly.networkFaults.all;
+      },
+      get hopMs() {
+        return assembly.networkFaults.hopMs;
+      },
+      onAny: (listener) => assembly.events.onAny(listener),
+      status: () => observer.status(),
+      applyFault: (order, options) => applyFault(parts, order, options),
+    };
     assembly.closing.addEventListener('abort', () => {
       for (const id of [...this.#sessions.keys()]) this.#end(id);
     });
@@ -77,7 +92,9 @@ export class OperatorSessions {
       return { condition: this.#activeFaults(), traffic, ...updates.take() };
     }
     if (systemClock.nowMs() > message.untilMs) throw busyTooLong();
-    const fault = await faults.carryOut(message.order);
+    const { order } = message;
+    const fault =
+      order.kind === 'release' ? this.#release(order.fault) : await faults.carryOut(order);
     return { fault: fault && this.#numbered(fault), condition: this.#activeFaults() };
   }
 
@@ -98,11 +115,8 @@ export class OperatorSessions {
           'the limit. Close one and try again.',
       );
     }
-    const assembly = this.#assembly;
-    const faultOf = (number: number): Fault | undefined =>
-      assembly.networkFaults.all.find((fault) => this.#numbers.get(fault) === number);
-    const faults = new OperatorFaults({ assembly, observer: this.#observer, faultOf });
-    const session = { updates: new UpdateBuffer(assembly), faults, idle: undefined };
+    const faults = new OperatorFaults(this.#target);
+    const session = { updates: new UpdateBuffer(this.#assembly), faults, idle: undefined };
     this.#sessions.set(id, session);
     return session;
   }
@@ -113,7 +127,12 @@ export class OperatorSessions {
     this.#sessions.delete(id);
     session.idle?.[Symbol.dispose]();
     session.updates[Symbol.dispose]();
-    void session.faults.undo();
+    if (!this.#assembly.closing.aborted) void session.faults.undo();
+  }
+
+  /** Heals the network fault with this number, if it is still installed. */
+  #release(number: number): undefined {
+    this.#target.faults.find((fault) => this.#numbers.get(fault) === number)?.release();
   }
 
   /** Describes the faults that are currently active, whoever injected them. */

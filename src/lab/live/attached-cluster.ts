@@ -82,7 +82,6 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
    * host uses the same numbers again.
    */
   #known = new Map<string, LiveFault>();
-  #slowMotion: Disposable | undefined;
   /**
    * The hosts seen so far. Kept here because a single-process application loses this history when
    * it restarts.
@@ -179,26 +178,10 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return { [Symbol.dispose]: () => void this.#listeners.delete(listener) };
   }
 
-  readonly pause: LiveCluster['pause'] = ([node]) => this.#order({ kind: 'pause', node });
-  readonly resume: LiveCluster['resume'] = ([node]) => this.#order({ kind: 'resume', node });
-  readonly crash: LiveCluster['crash'] = ([node]) => this.#order({ kind: 'crash', node });
-  readonly restart: LiveCluster['restart'] = ([node]) => this.#order({ kind: 'restart', node });
-  readonly isolate: LiveCluster['isolate'] = ([node]) => this.#install({ kind: 'isolate', node });
-  readonly link: LiveCluster['link'] = (options) => this.#install({ kind: 'link', options });
-
-  readonly partition: LiveCluster['partition'] = (shape) =>
-    this.#install({ kind: 'partition', shape });
-
-  readonly disk: LiveCluster['disk'] = ([node], faults) =>
-    this.#order({ kind: 'disk', node, faults });
-
-  async heal(): Promise<void> {
-    await this.#order({ kind: 'heal' });
-  }
-
-  async transferLeadership(node: string, { timeoutMs }: { timeoutMs: number }): Promise<void> {
-    await this.#order({ kind: 'lead', node, timeoutMs });
-  }
+  readonly applyFault: LiveCluster['applyFault'] = async (order, { signal }) => {
+    const { fault } = await this.#order(order, order.kind === 'lead' ? [signal] : []);
+    return fault && this.#faultOf(fault);
+  };
 
   readonly addNode: LiveCluster['addNode'] = async (_name, { learner, ...limit }) =>
     String((await this.#change({ kind: 'add', learner }, limit)).added[0]);
@@ -211,19 +194,6 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
 
   async promoteNode(node: string, limit: OrderLimit): Promise<void> {
     await this.#change({ kind: 'promote', node }, limit);
-  }
-
-  async slowMotion({ hopMs }: { readonly hopMs: number }): Promise<Disposable> {
-    const attachment = this.#attachment;
-    await this.#order({ kind: 'pace', hopMs });
-    const end = (): void => {
-      if (this.#slowMotion !== handle || this.#attachment !== attachment) return;
-      // If this fails, slow motion still ends when the connection closes.
-      this.#order({ kind: 'pace', hopMs: 0 }).catch(() => undefined);
-    };
-    const handle = { [Symbol.dispose]: end };
-    this.#slowMotion = handle;
-    return handle;
   }
 
   /** Disconnects. The host then undoes all faults that were injected through this connection. */
@@ -349,9 +319,10 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return this.#known.get(JSON.stringify(fault)) ?? { name, effect, release };
   }
 
-  async #order(order: FaultOrder): Promise<OrderOutcome> {
+  async #order(order: FaultOrder, signals: readonly AbortSignal[] = []): Promise<OrderOutcome> {
     const attachment = this.#attached;
-    const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
+    const signal = AbortSignal.any([this.#ending.signal, ...signals]);
+    const limit = { timeoutMs: orderMsMax, signal };
     const outcome = await callGateway(attachment, ['order', order], limit);
     await this.#refreshMembers(attachment);
     this.#applyFaultCondition(outcome.condition);
@@ -370,10 +341,6 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const requestedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
     this.#storeMembers(await callGateway(attachment, ['members'], limit), requestedAtMs);
-  }
-
-  async #install(order: FaultOrder): Promise<LiveFault> {
-    return this.#faultOf((await this.#order(order)).fault as NumberedFault);
   }
 
   /** Returns a function that forwards a call to the store of the current connection. */

@@ -10,11 +10,9 @@ import type { Store } from '../../api/store.js';
 import type { WaitOptions } from '../../base/time/waiting.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Fault } from '../../cluster/faults/network-faults.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions } from '../../network/rule.js';
+import type { FaultTarget } from '../../cluster/operators/operator-faults.js';
 import type { Presence } from '../../sharing/socket/presence.js';
 import type { ClusterStatus, NodeStatus, ReportQuery, Reports } from '../../status/status.js';
-import type { DiskFaults } from '../../storage/file-system/faulty.js';
 
 type MaybePromise<T> = T | Promise<T>;
 
@@ -58,30 +56,18 @@ export interface ObservedCluster
  * A cluster that can also be controlled. The methods mirror those of `Cluster`. Once a method has
  * completed, its effect is visible through the read-only view.
  */
-export interface LiveCluster extends ObservedCluster, LiveStore {
+export interface LiveCluster
+  extends ObservedCluster,
+    LiveStore,
+    Pick<FaultTarget<LiveFault>, 'applyFault'> {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
   readonly client: Store;
   /** Lists the processes that use the store. Absent if the cluster runs in this process. */
   presence?(): Promise<Presence>;
-  pause(nodes: [string]): Promise<unknown>;
-  resume(nodes: [string]): unknown;
-  /** A cluster in another process ignores `announce` and always notifies the other nodes. */
-  crash(
-    nodes: [string],
-    options: { readonly restart: false; readonly announce: boolean },
-  ): Promise<unknown>;
-  restart(nodes: [string]): Promise<unknown>;
-  disk(nodes: [string], faults: DiskFaults): Promise<unknown>;
-  transferLeadership(to: string, limit: OrderLimit): Promise<void>;
   addNode(name: undefined, options: OrderLimit & { readonly learner: boolean }): Promise<string>;
   promoteNode(name: string, limit: OrderLimit): Promise<void>;
   replaceNode(nodes: [string], limit: OrderLimit): Promise<string>;
   removeNode(nodes: [string], limit: OrderLimit): Promise<unknown>;
-  isolate(nodes: [string]): MaybePromise<LiveFault>;
-  partition(shape: PartitionShape): MaybePromise<LiveFault>;
-  link(options: LinkOptions): MaybePromise<LiveFault>;
-  heal(): MaybePromise<void>;
-  slowMotion(options: { readonly hopMs: number }): MaybePromise<Disposable>;
 }
 
 /**

@@ -19,6 +19,8 @@ interface Page {
   order(order: Order): Promise<OrderResult>;
   /** Resolves when the recording has come to such a scene. */
   sees(isIt: (scene: Scene, events: readonly RecordedEvent[]) => boolean): Promise<void>;
+  /** Ends the event stream, as closing the browser tab does. */
+  closeTab(): void;
 }
 
 async function pageOf(t: ExecutionContext, words: readonly string[]): Promise<Page> {
@@ -41,6 +43,7 @@ async function pageOf(t: ExecutionContext, words: readonly string[]): Promise<Pa
       const asked = { method: 'POST', headers, body: JSON.stringify(order) };
       return JSON.parse((await ask(pathOf(url, '/order'), asked)).text);
     },
+    closeTab: () => void stream.destroy(),
     sees: async (isIt) => {
       while (!isIt(recording.sceneAt(recording.endsAt), recording.events))
         await once(stream, 'data');
@@ -281,6 +284,29 @@ soak('the cluster takes back the faults of a page that is killed, and no others'
   });
   t.deepEqual(cluster.faults, [own]);
   t.is(cluster.hopMs, 0);
+});
+
+soak('closing the tab of an attached page heals its faults, and no others', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t, { size: 5 });
+  const [a = '', b = '', c = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+  const own = cluster.link({ delayMs: 1 });
+  await cluster.pause(c);
+  const page = await pageOf(t, [dataDir, '--control']);
+  const orders: readonly Order[] = [
+    { order: 'crash', node: a },
+    { order: 'isolate', node: a },
+    { order: 'disk', node: b, fault: 'slow' },
+    { order: 'pace', hopMs: 5 },
+  ];
+  for (const order of orders) t.like(await page.order(order), { isDone: true });
+
+  page.closeTab();
+
+  const affected = () =>
+    cluster.status().nodes.filter((one) => one.state !== 'running' || one.diskFaults);
+  await until(() => affected().length === 1);
+  t.like(affected(), [{ id: c, state: 'paused' }]);
+  t.deepEqual([cluster.faults, cluster.hopMs], [[own], 0]);
 });
 
 soak(

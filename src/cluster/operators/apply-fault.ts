@@ -1,0 +1,67 @@
+/**
+ * Applies an operator's request for a fault (`FaultOrder`) to the cluster in this process, by
+ * calling the code behind the matching method of `Cluster`. `OperatorFaults` keeps track of what
+ * must be undone later.
+ */
+import { assertNever } from '../../base/errors.js';
+import type { NodeId } from '../../raft/index.js';
+import type { LeaderWaitParts } from '../faults/leader-wait.js';
+import type { Fault } from '../faults/network-faults.js';
+import { NodeFaults } from '../faults/node-faults.js';
+import { transferLeadership } from '../leadership-transfer.js';
+import type { ApplyOptions, OperatorOrder } from './operator-faults.js';
+
+/**
+ * Resolves to the network fault that the order installed, if any. Rejects as the matching method of
+ * `Cluster` does.
+ */
+export async function applyFault(
+  parts: LeaderWaitParts,
+  order: OperatorOrder,
+  options: ApplyOptions,
+): Promise<Fault | undefined> {
+  const { networkFaults } = parts.assembly;
+  parts.assembly.assertOpen();
+  switch (order.kind) {
+    case 'isolate':
+      return networkFaults.partition({ kind: 'isolate', nodes: [order.node] }, {}, 'isolate');
+    case 'partition':
+      return networkFaults.partition(order.shape);
+    case 'link':
+      return networkFaults.link(order.options);
+    case 'heal':
+      networkFaults.heal();
+      return undefined;
+    case 'pace':
+      networkFaults.slowMotion({ hopMs: order.hopMs });
+      return undefined;
+    default:
+      await applyToNode(parts, order, options);
+      return undefined;
+  }
+}
+
+function applyToNode(
+  parts: LeaderWaitParts,
+  order: Extract<OperatorOrder, { readonly node: NodeId }>,
+  { announce = true, signal }: ApplyOptions,
+): unknown {
+  const { id } = parts.assembly.members.node(order.node);
+  const nodes = new NodeFaults(parts);
+  switch (order.kind) {
+    case 'pause':
+      return nodes.pause([id]);
+    case 'resume':
+      return nodes.resume([id]);
+    case 'crash':
+      return nodes.crash([id], { restart: false, announce });
+    case 'restart':
+      return nodes.restart([id]);
+    case 'disk':
+      return nodes.disk([id], order.faults);
+    case 'lead':
+      return transferLeadership(parts, id, { timeoutMs: order.timeoutMs, signal });
+    default:
+      return assertNever(order as never);
+  }
+}

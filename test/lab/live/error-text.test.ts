@@ -1,0 +1,52 @@
+/** Tests that the dashboard's errors advise its own controls instead of balsa's methods. */
+import test from 'ava';
+import { majorityLost, noSpace, storeFull } from '../../../src/client/failure.js';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
+import { Controls } from '../../../src/lab/live/controls.js';
+import { errorText } from '../../../src/lab/live/error-text.js';
+import { steadyCluster } from './steady-cluster.js';
+
+const methodCall = /\w\((\w+)?\)/;
+
+test('no rejected command names a method or an argument', async (t) => {
+  await using cluster = await steadyCluster({ size: 1, threads: 0 });
+  using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: false, onEmpty: () => {} });
+  await using controls = new Controls(cluster, broadcaster);
+  const answer = async (order: object) => (await controls.execute(order)).text;
+  await answer({ order: 'add', isLearner: true });
+
+  t.is(
+    await answer({ order: 'lead', node: 'n2' }),
+    "Cannot transfer leadership to 'n2', because it is a learner. Promote it to a voter first.",
+  );
+  await answer({ order: 'crash', node: 'n2' });
+  t.is(
+    await answer({ order: 'call', node: 'n2', line: 'set x 1' }),
+    'n2 is down. No other node was tried, because you selected only this one.',
+  );
+  for (const order of [
+    { order: 'lead', node: 'n2' },
+    { order: 'promote', node: 'n1' },
+    { order: 'promote', node: 'n2' },
+    { order: 'remove', node: 'n1' },
+  ]) {
+    const { isDone, text } = await controls.execute(order);
+    t.false(isDone, text);
+    t.notRegex(text, methodCall);
+  }
+});
+
+test('errors about a lost majority or a full store lose their advice to call a method', (t) => {
+  const batch = { options: {}, delivery: { nodeId: 'n1', attempts: 1 }, failedOutcome: 'rejected' };
+  const failure = { nodeId: 'n1', code: 'RAFT_STORAGE_FAILED', message: 'The disk is full.' };
+
+  for (const error of [
+    majorityLost(batch, [failure]),
+    noSpace(batch, 'disk-full'),
+    noSpace(batch, 'memory-full'),
+    storeFull(Buffer.alloc(32)),
+  ]) {
+    t.regex(error.message, methodCall);
+    t.notRegex(errorText(error), methodCall);
+  }
+});
