@@ -13,7 +13,6 @@
 import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../base/errors.js';
-import { readV8Value } from '../legacy/v8-value.js';
 import { type ByteRange, bufferCopyOf, bufferOf, copyBytes, copyOf, ownBufferOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';
 import { ByteWriter } from './encoding/byte-writer.js';
@@ -37,6 +36,7 @@ import {
   tagUtf16,
   tagV8,
 } from './encoding/tags.js';
+import { readV8Value } from './encoding/v8-value.js';
 import {
   anyValueBytesMax,
   checkValueSize,

@@ -1,9 +1,10 @@
 /**
  * Types for the JSON metadata that balsa stores on disk: the `Identity` of a node's data directory
  * (`identity.json`), and the description inside a backup file. A *data format* is a numbered
- * version of balsa's on-disk layout (`format.ts`). The readers for older data formats in `legacy/`
- * produce the same types.
+ * version of balsa's on-disk layout (`format.ts`). The readers for older data formats in `old-formats/`
+ * produce values that fit these types.
  */
+import type { Format1Log } from '../old-formats/identity.js';
 
 /**
  * The contents of `identity.json`, which binds a data directory to one node of one cluster.
@@ -59,13 +60,6 @@ export type RecordedStart = Pick<
   Identity,
   'limits' | 'initialLimits' | 'replayFormat' | 'capacity'
 >;
-
-export interface Format1Log {
-  /** Whether the commands are for the key-value store, as opposed to a custom state machine. */
-  readonly isStore: boolean;
-  /** Whether the log also contains commands in format 2. */
-  readonly isMixed: boolean;
-}
 
 export interface InitialLimits {
   readonly sessionsMax: number;

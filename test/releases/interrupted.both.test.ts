@@ -7,7 +7,7 @@ import { Prng } from '../../src/base/prng.js';
 import { replaceWithBackup } from '../../src/cluster/backups/restore.js';
 import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { readableSnapshot } from '../../src/legacy/format-2-snapshot.js';
+import { readableSnapshot } from '../../src/old-formats/format-2-snapshot.js';
 import { skipEntry } from '../../src/state-machine/commands/revision-skip.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 import type { Identity } from '../../src/storage/descriptions.js';

@@ -1,13 +1,18 @@
+/** Tests that the public names of the package are exactly those listed in `surface.txt`. */
 import test from 'ava';
 import { lazy } from '../support/lazy.js';
 import { compareSurface, differenceOf } from './surface.js';
 
 const compared = lazy(compareSurface);
 
-test('every public name of every release is still there @slow', async (t) => {
+test('every name in surface.txt is still public @slow', async (t) => {
   const { gone } = await compared();
 
-  t.deepEqual(gone, [], 'Programs use these names. Keep them, and mark them as @deprecated.');
+  t.deepEqual(
+    gone,
+    [],
+    'Programs may use these names. To remove one, give its upgrade step in the changelog, and delete its lines from surface.txt.',
+  );
 });
 
 test('every public name is listed in surface.txt @slow', async (t) => {

@@ -109,7 +109,7 @@ test.serial('the turns together run each job once, and each runs the fixed ones'
   );
   t.deepEqual(others.sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
-    ...['run.js f4595cf', 'run.js bun', 'run.js deno', 'run.js node', 'run.js node'],
+    ...['run.js bun', 'run.js deno', 'run.js f4595cf', 'run.js node', 'run.js node'],
   ]);
 });
 
@@ -211,7 +211,7 @@ test.serial('a resumed deep run runs what has not passed on these files', async 
   t.regex(first.output, /\d+ jobs have not passed yet/);
   t.deepEqual([...first.soaked, ...second.soaked].sort(), soakFiles);
   t.like(second, { status: 1 });
-  t.is(second.called.match(/generated\/releases\/run\.js/g).length, 5);
+  t.is(second.called.match(/generated\/releases\/run\.js/g).length, 1);
   t.notRegex(second.called, /npm cit/);
   t.deepEqual(third.called.match(/run\.js \w+|ava|knip/g), ['run.js wine']);
   t.regex(third.output, /every job of the deep run has passed/);

@@ -10,9 +10,8 @@ export const everyRun = ['quick', 'slow', 'checks', 'programs', 'seeds', 'mutant
 /** These jobs of every run are samples of the long jobs, so the release check leaves them out. */
 export const samples = ['seeds', 'mutants'];
 
-/** The releases whose processes can share a store with ours: 0.2.0 to 0.7.0. */
-const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013', '00f78ef', 'f4595cf'];
-const previousRelease = sharingReleases.at(-1);
+/** The commit of 0.7.0. Its tests must still pass, and its processes can share a store with ours. */
+const previousRelease = 'f4595cf';
 
 /** These jobs are in no part, because they use an emulator, or build balsa again. */
 export const releaseOnly = [
@@ -22,12 +21,16 @@ export const releaseOnly = [
   `mixed:${previousRelease}`,
 ];
 
-/** Only the deep run mixes the current code with releases before the previous one. */
-export const deepOnly = sharingReleases.slice(0, -1).map((commit) => `mixed:${commit}`);
-
 /** Stored bytes must not depend on the version of V8, and virtual time uses private fields of timers. */
 export const newestFolders = [
-  ...['protocol', 'storage', 'legacy', 'client/codec', 'releases/stored-', 'package/source-maps'],
+  ...[
+    'protocol',
+    'storage',
+    'old-formats',
+    'client/codec',
+    'releases/stored-',
+    'package/source-maps',
+  ],
   ...['host', 'lab/test', 'base/time/clock'],
 ];
 

@@ -33,11 +33,11 @@ test('BALSA_SOAK rejects an unknown mode', (t) => {
 });
 
 test('the files of a folder share a process, unless they need their own', (t) => {
-  const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'legacy/a', 'base/a', 'docs/reference'];
+  const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'tidy/a', 'base/a', 'docs/reference'];
   const groups = (mode) => files.map((file) => groupOf(`${file}.test.ts`, mode));
 
   t.deepEqual(groups(), ['core', 'cli', 'lab/sim', 'modules', 'modules', 'docs/reference']);
-  t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'legacy', 'base', 'docs/reference']);
+  t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'tidy', 'base', 'docs/reference']);
 });
 
 test('a command keeps its files if another one chooses others of the same group', (t) => {

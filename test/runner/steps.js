@@ -1,5 +1,5 @@
 /** What one run of .ci/run does. A step is one command: a job, or all groups of the soak in a part. */
-import { deepOnly, everyRun, releaseOnly, samples } from './jobs.js';
+import { everyRun, releaseOnly, samples } from './jobs.js';
 
 /**
  * The jobs that names stand for. A name is a job, the number of a part, or a kind such as `soak`.
@@ -11,7 +11,7 @@ import { deepOnly, everyRun, releaseOnly, samples } from './jobs.js';
  */
 export function jobsOf(names, { parts, part, isFull }) {
   const usual = [...everyRun, ...parts.flat()];
-  const all = [...usual, ...releaseOnly, ...deepOnly];
+  const all = [...usual, ...releaseOnly];
   if (names.length === 0) return isFull ? all : [...everyRun, ...parts[part - 1]];
   return names.flatMap((name) => {
     if (all.includes(name)) return name;
@@ -48,7 +48,7 @@ export function stepsOf(jobs, batches) {
     ...batch.filter((job) => !isSoak(job)).map((job) => [job]),
     batch.filter(isSoak),
   ];
-  return [everyRun, releaseOnly, ...batches, deepOnly]
+  return [everyRun, releaseOnly, ...batches]
     .flatMap((batch) => ofBatch(batch.filter((job) => jobs.includes(job))))
     .filter((step) => step.length > 0);
 }

@@ -36,7 +36,7 @@ export const testedBy = [
   ['src/lab/faults/', ['lab/sim/', 'lab/test/', 'cli/lab/']],
   ['src/lab/sim/', ['lab/test/', 'storage/owner/', 'cli/lab/']],
   ['src/lab/chistributed/', ['cli/chi/']],
-  ['src/legacy/', ['releases/']],
+  ['src/old-formats/', ['releases/']],
   ['src/base/memory/', ['actor/', 'api/', 'state-machine/', 'cluster/limits/']],
   ['src/network/', ['cluster/faults/', 'lab/sim/']],
   ['src/base/print/', ['base/print.', 'lab/live/', 'cli/store/', 'base/options']],

@@ -22,8 +22,7 @@ function moduleOf(path: string): string {
   const [top = '', ...names] = path.replace(/(\.d)?\.[jt]s$/, '').split('/');
   if (top !== 'src') return top;
   if (names[0] === 'base' || names[0] === 'features') return names.slice(0, 2).join('/');
-  const hasModules =
-    ['lab', 'sharing'].includes(names[0] ?? '') || (names[0] === 'legacy' && names[1] === 'import');
+  const hasModules = ['lab', 'sharing'].includes(names[0] ?? '');
   return names.slice(0, hasModules && names.length > 2 ? 2 : 1).join('/');
 }
 

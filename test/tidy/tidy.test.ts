@@ -178,6 +178,18 @@ test('no module may import the command line, and raft and the leaf modules may i
   for (const module of ['raft', 'base/errors', 'base/prng']) t.deepEqual(importTable[module], []);
 });
 
+test('no module that old-formats may import may import it back, not even for types', (t) => {
+  const reached = new Set(importTable['old-formats']);
+  for (const name of reached) {
+    for (const next of importTable[name.replace(' (types)', '')] ?? []) reached.add(next);
+  }
+
+  t.deepEqual(
+    [...reached].filter((name) => /^(?:old-formats|storage|state-machine|client)\b/.test(name)),
+    [],
+  );
+});
+
 test('clocks, chance and waiting are found in code, not in words about them', (t) => {
   for (const text of [
     'Date.now()',

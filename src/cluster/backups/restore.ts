@@ -13,7 +13,7 @@
 import { isRaftError, RaftError } from '../../base/errors.js';
 import { optionError } from '../../base/options/options.js';
 import { wallClockMs } from '../../base/time/clock.js';
-import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
+import { readableSnapshot } from '../../old-formats/format-2-snapshot.js';
 import {
   commandRecordAllowanceOf,
   snapshotBytesFor,

@@ -16,7 +16,7 @@
  * wherever earlier writes must be durable, and are run by `inSteps` (`in-steps.ts`).
  */
 
-import { type ConversionOptions, convertFormat1 } from '../../legacy/format-1-log.js';
+import { type ConversionOptions, convertFormat1 } from '../../old-formats/format-1-log.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { majorityOf } from '../../raft/quorum.js';
 import type { Identity } from '../../storage/descriptions.js';

@@ -7,7 +7,7 @@
  *      3        a UTF-16 string, for strings with a lone surrogate, which UTF-8 cannot hold
  *      4        the bytes of a Uint8Array
  *      5        plain (JSON-like) data as MessagePack     plain-writer.ts
- *      6        V8's wire format, read but never written  legacy/v8-value.ts
+ *      6        V8's wire format, read but never written  v8-value.ts
  *      7        any other supported value                 structured-format.ts
  *      8        like 7, with an error that has fields
  *      16       a bitmap, and then a value with one of the tags above

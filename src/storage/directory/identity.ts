@@ -14,7 +14,7 @@
 import { join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
-import { format3IdentityOf, oldIdentityOf } from '../../legacy/identity.js';
+import { format3IdentityOf, oldIdentityOf } from '../../old-formats/identity.js';
 import type { Identity, MachineNames, RecordedStart, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import {

@@ -12,7 +12,11 @@ import { RaftError } from '../../base/errors.js';
 import { platform } from '../../base/runtime/platform.js';
 import { nodeSystem } from '../../base/system/node-system.js';
 import type { System } from '../../base/system/system.js';
-import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
+import {
+  type Format1Lock,
+  readFormat1Lock,
+  takeFormat1Lock,
+} from '../../old-formats/format-1-lock.js';
 import {
   type Claim,
   type ClaimSite,

@@ -12,7 +12,7 @@
  */
 import { join } from 'node:path';
 import { codeOf, type ProcessIdentity, type System } from '../../base/system/system.js';
-import { readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
+import { readFormat1Lock, takeFormat1Lock } from '../../old-formats/format-1-lock.js';
 import { draftNames } from '../disk-space.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { listSegments, segmentPath, spareSegmentName } from '../wal/wal-segment.js';

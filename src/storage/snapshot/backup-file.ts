@@ -8,8 +8,8 @@
  */
 import { dirname, join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
-import { descriptionOfAnyFormat } from '../../legacy/export-description.js';
-import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
+import { descriptionOfAnyFormat } from '../../old-formats/export-description.js';
+import { readableSnapshot } from '../../old-formats/format-2-snapshot.js';
 import type { BackupDescription, Identity } from '../descriptions.js';
 import { directoryIdOf } from '../directory/identity.js';
 import { markedName, removeLeftovers } from '../directory/process-mark.js';

@@ -7,7 +7,7 @@ import { nodeSystem } from '../../../src/base/system/node-system.js';
 import { initialMembershipRecord } from '../../../src/cluster/directories/logged-members.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import { createCluster, openStore } from '../../../src/index.js';
-import { readFormat1Lock } from '../../../src/legacy/format-1-lock.js';
+import { readFormat1Lock } from '../../../src/old-formats/format-1-lock.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { Fence } from '../../../src/storage/owner/fence.js';
 import { whyLocked } from '../../../src/storage/owner/lock.js';

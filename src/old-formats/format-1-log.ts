@@ -18,8 +18,6 @@ import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../proto
 import type { Machine } from '../protocol/custom-machine.js';
 import { requireSynchronous } from '../protocol/synchronous.js';
 import type { Entry } from '../raft/index.js';
-import type { Format1Log } from '../storage/descriptions.js';
-import type { NodeContents } from '../storage/node-contents.js';
 import { batchesOf, type Format1Batch, format1Flag, format1Op } from './format-1-batch.js';
 import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.js';
 import {
@@ -29,6 +27,18 @@ import {
   type SnapshotSource,
 } from './format-1-snapshot.js';
 import { convertedSnapshot } from './format-2-snapshot.js';
+import type { Format1Log } from './identity.js';
+
+type Position = Pick<Entry, 'index' | 'term'>;
+
+/** A node's term, snapshot and log, before or after the conversion. */
+export interface LogContents {
+  readonly currentTerm: number;
+  /** The last entry of the log, or of the snapshot if none follows it. */
+  readonly last: Position;
+  readonly snapshot: (SnapshotSource & { readonly name: Position }) | undefined;
+  entries(): Iterable<Entry>;
+}
 
 export interface ConversionOptions extends Format1Log, Format1Limits {
   /** Creates the custom state machine. Needed only if the log contains a snapshot import. */
@@ -46,9 +56,9 @@ const stepBytes = 2 ** 20;
  * any error from `loadMachine`.
  */
 export function* convertFormat1(
-  old: NodeContents,
+  old: LogContents,
   options: ConversionOptions,
-): Generator<unknown, NodeContents> {
+): Generator<unknown, LogContents> {
   const base = old.snapshot && isFormat1Snapshot(old.snapshot) ? old.snapshot : undefined;
   // Batches of a later format can be kept only if there is no format 1 snapshot, because such a
   // snapshot has lost the state that they depend on, such as their sessions.
@@ -89,7 +99,7 @@ export function* convertFormat1(
 }
 
 function* parse(
-  old: NodeContents,
+  old: LogContents,
 ): Generator<{ entry: Entry & { endsStep: boolean }; batches: Format1Batch[] }> {
   let bytesLeft = stepBytes;
   for (const entry of old.entries()) {
@@ -101,7 +111,7 @@ function* parse(
   }
 }
 
-function* casKeysOf(old: NodeContents): Generator<unknown, Set<string>> {
+function* casKeysOf(old: LogContents): Generator<unknown, Set<string>> {
   const keys = new Set<string>();
   for (const { entry, batches } of parse(old)) {
     for (const { commands = [] } of batches) {

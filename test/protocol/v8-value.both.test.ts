@@ -7,8 +7,8 @@ import { isRaftError } from '../../src/base/errors.js';
 import { viewNames } from '../../src/protocol/encoding/structured-format.js';
 import { numberAt } from '../../src/protocol/number.js';
 import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
-import { anyValue, decoded, outline, withStack } from '../protocol/values.js';
 import { trials } from '../support/seeds.js';
+import { anyValue, decoded, outline, withStack } from './values.js';
 
 const runs = { numRuns: trials(200, 20_000) };
 const stored = (hex: string): Buffer => Buffer.from(`06ff0f${hex}`, 'hex');

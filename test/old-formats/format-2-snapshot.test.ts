@@ -1,6 +1,6 @@
 /** A state of data format 1 that is longer than a piece, cut into parts at any byte. */
 import test from 'ava';
-import { convertedSnapshot } from '../../src/legacy/format-2-snapshot.js';
+import { convertedSnapshot } from '../../src/old-formats/format-2-snapshot.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import { StateMachine } from '../../src/state-machine/state-machine.js';
 

@@ -1,7 +1,7 @@
 /** Which commands of data format 1 had an effect. No fixture can force these cases. */
 import test from 'ava';
-import { type Format1Batch, format1Op } from '../../src/legacy/format-1-batch.js';
-import { Format1Replay } from '../../src/legacy/format-1-replay.js';
+import { type Format1Batch, format1Op } from '../../src/old-formats/format-1-batch.js';
+import { Format1Replay } from '../../src/old-formats/format-1-replay.js';
 
 const nothing = Buffer.alloc(0);
 

@@ -5,7 +5,6 @@
  * Data formats 1 and 2 both label their exports as version 1. They are told apart by the
  * description: format 1 has `machine`, and later formats have `machines`.
  */
-import type { BackupDescription } from '../storage/descriptions.js';
 
 /**
  * The description in format 1. The export holds either the key-value store or one unnamed custom
@@ -15,9 +14,15 @@ interface Format1Description {
   readonly machine: 'store' | 'own';
 }
 
+/** The description in format 2 and later. */
+interface LaterDescription {
+  readonly machines: Readonly<Record<string, string>>;
+  readonly codec?: 'balsa' | 'json' | 'bytes' | undefined;
+}
+
 export function descriptionOfAnyFormat(
-  description: BackupDescription | Format1Description,
-): BackupDescription {
+  description: LaterDescription | Format1Description,
+): LaterDescription {
   if (!('machine' in description)) return description;
   return { machines: description.machine === 'own' ? { '': '' } : {}, codec: 'balsa' };
 }
