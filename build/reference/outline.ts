@@ -281,21 +281,17 @@ const queue: PageOutline = {
     'examples.',
   entry: 'balsa/queue',
   sections: [
-    section('Opening a queue', 'Queue', 'openQueue QueueOptions Queue BalsaQueue .name listQueues'),
+    section('Opening a queue', 'Queue', 'openQueue QueueOptions Queue .name listQueues'),
     section('Adding jobs', 'Queue', '.add .addMany AddOptions AddManyOptions JobOptions AddResult'),
     section(
       'Processing jobs',
       'Queue',
-      '.work WorkOptions JobHandler Job Worker WorkerEvents BalsaWorker BalsaWorkerEvents CloseOptions',
+      '.work WorkOptions JobHandler Job Worker WorkerEvents CloseOptions',
     ),
-    section(
-      'Results and progress',
-      'BalsaQueue',
-      '.result BalsaJob BalsaJobHandler PermanentError',
-    ),
+    section('Results and failures', 'Queue', '.result PermanentError'),
     section(
       'Pausing and limiting a queue',
-      'BalsaQueue',
+      'Queue',
       '.pause .resume .isPaused .setLimits .limits WorkLimits',
     ),
     section('Schedules', 'Queue', '.schedule .unschedule .schedules ScheduleOptions ScheduleInfo'),
@@ -303,15 +299,11 @@ const queue: PageOutline = {
     section(
       'Retrying and removing jobs',
       'Queue',
-      '.retry .remove .clear JobChangeOptions RemoveOptions BalsaRemoveOptions',
+      '.retry .remove .clear JobChangeOptions RemoveOptions',
     ),
-    section('Cancelling jobs', 'BalsaQueue', '.cancel'),
+    section('Cancelling jobs', 'Queue', '.cancel'),
     section('Timeouts', 'Queue', 'QueueCallOptions AddCallOptions'),
-    section(
-      'Metrics',
-      'Queue',
-      '.counts .metrics JobCounts QueueMetrics BalsaQueueMetrics queuePrometheus',
-    ),
+    section('Metrics', 'Queue', '.counts .metrics JobCounts QueueMetrics queuePrometheus'),
   ],
 };
 

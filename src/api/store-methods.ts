@@ -280,7 +280,7 @@ export abstract class StoreMethods implements Store {
     return orRejected(() => this.keyWrites.persist(key, options));
   }
 
-  atomic<Write extends api.Atomic = api.Atomic>(): Write;
+  atomic<Write extends api.Atomic = BalsaAtomic>(): Write;
   atomic(): api.Atomic;
   atomic(): BalsaAtomic {
     return new AtomicWrite(this.common, async (operations, options) => {

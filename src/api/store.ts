@@ -185,8 +185,8 @@ export interface MoveResult<T = Value> extends AtomicResult {
 }
 
 /**
- * A builder for an atomic write that can also rename keys with `move`. Create one with
- * `store.atomic<BalsaAtomic>()`.
+ * A builder for an atomic write that can also rename keys with `move`. `store.atomic()` returns
+ * one.
  */
 export interface BalsaAtomic<V = Value> extends Atomic<V> {
   /**
@@ -203,7 +203,7 @@ export interface BalsaAtomic<V = Value> extends Atomic<V> {
    * idempotency key as `commit`'s `once` option.
    *
    * @example
-   * const write = store.atomic<BalsaAtomic>();
+   * const write = store.atomic();
    * const { moved } = await write.move({ prefix: 'todo/', limit: 8 }, 'doing/').commit();
    */
   move<T = V>(range: MoveRange, to: Key): MovingAtomic<V, T>;
@@ -293,19 +293,17 @@ export interface Store<V = Value> extends BasicStore<V> {
   persist(key: Key, options?: WriteOptions): Promise<boolean>;
 
   // TypeScript ignores type parameters when it compares overloads, so a wrapper whose `atomic`
-  // returns an `Atomic` is still a `Store`. The type parameter defaults to `Atomic` so that a
-  // variable initialized with this call accepts any `Atomic`.
+  // returns an `Atomic` is still a `Store`.
   /**
    * Begins an atomic write of several keys, with conditions on their revisions. Nothing is sent
-   * until you call `commit`. To rename keys with `move` in TypeScript, call
-   * `atomic<BalsaAtomic>()`.
+   * until you call `commit`.
    *
    * @example
    * const ann = await store.entry('ann');
    * const unchanged = { key: 'ann', revision: ann?.revision };
    * await store.atomic().check(unchanged).set('ann', 70).set('bob', 130).commit();
    */
-  atomic<Write extends Atomic<V> = Atomic<V>>(): Write;
+  atomic<Write extends Atomic<V> = BalsaAtomic<V>>(): Write;
   atomic(): Atomic<V>;
 
   /**

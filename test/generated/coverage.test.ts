@@ -1,5 +1,5 @@
 /** The generated programs draw every public method and option, and leave each option out, too. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
 import { cacheCalls } from './cache/calls.js';
 import { Dice, pathsOf, type Table } from './dice.js';
@@ -7,7 +7,8 @@ import { machineCalls } from './machine/calls.js';
 import { openCalls, queueCalls } from './queue/calls.js';
 import { atomicSteps, storeCalls, transactionSteps } from './store/calls.js';
 
-const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
+const urlOf = (path: string) => new URL(`../../../${path}`, import.meta.url);
+const read = (path: string) => readFileSync(urlOf(path), 'utf8');
 const surface = read('test/releases/surface.txt').split('\n');
 
 /** The names in the lines of the public surface that begin like this. */
@@ -50,12 +51,12 @@ const rows = tables.flatMap(([table, context]) => {
 
 /** The agents call these themselves, in every program or as a part of another call. */
 const implied = [
-  ...['BalsaAtomic.commit', 'Job.finish', 'BalsaJob.snooze', 'PermanentError'],
+  ...['BalsaAtomic.commit', 'Job.finish', 'Job.snooze', 'PermanentError'],
   ...['Worker.on', 'Worker.once', 'Worker.off'],
 ];
 /** These do not change, and neither does `info`. */
 const fields =
-  /^(?:(?:Queue|Cache)\.name|Job\.(?!finish)\w+|BalsaJob\.group|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
+  /^(?:(?:Queue|Cache)\.name|Job\.(?!finish|progress|snooze)\w+|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
 
 test('the generated programs draw every public method of a store, a queue, a cache and a machine', (t) => {
   const types = [
@@ -70,15 +71,7 @@ test('the generated programs draw every public method of a store, a queue, a cac
     'Cache',
     'MachineClient',
   ];
-  const added = ['Queue', 'Job'].flatMap((type) =>
-    membersOf(`Balsa${type}`)
-      .filter((name) => !membersOf(type).includes(name))
-      .map((name) => `Balsa${type}.${name}`),
-  );
-  const members = [
-    ...types.flatMap((type) => membersOf(type).map((name) => `${type}.${name}`)),
-    ...added,
-  ];
+  const members = types.flatMap((type) => membersOf(type).map((name) => `${type}.${name}`));
   const methods = members.filter((name) => /^\w+\.\w+$/.test(name) && !fields.test(name));
   const drawn = rows.filter(({ calls }) => calls.length > 0).map(({ member }) => member);
 
@@ -115,9 +108,10 @@ test('each method is drawn with each of its options, and without any', (t) => {
 });
 
 test('each public type of options belongs to a method that is drawn', (t) => {
+  const queueTypes = 'src/features/queue/types/';
   const declared = [
     'src/api/store-options.ts',
-    'src/features/queue/types.ts',
+    ...readdirSync(urlOf(queueTypes)).map((file) => queueTypes + file),
     'src/features/cache/types.ts',
   ].flatMap((path) =>
     Array.from(read(path).matchAll(/^export interface (\w+Options)\b/gm), ([, name]) => name),

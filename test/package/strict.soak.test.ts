@@ -25,8 +25,8 @@ const typed = `
     await locked.set('ann', signal.aborted);
     return locked.token;
   });
-  let built = store.atomic();
-  built = (built as import('balsa').Atomic<User>).delete('bob');
+  let built: import('balsa').Atomic<User> = store.atomic();
+  built = store.atomic().set('ann', { name: '' }).move({ prefix: 'a/', limit: 1 }, 'b/');
   const taking = store.atomic<import('balsa').BalsaAtomic<User>>().move({ prefix: 'a/', limit: 1 }, 'b/').delete('ann');
   (await taking.commit({ reserveBytes: 0 })).moved[0]?.value.name.length;
   await using watch = store.watch('ann');
@@ -138,7 +138,7 @@ const given = `
   type Machine = import('balsa').Machine;
   type LinkWriter = import('balsa/actor').LinkWriter;
   type Mail = { to: string };
-  declare const mails: import('balsa/queue').BalsaQueue<Mail>, order: { email: string };
+  declare const mails: import('balsa/queue').Queue<Mail>, order: { email: string };
   declare const reports: import('balsa/queue').BalsaQueue<{ user: string }, string>;
   declare const job: import('balsa/queue').Job<{ user: string }>, user: string, isThrottled: boolean;
   declare const pages: import('balsa/cache').Cache<string>, url: string, product: object;

@@ -4,7 +4,7 @@ import { Prng } from '../../src/base/prng.js';
 import type { CacheLimits } from '../../src/features/cache/limits.js';
 import { type QueueLimits, queueLimits } from '../../src/features/queue/limits.js';
 import { queueOf } from '../../src/features/queue/open.js';
-import type { Queue, QueueOptions } from '../../src/features/queue/types.js';
+import type { Queue, QueueOptions } from '../../src/features/queue/types/index.js';
 import type { SimBounds } from '../../src/lab/sim/bounds.js';
 import { drawBounds, withoutBound } from '../../src/lab/sim/swarm/bound-swarm.js';
 import { drawLimits, type SmallValues } from '../../src/lab/sim/swarm/draw-limits.js';

@@ -104,7 +104,6 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   JobChangeOptions: limitsOf(changeOptions),
   WorkLimits: limitsOf(queue.limitOptions),
   RemoveOptions: limitsOf(queue.removeOptions),
-  BalsaRemoveOptions: limitsOf(queue.removeOptions),
   CloseOptions: limitsOf(callOptions),
   CacheOptions: limitsOf(cache.cacheOptions),
   CacheCallOptions: limitsOf(callOptions),

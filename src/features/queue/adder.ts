@@ -24,7 +24,7 @@ import { raiseHints, raiseHintsWithin } from './groups/hints.js';
 import type { JobStore } from './job-store.js';
 import { candidatePathsOf, generatedId, groupSuffixOf, rankOf, successorPath } from './keys.js';
 import type { JobRecord, SizedBody } from './records.js';
-import type { AddResult } from './types.js';
+import type { AddResult } from './types/index.js';
 import { initialStateOf, JobWriter } from './writer.js';
 
 /** A job that is about to be added and has no rank yet. */

@@ -20,7 +20,7 @@ import { groupIn, successorPath } from './keys.js';
 import { hasRun, type JobRecord, recordOverheadBytes, shortenError, without } from './records.js';
 import { observedCommit } from './simulation-hooks.js';
 import { isReplacedBy } from './succession.js';
-import type { JobError } from './types.js';
+import type { JobError } from './types/index.js';
 import {
   type Change,
   holdsGroup,
@@ -191,7 +191,7 @@ export function batchOf(
   changes: readonly Change[],
   { fences, isConcurrent }: BatchOptions = {},
 ): Batch {
-  const write = jobStore.store.atomic<BalsaAtomic>();
+  const write = jobStore.store.atomic();
   const writer = new JobWriter(jobStore, write, isConcurrent);
   const capacity = new CommitCapacity(jobStore);
   for (const fence of fences ?? []) write.check(fence);

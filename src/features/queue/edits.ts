@@ -12,7 +12,7 @@
  */
 
 import { optionalRead } from '../../api/optional-access.js';
-import type { BalsaAtomic, Transaction, Value, WriteResult } from '../../api/store.js';
+import type { Transaction, Value, WriteResult } from '../../api/store.js';
 import { checkSameStore } from '../shared/arguments.js';
 import { reserve, shrinkToFit, writeChange } from './changes.js';
 import { raiseHintsFor } from './groups/hints.js';
@@ -73,7 +73,7 @@ export async function commitEdit(
     }
     const { changes, add } = decided;
     await raiseHintsFor(jobStore, changes);
-    const write = jobStore.store.atomic<BalsaAtomic>();
+    const write = jobStore.store.atomic();
     const writer = new JobWriter(jobStore, write, true);
     for (const one of [...checks, job, successor]) if (one) write.check(one);
     for (const wanted of changes) {

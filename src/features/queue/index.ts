@@ -14,7 +14,7 @@
  *
  * Only a job that has to wait for another job is `blocked`. All others skip that state.
  *
- * - `openQueue` returns a `StoreQueue` (`queue.ts`), which implements the public `BalsaQueue`.
+ * - `openQueue` returns a `StoreQueue` (`queue.ts`), which implements the public `Queue`.
  * - `JobStore` (`job-store.ts`) reads the queue's keys. `JobWriter` (`writer.ts`) moves jobs
  *   between states, and updates the per-state counters in the same commit.
  * - `queue.work` starts a `QueueWorker` (`worker/worker.ts`). A worker holds a lease and watches
@@ -33,17 +33,14 @@ import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { Store, Value } from '../../api/store.js';
 import { checkCallOptions, checkStore } from '../shared/arguments.js';
-import type { BalsaQueue } from './balsa-queue.js';
 import { queueLimits } from './limits.js';
 import { allMetrics, namesIn, prometheusOf } from './metrics.js';
 import { queueOf } from './open.js';
-import type { PassedOn } from './passed-on.js';
 import { observedCall } from './simulation-hooks.js';
-import type { QueueCallOptions, QueueOptions } from './types.js';
+import type { Queue, QueueCallOptions, QueueOptions } from './types/index.js';
 
-export type * from './balsa-queue.js';
 export { PermanentError } from './permanent-error.js';
-export type * from './types.js';
+export type * from './types/index.js';
 
 /**
  * Opens a named job queue in `store`.
@@ -63,12 +60,10 @@ export function openQueue<T = Value, R = unknown>(
   store: Store,
   name: string,
   options: QueueOptions = {},
-): BalsaQueue<T, R> {
+): Queue<T, R> {
   return queueOf<T, R>(store, name, options, queueLimits);
 }
 
-/** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
-export function listQueues(store: never, options?: PassedOn): Promise<string[]>;
 /**
  * Lists the names of the queues in `store`. A queue is listed if it has had a job, a schedule or a
  * worker since its last `clear`.
@@ -86,8 +81,6 @@ export async function listQueues(store: Store, options?: QueueCallOptions): Prom
   );
 }
 
-/** @hidden Lets wrappers forward their arguments (see `passed-on.ts`). */
-export function queuePrometheus(store: never, options?: PassedOn): Promise<string>;
 /**
  * Returns the metrics of all queues in `store` in the Prometheus text format. You can append the
  * text to the store's own metrics.

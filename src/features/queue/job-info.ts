@@ -12,7 +12,7 @@ import { invalidValue } from '../../base/options/options.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import { priorityIn, timeIn } from './keys.js';
 import type { Packed } from './records.js';
-import type { JobInfo, JobPage, JobState, PageOptions } from './types.js';
+import type { JobInfo, JobPage, JobState, PageOptions } from './types/index.js';
 
 /**
  * The prefix of a cursor that points into the blocked jobs, which are listed after the waiting

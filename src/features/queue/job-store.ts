@@ -26,7 +26,7 @@ import {
 import { type QueueLimits, queueLimits } from './limits.js';
 import { type JobRecord, RecordCodec } from './records.js';
 import { keepsId } from './succession.js';
-import type { JobCounts } from './types.js';
+import type { JobCounts } from './types/index.js';
 
 /**
  * A key with the revision at which it was read, for use as a commit condition. An absent key has

@@ -41,7 +41,7 @@
  */
 import { createHash } from 'node:crypto';
 import { escapedName } from '../shared/arguments.js';
-import type { JobState } from './types.js';
+import type { JobState } from './types/index.js';
 
 /** The prefix of all keys of all queues. */
 export const featurePrefix = 'balsa-queue/';

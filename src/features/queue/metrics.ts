@@ -9,12 +9,12 @@ import { formatMetricFamily, quoted } from '../../status/prometheus-text.js';
 import { nowMs } from '../shared/ambient.js';
 import { namesBelow } from '../shared/names.js';
 import { traitsOf } from '../shared/traits.js';
-import type { BalsaQueueMetrics } from './balsa-queue.js';
 import { isFollower } from './groups/fairness.js';
 import { JobStore, type StoredJob } from './job-store.js';
 import { isSuccessor, locationOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
 import { queueLimits } from './limits.js';
 import type { JobRecord } from './records.js';
+import type { QueueMetrics } from './types/index.js';
 
 /** Limits on the requests and bytes that the search for the oldest due job spends on each state. */
 const requestsMax = 200;
@@ -23,7 +23,7 @@ const scannedBytesMax = 32 * 2 ** 20;
 /** Sorts after every character that a rank (a job's sort key) can contain. */
 const afterRanks = '~';
 
-export async function metricsOf(jobStore: JobStore): Promise<BalsaQueueMetrics> {
+export async function metricsOf(jobStore: JobStore): Promise<QueueMetrics> {
   const [counts, dueAt] = await Promise.all([jobStore.counts(), oldestDueAt(jobStore)]);
   return { ...counts, oldestDueMs: Math.max(0, nowMs() - dueAt) };
 }
@@ -40,7 +40,7 @@ export function namesFrom(store: Store, first?: string): AsyncGenerator<string> 
 }
 
 /** Reads the metrics of all queues, sorted by name. */
-export function allMetrics(store: Store): Promise<(BalsaQueueMetrics & { name: string })[]> {
+export function allMetrics(store: Store): Promise<(QueueMetrics & { name: string })[]> {
   const traits = traitsOf(store);
   return readEach(store, async (name) => {
     return { name, ...(await metricsOf(new JobStore(store, name, traits))) };
@@ -58,7 +58,7 @@ export async function readEach<T>(store: Store, read: (name: string) => Promise<
   return queues;
 }
 
-export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: string })[]): string {
+export function prometheusOf(queues: readonly (QueueMetrics & { name: string })[]): string {
   const measured = queues.map((subject) => ({
     labels: [`queue=${quoted(subject.name)}`],
     subject,

@@ -6,13 +6,12 @@
 import type { Store } from '../../api/store.js';
 import { checkOption, checkOptions } from '../../base/options/options.js';
 import { checkStore, nameOption } from '../shared/arguments.js';
-import type { BalsaQueue } from './balsa-queue.js';
 import { JobStore } from './job-store.js';
 import type { QueueLimits } from './limits.js';
 import { queueOptions } from './options.js';
 import { StoreQueue } from './queue.js';
 import { observer } from './simulation-hooks.js';
-import type { QueueOptions } from './types.js';
+import type { Queue, QueueOptions } from './types/index.js';
 
 /**
  * The methods that a simulation (`simulate`) reports as calls: all except `work`, which is
@@ -27,7 +26,7 @@ export function queueOf<T, R = unknown>(
   name: string,
   options: QueueOptions,
   limits: QueueLimits,
-): BalsaQueue<T, R> {
+): Queue<T, R> {
   const traits = checkStore(store);
   const jobStore = new JobStore(store, checkOption(nameOption, 'name', name), traits, { limits });
   const queue = new StoreQueue<T, R>(jobStore, checkOptions(queueOptions, options));

@@ -2,7 +2,7 @@
  * The validation tables for the job queue's options and arguments. Each table gives the accepted
  * range and the default of every option of one call, and the `Checked…` types describe the options
  * after validation. The reference documentation takes its ranges and defaults from these tables.
- * `types.ts` explains what the options mean.
+ * `types/` explains what the options mean.
  */
 
 import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.js';
@@ -29,9 +29,8 @@ import {
   shortText,
   txOption,
 } from '../shared/arguments.js';
-import type { WorkLimits } from './balsa-queue.js';
 import { priorityMax } from './keys.js';
-import type { JobState, QueueOptions } from './types.js';
+import type { JobState, QueueOptions, WorkLimits } from './types/index.js';
 
 export interface CheckedJob {
   readonly priority: number;

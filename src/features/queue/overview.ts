@@ -4,15 +4,14 @@
  */
 import type { Store } from '../../api/store.js';
 import { traitsOf } from '../shared/traits.js';
-import type { BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
 import { JobStore } from './job-store.js';
 import { schedulePath } from './keys.js';
 import { metricsOf } from './metrics.js';
 import { readRules } from './rules.js';
 import { scheduleInfoOf, scheduleOf } from './schedules.js';
-import type { ScheduleInfo } from './types.js';
+import type { QueueMetrics, ScheduleInfo, WorkLimits } from './types/index.js';
 
-export interface QueueOverview extends BalsaQueueMetrics {
+export interface QueueOverview extends QueueMetrics {
   readonly name: string;
   /** How many completed jobs are kept. */
   readonly kept: number;

@@ -1,6 +1,6 @@
 /**
  * `StoreQueue`, the job queue handle that `openQueue` returns. It implements the public
- * `BalsaQueue` interface, where each method is documented.
+ * `Queue` interface, where each method is documented.
  *
  * The class is a thin layer. Each method validates its arguments, applies the call's timeout and
  * signal, and delegates: to `Adder` for new jobs, to `edit` for changes to an existing job, and to
@@ -32,14 +32,6 @@ import {
 } from '../shared/arguments.js';
 import { mayBeInCallback, outsideTransactions, withinTransaction } from '../shared/transactions.js';
 import { Adder, type NewJob } from './adder.js';
-import type {
-  BalsaJobHandler,
-  BalsaQueue,
-  BalsaQueueMetrics,
-  BalsaRemoveOptions,
-  BalsaWorker,
-  WorkLimits,
-} from './balsa-queue.js';
 import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
 import { checkCursor, jobInfo, jobPage, stateOf } from './job-info.js';
@@ -53,7 +45,7 @@ import { resultOf, waitForFinishedJob } from './results.js';
 import { changeRules, readRules } from './rules.js';
 import { deleteSchedule, readSchedules, saveSchedule, scheduleInfoOf } from './schedules.js';
 import { keepsId } from './succession.js';
-import type * as api from './types.js';
+import type * as api from './types/index.js';
 import { QueueWorker } from './worker/worker.js';
 
 const optionsOf = {
@@ -71,7 +63,7 @@ const optionsOf = {
  */
 const noDefaultTimeout = new CallLimit(undefined);
 
-export class StoreQueue<T, R> implements BalsaQueue<T, R> {
+export class StoreQueue<T, R> implements api.Queue<T, R> {
   readonly name: string;
   readonly #jobStore: JobStore;
   readonly #adder: Adder;
@@ -130,16 +122,13 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     return (await this.#add(this.#newJobs(all, call), call)).map(({ id }) => id);
   }
 
-  work(
-    handler: BalsaJobHandler<T, R> | api.JobHandler<T>,
-    options?: api.WorkOptions,
-  ): BalsaWorker<T> {
+  work(handler: api.JobHandler<T, R>, options?: api.WorkOptions): api.Worker<T> {
     checkOption(callback, 'handler', handler);
     const { concurrency, leaseTtlMs } = checkOption(optionsOf.work, '', options);
     return new QueueWorker<T>({
       jobStore: this.#jobStore,
       adder: this.#adder,
-      handler: handler as BalsaJobHandler<Value>,
+      handler: handler as api.JobHandler<Value>,
       concurrency,
       // Only on etcd does the lease need renewals, and therefore a long TTL. Other stores let the
       // TTL run only while the worker is dead or cut off.
@@ -172,7 +161,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     return { waiting, delayed, active, failed };
   }
 
-  async metrics(options?: api.QueueCallOptions): Promise<BalsaQueueMetrics> {
+  async metrics(options?: api.QueueCallOptions): Promise<api.QueueMetrics> {
     return await this.#run(checkCallOptions(options), metricsOf);
   }
 
@@ -215,11 +204,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     });
   }
 
-  remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
+  remove(id: string, options?: api.RemoveOptions): Promise<boolean> {
     return withinTransaction(options, () => this.#remove(id, options));
   }
 
-  async #remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
+  async #remove(id: string, options?: api.RemoveOptions): Promise<boolean> {
     const { state, ...call } = checkOption(optionsOf.remove, '', options);
     return await this.#edit(id, call, (jobStore) => async ({ job, successor }) => {
       const visible = keepsId(job, successor) ? job : successor;
@@ -265,14 +254,14 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     return (await this.#run(checkCallOptions(options), readRules)).isPaused === true;
   }
 
-  async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
+  async setLimits(limits: api.WorkLimits, options?: api.QueueCallOptions): Promise<void> {
     const checked = tables.limitsOf(limits);
     await this.#run(checkCallOptions(options), (jobStore) =>
       changeRules(jobStore, ({ isPaused }) => ({ ...checked, ...(isPaused && { isPaused }) })),
     );
   }
 
-  async limits(options?: api.QueueCallOptions): Promise<WorkLimits> {
+  async limits(options?: api.QueueCallOptions): Promise<api.WorkLimits> {
     const { isPaused: _, ...limits } = await this.#run(checkCallOptions(options), readRules);
     return limits;
   }

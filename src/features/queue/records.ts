@@ -16,7 +16,7 @@ import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-wri
 import { encodeWithToJson } from '../shared/to-json.js';
 import type { StoreTraits } from '../shared/traits.js';
 import type { CheckedJob } from './options.js';
-import type { JobError } from './types.js';
+import type { JobError } from './types/index.js';
 
 /**
  * A user value that is encoded separately from its record. Only code that needs the value pays for

@@ -14,7 +14,7 @@ import type { JobStore, StoredJob } from './job-store.js';
 import { isSuccessor, successorPath, workerPath } from './keys.js';
 import { type JobRecord, jobErrorOf, shortenError, without } from './records.js';
 import { currentRevision } from './simulation-hooks.js';
-import type { JobError } from './types.js';
+import type { JobError } from './types/index.js';
 
 /** Space for the field names `result` and `worker`, and for a worker's name. */
 const fieldBytes = 64;

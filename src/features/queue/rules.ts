@@ -6,10 +6,10 @@
  * conditional on that key, so no job can be claimed under outdated rules.
  */
 
-import type { WorkLimits } from './balsa-queue.js';
 import { reserve } from './changes.js';
 import type { Check, JobStore, WorkerRecord } from './job-store.js';
 import { fencePath, rulesKeyOf, startsCopyKeyOf } from './keys.js';
+import type { WorkLimits } from './types/index.js';
 
 export interface Rules extends WorkLimits {
   readonly isPaused?: true;

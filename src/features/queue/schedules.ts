@@ -24,7 +24,7 @@ import type { JobStore } from './job-store.js';
 import { hasEnded, schedulePath } from './keys.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
 import { type JobBody, recordOverheadBytes } from './records.js';
-import type { ScheduleInfo } from './types.js';
+import type { ScheduleInfo } from './types/index.js';
 import { JobWriter } from './writer.js';
 
 interface Pattern {

@@ -1,18 +1,18 @@
-/** A handler may have its own use for the names that `Job` lacks. */
+/** Tests that a handler can overwrite members of its job without affecting the worker. */
 import test from 'ava';
 import { staged } from './cases.js';
 
-const ofJob = ['constructor', 'signal', 'finish'];
+const readOnly = ['constructor', 'signal', 'finish'];
 
 test.serial(
-  'a handler can set each member that Job lacks, and the worker ignores it',
+  'a handler can overwrite group, progress and snooze, and the worker ignores it',
   staged(async (t, { queue, work, drained }) => {
     await queue.addMany([1, 2], { group: 'g', attemptsMax: 1, keepMs: 60_000 });
 
     await work('a', (job) => {
       t.false(Object.hasOwn(job, 'progress'));
       const names = Object.getOwnPropertyNames(Object.getPrototypeOf(job));
-      for (const name of names.filter((one) => !ofJob.includes(one))) job[name] = 1;
+      for (const name of names.filter((one) => !readOnly.includes(one))) job[name] = 1;
       Object.assign(job, { progress: job.progress + job.data });
       return { ...job };
     });

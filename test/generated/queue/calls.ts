@@ -243,7 +243,7 @@ export const queueCalls: Table<Context> = {
     },
   },
   'job.progress': ofFeature('progress', {
-    member: 'BalsaJob.progress',
+    member: 'Job.progress',
     weight: 5,
     draw(dice, { running }) {
       const handle = dice.any(running);
@@ -261,21 +261,21 @@ export const queueCalls: Table<Context> = {
     ...change('Queue.remove', 1, (dice) => dice.some({ state: () => dice.pick(statesOf(dice)) })),
     types: ['RemoveOptions'],
   },
-  'queue.cancel': ofFeature('cancel', change('BalsaQueue.cancel', 2)),
-  'queue.result': ofFeature('keepMs', bounded('BalsaQueue.result', 2, idOf)),
-  'queue.pause': ofFeature('pause', bounded('BalsaQueue.pause', 0.6)),
+  'queue.cancel': ofFeature('cancel', change('Queue.cancel', 2)),
+  'queue.result': ofFeature('keepMs', bounded('Queue.result', 2, idOf)),
+  'queue.pause': ofFeature('pause', bounded('Queue.pause', 0.6)),
   'queue.resume': ofFeature('pause', {
-    ...bounded('BalsaQueue.resume', 4),
+    ...bounded('Queue.resume', 4),
     // Most rounds should see jobs run.
     draw: (dice, { isPaused }) =>
       isPaused || dice.chance(0.1) ? { args: [], options: dice.bounds() } : undefined,
   }),
-  'queue.isPaused': ofFeature('pause', bounded('BalsaQueue.isPaused', 0.2)),
+  'queue.isPaused': ofFeature('pause', bounded('Queue.isPaused', 0.2)),
   'queue.setLimits': ofFeature(
     'limits',
-    bounded('BalsaQueue.setLimits', 0.8, (dice) => [limitsOf(dice)]),
+    bounded('Queue.setLimits', 0.8, (dice) => [limitsOf(dice)]),
   ),
-  'queue.limits': ofFeature('limits', bounded('BalsaQueue.limits', 0.2)),
+  'queue.limits': ofFeature('limits', bounded('Queue.limits', 0.2)),
   close: storeCalls.close,
   'queue.clear': bounded('Queue.clear', 0.08),
   'queue.job': bounded('Queue.job', 1, idOf),

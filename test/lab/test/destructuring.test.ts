@@ -51,7 +51,7 @@ test.serial('every method of sim.cluster can be destructured', (t) =>
 
 test.serial('every method of a job can be destructured', (t) =>
   virtually(async ({ queue }) => {
-    const members = membersOf('balsa/queue Job', 'balsa/queue BalsaJob');
+    const members = membersOf('balsa/queue Job');
     const calls = { progress: [1], snooze: [1], finish: [({ set }) => set('k', 1)] };
     // One attempt may call only one of these two.
     const omitted = ['finish', 'snooze'];

@@ -152,7 +152,7 @@ const bugs: readonly Mutant[] = [
     id: 'running-job-removed',
     title: '`queue.remove` removes a job that a live worker is running',
     seen: danger,
-    edits: [editOf('queue')('(await workerOf(jobStore, job)) ?', 'false ?')],
+    edits: [editOf('queue')('(await isRunning(jobStore, job)) ?', 'false ?')],
   },
   {
     id: 'group-freed-by-retry',
@@ -209,16 +209,16 @@ const bugs: readonly Mutant[] = [
     id: 'cancel-not-told',
     title: '`queue.cancel` removes a running job without notifying its worker',
     seen: danger,
-    edits: [editOf('queue')('isCancelled = worker !== undefined', 'isCancelled = false')],
+    edits: [editOf('queue')('isCancelled = await isRunning(jobStore, job)', 'isCancelled = false')],
   },
   {
     id: 'event-before-commit',
     title: "a worker emits the `failed` event before the job's failure is committed",
     seen: 'balsa 0.4.0',
     edits: [
-      attempt(
-        'this.#outcomeOf(change, onCommit, exit), hasGrace);',
-        'this.#outcomeOf(change, ignore, exit), hasGrace); onCommit();',
+      editOf('worker/outcome')(
+        'return outcomeOf(attempt, change, () => parts.emit(',
+        "parts.emit('failed', attempt.job, error, state); return outcomeOf(attempt, change, () => noEvent(",
       ),
     ],
   },

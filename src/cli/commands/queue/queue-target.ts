@@ -6,7 +6,7 @@ import type { Store } from '../../../api/store.js';
 import { checkOption, flag } from '../../../base/options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
 import { untilAborted } from '../../../base/time/call-deadline.js';
-import { type BalsaQueue, openQueue } from '../../../features/queue/index.js';
+import { openQueue, type Queue } from '../../../features/queue/index.js';
 import { prefixOf, rootPrefix, rulesKeyOf } from '../../../features/queue/keys.js';
 import { idOption } from '../../../features/queue/options.js';
 import { nameOption } from '../../../features/shared/arguments.js';
@@ -53,7 +53,7 @@ export async function readQueues<T>(
 export async function withQueue(
   { word, use, flags }: { word: string; use: 'read' | 'write'; flags: Omit<NamingFlags, 'json'> },
   { stderr, signal }: Terminal,
-  code: (queue: BalsaQueue<unknown>, store: Store) => Promise<number>,
+  code: (queue: Queue<unknown>, store: Store) => Promise<number>,
 ): Promise<number> {
   const name = checkOption(nameOption, 'the queue', parseKey('the queue', word, flags));
   const prefix = prefixOf(name);

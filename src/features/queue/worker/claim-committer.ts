@@ -16,9 +16,9 @@ import { type Batch, batchOf, isFailure } from '../changes.js';
 import type { PriorityGate } from '../groups/priority-gate.js';
 import type { Check, StoredJob } from '../job-store.js';
 import type { MaintenanceScope } from '../maintenance/scope.js';
-import type { Outcome } from './attempt.js';
 import type { Booking, Limiter } from './limits/limiter.js';
 import type { Listeners } from './listeners.js';
+import type { Outcome } from './outcome.js';
 import type { PendingOutcomes } from './pending-outcomes.js';
 import { type Share, Tickets } from './tickets.js';
 

@@ -19,7 +19,7 @@ import { pause } from '../../shared/ambient.js';
 import { isStoreFull, reserve } from '../changes.js';
 import type { JobStore } from '../job-store.js';
 import { hasRun, type JobRecord, shortenError, without } from '../records.js';
-import type { JobError } from '../types.js';
+import type { JobError } from '../types/index.js';
 import type { Change } from '../writer.js';
 import type { Presence } from './presence.js';
 import { fullStoreRetryMs } from './task.js';

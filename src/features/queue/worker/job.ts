@@ -6,8 +6,8 @@
 
 import type { Transaction, Value } from '../../../api/store.js';
 import { tryOrUndefined } from '../../../base/errors.js';
-import type { BalsaJob } from '../balsa-queue.js';
 import type { JobStore, StoredJob } from '../job-store.js';
+import type { Job } from '../types/index.js';
 
 export type FinishCode<R> = (tx: Transaction) => Promise<R> | R;
 
@@ -20,13 +20,13 @@ export interface JobControls {
 }
 
 /**
- * The implementation of the public `BalsaJob`.
+ * The implementation of the public `Job`.
  *
  * Its methods are getters that return closures, so that a handler can destructure the job. User
- * code may also assign its own values to `group`, `progress` and `snooze`, which the base `Job`
- * type does not declare. Those members therefore have setters, and the worker never reads them.
+ * code, such as a test's spy, may replace `group`, `progress` and `snooze`. Those members therefore
+ * have setters, and the worker never reads them.
  */
-export class RunningJob implements BalsaJob {
+export class RunningJob implements Job {
   readonly id: string;
   readonly data: unknown;
   readonly attempt: number;
@@ -58,11 +58,11 @@ export class RunningJob implements BalsaJob {
     return this.#controls.signal;
   }
 
-  get finish(): BalsaJob['finish'] {
+  get finish(): Job['finish'] {
     return (code, options) => this.#controls.finish(code as unknown as FinishCode<never>, options);
   }
 
-  get progress(): BalsaJob['progress'] {
+  get progress(): Job['progress'] {
     return (value) => this.#controls.progress(value);
   }
 
@@ -70,7 +70,7 @@ export class RunningJob implements BalsaJob {
     shadow(this, 'progress', value);
   }
 
-  get snooze(): BalsaJob['snooze'] {
+  get snooze(): Job['snooze'] {
     return (ms) => void this.#controls.snooze(ms);
   }
 
@@ -87,7 +87,7 @@ function shadow(job: RunningJob, name: string, value: unknown): void {
  * Creates the job object for the `failed` event of an attempt whose worker died. Its signal is
  * already aborted, and its methods fail with `reason`.
  */
-export function lostJob({ records }: JobStore, stored: StoredJob, reason: Error): BalsaJob {
+export function lostJob({ records }: JobStore, stored: StoredJob, reason: Error): Job {
   const fail = (): Promise<never> => Promise.reject(reason);
   const signal = AbortSignal.abort(reason);
   const snooze = (): void => signal.throwIfAborted();

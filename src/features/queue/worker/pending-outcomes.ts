@@ -28,8 +28,8 @@ import {
 } from '../changes.js';
 import type { JobStore, StoredJob } from '../job-store.js';
 import { observedCommit } from '../simulation-hooks.js';
-import type { Outcome } from './attempt.js';
 import { type Detail, fullStoreError, losesResult, withDetail } from './full-store.js';
+import type { Outcome } from './outcome.js';
 import type { Presence } from './presence.js';
 
 interface OutcomeCallbacks {

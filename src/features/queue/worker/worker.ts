@@ -29,7 +29,6 @@ import { timedOut } from '../../../base/time/waiting.js';
 import { keepAlive, nowMs, pause } from '../../shared/ambient.js';
 import { callOptions } from '../../shared/arguments.js';
 import type { Adder } from '../adder.js';
-import type { BalsaJobHandler } from '../balsa-queue.js';
 import { reserve } from '../changes.js';
 import { PriorityGate } from '../groups/priority-gate.js';
 import type { JobStore } from '../job-store.js';
@@ -37,10 +36,10 @@ import { Maintenance } from '../maintenance/maintenance.js';
 import { Successors } from '../maintenance/successors.js';
 import type { FailedJobLimits } from '../maintenance/trimming.js';
 import { observer, unobserved } from '../simulation-hooks.js';
-import type { CloseOptions, Worker } from '../types.js';
-import type { EmitEvent } from './attempt.js';
+import type { CloseOptions, JobHandler, Worker } from '../types/index.js';
 import { ClaimLoop } from './claim-loop.js';
 import { Listeners } from './listeners.js';
+import type { EmitEvent } from './outcome.js';
 import { Presence } from './presence.js';
 import { Rotation } from './rotation.js';
 import { Slots } from './slots.js';
@@ -52,7 +51,7 @@ export interface WorkerParts {
   readonly jobStore: JobStore;
   readonly adder: Adder;
   readonly failed: FailedJobLimits;
-  readonly handler: BalsaJobHandler;
+  readonly handler: JobHandler;
   readonly concurrency: number;
   readonly leaseTtlMs: number;
   readonly callTimeoutMs: number | undefined;
@@ -221,7 +220,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
  * call. Otherwise a job would inherit the context of the previous job, whose completion triggered
  * its claim.
  */
-function inOwnContext(handler: BalsaJobHandler): BalsaJobHandler {
+function inOwnContext(handler: JobHandler): JobHandler {
   const origin = new AsyncResource('BalsaWorker');
   return (job) =>
     origin.runInAsyncScope(() =>

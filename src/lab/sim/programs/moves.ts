@@ -3,7 +3,6 @@
  * loop adds keys under `todo/`, while two workers repeatedly move the first few to their own
  * prefixes under `doing/`. No key may be moved twice, duplicated or lost.
  */
-import type { BalsaAtomic } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
 import { listOf, longTimeout, type Program } from './program.js';
@@ -24,7 +23,7 @@ export async function moves(program: Program): Promise<void> {
   };
   const takeFor = (worker: string) => async (store: Client) => {
     const head = { prefix: 'todo/', limit: prng.int(1, plan.count) };
-    const write = store.atomic<BalsaAtomic>().move(head, `doing/${worker}/`);
+    const write = store.atomic().move(head, `doing/${worker}/`);
     const result = await program.attempt(`move to ${worker}`, write.commit());
     for (const { key, value } of isRaftError(result) ? [] : result.moved) {
       if (taken.has(value))

@@ -98,7 +98,7 @@ export class StartLog {
       const { rules, ...check } = this.#rules;
       const next = change(reading.starts);
       if (next === undefined) return;
-      const write = store.atomic<BalsaAtomic>();
+      const write = store.atomic();
       this.set(write, reading, next.starts, { hasCopy: rules.startsMax !== undefined });
       write.check(check);
       if (next.isRefund) write.set(prefix + refundPath, records.toValue(''));

@@ -1,0 +1,28 @@
+/** Second names for the job queue's public types, which the reference of 0.7.0 lists. */
+import type { Value } from '../../../api/store.js';
+import type { Job, JobHandler } from './job.js';
+import type { QueueMetrics } from './metrics.js';
+import type { Queue } from './queue.js';
+import type { RemoveOptions } from './stored-job.js';
+import type { Worker, WorkerEvents } from './worker.js';
+
+/** @deprecated Use `Queue`, which is the same type. */
+export type BalsaQueue<T = Value, R = unknown> = Queue<T, R>;
+
+/** @deprecated Use `Job`, which is the same type. */
+export type BalsaJob<T = Value> = Job<T>;
+
+/** @deprecated Use `JobHandler`, which is the same type. */
+export type BalsaJobHandler<T = Value, R = unknown> = JobHandler<T, R>;
+
+/** @deprecated Use `Worker`, which is the same type. */
+export type BalsaWorker<T = Value> = Worker<T>;
+
+/** @deprecated Use `WorkerEvents`, which is the same type. */
+export type BalsaWorkerEvents<T = Value> = WorkerEvents<T>;
+
+/** @deprecated Use `RemoveOptions`, which is the same type. */
+export type BalsaRemoveOptions = RemoveOptions;
+
+/** @deprecated Use `QueueMetrics`, which is the same type. */
+export type BalsaQueueMetrics = QueueMetrics;
