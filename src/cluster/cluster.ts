@@ -10,6 +10,9 @@
  * - `membership/` adds and removes nodes, `faults/` injects faults, and `backups/` exports and
  *   restores the state.
  *
+ * The methods are documented in the interfaces that the class implements: `Store`,
+ * `ObservationMethods`, `MembershipMethods` and `FaultMethods`.
+ *
  * To start a cluster, `createCluster` validates the options (`options.ts`), completes them from the
  * data directory (`directories/`), and builds the parts (`opening.ts`). The nodes then publish
  * their state in shared memory, and report events such as elections to the `Assembly`.
@@ -49,12 +52,15 @@ import type { Assembly } from './assembly.js';
 import { type BackupOptions, type ExportedSnapshot, exportSnapshot } from './backups/backup.js';
 import type { OrClient, WithClients } from './faults/client-objects.js';
 import type { DiskFaults } from './faults/disk-faults.js';
+import type { FaultMethods } from './faults/fault-methods.js';
 import { endLeases } from './faults/lease-revocation.js';
 import type { Fault, InjectedMessage } from './faults/network-faults.js';
 import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
 import type { SlowMotionOptions } from './faults/slow-motion.js';
 import { transferLeadership } from './leadership-transfer.js';
+import type { MembershipMethods } from './membership/membership-methods.js';
 import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membership/options.js';
+import type { ObservationMethods } from './observation-methods.js';
 import type { ClusterObserver } from './observer.js';
 import { type ClusterParts, type Listing, startParts } from './opening.js';
 import { applyFault } from './operators/apply-fault.js';
@@ -74,7 +80,15 @@ import { type LeaderOptions, Waits } from './waits.js';
  * await cluster.crash('leader');
  * console.log(await cluster.get('greeting')); // 'hello'
  */
-export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposable {
+export class Cluster
+  implements
+    Store,
+    ObservationMethods,
+    MembershipMethods,
+    FaultMethods,
+    EventSource<ClusterEvent>,
+    AsyncDisposable
+{
   readonly #assembly: Assembly;
   readonly #client: EmbeddedClient;
   readonly #observer: ClusterObserver;
@@ -177,48 +191,30 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#assembly.options;
   }
 
-  /** The names of all nodes, including those that are down. */
   get nodes(): readonly NodeId[] {
     return [...this.#assembly.members.table.ids];
   }
 
-  /** The name of the running leader with the highest term, or `undefined` if there is none. */
   get leaderId(): NodeId | undefined {
     return this.status().leaderId;
   }
 
-  /**
-   * Returns the current state of all nodes. The state is read from shared memory, so the call puts
-   * no load on the nodes and also works for nodes that are paused or down.
-   */
   status(): ClusterStatus {
     return this.#observer.status();
   }
 
-  /** The network faults that are currently installed, oldest first. */
   get faults(): readonly Fault[] {
     return this.#assembly.networkFaults.all;
   }
 
-  /**
-   * Returns the number of messages and bytes sent so far between each pair of nodes. The call puts
-   * no load on the nodes.
-   */
   traffic(): LinkTraffic[] {
     return this.#observer.traffic();
   }
 
-  /**
-   * Collects the metrics of the cluster and its nodes. If a node does not respond promptly, the
-   * metrics that only it can report are omitted.
-   */
   metrics(): Promise<ClusterMetrics> {
     return this.#observer.metrics();
   }
 
-  /**
-   * Returns the metrics in the Prometheus text format. Serve them as `text/plain; version=0.0.4`.
-   */
   prometheus(): Promise<string> {
     return this.#observer.prometheus();
   }
@@ -228,29 +224,14 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#observer.describe();
   }
 
-  /**
-   * Returns a hash of a node's replicated state, with its last applied index and number of keys.
-   * Rejects with `RAFT_NODE_DOWN` if the node is down.
-   */
   inspect(node: NodeId, options: WaitOptions = {}): Promise<Inspection> {
     return this.#observer.inspect(node, options);
   }
 
-  /**
-   * Lists the leases known to a node, each with its remaining TTL in milliseconds.
-   *
-   * A lease from `store.lease()` is renewed while its thread is running, so it reports its full
-   * TTL. Keys that were set with `ttlMs` are listed too, as one lease for all keys with the same
-   * expiry time. Rejects with `RAFT_NODE_DOWN` if the node is down.
-   */
   leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
     return this.#observer.leases(node, options);
   }
 
-  /**
-   * Reads the last entries of a node's Raft log (20 by default), and returns a short summary of
-   * each. Rejects with `RAFT_NODE_DOWN` if the node is down.
-   */
   log(
     node: NodeId,
     options: WaitOptions & {
@@ -261,12 +242,6 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#observer.log(node, options);
   }
 
-  /**
-   * Reports how long a node's event-loop iterations ("turns") took since the previous call.
-   *
-   * The first call starts the measurement, whose timer then wakes the node's thread every
-   * millisecond. Rejects with `RAFT_NODE_DOWN` if the node is down.
-   */
   turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
     return this.#observer.turns(node, options);
   }
@@ -284,23 +259,10 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
 
   // ── waits ──
 
-  /**
-   * Waits until the cluster has a leader, and resolves to its name.
-   *
-   * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with `RAFT_UNKNOWN_NODE` if
-   * `options.among`, the list of acceptable leaders, contains an unknown node.
-   */
   waitForLeader(options: LeaderOptions = {}): Promise<NodeId> {
     return this.#waits.waitForLeader(options);
   }
 
-  /**
-   * Waits until the nodes have applied the Raft log up to `index`, which must be 0 or more. The
-   * call waits for all running nodes, or for those that you list in `options.nodes`.
-   *
-   * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with `RAFT_UNKNOWN_NODE` if
-   * a listed node is unknown.
-   */
   waitForApplied(
     index: number,
     options: WaitOptions & {
@@ -311,13 +273,6 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#waits.waitForApplied(index, options);
   }
 
-  /**
-   * Waits until all running nodes have applied the same log, and resolves to their common index and
-   * state hash. Nodes that are still starting are waited for too.
-   *
-   * Rejects with `RAFT_TIMEOUT` after `timeoutMs` (default 10,000), and with
-   * `RAFT_BROKEN_INVARIANT` if the nodes have different states at the same index.
-   */
   waitForConverged(options: WaitOptions = {}): Promise<Pick<Inspection, 'lastApplied' | 'digest'>> {
     return this.#waits.waitForConverged(options);
   }
@@ -347,72 +302,22 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
 
   // ── members ──
 
-  /**
-   * Adds a node, and resolves to its name once it has caught up and become a voter.
-   *
-   * Pass a name, options, or a name followed by options. The default name is `n` followed by the
-   * next number, such as `n4`. With `learner: true`, the node does not vote, and the call does not
-   * wait for it to catch up.
-   *
-   * Rejects with `RAFT_CHANGE_IN_PROGRESS` while another membership change is running, with
-   * `RAFT_NO_QUORUM` if the old or the new voters cannot form a majority, with
-   * `RAFT_INVALID_OPTION` for invalid arguments, and with `RAFT_TIMEOUT` after `timeoutMs` (default
-   * 60,000). The error's `details.outcome` is `rejected` if the change was not made, and `unknown`
-   * if it may still be.
-   *
-   * @example
-   * await cluster.addNode(); // 'n4'
-   * await cluster.addNode({ learner: true }); // 'n5'
-   * await cluster.addNode('standby', { learner: true });
-   */
   addNode(nameOrOptions?: string | AddNodeOptions, options?: AddNodeOptions): Promise<NodeId> {
     return this.#changes.addNode(nameOrOptions, options);
   }
 
-  /**
-   * Promotes a learner to a voter, once it has caught up with the leader.
-   *
-   * Rejects with `RAFT_UNKNOWN_NODE`, with `RAFT_NODE_DOWN` if the learner is down, and with
-   * `RAFT_INVALID_OPTION` if the node is already a voter. Like every membership change, it can also
-   * reject with `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or `RAFT_TIMEOUT`.
-   */
   promoteNode(name: NodeId, options?: ChangeLimit): Promise<void> {
     return this.#changes.promoteNode(name, options);
   }
 
-  /**
-   * Removes nodes permanently, deletes their data, and resolves to their names. `who` is a node
-   * name, a role such as `'leader'`, or a list of these. A leader transfers leadership before it is
-   * removed.
-   *
-   * Rejects with `RAFT_UNKNOWN_NODE`, and with `RAFT_INVALID_OPTION` if no voter would remain. Like
-   * every membership change, it can also reject with `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
-   * `RAFT_TIMEOUT`.
-   */
   removeNode(who: Selector, options?: ChangeLimit): Promise<NodeId[]> {
     return this.#changes.removeNode(who, options);
   }
 
-  /**
-   * Replaces one node with a new one, and resolves to the new node's name. The old node may be down
-   * or have lost its disk. If the old node is a learner, the new node is a learner too.
-   *
-   * Rejects with `RAFT_UNKNOWN_NODE`, and with `RAFT_INVALID_OPTION` unless `who` selects exactly
-   * one node. Like every membership change, it can also reject with `RAFT_CHANGE_IN_PROGRESS`,
-   * `RAFT_NO_QUORUM` or `RAFT_TIMEOUT`.
-   */
   replaceNode(who: Selector, options?: ReplaceNodeOptions): Promise<NodeId> {
     return this.#changes.replaceNode(who, options);
   }
 
-  /**
-   * Adds or removes voters in a single membership change until there are `size` of them, 1 to 9.
-   * Resolves to the resulting voters. Nodes that are damaged or down are removed first, and the
-   * leader last.
-   *
-   * Rejects with `RAFT_INVALID_OPTION`, `RAFT_CHANGE_IN_PROGRESS`, `RAFT_NO_QUORUM` or
-   * `RAFT_TIMEOUT`.
-   */
   resize(size: number, options?: ChangeLimit): Promise<NodeId[]> {
     return this.#changes.resize(size, options);
   }
@@ -434,167 +339,76 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return transferLeadership(parts, to, options);
   }
 
-  /**
-   * Kills the threads of the selected nodes, at whatever instruction they are executing. `who` is a
-   * node name, a role such as `'leader'`, or a list of these. Resolves to the names of the nodes
-   * once the threads have exited.
-   *
-   * If `who` refers to the leader during an election, the call waits for the new leader. It rejects
-   * with `RAFT_NO_LEADER` if no leader can be elected, or if the wait exceeds the cluster's
-   * `requestTimeoutMs`. The cluster's `restart`, `pause` and `disk` methods wait for a leader in
-   * the same way.
-   */
   crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     return this.#nodeFaults.crash(who, options);
   }
 
-  /**
-   * Starts the selected nodes that are down, and restarts those that are running. Resolves when all
-   * of them are ready.
-   *
-   * Rejects with `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT`, `RAFT_STORAGE_FAILED`,
-   * `RAFT_WRONG_MACHINE` or `RAFT_MACHINE_FAILED` if a node cannot load its data or its state
-   * machines. The other selected nodes are still started.
-   */
   restart(who: Selector): Promise<NodeId[]> {
     return this.#nodeFaults.restart(who);
   }
 
-  /**
-   * Pauses the selected nodes as SIGSTOP would, and resolves when they have stopped. Messages to a
-   * paused node are queued.
-   */
   pause(who: Selector): Promise<NodeId[]> {
     return this.#nodeFaults.pause(who);
   }
 
-  /** Resumes paused nodes, and returns the names of the selected nodes. */
   resume(who: Selector): NodeId[] {
     return this.#nodeFaults.resume(who);
   }
 
-  /**
-   * Partitions the network, and returns a `Fault` that heals the partition when it is disposed.
-   * `shape` says which links to cut, as in `{ kind: 'halves' }`. A client can still reach every
-   * node, unless `shape` names that client.
-   */
   partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.partition(shape, options);
   }
 
-  /**
-   * Disconnects each of the selected nodes and clients from all other nodes. Returns a `Fault` that
-   * reconnects them when it is disposed.
-   */
   isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
     const shape = { kind: 'isolate', nodes: who } as const;
     return this.#assembly.networkFaults.partition(shape, options, 'isolate');
   }
 
-  /**
-   * Makes network links lose, delay, duplicate, corrupt, reorder or throttle their messages.
-   * Returns a `Fault` that restores the links when it is disposed.
-   */
   link(options: WithClients<LinkOptions>): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.link(options);
   }
 
-  /**
-   * Installs a network fault rule, which applies one effect, such as a delay, to the messages that
-   * match it. Returns a `Fault` that removes the rule when it is disposed.
-   */
   rule(rule: WithClients<Rule>): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.rule(rule);
   }
 
-  /**
-   * Revokes all leases and locks of a client, and cancels its pending lock requests. Resolves when
-   * the nodes have done so. The client is notified that it has lost its leases and locks.
-   *
-   * Rejects with `RAFT_UNKNOWN_NODE` for an unknown client, and with `RAFT_TIMEOUT` after
-   * `timeoutMs` (default 10,000). After a timeout, the leases are still revoked as soon as there is
-   * a leader.
-   */
   endLeases(client: Client | string, options: WaitOptions = {}): Promise<void> {
     return endLeases({ assembly: this.#assembly, observer: this.#observer }, client, options);
   }
 
-  /**
-   * Runs the cluster in slow motion until the returned handle is disposed. Each message between two
-   * nodes takes `options.hopMs` milliseconds, from 0 to 60,000. All clocks of the cluster and its
-   * clients slow down too, so the delay causes no elections, and timeouts and leases last longer.
-   * Calling `slowMotion` again replaces the previous setting. `cluster.heal()`, which removes
-   * network faults, does not end slow motion.
-   */
   slowMotion(options: SlowMotionOptions): Disposable {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.slowMotion(options);
   }
 
-  /**
-   * How long a message between two nodes takes while `cluster.slowMotion()` is in effect, in ms. 0
-   * if the cluster runs in real time.
-   */
   get hopMs(): number {
     return this.#assembly.networkFaults.hopMs;
   }
 
-  /**
-   * Calls `viewer` for each message that two nodes exchange over a faulty or slowed link. Messages
-   * are visible only if their link has an injected network fault, or while `cluster.slowMotion()`
-   * is in effect. All other messages go directly from thread to thread and cannot be observed.
-   * Dispose the returned handle to stop observing.
-   *
-   * `message.record` holds the Raft message, such as an AppendEntries. It is decoded on access, so
-   * read it before `viewer` returns.
-   */
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
     this.#assembly.assertOpen();
     checkOption(callback, 'viewer', viewer);
     return this.#assembly.networkFaults.onMessage(viewer);
   }
 
-  /**
-   * Returns the messages between nodes that are being held back, oldest first. An injected network
-   * fault, such as a partition with `mode: 'hold'`, holds messages until it is removed.
-   */
   held(): HeldMessage[] {
     return this.#assembly.networkFaults.held();
   }
 
-  /**
-   * Delivers a handcrafted Raft message, such as a RequestVote, to a node, bypassing all injected
-   * network faults. A message that no correct node would send can break Raft's guarantees. Returns
-   * false, and does nothing, if the message type is unknown or the node is down. Throws
-   * `RAFT_INVALID_OPTION` for invalid fields, `RAFT_UNKNOWN_NODE` for an unknown node, and
-   * `RAFT_OVERLOADED` if the node's queue of incoming messages is full.
-   */
   inject(message: InjectedMessage): boolean {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.inject(message);
   }
 
-  /**
-   * Removes every network fault. Messages that the faults held back are delivered, unless you pass
-   * `deliver: false`.
-   */
   heal(options?: ReleaseOptions): void {
     this.#assembly.assertOpen();
     this.#assembly.networkFaults.heal(options);
   }
 
-  /**
-   * Injects faults into the disks of the selected nodes, and resolves to the nodes' names. The
-   * possible faults are `EIO` errors, a full disk, flipped bits, misdirected writes and stalls.
-   * Pass `{}` as `faults` to repair the disks. Otherwise a fault lasts until the node is restarted.
-   *
-   * Rejects with `RAFT_INVALID_OPTION` if the cluster keeps its data in memory or the faults are
-   * invalid, and with `RAFT_NODE_DOWN` for a node that is down.
-   */
   disk(who: Selector, faults: DiskFaults): Promise<NodeId[]> {
     return this.#nodeFaults.disk(who, faults);
   }
