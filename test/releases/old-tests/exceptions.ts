@@ -120,6 +120,28 @@ export const upgradeSteps: Record<string, Edits> = {
       '[...alone].reverse()': '[...alone].sort(([one], [other]) => one - other)',
     },
   },
+  'snapshotBytesMax becomes storeBytesMax': Object.fromEntries(
+    [
+      'cluster/calls/bad-input.both.test',
+      'cluster/directories/backup.both.test',
+      'cluster/limits/full-store.both.test',
+    ].map((file) => [file, { snapshotBytesMax: 'storeBytesMax' }]),
+  ),
+  'restoreFrom replaces importSnapshot': {
+    'cluster/machines/submit.test': { 'await restored.importSnapshot(file);': '' },
+    'cluster/machines/versions.both.test': {
+      "await open(':memory:', 'version=2'), true);\n        await imported.importSnapshot(file);":
+        "await open(':memory:', 'version=2', { restoreFrom: file }), true);",
+    },
+  },
+  "a fixed delay is a number, and 'read-reply' becomes 'part-of-reply'": {
+    'cluster/faults/fault-scope.test': { "'read-reply'": "'part-of-reply'" },
+    'releases/calls.test': { "{ kind: 'fixed', ms: 10 }": '10' },
+  },
+  'isAlwaysFilming becomes isAlwaysRecording, and /film becomes /events': {
+    'lab/live/dashboard.both.test': { isAlwaysFilming: 'isAlwaysRecording' },
+    'lab/live/server.test': { "'/film'": "'/events'" },
+  },
   'a sweep is rejected only if all of its combinations are invalid': {
     'cli/bench/virtual-time.both.test': { '--loss-rate 0.5,0.9': '--loss-rate 0.85,0.9' },
   },
@@ -127,6 +149,12 @@ export const upgradeSteps: Record<string, Edits> = {
 
 /** The titles of the tests that check the very behavior that has changed, by the reason. */
 export const exceptions: Record<string, string[]> = {
+  'the name was deprecated or undocumented, and is removed': [
+    'an import needs space for its keys*',
+    'an import is one revision*',
+    'openGuest needs no await*',
+    'waitUntil resolves to the first value*',
+  ],
   'lost data: delete({}) deleted every key, and is now rejected': [
     '*delete({}) deletes all keys, and warns once*',
   ],
