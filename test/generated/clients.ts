@@ -25,8 +25,6 @@ export interface Listeners {
 export interface Clients extends Omit<Stage, 'store' | 'run' | 'mayRefuse'> {
   /** Some are of an earlier release. */
   readonly isMixed?: boolean;
-  /** Some are of a release before 0.6.0. Then less is promised (docs/compatibility.md). */
-  readonly hasPre060?: boolean;
   /** Never settles if the client crashes first. */
   perform(name: string, call: Call): Promise<Outcome>;
   /** False if the release of this client has no such call. Default: all are known. */

@@ -6,8 +6,6 @@ export const messages = {
   futureRevision: /^[Rr]evision \d+ does not exist yet/,
   lockOnMachine: /^submit\(\) does not support the 'lock' option|^lock/,
   otherCommand: /a different fingerprint|different arguments|another fingerprint/,
-  sessionMustRead: /has to read its key first, so it cannot use once|^once names a session/,
-  serialReused: /already used for a different write|^once names another/,
   serialGivenUp: /settle\(\) cancelled an earlier attempt|given this write up/,
   resultLost: /its result (?:is too large to return|cannot be returned|is lost)/,
   /** Captures the id of the command that the journal machine has refused. */

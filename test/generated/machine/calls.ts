@@ -6,12 +6,10 @@ export const valueBytesMax = 2 ** 15;
 
 export interface MachineContext {
   readonly nodes: readonly string[];
-  /** Then it draws only what releases before 0.6.0 get right. */
-  readonly hasPre060?: boolean;
 }
 
-function argumentOf(dice: Dice, { hasPre060 }: MachineContext) {
-  const long = hasPre060 ? [3_000] : [5_000, valueBytesMax - 200, valueBytesMax];
+function argumentOf(dice: Dice) {
+  const long = [5_000, valueBytesMax - 200, valueBytesMax];
   return {
     id: dice.serial(),
     chars: 0,
@@ -20,11 +18,10 @@ function argumentOf(dice: Dice, { hasPre060 }: MachineContext) {
   };
 }
 
-function onceOf(dice: Dice, id: number, machine: string, { hasPre060 }: MachineContext) {
+function onceOf(dice: Dice, id: number, machine: string) {
   // Keys come again for a while, and a few of them for ever.
   const number = dice.pick([1, 2 + (id >> 3), 2 + (id >> 2), 2 + (id >> 4)]);
   if (dice.chance(0.15)) return { session: machine, serial: number };
-  if (hasPre060) return `${machine}/${number}`;
   const key = `order/${number}`;
   const options = dice.some({
     ttlMs: () => dice.pick([50, 2_000, 600_000]),
@@ -42,10 +39,9 @@ export const machineCalls: Table<MachineContext> = {
     weight: 4,
     isVital: true,
     draw: (dice, context) => {
-      const [command, handle] = [argumentOf(dice, context), dice.pick(machineNames)];
+      const [command, handle] = [argumentOf(dice), dice.pick(machineNames)];
       const once =
-        dice.chance(dice.taste('keyed', [0.2, 0.5, 0.9])) &&
-        onceOf(dice, command.id, handle, context);
+        dice.chance(dice.taste('keyed', [0.2, 0.5, 0.9])) && onceOf(dice, command.id, handle);
       const options = {
         ...dice.bounds(),
         ...dice.some({ node: () => dice.any(context.nodes) }),
@@ -61,7 +57,7 @@ export const machineCalls: Table<MachineContext> = {
     isVital: true,
     draw: (dice, context) => ({
       handle: dice.pick(machineNames),
-      args: [argumentOf(dice, context)],
+      args: [argumentOf(dice)],
       options: {
         ...dice.bounds(),
         ...dice.some({

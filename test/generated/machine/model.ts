@@ -15,7 +15,7 @@ interface Applied {
 /** The store rounds a deadline, and a program its times. */
 const slackMs = 20;
 
-type Releases = Pick<Clients, 'hasPre060' | 'isMixed'>;
+type Releases = Pick<Clients, 'isMixed'>;
 
 const argumentOf = ({ call }: Made) => call.args[0];
 const onceOf = ({ call }: Made) => call.options.once;
@@ -33,7 +33,6 @@ export function verifyMachine(
   rows: Applied['row'][],
   releases: Releases = {},
 ): void {
-  const { hasPre060 = false } = releases;
   const calls = history.calls.filter(({ call }) => call.handle === name && call.options);
   const byId = new Map(calls.filter(isSubmit).map((made) => [argumentOf(made).id, made]));
   const applied = rows.map((row) => ({ row, made: byId.get(row.id) }));
@@ -42,8 +41,7 @@ export function verifyMachine(
   };
   for (const [at, { row, made }] of applied.entries()) {
     if (!made) history.fail(`nobody has submitted ${row.id} to ${name}`);
-    for (const before of applied.slice(0, at))
-      check(made, problemOfOrder(before.made, made, hasPre060));
+    for (const before of applied.slice(0, at)) check(made, problemOfOrder(before.made, made));
   }
   for (const made of calls) {
     check(
@@ -55,7 +53,7 @@ export function verifyMachine(
   }
 }
 
-function problemOfOrder(before: Made, made: Made, hasPre060: boolean): string | undefined {
+function problemOfOrder(before: Made, made: Made): string | undefined {
   if (before === made) return 'applied twice';
   const apartMs = timesOf(made).endMs - timesOf(before).beginMs;
   if (apartMs < 0) return 'applied after a later call';
@@ -63,8 +61,7 @@ function problemOfOrder(before: Made, made: Made, hasPre060: boolean): string | 
     // No program lasts an hour, even if one of its calls has no end.
     if (Math.min(apartMs, 3_600_000) + slackMs < ttlOf(before)) return 'applied under a used key';
   }
-  const isOrdered = (one: Made) =>
-    !one.call.options.node && !(hasPre060 ? onceOf(one) : onceOf(one)?.session);
+  const isOrdered = (one: Made) => !one.call.options.node && !onceOf(one)?.session;
   const isOvertaken = before.name === made.name && argumentOf(before).id > argumentOf(made).id;
   return isOvertaken && made.outcome.kind === 'ok' && [before, made].every(isOrdered)
     ? 'overtaken'
@@ -72,7 +69,7 @@ function problemOfOrder(before: Made, made: Made, hasPre060: boolean): string | 
 }
 
 function problemOfSubmit(made: Made, applied: Applied[], releases: Releases): string | undefined {
-  const { hasPre060, isMixed } = releases;
+  const { isMixed } = releases;
   // An earlier release compares only fingerprints.
   const isRefused = (first: Made) =>
     conflicts(made, first) && (!isMixed || haveFingerprints(made, first));
@@ -90,8 +87,7 @@ function problemOfSubmit(made: Made, applied: Applied[], releases: Releases): st
   if (kind !== 'ok') return undefined;
   const source = sources.find(({ row }) => isDeepStrictEqual(row, result.row));
   if (!source || result.chars !== argumentOf(source.made).chars) return 'a wrong result';
-  // An old client takes the index from the answer to its own batch.
-  if (result.index !== source.row.index && (own || !hasPre060)) return 'a wrong index';
+  if (result.index !== source.row.index) return 'a wrong index';
   return onceOf(made)?.onRepeat && isRepeat !== !own ? 'onRepeat is wrong' : undefined;
 }
 

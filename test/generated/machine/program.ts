@@ -10,7 +10,7 @@ import { verifyMachine } from './model.js';
 const machineUrl = () => new URL('fixtures/journal-machine.js', import.meta.url).href;
 
 function programOf({ dice, clients, history, look }: Run): Program {
-  const { nodes = [], hasPre060 } = clients;
+  const { nodes = [] } = clients;
   function isOfModel({ call: { args, options }, outcome: { code, message } }: Made): boolean {
     const { hasFaults } = history.round;
     if (code === 'RAFT_UNKNOWN_NODE') return hasFaults;
@@ -19,11 +19,11 @@ function programOf({ dice, clients, history, look }: Run): Program {
     // `settle()` gives a serial number up, and tiny bounds drop the answers of a named session.
     if (code === 'RAFT_SESSION_EXPIRED') {
       const isGivenUp = messages.serialGivenUp.test(message);
-      return options.once?.session ? isGivenUp || clients.hasSmallLimits : isGivenUp && hasPre060;
+      return Boolean(options.once?.session) && (isGivenUp || clients.hasSmallLimits);
     }
     if (code !== 'RAFT_MACHINE_FAILED') return false;
     // A node that has started from a snapshot does not know the stack.
-    const end = `${hasFaults || hasPre060 ? '' : 'cause: '}refused ${args[0].id}`;
+    const end = `${hasFaults ? '' : 'cause: '}refused ${args[0].id}`;
     const isRepeated =
       options.once && messages.machineThrew.test(message) && !message.endsWith(` ${args[0].id}`);
     return isRepeated || messages.resultLost.test(message) || message.endsWith(end);
@@ -33,7 +33,7 @@ function programOf({ dice, clients, history, look }: Run): Program {
     // This starts the process of the observer, which hosts when all others have ended.
     begin: async () => void (await look('has', ['begins'])),
     draw(name) {
-      const call = dice.call(machineCalls, { nodes, hasPre060 });
+      const call = dice.call(machineCalls, { nodes });
       return clients.knows?.(name, call) === false ? undefined : call;
     },
     onEvent() {},

@@ -9,9 +9,8 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Event, Outcome } from '../agent.js';
 import { type Clients, type Listeners, observer } from '../clients.js';
 import type { Call } from '../dice.js';
-import { messages } from '../messages.js';
 import type { StoreSetup } from '../rounds.js';
-import { isPre060, offersOf } from './surface.js';
+import { offersOf } from './surface.js';
 
 export interface Fleet {
   readonly seed: number;
@@ -70,7 +69,6 @@ function messageIn(line: string): object {
 export class Processes implements Clients, AsyncDisposable {
   readonly isRealTime = true;
   readonly isMixed: boolean;
-  readonly hasPre060: boolean;
   readonly storeBytesMax: number | undefined;
   /** The checkouts that have hosted, in their order. */
   readonly hosts: string[] = [];
@@ -88,7 +86,6 @@ export class Processes implements Clients, AsyncDisposable {
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
     this.isMixed = new Set(Object.values(fleet.checkouts)).size > 1;
-    this.hasPre060 = Object.values(fleet.checkouts).some(isPre060);
     this.storeBytesMax = fleet.store?.storeBytesMax;
     this.#prng = new Prng(fleet.seed).fork('processes');
     for (const [name, checkout] of Object.entries(fleet.checkouts)) {
@@ -104,36 +101,8 @@ export class Processes implements Clients, AsyncDisposable {
 
   readonly knows = (name: string, call: Call): boolean => this.#offers.get(name)(call);
 
-  /**
-   * Before 0.6.0, a host rejects some calls (docs/compatibility.md), and a client some arguments. A
-   * client of 0.3.0 has two forms of one write, and a serial number knows only the first.
-   */
-  readonly mayRefuse = (name: string, { code, message }: Outcome): boolean => {
-    if (!this.hasPre060) return false;
-    const { checkouts } = this.#fleet;
-    if (code === 'RAFT_INVALID_OPTION')
-      return (
-        checkouts[name] !== checkouts[observer] ||
-        messages.sessionMustRead.test(message) ||
-        messages.serialReused.test(message)
-      );
-    return checkouts.a !== checkouts[observer] && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
-  };
-
-  readonly perform = async (name: string, call: Call): Promise<Outcome> => {
-    const outcome = await (this.#running.get(name) ?? this.#start(name)).perform(call);
-    const { checkouts } = this.#fleet;
-    // A client of 0.5.0 adds an outcome to the timeout of a job (docs/compatibility.md).
-    const isJobTimeout = call.method === 'queue.result' && outcome.result?.error === 'RAFT_TIMEOUT';
-    if (isJobTimeout && this.hasPre060 && checkouts[name] !== checkouts[observer])
-      return { ...outcome, result: { error: 'RAFT_TIMEOUT' } };
-    // Up to 0.4.0, a client rejects a write whose failed condition may be recorded under its `once`.
-    const mayBeRecorded =
-      call.options?.once &&
-      outcome.message?.startsWith('this call was not done, because another request failed') &&
-      !this.knows(name, { method: 'queue.pause' });
-    return mayBeRecorded ? { ...outcome, kind: 'unknown' } : outcome;
-  };
+  readonly perform = async (name: string, call: Call): Promise<Outcome> =>
+    await (this.#running.get(name) ?? this.#start(name)).perform(call);
 
   readonly crash = async (name: string): Promise<void> => {
     const process = this.#running.get(name);

@@ -1,12 +1,11 @@
 /**
- * Runs the generated programs on processes of this checkout and of an earlier release, which it
+ * Runs the generated programs on processes of this checkout and of the previous release, which it
  * builds from git: node dist/test/generated/releases/run.js COMMIT [SEEDS] [FIRST_SEED] [PROGRAM...]
  */
 
 import { buildRelease } from '../../releases/checkout.js';
 import { raftPrograms } from '../programs.js';
 import { thisCheckout as newer, runMixed } from './mixed.js';
-import { offersOf } from './surface.js';
 
 /** An old host should log much before the takeover, because few calls mean something else to it. */
 const lengths = {
@@ -15,14 +14,12 @@ const lengths = {
   cache: { rounds: 40 },
   machine: { rounds: 80 },
 };
-const openers = { queue: 'openQueue', cache: 'openCache' };
 
 const [commit, count = '10', first = '1', ...names] = process.argv.slice(2);
 const older = buildRelease(commit);
 
 for (const [name, program] of Object.entries(raftPrograms)) {
   if (names.length > 0 && !names.includes(name)) continue;
-  if (name in openers && !offersOf(older)({ method: openers[name], args: [] })) continue;
   for (const firstHost of ['older', 'newer'] as const) {
     for (let seed = Number(first); seed < Number(first) + Number(count); seed += 1) {
       process.stdout.write(`${name}, seed ${seed}, the ${firstHost} release hosts first: `);

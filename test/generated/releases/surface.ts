@@ -14,36 +14,24 @@ function namesOf(checkout: string): Set<string> {
   return new Set(lines.map((line) => line.split(' ')[2]));
 }
 
-/** The type `MachineSource` was new in 0.6.0. */
-export function isPre060(checkout: string): boolean {
-  return !namesOf(checkout).has('MachineSource');
-}
-
 export function offersOf(checkout: string): (call: Call) => boolean {
   const names = namesOf(checkout);
-  // The list leaves out the fields of a transaction's `once`. Earlier releases are not sent any.
-  if (!isPre060(checkout)) {
-    for (const field of ['key', 'ttlMs', 'fingerprint', 'onRepeat'])
-      names.add(`TransactionOptions.once.${field}`);
-  }
-  // Before `BalsaStore`, a method was one of `Store`.
+  // The list leaves out the fields of a transaction's `once`.
+  for (const field of ['key', 'ttlMs', 'fingerprint', 'onRepeat'])
+    names.add(`TransactionOptions.once.${field}`);
+  // The list has some members of `BalsaStore` and the like only under their base type.
   const has = (name: string) => names.has(name) || names.has(name.replace(/^Balsa/, ''));
 
   function offers(table: Table<unknown>, call: Call): boolean {
-    const { method, options = {}, steps = [], args = [] } = call;
+    const { method, options = {}, steps = [] } = call;
     const { member, types = [] } = table[method];
     const paths = [...pathsOf(options), ...(typeof options.once === 'string' ? ['once.key'] : [])];
     const isInline = (path: string) => [1, 2, 3].some((at) => has(`${member}(${at}).${path}`));
-    const finishes = [args].flat(2).map((data) => (data?.ending ?? data)?.finish?.options ?? {});
     return (
       (member === undefined || has(member)) &&
       paths.every((path) => isInline(path) || types.some((type) => has(`${type}.${path}`))) &&
-      steps.every((step) => offers(method === 'atomic' ? atomicSteps : transactionSteps, step)) &&
-      (has('Job.finish(1)') || finishes.every((own) => pathsOf(own).length === 0))
+      steps.every((step) => offers(method === 'atomic' ? atomicSteps : transactionSteps, step))
     );
   }
-  // Before 0.4.0, `keepTtl` did not see the earlier writes of its transaction.
-  const isWrong = ({ method, steps }: Call) =>
-    method === 'transaction' && !has('Queue.add') && steps.some(({ options }) => options?.keepTtl);
-  return (call) => offers(calls, call) && !isWrong(call);
+  return (call) => offers(calls, call);
 }

@@ -18,37 +18,16 @@ export function isIn(key: string, target): boolean {
 export interface Choices {
   /** A move may take fewer keys than its limit. */
   readonly movedMax?: number;
-  /** Beside an old host, a move reads `hasMore` after its commit. Default: as in the commit. */
-  readonly hasMore?: boolean;
-  /** Beside an old host, a move passes over the keys that came after this revision, which it has read. */
-  readonly readAt?: number;
   /** A transaction need not notice a wrong increment if it then replaces the value. */
   readonly addsLate?: boolean;
 }
 
-/** What a call beside an old host may read around its commit. */
-export interface Around {
-  readonly firstRevision: number;
-  readonly keysAtCommit: Keys;
-  readonly keysAfter: readonly Keys[];
-}
-
-export function choicesOf({ method, steps = [] }: Call, around: Around | undefined): Choices[] {
+export function choicesOf({ method, steps = [] }: Call): Choices[] {
   const stepOf = (name: string) => steps.find((step) => step.method === name);
   const move = stepOf('move');
   if (!move)
     return method === 'transaction' && stepOf('increment') ? [{}, { addsLate: true }] : [{}];
-  const exact = [3, 2, 1].map((movedMax) => ({ movedMax }));
-  if (!around) return exact;
-  const inRange = (keys: Keys) => [...keys.values()].filter(({ key }) => isIn(key, move.args[0]));
-  const isEmptied = around.keysAfter.some((keys) => inRange(keys).length === 0);
-  const reads = inRange(around.keysAtCommit)
-    .map(({ createRevision }) => createRevision - 1)
-    .filter((revision) => revision >= around.firstRevision);
-  const ofOldHost = (isEmptied ? [true, false] : [true]).flatMap((hasMore) =>
-    [Infinity, ...reads].flatMap((readAt) => exact.map((one) => ({ ...one, hasMore, readAt }))),
-  );
-  return [...exact, ...ofOldHost];
+  return [3, 2, 1].map((movedMax) => ({ movedMax }));
 }
 
 /** The keys as one call sees them, with its own writes. */
@@ -103,16 +82,15 @@ export class Draft {
 
   /** `moved` has the new keys. */
   move({ prefix, limit }, to: string): { moved: string[]; hasMore: boolean } {
-    const { movedMax, readAt = Infinity } = this.#choices;
-    const isNew = (key: string) => this.before.get(key)?.createRevision > readAt;
-    const seen = this.keys({ prefix }).filter((key) => !isNew(key));
+    const { movedMax } = this.#choices;
+    const seen = this.keys({ prefix });
     const moved = seen.slice(0, Math.min(limit, movedMax)).map((from) => {
       const key = to + from.slice(prefix.length);
       this.writes.set(key, { value: this.get(from), end: 'kept', from });
       this.delete(from);
       return key;
     });
-    return { moved, hasMore: this.#choices.hasMore ?? this.keys({ prefix }).length > 0 };
+    return { moved, hasMore: this.keys({ prefix }).length > 0 };
   }
 
   holds({ key, revision = 0 }): boolean {

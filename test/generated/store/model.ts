@@ -8,16 +8,7 @@ import { isDeepStrictEqual as isSame } from 'node:util';
 import { windowOf } from '../../../src/etcd/leases/expiry-window.js';
 import type { Made } from '../history.js';
 import type { Model, Moment } from '../search.js';
-import {
-  type Around,
-  choicesOf,
-  Draft,
-  type End,
-  isRead,
-  isWrite,
-  type Keys,
-  outcomeOn,
-} from './keys.js';
+import { choicesOf, Draft, type End, isRead, isWrite, type Keys, outcomeOn } from './keys.js';
 import { type Holding, holdingSteps, mayEnd } from './locks.js';
 
 export interface Revision {
@@ -32,7 +23,6 @@ export interface Revision {
 /** All that the program has seen, beside the calls. */
 export interface Facts {
   readonly isEtcd?: boolean;
-  readonly hasPre060?: boolean;
   readonly isMixed?: boolean;
   readonly revisions: readonly Revision[];
   /** For each lock and lease: the beginning of the round in which it has ended. */
@@ -62,8 +52,8 @@ interface First {
 }
 
 const dayMs = 86_400_000;
-/** The times of the log are whole milliseconds. Up to 0.3.0 they were ticks of 10 ms. */
-const roundingMs = ({ hasPre060 }: Facts) => (hasPre060 ? 22 : 2);
+/** The times of the log are whole milliseconds. */
+const roundingMs = 2;
 
 export function storeModel(facts: Facts): Model<State> {
   const initial = { at: 0, deadlines: {}, firsts: {}, ended: [], holders: {} };
@@ -84,10 +74,10 @@ export function storeModel(facts: Facts): Model<State> {
   };
 }
 
-/** A store shows no key after its time, except with a host before 0.4.0. */
+/** A store shows no key after its time. */
 function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
   // The `peek` of an earlier release has a grace period.
-  const mayBeLate = (call.method === 'peek' && facts.isMixed) || facts.hasPre060;
+  const mayBeLate = call.method === 'peek' && facts.isMixed;
   const latestMs = state.deadlines[key]?.[1] + (mayBeLate ? 500 : 0);
   return outcome.beginMs > latestMs;
 }
@@ -171,7 +161,7 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
   const notDone = outcome?.done === false ? [state] : [];
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected'))
     return [...repeats, ...notDone];
-  const firsts = choicesOf(call, around(facts, state, made)).flatMap((choices) => {
+  const firsts = choicesOf(call).flatMap((choices) => {
     const views = viewsOf(facts, state, made, facts.revisions[state.at].keys);
     return views.flatMap((keys, at) => {
       const draft = new Draft(keys, choices);
@@ -197,18 +187,6 @@ function fitsLaterRepeats(facts: Facts, state: State, name: string, { untilMs }:
     .filter(({ sentMs, outcome }) => (outcome.beginMs ?? sentMs) > untilMs)
     .filter(({ outcome }) => outcome.endMs < first.keptUntilMs)
     .every((repeat) => afterRepeat(facts, state, repeat, first).length > 0);
-}
-
-/** The observer hears of a revision a little after the caller may have read it. */
-function around({ hasPre060, revisions }: Facts, { at }: State, made: Made): Around | undefined {
-  if (!hasPre060) return undefined;
-  const first = revisions.findLast(({ atMs }) => atMs < made.sentMs) ?? revisions[0];
-  const later = revisions.slice(at + 1).filter(({ atMs }) => atMs <= made.outcome?.endMs + 500);
-  return {
-    firstRevision: first.revision,
-    keysAtCommit: revisions[at].keys,
-    keysAfter: later.map(({ keys }) => keys),
-  };
 }
 
 export function onceName(once): string | undefined {
@@ -296,25 +274,19 @@ function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): S
   } else {
     const { revision = now.revision } = Object(outcome.result);
     // Locks and the records of `once` take revisions that no watch shows.
-    // An old client may give a failed condition the revision of its record.
-    const isLate = revision >= next?.revision && !(facts.hasPre060 && call.options?.once);
+    const isLate = revision >= next?.revision;
     const isOfNow = revision >= now.revision && !isLate;
     if (!(isChange ? revision === now.revision : isOfNow)) return [];
     if (!fitsResult(expected, outcome)) return [];
   }
-  const remembered = withFirst(facts, after, made, expected);
+  const remembered = withFirst(after, made, expected);
   return remembered === state && outcome.kind === 'unknown' && outcome.done === undefined
     ? []
     : [remembered];
 }
 
 /** After an error or a failed check of `atomic`, a key is still unused. A serial number is not. */
-function withFirst(
-  facts: Facts,
-  state: State,
-  { call, outcome, sentMs, isRepeated }: Made,
-  expected,
-): State {
+function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, expected): State {
   const { once } = call.options ?? {};
   const hasFailed = expected.code || (call.method === 'atomic' && !expected.result.succeeded);
   if (!isRepeated || (hasFailed && !once.session)) return state;
@@ -332,7 +304,7 @@ function withFirst(
     steps: stepsOf(call),
     fingerprint: once.fingerprint,
     outcome: { ...expected, revision: outcome?.result?.revision },
-    keptUntilMs: sentMs + (once.ttlMs ?? dayMs) - roundingMs(facts),
+    keptUntilMs: sentMs + (once.ttlMs ?? dayMs) - roundingMs,
   };
   return { ...state, firsts: { ...state.firsts, [onceName(once)]: first } };
 }
@@ -355,7 +327,7 @@ function afterChange(facts: Facts, state: State, made: Made, draft: Draft): Stat
       return undefined;
     const kept = write.end === 'kept' && state.deadlines[write.from];
     const beginMs = made.outcome?.beginMs ?? made.sentMs;
-    const times = [beginMs - roundingMs(facts), next.atMs + roundingMs(facts)];
+    const times = [beginMs - roundingMs, next.atMs + roundingMs];
     if (kept || write.end?.ttlMs) deadlines[key] = kept || times.map((ms) => ms + write.end.ttlMs);
   }
   return { ...state, at: state.at + 1, deadlines };

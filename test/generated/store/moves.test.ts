@@ -1,4 +1,4 @@
-/** Beside an old host, the model allows a move only what docs/compatibility.md says. */
+/** Tests that the model of the store rejects a move whose result does not match its commit. */
 import test from 'ava';
 import { storeModel } from './model.js';
 
@@ -16,9 +16,9 @@ function revisionsOf(rows) {
 }
 
 /** The move lasts from 100 to 200 ms, and commits after the revision `at`. */
-function allows({ rows, at, moved, hasMore }, hasPre060) {
+function allows({ rows, at, moved, hasMore }) {
   const revisions = revisionsOf(rows);
-  const model = storeModel({ hasPre060, revisions, endsMs: new Map(), leases: new Map() });
+  const model = storeModel({ revisions, endsMs: new Map(), leases: new Map() });
   const { revision, keys } = revisions[moved.length > 0 ? at + 1 : at];
   const result = { succeeded: true, revision, moved: moved.map((key) => keys.get(key)), hasMore };
   const steps = [{ method: 'move', args: [{ prefix: 'a/', limit: 2 }, 'b/'] }];
@@ -49,14 +49,21 @@ const seesNoMore = (wentMs) => ({
   hasMore: false,
 });
 
-for (const [what, caseAt, otherMs] of [
-  ['pass over a key that came', passesOver, 50],
-  ['take none of the keys that came', takesNone, 50],
-  ['miss in hasMore a key that went', seesNoMore, 900],
+test('the model allows a move that takes the keys which exist at its commit', (t) => {
+  const rows = [
+    [10, 'a/2'],
+    [190, 'a/2', 'b/2'],
+  ];
+
+  t.true(allows({ rows, at: 1, moved: ['b/2'], hasMore: false }));
+});
+
+for (const [what, caseAt] of [
+  ['passes over a key that was added', passesOver],
+  ['takes none of the keys that were added', takesNone],
+  ['omits from hasMore a key that was deleted', seesNoMore],
 ]) {
-  test(`a move may ${what} only with an old host, and only during the call`, (t) => {
-    t.true(allows(caseAt(160), true));
-    t.false(allows(caseAt(160), false));
-    t.false(allows(caseAt(otherMs), true));
+  test(`the model rejects a move that ${what} during the call`, (t) => {
+    t.false(allows(caseAt(160)));
   });
 }
