@@ -32,6 +32,7 @@ import { throughput } from '../throughput.js';
 import { transactions } from '../transactions.js';
 import { verbs } from '../verbs.js';
 import { excerptOf, type Section, withFixedSize } from './section.js';
+import { slowDisk } from './slow-disk-section.js';
 import { sweep } from './sweep-section.js';
 
 const loads = {
@@ -388,6 +389,7 @@ const seeds = excerptOf(simulate, {
 export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['throughput', manyCalls],
   ['sweep', sweep],
+  ['slow-disk', slowDisk],
   ['single', oneSet],
   ['verbs', reads],
   ['ratios', withFixedSize(costs)],

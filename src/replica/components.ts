@@ -39,6 +39,7 @@ import { StorageMaintenance } from './storage-maintenance.js';
 import { UsageMonitor } from './usage-monitor.js';
 import { Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
+import { WriteHold } from './write-hold.js';
 
 export interface ReplicaComponents {
   readonly leader: KnownLeader;
@@ -63,6 +64,7 @@ export interface ReplicaComponents {
   readonly peers: PeerOwners | undefined;
   readonly leases: LeaseExpiry;
   readonly proposer: Proposer;
+  readonly writeHold: WriteHold;
   readonly gate: ReadGate;
   readonly lockNotifier: LockNotifier;
   readonly sender: PeerSender;
@@ -145,6 +147,7 @@ export function createComponents(
     peers,
     leases,
     proposer,
+    writeHold: new WriteHold(parts),
     gate,
     lockNotifier,
     sender,

@@ -12,6 +12,9 @@
  *
  * Committed entries are applied separately, by `Applier`. Nothing here awaits, so no message can
  * arrive between two steps. Only the completion of a sync may come later.
+ *
+ * A sync can block the thread, so a leader postpones step 4 for its own new entries until it has
+ * sent the responses that are ready (`processBeforeResponses`).
  */
 
 import type { Raft, Ready } from '../raft/index.js';
@@ -55,6 +58,8 @@ export class ReadyProcessor {
   readonly #sender: PeerSender;
   /** Makes the replica check its leases and reads. Called when leadership changes. */
   readonly #requestMaintenance: () => void;
+  /** The batch whose entries are appended, but whose sync has been postponed. */
+  #unsynced: Ready | undefined;
 
   constructor(
     options: ReplicaOptions,
@@ -82,9 +87,26 @@ export class ReadyProcessor {
 
   /**
    * Processes the Raft core's `Ready` batches (state to store, messages to send) until none is
-   * left.
+   * left. Also runs the sync that `processBeforeResponses` has postponed.
    */
   process(): void {
+    if (this.#unsynced !== undefined) this.#sync(this.#unsynced);
+    this.#process('now');
+  }
+
+  /**
+   * Like `process`, but postpones the sync of a leader's new entries. If `hasPostponedSync` is true
+   * afterwards, the caller must call `process` in the same loop iteration.
+   */
+  processBeforeResponses(): void {
+    this.#process('later');
+  }
+
+  get hasPostponedSync(): boolean {
+    return this.#unsynced !== undefined;
+  }
+
+  #process(leaderSyncs: 'now' | 'later'): void {
     while (this.#raft.hasReady()) {
       const ready = this.#raft.ready();
       if (ready.membership) {
@@ -94,7 +116,8 @@ export class ReadyProcessor {
       this.#sendAndStore(ready);
       for (const part of ready.snapshotParts) this.#applier.install(part);
       if (ready.hardState || ready.entries.length > 0 || ready.messagesAfterDurable.length > 0) {
-        this.#sync(ready);
+        if (leaderSyncs === 'later' && this.#canPostponeSync(ready)) this.#unsynced = ready;
+        else this.#sync(ready);
       }
       for (const { readId, index } of ready.reads) this.#reads.confirm(readId, index);
       if (ready.readsAborted.length > 0) this.#reads.abort(ready.readsAborted);
@@ -122,6 +145,15 @@ export class ReadyProcessor {
   }
 
   /**
+   * Whether the sync is only for the entries of an established leader that has to wait for its
+   * followers anyway. A sole voter commits by syncing, so it has no response to send before that.
+   */
+  #canPostponeSync({ hardState, leadership, membership, messagesAfterDurable }: Ready): boolean {
+    if (hardState || leadership || membership || messagesAfterDurable.length > 0) return false;
+    return this.#leader.isSelf && this.#raft.configuration.voters.length > 1;
+  }
+
+  /**
    * Syncs the storage, and then sends the messages that require durability. The storage may call
    * back synchronously or later. In the latter case, `onDurable` requests another flush.
    */
@@ -129,6 +161,8 @@ export class ReadyProcessor {
     const { log } = this.#storage;
     const index = log.lastIndex;
     const term = log.termAt(index) ?? 0;
+    // This sync also covers the entries of earlier batches.
+    this.#unsynced = undefined;
     let isLate = false;
     this.#storage.sync(() => {
       this.#sender.send(messagesAfterDurable);

@@ -9,8 +9,8 @@
  * memory of those frames:
  *
  *     mailbox ──receive──> raft.step / proposals / reads
- *     flush: propose ─> ready ─┬─> send ─> storage.append ─> sync ─> send after durable
- *                              └─> apply committed ─> respond
+ *     flush, on a leader:    propose ─> send ─> append ─> apply committed ─> respond ─> sync
+ *            on a follower:  append ─> sync ─> acknowledge ─> apply committed
  *
  * This file decides what runs in an iteration, and in which order. `FrameRouter` passes each frame
  * to the component that handles it, and `ReadyProcessor` stores and sends the Raft core's output.
@@ -62,6 +62,7 @@ import type { UsageMonitor } from './usage-monitor.js';
 import type { Wakes } from './wakes.js';
 import type { Watches } from './watches/watches.js';
 import { messageCode } from './wire.js';
+import type { WriteHold } from './write-hold.js';
 
 /** The kinds of frames on the normal write path. Receiving them does not trigger maintenance. */
 const writePathKinds: ReadonlySet<number> = new Set([
@@ -71,12 +72,21 @@ const writePathKinds: ReadonlySet<number> = new Set([
   messageCode['heartbeat-response'],
 ]);
 
+/** The inputs of `Replica.flush` that come from outside the replica. */
+export interface FlushOptions {
+  /** The clients that an injected fault has cut off, whose leases may have to expire. */
+  readonly silences?: readonly ClientSilence[] | undefined;
+  /** Whether the leader keeps its buffered writes for a later iteration. See `WriteHold`. */
+  readonly holdsWrites?: boolean;
+}
+
 export class Replica {
   readonly clock: NodeClock;
   readonly watches: Watches;
   readonly changes: LeaderChanges;
   readonly usage: UsageMonitor;
   readonly pace: Pace;
+  readonly writeHold: WriteHold;
   readonly #options: ReplicaOptions;
   readonly #raft: Raft;
   readonly #storage: Storage;
@@ -130,6 +140,7 @@ export class Replica {
     this.changes = components.changes;
     this.usage = components.usage;
     this.pace = components.pace;
+    this.writeHold = components.writeHold;
     this.#leader = components.leader;
     this.#proposals = components.proposals;
     this.#duplicateFilter = components.duplicateFilter;
@@ -229,11 +240,8 @@ export class Replica {
    * Completes a loop iteration: proposes the received writes, stores and sends the Raft core's
    * output, applies committed entries, and sends responses. Returns true if work remains, in which
    * case the caller should run another iteration immediately.
-   *
-   * `silences` lists the clients that an injected fault has cut off, whose leases may have to
-   * expire.
    */
-  flush(silences?: readonly ClientSilence[]): boolean {
+  flush({ silences, holdsWrites = false }: FlushOptions = {}): boolean {
     const { machine } = this.#options;
     const needsMaintenance =
       this.#needsMaintenance || !this.#hasReceivedFrames || silences !== undefined;
@@ -244,10 +252,10 @@ export class Replica {
       (needsMaintenance && this.#storageMaintenance.isDueBeforeQuiescence);
     if (needsMaintenance) this.#beginMaintenance(silences);
     if (needsStorageMaintenance) this.#checkpoint.tick();
-    if (this.#leader.isSelf || needsMaintenance) this.#proposer.propose();
+    if (!holdsWrites && (this.#leader.isSelf || needsMaintenance)) this.#proposer.propose();
     if (needsMaintenance) this.#reads.requestReadIndex(this.#raft.ticks);
-    this.#ready.process();
-    this.#proposals.release();
+    this.#ready.processBeforeResponses();
+    if (this.#proposals.isEmpty) this.#proposals.release();
     this.#space.recordStored();
     const hasEntries = this.#applier.apply();
     this.#proposer.isChecking &&= this.lastApplied < (this.#options.uncheckedIndex ?? 0);
@@ -259,13 +267,16 @@ export class Replica {
       this.#gate.hasCaughtUp &&
       this.#proposer.proposeDeferralMarkers();
     const hasChanges = this.watches.serve(isBusy);
-    if (needsMaintenance) this.#ready.process();
+    const { commitIndex } = this.#raft;
+    if (needsMaintenance || this.#ready.hasPostponedSync) this.#ready.process();
+    const hasCommitted = this.#raft.commitIndex > commitIndex;
     if (this.#replies.size > 0) this.#replies.flush();
     this.#wakes.endTurn();
     if (needsStorageMaintenance) this.#storageMaintenance.run(this.#applier.lastApplied);
     this.#pendingTick = undefined;
     const { stage } = this.#gate;
-    const isUnfinished = hasEntries || hasDeferralMarkers || hasStateWork || hasChanges;
+    const isUnfinished =
+      hasEntries || hasCommitted || hasDeferralMarkers || hasStateWork || hasChanges;
     const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
     if (isUnfinished || isWaiting || silences !== undefined) this.#needsMaintenance = true;
     return isUnfinished;
@@ -349,8 +360,10 @@ export class Replica {
 
   /**
    * Rejects further client writes, and makes `prepareClose` save every applied entry in a snapshot.
+   * Writes that were being held back enter the log first, so that the snapshot can include them.
    */
   seal(): void {
+    this.#proposer.propose();
     this.#proposer.isSealed = true;
     this.#checkpoint.isSealed = true;
   }

@@ -75,6 +75,7 @@ class FileStorage implements Storage {
   readonly log: DiskLog;
   readonly snapshots: SnapshotFiles;
   readonly disk: DiskSpace;
+  blockedMs = 0;
   readonly #options: FileStorageOptions;
   readonly #fs: FileSystem;
   readonly #snapshotBytesMax: number;
@@ -112,7 +113,7 @@ class FileStorage implements Storage {
     this.#options = options;
     this.#fs = options.fileSystem ?? nodeFileSystem;
     this.#snapshotBytesMax = options.snapshotBytesMax ?? 256 * mebi;
-    this.#syncedAtMs = options.nowMs?.() ?? 0;
+    this.#syncedAtMs = this.#nowMs();
     this.#identityPaths = [identityPath(options.directory)].filter((path) => this.#fs.exists(path));
     this.disk = new DiskSpace(this.#fs, options, {
       useLog: (action) => {
@@ -278,11 +279,13 @@ class FileStorage implements Storage {
     this.#waiting = [];
     this.#isSyncing = true;
     const { added } = this.log.cache;
+    const beganMs = this.#nowMs();
     this.#attempt(what, () => {
       if (this.#isSyncDue()) this.#syncNow();
       else this.#wal.write();
       this.#checkFilesIfDue('sync');
     });
+    this.blockedMs += this.#nowMs() - beganMs;
     whenDone((error) => {
       this.#isSyncing = false;
       if (this.#isClosed) return;
@@ -393,12 +396,16 @@ class FileStorage implements Storage {
   #syncNow(): void {
     this.#wal.sync();
     this.#mustSync = false;
-    this.#syncedAtMs = this.#options.nowMs?.() ?? 0;
+    this.#syncedAtMs = this.#nowMs();
     if (this.#hasGarbage) this.#removeGarbage();
   }
 
+  #nowMs(): number {
+    return this.#options.nowMs?.() ?? 0;
+  }
+
   #checkFilesIfDue(occasion: 'sync' | 'maintenance'): void {
-    const nowMs = this.#options.nowMs?.() ?? 0;
+    const nowMs = this.#nowMs();
     if (nowMs - this.#checkedAtMs[occasion] < checkEveryMs) return;
     this.#checkedAtMs[occasion] = nowMs;
     this.#checkedAtMs.maintenance = nowMs;

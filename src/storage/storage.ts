@@ -196,6 +196,8 @@ export interface Storage {
   readonly usage: StorageUsage;
   /** Absent if the storage does not use a disk. */
   readonly disk?: DiskUsage | undefined;
+  /** The total time for which `sync` has blocked the thread, in ms. Absent if it never blocks. */
+  readonly blockedMs?: number;
 
   /** Atomically replaces the term and the vote. */
   saveHardState(hardState: HardState): void;

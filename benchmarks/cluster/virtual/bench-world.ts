@@ -54,8 +54,6 @@ export class BenchWorld extends SimulatedCluster {
       checksInvariants: false,
     });
     this.#point = point;
-    this.wiring.blockedMs = (actor) =>
-      (this.slots.withActor(actor)?.disk as BlockingDisk | undefined)?.blockedMs ?? 0;
   }
 
   connect({ readsMemory }: { readonly readsMemory: boolean }): SimClient['store'] {

@@ -341,10 +341,11 @@ export class SimNode {
   }
 
   #run({ replica }: BootedReplica, time: Timekeeper): void {
-    const { hasMore } = time.turn(() => {
+    const { hasMore, holdsWrites } = time.turn(() => {
       this.#inbox.drain((frame) => replica.receive(frame, time.readClock()));
       this.#world.gateway?.drained(this);
     });
+    if (holdsWrites) this.#world.countCoverage('writes held');
     this.#world.turned(this);
     if (hasMore) this.wake();
     else this.#sleep(time.dueMs());

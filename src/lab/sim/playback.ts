@@ -213,7 +213,7 @@ class Player {
       replica.receive(frame, frame.lateTicks);
     }
     replica.clock.restMs = time.restMs;
-    replica.flush(time.silences);
+    replica.flush(time);
     this.#channel.assertAllSent();
     this.#checkInvariants();
     this.#probe?.turned({

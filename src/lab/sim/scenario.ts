@@ -142,6 +142,8 @@ export interface ScenarioOptions {
     readonly segmentBytes: number;
     /** The capacity of the disk. Default: unlimited. */
     readonly freeBytes?: number;
+    /** How long each sync of the log blocks the node, in ms. Default 0. */
+    readonly syncMs?: number;
   };
 }
 

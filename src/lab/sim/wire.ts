@@ -28,6 +28,11 @@ export interface Endpoint {
 }
 
 export interface WiringOptions {
+  /**
+   * Returns how long an actor has been blocked during its current loop iteration. The next frame
+   * that it sends departs that much later. Default: 0.
+   */
+  readonly blockedMs?: (actor: ActorId) => number;
   readonly time: VirtualTime;
   readonly nodes: readonly Endpoint[];
   readonly clients: readonly Endpoint[];
@@ -80,11 +85,6 @@ export class Wiring {
   readonly network: Network<SimFrame>;
   readonly options: WiringOptions;
   readonly space: Space;
-  /**
-   * Returns how long an actor has been blocked during its current loop iteration. The next frame
-   * that it sends departs that much later.
-   */
-  blockedMs: (actor: ActorId) => number = () => 0;
   readonly #names = new Map<ActorId, string>();
   readonly #nodes = new Set<ActorId>();
   readonly #wires = new Map<number, Wire>();
@@ -297,7 +297,7 @@ export class Wire implements Channel, ClientLink {
     this.isDetoured = !wiring.network.isClean(source, destination);
     this.sent.messages += 1;
     this.sent.bytes += bodyBytes;
-    const blockedMs = wiring.blockedMs(this.#source);
+    const blockedMs = wiring.options.blockedMs?.(this.#source) ?? 0;
     if (blockedMs === 0) this.#transmit(frame);
     else wiring.options.time.setTimer(blockedMs, () => this.#transmit(frame));
   }

@@ -392,6 +392,7 @@ export class World implements NodeWorld, ClientWorld {
       seed,
       drawLatencyMs: () => minMs + (maxMs - minMs) * prng.next(),
       capacity: options,
+      blockedMs: (actor) => this.slots.withActor(actor)?.disk.blockedMs ?? 0,
       deliver: (frame) => {
         this.#deliveries += 1;
         this.trace.arrived(this.time.nowMs(), frame, nameOf);

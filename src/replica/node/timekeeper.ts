@@ -9,12 +9,11 @@
  * actors share.
  */
 
-import type { ClientSilence } from '../../actor/silences.js';
 import type { Space } from '../../actor/space.js';
 import type { Member, MemberTable } from '../../base/memory/member-table.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { RaftOptions } from '../../raft/index.js';
-import type { Replica } from '../replica.js';
+import type { FlushOptions, Replica } from '../replica.js';
 
 /**
  * A healthy cluster responds within this time. A call that takes longer wakes the quiescent nodes.
@@ -38,7 +37,7 @@ export interface TimekeeperOptions {
  * The timing inputs and the result of one loop iteration, as input logs record them for playback.
  * See `Replica.tick`.
  */
-export interface TurnTime {
+export interface TurnTime extends FlushOptions {
   readonly ticks: number;
   /** The value of `NodeClock.restMs` at the end of the iteration. */
   readonly restMs: number;
@@ -46,8 +45,6 @@ export interface TurnTime {
    * Whether the node had to stay active, because a client was waiting or a node was down or paused.
    */
   readonly isAwaited: boolean;
-  /** The clients whose leases an injected fault affects. Absent if there are none. */
-  readonly silences?: readonly ClientSilence[] | undefined;
   /** Whether the node needs another iteration immediately. */
   readonly hasMore: boolean;
 }
@@ -81,12 +78,14 @@ export class Timekeeper {
     const silences = space.silences.list(space);
     const { restMs } = replica.clock;
     const isWakingUp = isAwaited && replica.isQuiescent;
-    const hasMore = replica.flush(silences);
+    const holdsWrites = replica.writeHold.decide(nowMs);
+    const hasMore = replica.flush({ silences, holdsWrites });
+    replica.writeHold.endTurn();
     // After a slow start or a stall, the wake-up may be so old that the leader is asleep again. A
     // follower that woke up alone would get no heartbeat and start an election, so it wakes the
     // others.
     if (isWakingUp) space.rouse();
-    return { ticks, restMs, isAwaited, silences, hasMore };
+    return { ticks, restMs, isAwaited, silences, holdsWrites, hasMore };
   }
 
   /**
@@ -120,7 +119,7 @@ export class Timekeeper {
     // TTL.
     const isAsleep = dueTicks > 1 && replica.isQuiescent;
     const isAwaited = isAsleep && !space.mayQuiesce(self.actor, members.actors);
-    return this.#ticks.dueMs(isAwaited ? 1 : dueTicks);
+    return Math.min(this.#ticks.dueMs(isAwaited ? 1 : dueTicks), replica.writeHold.dueMs);
   }
 }
 

@@ -65,6 +65,12 @@ function withLateFrames(line: LoggedLine): LoggedLine {
   return { ...line, record: { ...line.record, frames } };
 }
 
+function withHeldWrites(line: LoggedLine): LoggedLine {
+  if (line.record.kind !== 'turn') return line;
+  const time = { ...line.record.time, holdsWrites: true };
+  return { ...line, record: { ...line.record, time } };
+}
+
 /** What the recording of a whole run has to show. */
 async function checkRecording(t: ExecutionContext, lines: readonly LoggedLine[]): Promise<void> {
   const probe = new PlaybackProbe();
@@ -96,6 +102,7 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   t.true(result.turns > 50 && result.frames > 100 && result.digests > 0);
   t.true(result.elections >= 2 && result.commitIndex > 20);
   t.truthy((await playBack(lines.map(withLateFrames))).departure, 'playback uses lateTicks');
+  t.truthy((await playBack(lines.map(withHeldWrites))).departure, 'playback uses holdsWrites');
   const page = join(directory, 'page.html');
   const { exitCode, stdout } = await balsa(['sim', 'playback', directory, '--html', page]);
   t.is(exitCode, 0);

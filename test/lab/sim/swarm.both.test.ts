@@ -26,6 +26,7 @@ soak('nothing breaks in the first seeds, and they come to every kind of trouble'
     'snapshot installed',
     'partial snapshot made whole',
     'snapshot taken',
+    'writes held',
   ]);
 
   // Seed 12 reaches most of them. More seeds run here only until nothing is missing.

@@ -7,11 +7,8 @@ import type { Storage } from '../../../storage/index.js';
 import { MemoryDisk } from './disk.js';
 
 export class BlockingDisk extends MemoryDisk {
-  /** How long the node has been blocked so far in its current loop iteration. */
-  blockedMs = 0;
-
   override open(): Storage {
-    const storage = super.open();
+    const storage = Object.assign(super.open(), { blockedMs: 0 });
     const { append, saveHardState } = storage;
     let isDirty = false;
     storage.append = (entries) => {
@@ -23,7 +20,9 @@ export class BlockingDisk extends MemoryDisk {
       saveHardState.call(storage, hardState);
     };
     storage.sync = (done) => {
-      if (isDirty) this.blockedMs += this.slowMs;
+      const syncMs = isDirty ? this.slowMs : 0;
+      this.blockedMs += syncMs;
+      storage.blockedMs += syncMs;
       isDirty = false;
       done();
     };

@@ -43,6 +43,11 @@ export interface Disk {
   crash(): void;
   /** Whether the faults injected into this disk justify the storage throwing `error`. */
   isExpectedError(error: unknown): boolean;
+  /**
+   * How long syncs have blocked the node so far in its current loop iteration. The frames that it
+   * sends now depart that much later.
+   */
+  readonly blockedMs: number;
   /** Returns how long the disk has blocked its node since the previous call, in ms. */
   takeStalledMs(): number;
   /** Releases the disk's memory. The disk cannot be used afterwards. */
@@ -65,6 +70,7 @@ export interface MemoryDiskOptions {
 
 export class MemoryDisk implements Disk {
   readonly isPowerless = false;
+  blockedMs = 0;
   /** The extra time, in ms, that each sync currently takes because of a fault. */
   slowMs = 0;
   readonly #options: MemoryDiskOptions;

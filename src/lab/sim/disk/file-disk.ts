@@ -31,6 +31,8 @@ export interface FileDiskOptions {
   readonly segmentBytes: number;
   /** The capacity of the disk. Default: unlimited. */
   readonly freeBytes?: number;
+  /** How long each sync of the log blocks the node, in ms. Default 0. */
+  readonly syncMs?: number;
   readonly watch: StorageObserver;
   readonly prng: Prng;
   readonly report: Report;
@@ -43,6 +45,7 @@ const directory = '/node';
 const nothing = new Uint8Array();
 
 export class FileDisk implements Disk {
+  blockedMs = 0;
   readonly #options: FileDiskOptions;
   #disk = new SimulatedDisk();
   #fileSystem: FaultyFileSystem;
@@ -171,8 +174,9 @@ export class FileDisk implements Disk {
   }
 
   takeStalledMs(): number {
-    const stalledMs = this.#stalledMs;
+    const stalledMs = this.#stalledMs + this.blockedMs;
     this.#stalledMs = 0;
+    this.blockedMs = 0;
     return stalledMs;
   }
 
@@ -209,6 +213,9 @@ export class FileDisk implements Disk {
 
   #begin(live: Storage): Storage {
     const sync = live.sync.bind(live);
+    const { syncMs = 0 } = this.#options;
+    // The storage cannot measure this itself, because virtual time stands still during a call.
+    const timed = Object.assign(live, { blockedMs: 0 });
     this.#incarnation = new StorageIncarnation({
       live,
       persist: (write) => this.#history.write(write),
@@ -216,7 +223,11 @@ export class FileDisk implements Disk {
       isDelayed: true,
       // Each entry is a separate write, because a torn tail may end between any two entries.
       pieces: (entries) => entries.map((entry) => [{ ...entry, payload: nothing }]),
-      sync: (_isClean, done) => {
+      sync: (isClean, done) => {
+        if (!isClean) {
+          this.blockedMs += syncMs;
+          timed.blockedMs += syncMs;
+        }
         sync(() => {
           done();
           this.#history.endSync();

@@ -38,7 +38,8 @@ export function drawAbsences(prng: Prng, safetyMs: number): PlannedFault[] {
 
 /**
  * Adds random storage settings to `options`. Half of all scenarios get a log so small that a
- * lagging node needs a snapshot, and two in five keep their logs on a simulated disk.
+ * lagging node needs a snapshot, and two in five keep their logs on a simulated disk. A third of
+ * those disks block their node during each sync, which makes a busy leader hold writes back.
  */
 export function drawStorage(prng: Prng, options: ScenarioOptions): ScenarioOptions {
   const isSmall = prng.chance(0.5);
@@ -51,7 +52,10 @@ export function drawStorage(prng: Prng, options: ScenarioOptions): ScenarioOptio
   const sized = isSmall ? { ...options, ...small } : options;
   if (!isOnDisk) return sized;
   const { syncMs: _none, ...rest } = sized;
-  return { ...rest, disk: { segmentBytes } };
+  const slow = prng.fork('slow');
+  // §5.6: without faults, a sync must take far less time than an election timeout.
+  const syncMs = Math.min(slow.pick([5, 20]), (options.electionTicksMin * options.tickMs) / 10);
+  return { ...rest, disk: { segmentBytes, ...(slow.chance(1 / 3) && { syncMs }) } };
 }
 
 export interface DiskDraft {

@@ -112,7 +112,7 @@ function drawLimits(prng: Prng, options: ScenarioOptions, size: Size): ScenarioO
     if (options.disk === undefined || prng.chance(0.3)) return { ...roomy, storeBytesMax: bytes };
     return { ...roomy, disk: { ...options.disk, freeBytes: diskBytesMin + 4 * bytes } };
   }
-  const disk = options.disk && { disk: { segmentBytes: mebibyte } };
+  const disk = options.disk && { disk: { ...options.disk, segmentBytes: mebibyte } };
   return { ...scaled, ...largeOptions, ...disk };
 }
 
