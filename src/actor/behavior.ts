@@ -10,7 +10,7 @@
 
 import type { ControlMethods } from './control.js';
 import type { DownListener, DownNotice } from './down-notice.js';
-import type { LinkWriter } from './mailbox/link.js';
+import type { LinkWriter } from './mailbox/link-writer.js';
 import type { Mailbox } from './mailbox/mailbox.js';
 import type { ActorRef } from './messages/message.js';
 import type { Messenger } from './messages/messenger.js';

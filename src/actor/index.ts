@@ -33,13 +33,8 @@ export type { ActorContext, Behavior, StartActor } from './behavior.js';
 export type { ControlMethods } from './control.js';
 export type * from './down-notice.js';
 export { type Guest, type GuestPort, openGuest, type StartGuest } from './guest.js';
-export type {
-  Lane,
-  LinkCounters,
-  LinkWriter,
-  Refusal,
-  RingOptions,
-} from './mailbox/link.js';
+export type { Lane, LinkCounters, Refusal, RingOptions } from './mailbox/link.js';
+export type { LinkWriter } from './mailbox/link-writer.js';
 export type { DrainBudget, Frame, Mailbox, MailboxCounters } from './mailbox/mailbox.js';
 export type * from './messages/message.js';
 export { actorRef } from './messages/message.js';

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { markDuplicate } from '../../src/actor/mailbox/envelope.js';
-import { LinkMemory, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { LinkMemory } from '../../src/actor/mailbox/link.js';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
 import { ringReason } from '../../src/actor/space.js';
 import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
 

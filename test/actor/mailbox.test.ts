@@ -1,5 +1,6 @@
 import test from 'ava';
-import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { allocateLink } from '../../src/actor/mailbox/link.js';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
 import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
 

@@ -9,9 +9,9 @@ import {
   allocateLink,
   type Lane,
   type LinkBuffers,
-  LinkWriter,
   type RingOptions,
 } from '../../src/actor/mailbox/link.js';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
 import {

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { allocateLink } from '../../src/actor/mailbox/link.js';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
 import { allocateSpace, Space } from '../../src/actor/space.js';
 import { createMemberTable } from '../../src/base/memory/member-table.js';
 import { bulkBytesOf } from '../../src/cluster/inflight-window.js';

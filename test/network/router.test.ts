@@ -1,7 +1,8 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { envelopeBytes, sentMsOf } from '../../src/actor/mailbox/envelope.js';
-import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { allocateLink } from '../../src/actor/mailbox/link.js';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
 import { Links } from '../../src/actor/mailbox/links.js';
 import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { allocateSpace, ringReason, Space } from '../../src/actor/space.js';

@@ -3,7 +3,8 @@
  * thread and no clock, so that every conversation can be played step by step.
  */
 
-import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { allocateLink } from '../../src/actor/mailbox/link.js';
+import { LinkWriter } from '../../src/actor/mailbox/link-writer.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space } from '../../src/actor/space.js';
 import {

@@ -14,7 +14,8 @@
 
 import type { ActorId, Space } from '../space.js';
 import { envelopeBytes, isIntact, messageKinds, readEnvelope } from './envelope.js';
-import { type Lane, type LinkBuffers, LinkReader } from './link.js';
+import type { Lane, LinkBuffers } from './link.js';
+import { LinkReader } from './link-reader.js';
 import { RingReader } from './ring.js';
 
 /**

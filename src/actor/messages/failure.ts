@@ -5,7 +5,8 @@
  * never reached its handler, and `unknown` in all other cases.
  */
 import { type ErrorCode, type FailedOutcome, isRaftError, RaftError } from '../../base/errors.js';
-import type { LinkWriter, Refusal } from '../mailbox/link.js';
+import type { Refusal } from '../mailbox/link.js';
+import type { LinkWriter } from '../mailbox/link-writer.js';
 import { rejected } from '../request-errors.js';
 import type { ActorId } from '../space.js';
 import { type PackedError, unpackThrown } from './thrown.js';

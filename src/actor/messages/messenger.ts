@@ -23,7 +23,7 @@ import { inMicrotask, isThenable } from '../../base/runtime/promises.js';
 import { type Clock, nextTick } from '../../base/time/clock.js';
 import type { DownNotice } from '../down-notice.js';
 import { messageKinds } from '../mailbox/envelope.js';
-import type { LinkWriter } from '../mailbox/link.js';
+import type { LinkWriter } from '../mailbox/link-writer.js';
 import type { Frame, Mailbox } from '../mailbox/mailbox.js';
 import { nodeDown, rejected } from '../request-errors.js';
 import type { ActorId } from '../space.js';

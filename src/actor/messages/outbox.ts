@@ -9,7 +9,7 @@
  */
 import { deserialize, serialize } from 'node:v8';
 import { messageKinds } from '../mailbox/envelope.js';
-import type { LinkWriter } from '../mailbox/link.js';
+import type { LinkWriter } from '../mailbox/link-writer.js';
 import type { ActorId } from '../space.js';
 import { type Failure, summaryOf } from './failure.js';
 import { packThrown } from './thrown.js';

@@ -8,7 +8,8 @@
  * - Direct links between endpoints. The router switches these between direct and routed delivery,
  *   and records on them when it drops a routed frame.
  */
-import { type LinkBuffers, LinkMemory, LinkWriter } from '../../actor/mailbox/link.js';
+import { type LinkBuffers, LinkMemory } from '../../actor/mailbox/link.js';
+import { LinkWriter } from '../../actor/mailbox/link-writer.js';
 import { Mailbox } from '../../actor/mailbox/mailbox.js';
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Link } from '../link.js';

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { allocateLink, LinkWriter } from '../../../src/actor/mailbox/link.js';
+import { allocateLink } from '../../../src/actor/mailbox/link.js';
+import { LinkWriter } from '../../../src/actor/mailbox/link-writer.js';
 import { Mailbox } from '../../../src/actor/mailbox/mailbox.js';
 import { allocateSpace, Space } from '../../../src/actor/space.js';
 import type { Entry, Message } from '../../../src/raft/index.js';
