@@ -53,6 +53,24 @@ test.serial("a guest on its supervisor's thread can use tell and ask", async (t)
   t.deepEqual(guest.context.peers(), [actor]);
 });
 
+test.serial(
+  'a guest that is given the id of a peer that has left is not its own peer',
+  async (t) => {
+    await using supervisor = new Supervisor();
+    const first = await openGuest(supervisor.openPort([]));
+    const { id } = first.context;
+    const port = supervisor.openPort([id]);
+    await first[Symbol.asyncDispose]();
+    await until(() => supervisor.linkTo(id) === undefined);
+
+    await using second = await openGuest(port);
+
+    t.is(second.context.id, id);
+    t.deepEqual(second.context.peers(), []);
+    t.is(supervisor.linkMemory(id, id), undefined);
+  },
+);
+
 test.serial("a guest's requests time out according to the clock it was given", async (t) => {
   await using supervisor = new Supervisor();
   const { actor } = await supervisor.start({ id: 'a', worker });
@@ -69,23 +87,19 @@ test.serial("a guest's requests time out according to the clock it was given", a
   await t.throwsAsync(asked, { code: 'RAFT_TIMEOUT' });
 });
 
-/** Notes what a peer that hears of a new link can see of the guest. */
-class WatchingSupervisor extends Supervisor {
-  readonly incarnations: number[] = [];
-
-  override connect(actor: number, peer: number): Promise<void> {
-    this.incarnations.push(this.space.incarnation(actor));
-    return super.connect(actor, peer);
-  }
-}
-
 test.serial('a guest has its incarnation before its peers are notified of it', async (t) => {
-  await using supervisor = new WatchingSupervisor();
+  await using supervisor = new Supervisor();
+  const incarnations: number[] = [];
+  // The event is emitted just before the two actors are notified.
+  using _subscription = supervisor.subscribe((event) => {
+    if (event.kind === 'connected')
+      incarnations.push(supervisor.space.incarnation(event.actors[0]));
+  });
   await supervisor.start({ id: 'a', worker });
   await using guest = await openGuest(supervisor.openPort(['a']));
 
   t.is(guest.context.peers().length, 1);
-  t.deepEqual(supervisor.incarnations, [1]);
+  t.deepEqual(incarnations, [1]);
 });
 
 test.serial('a guest can be asked by its peers and by the supervisor', async (t) => {

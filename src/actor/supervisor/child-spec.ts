@@ -5,12 +5,15 @@
  */
 import type { ResourceLimits } from 'node:worker_threads';
 import {
+  checkOptions,
   decimal,
+  describe,
   integer,
   type Option,
   type OptionTable,
   oneOf,
   optional,
+  optionError,
   text,
 } from '../../base/options/options.js';
 import type { Host } from '../host.js';
@@ -93,3 +96,33 @@ export const childSpec: OptionTable<ValidChildSpec> = {
   resourceLimits: optional(anything as Option<ResourceLimits>),
   inheritance: optional(anything as Option<Inheritance>),
 };
+
+/** What a supervisor knows about the names and ids that are in use. */
+interface Usage {
+  readonly isNameTaken: (id: string) => boolean;
+  /** Whether an id is allocated, but belongs to no child or guest yet. */
+  readonly isReserved: (actor: ActorId) => boolean;
+}
+
+/** Validates the spec of a new child, and applies its defaults. Throws `RAFT_INVALID_OPTION`. */
+export function checkChildSpec(
+  spec: ChildSpec,
+  { isNameTaken, isReserved }: Usage,
+): ValidChildSpec {
+  const valid = checkOptions(childSpec, spec);
+  const { id, actor } = valid;
+  if (isNameTaken(id)) {
+    throw optionError(
+      'id',
+      `The supervisor already has a child named ${describe(id)}. Choose a different 'id'.`,
+    );
+  }
+  if (actor !== undefined && !isReserved(actor)) {
+    throw optionError(
+      'actor',
+      `Actor id ${actor} is already in use or was never allocated. ` +
+        "Get a new id from allocateActor(), or omit 'actor'.",
+    );
+  }
+  return valid;
+}

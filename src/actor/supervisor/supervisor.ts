@@ -3,18 +3,17 @@
  * connects them with shared-memory links, monitors and restarts them, and can pause or crash them
  * for fault testing. It also admits guests, which are actors in threads that it did not start.
  *
- * The supervisor owns the links (`../mailbox/links.ts`) and the state that all actors share
- * (`../space.ts`). It delegates the restart policy to `children.ts`, the tracking of guests to
- * `guests.ts`, and the allocation of ids to `actor-ids.ts`. It notifies running actors of new links
- * and dead peers through control calls (`../control.ts`).
+ * The supervisor owns the state that all actors share (`../space.ts`). It delegates the restart
+ * policy to `children.ts`, the ids and links of the actors to `topology.ts`, and guests to
+ * `guest-admission.ts` and `guests.ts`.
  *
  * The supervisor is also an actor itself, with id 0 and a link to and from every other actor.
  * Frames between two actors normally bypass it. If their link is set to "routed", they go through
- * its mailbox and `onRouted`, or through a separate router, so that network faults can be applied
- * to them.
+ * its mailbox (`relay.ts`), or through a separate router, so that network faults can be applied to
+ * them.
  */
+
 import { type MessagePort, threadId } from 'node:worker_threads';
-import { isRaftError, packError } from '../../base/errors.js';
 import {
   anyList,
   checkOption,
@@ -24,33 +23,27 @@ import {
 } from '../../base/options/options.js';
 import { EventHub } from '../../base/runtime/events.js';
 import { KeepAlive } from '../../base/runtime/keep-alive.js';
-import { type Clock, systemClock } from '../../base/time/clock.js';
-import { timeToAdopt } from '../../base/time/thread-time.js';
+import { systemClock } from '../../base/time/clock.js';
 import { throwUncaught } from '../actor.js';
 import type { DownNotice } from '../down-notice.js';
 import { acceptGuests, type GuestPort } from '../guest.js';
 import { Loop } from '../loop.js';
-import { envelopeBytes } from '../mailbox/envelope.js';
-import type { LinkBuffers, LinkMemory, LinkWriter, RingOptions } from '../mailbox/link.js';
-import { Links } from '../mailbox/links.js';
+import type { LinkBuffers, LinkMemory, RingOptions } from '../mailbox/link.js';
+import type { LinkWriter } from '../mailbox/link-writer.js';
 import type { Frame, Mailbox } from '../mailbox/mailbox.js';
 import type { Messenger } from '../messages/messenger.js';
 import { rejected, stopped } from '../request-errors.js';
-import { type ActorRecord, RunningActor } from '../running-actor.js';
+import { RunningActor } from '../running-actor.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../space.js';
-import { ActorIds } from './actor-ids.js';
 import type { Child } from './child.js';
-import { type ChildSpec, childSpec, type ValidChildSpec } from './child-spec.js';
+import { type ChildSpec, checkChildSpec, type ValidChildSpec } from './child-spec.js';
 import { Children } from './children.js';
+import { GuestAdmission } from './guest-admission.js';
 import { Guests } from './guests.js';
+import { Relay } from './relay.js';
 import type { SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
 import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.js';
-
-/**
- * Minimal rings for the links between a guest and a supervisor that has a separate router. Such a
- * guest sends the supervisor nothing, so this saves address space.
- */
-const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
+import { Topology } from './topology.js';
 
 /**
  * Identifies an actor in a call to a `Supervisor` method: either the string `id` that was passed to
@@ -137,18 +130,16 @@ export class Supervisor implements AsyncDisposable {
   /** @internal Tracks the children's threads, which keep the process alive. */
   readonly keepAlive: KeepAlive = new KeepAlive();
 
-  readonly #clock: Clock;
   /** The supervisor's own actor context. */
   readonly #self: RunningActor;
-  readonly #links: Links;
+  readonly #topology: Topology;
   readonly #children: Children;
   readonly #guests: Guests;
-  readonly #ids: ActorIds;
+  readonly #relay: Relay;
   readonly #guestAcceptor: Disposable;
   readonly #createdMs: number;
   /** The hub lists no event kinds, because subscribers receive all events. */
   readonly #events = new EventHub<SupervisorEvent>([]);
-  #unrouted = 0;
   #disposal: Promise<void> | undefined;
 
   /**
@@ -157,8 +148,6 @@ export class Supervisor implements AsyncDisposable {
   constructor(options: SupervisorOptions = {}) {
     const checked = checkOptions(supervisorOptions, options);
     const { clock, actorsMax } = checked;
-    this.#clock = clock;
-    this.#links = new Links(checked.linkOptions);
     const space = allocateSpace(actorsMax);
     const loop = new Loop(new Space(space), supervisorId);
     this.loop = loop;
@@ -172,13 +161,22 @@ export class Supervisor implements AsyncDisposable {
     this.tell = this.#self.tell;
     this.ask = this.#self.ask;
     this.space.setIncarnation(supervisorId, 1);
-    this.#ids = new ActorIds(this.space.actorsMax);
+    const topology = new Topology({
+      self: this.#self,
+      space: this.space,
+      clock,
+      linkOptions: checked.linkOptions,
+      controlOf: (actor) => this.#guests.find(actor) ?? this.#children.find(actor)?.thread,
+      onEvent: (event) => this.#events.emit(event),
+    });
+    this.#topology = topology;
+    this.#relay = new Relay(this, topology.links);
     this.#children = new Children({
       ...checked,
       space: this.space,
       keepAlive: this.keepAlive,
-      recordOf: (actor) => this.#recordOf(actor),
-      onDown: (notice, how) => this.#handleDeath(notice, how),
+      recordOf: (actor) => topology.recordOf(actor),
+      onDown: (notice, how) => topology.handleDeath(notice, how),
       onEvent: (event) => this.#events.emit(event),
       isWatched: (actor) => this.#events.listenerCount > 0 || this.#self.isMonitoring(actor),
     });
@@ -187,16 +185,23 @@ export class Supervisor implements AsyncDisposable {
       clock,
       monitor: (actor, listener) => this.monitor(actor, listener),
       onDown: (notice) => {
-        this.#handleDeath(notice);
-        void this.#releaseActor(notice.actor);
+        topology.handleDeath(notice);
+        void topology.releaseActor(notice.actor);
       },
     });
     this.#createdMs = systemClock.nowMs();
+    const admission = new GuestAdmission({
+      hooks: this,
+      space: this.space,
+      topology,
+      guests: this.#guests,
+      assertOpen: () => this.#assertOpen(),
+    });
     this.#guestAcceptor = acceptGuests(this.#createdMs, {
       loop,
-      admit: (control, peers, name) => this.#admit(control, peers, name),
+      admit: (control, peers, name) => admission.admit(control, peers, name),
     });
-    this.#self.run({ turn: () => this.#turn() });
+    this.#self.run({ turn: () => this.#relay.turn() });
   }
 
   /** The supervisor's child actors, in the order in which they were started. */
@@ -214,7 +219,8 @@ export class Supervisor implements AsyncDisposable {
    * `RAFT_OVERLOADED` if all `actorsMax` ids are in use.
    */
   allocateActor(): ActorId {
-    return this.#allocate();
+    this.#assertOpen();
+    return this.#topology.allocate();
   }
 
   /**
@@ -222,20 +228,12 @@ export class Supervisor implements AsyncDisposable {
    * the router's actor id, which is the highest one. Call this before allocating any other id.
    */
   allocateRouter(): ActorId {
-    return this.#ids.reserveRouter();
+    return this.#topology.ids.reserveRouter();
   }
 
   /** @internal Returns all links to and from an actor, oldest first. */
   linksOf(actor: ActorId): LinkBuffers[] {
-    return this.#links.of(actor).map(({ buffers }) => buffers);
-  }
-
-  #allocate(ownRings: RingOptions = {}): ActorId {
-    this.#assertOpen();
-    const actor = this.#ids.allocate();
-    this.#self.attach(this.#links.connect(supervisorId, actor, ownRings));
-    this.#links.connect(this.#ids.router, actor);
-    return actor;
+    return this.#topology.linksOf(actor);
   }
 
   /**
@@ -251,7 +249,7 @@ export class Supervisor implements AsyncDisposable {
     try {
       return await this.#children.start(valid, actor);
     } catch (error) {
-      if (spec.actor === undefined) void this.#releaseActor(actor);
+      if (spec.actor === undefined) void this.#topology.releaseActor(actor);
       throw error;
     }
   }
@@ -336,7 +334,7 @@ export class Supervisor implements AsyncDisposable {
   remove(id: string): void {
     const child = this.#children.get(id);
     this.#children.remove(child);
-    void this.#releaseActor(child.actor);
+    void this.#topology.releaseActor(child.actor);
   }
 
   /**
@@ -344,12 +342,12 @@ export class Supervisor implements AsyncDisposable {
    * travels separately, and may arrive before frames that were sent earlier.
    */
   readMail(): void {
-    if (this.#turn()) this.space.remind(supervisorId);
+    if (this.#relay.turn()) this.space.remind(supervisorId);
   }
 
   /** @internal Returns how many incarnations an id has had, across all the actors that used it. */
   incarnationsOf(actor: ActorId): number {
-    return this.#ids.incarnationsOf(actor);
+    return this.#topology.ids.incarnationsOf(actor);
   }
 
   /** Calls `listener` each time the given actor dies. Dispose the result to unsubscribe. */
@@ -379,10 +377,7 @@ export class Supervisor implements AsyncDisposable {
     const to = this.#resolveEndpoint(b);
     if (from === to) throw optionError('peer', `Cannot connect actor ${describe(b)} to itself.`);
     checkOptions(ringOptions, options);
-    if (this.#links.memory(from, to)) return;
-    const links = this.#links.connect(from, to, options);
-    this.#events.emit({ kind: 'connected', at: this.#clock.nowMs(), actors: [from, to] });
-    await Promise.all([from, to].map((actor) => this.#call(actor, 'attach', links)));
+    await this.#topology.connect(from, to, options);
   }
 
   /**
@@ -390,12 +385,7 @@ export class Supervisor implements AsyncDisposable {
    * pending requests to each other reject with `RAFT_NODE_DOWN`.
    */
   async disconnect(a: ActorName, b: ActorName): Promise<void> {
-    const from = this.#actorOf(a);
-    const to = this.#actorOf(b);
-    if (!this.#links.memory(from, to)) return;
-    this.#links.disconnect(from, to);
-    this.#events.emit({ kind: 'disconnected', at: this.#clock.nowMs(), actors: [from, to] });
-    await Promise.all([this.#call(from, 'detach', to), this.#call(to, 'detach', from)]);
+    await this.#topology.disconnect(this.#actorOf(a), this.#actorOf(b));
   }
 
   /**
@@ -405,7 +395,7 @@ export class Supervisor implements AsyncDisposable {
    * it can inject faults.
    */
   linkMemory(source: ActorName, destination: ActorName): LinkMemory | undefined {
-    return this.#links.memory(this.#actorOf(source), this.#actorOf(destination));
+    return this.#topology.links.memory(this.#actorOf(source), this.#actorOf(destination));
   }
 
   /**
@@ -444,9 +434,9 @@ export class Supervisor implements AsyncDisposable {
         return { id, actor, incarnation, state };
       }),
       guests: this.#guests.size,
-      links: this.#links.report(),
+      links: this.#topology.links.report(),
       own: this.#self.counters,
-      unrouted: this.#unrouted,
+      unrouted: this.#relay.unrouted,
     };
   }
 
@@ -462,26 +452,14 @@ export class Supervisor implements AsyncDisposable {
 
   #validate(spec: ChildSpec): ValidChildSpec {
     this.#assertOpen();
-    const valid = checkOptions(childSpec, spec);
-    const { id, actor } = valid;
     const children = this.#children.all;
-    if (children.some((child) => child.id === id)) {
-      throw optionError(
-        'id',
-        `The supervisor already has a child named ${describe(id)}. Choose a different 'id'.`,
-      );
-    }
-    if (actor === undefined) return valid;
-    const isTaken =
-      this.#guests.find(actor) !== undefined || children.some((child) => child.actor === actor);
-    if (isTaken || !this.#isAllocated(actor)) {
-      throw optionError(
-        'actor',
-        `Actor id ${actor} is already in use or was never allocated. ` +
-          "Get a new id from allocateActor(), or omit 'actor'.",
-      );
-    }
-    return valid;
+    return checkChildSpec(spec, {
+      isNameTaken: (id) => children.some((child) => child.id === id),
+      isReserved: (actor) =>
+        this.#topology.isAllocated(actor) &&
+        this.#guests.find(actor) === undefined &&
+        !children.some((child) => child.actor === actor),
+    });
   }
 
   async #dispose(): Promise<void> {
@@ -496,93 +474,8 @@ export class Supervisor implements AsyncDisposable {
     await this.#self.close();
     this.#self.release();
     this.guestData = undefined;
-    this.#links.release();
+    this.#topology.links.release();
     this.#events.close(stopped('the supervisor'));
-  }
-
-  #turn(): boolean {
-    const hasMore = this.onTurn?.() ?? false;
-    const frames = this.mailbox.drain((frame) => {
-      if (frame.destination !== supervisorId) this.#route(frame);
-      else if (!this.messenger.accept(frame)) this.messenger.countUnhandled();
-    });
-    this.mailbox.release();
-    // Routed frames that were just received may need another `onTurn`.
-    return hasMore || (frames > 0 && this.onTurn !== undefined);
-  }
-
-  #route(frame: Frame): void {
-    if (this.onRouted) {
-      this.onRouted(frame);
-      return;
-    }
-    this.#unrouted += 1;
-    const memory = this.#links.memory(frame.source, frame.destination);
-    memory?.settle(frame.bytes, frame.start - envelopeBytes);
-  }
-
-  /**
-   * Assigns the actor's next incarnation number, and builds the record that its thread starts from.
-   */
-  #recordOf(id: ActorId): ActorRecord {
-    const incarnation = this.#ids.nextIncarnation(id);
-    const links = this.linksOf(id);
-    const { router } = this.#ids;
-    return { id, incarnation, space: this.space.buffers, links, router, time: timeToAdopt() };
-  }
-
-  /** Handles a guest's request to join. Replies with the guest's record, or with an error. */
-  #admit(control: MessagePort, peers: readonly ActorId[], name?: string): void {
-    try {
-      if (name !== undefined) this.checkGuestName?.(name);
-      const actor = this.#allocate(this.#ids.router === supervisorId ? {} : unusedRings);
-      // Publish the incarnation before connecting, because the peers read it as soon as they
-      // connect.
-      this.space.setIncarnation(actor, this.#ids.incarnationsOf(actor) + 1);
-      for (const peer of this.peersOfGuests?.() ?? peers) {
-        if (this.#isAllocated(peer)) void this.connect(actor, peer);
-      }
-      const record = this.#recordOf(actor);
-      this.onGuest?.(actor, name);
-      const own = this.guestDataOf?.(actor);
-      control.postMessage({ ...record, data: own ?? this.guestData }, own ? [own.port] : []);
-      this.#guests.add(control, record);
-    } catch (error) {
-      control.postMessage(packError(error));
-      control.close();
-    }
-  }
-
-  /**
-   * Handles an actor's death, once none of its code is running: notifies its monitors and peers.
-   */
-  #handleDeath(notice: DownNotice, { announce } = { announce: true }): void {
-    const { actor } = notice;
-    // Routed frames from or to this actor no longer count as in flight.
-    for (const link of this.#links.of(actor)) link.resetRoute();
-    this.#self.peerDown(notice);
-    if (!announce) return;
-    for (const peer of this.#links.peersOf(actor)) void this.#call(peer, 'peerDown', notice);
-  }
-
-  /** Disconnects an actor, and frees its id once no peer can still hold one of its links. */
-  async #releaseActor(actor: ActorId): Promise<void> {
-    const peers = this.#links.peersOf(actor).filter((peer) => peer !== supervisorId);
-    await Promise.all(peers.map((peer) => this.disconnect(actor, peer)));
-    this.#links.disconnect(actor, supervisorId);
-    this.#self.detach(actor);
-    this.#ids.free(actor);
-  }
-
-  /** Sends an update to an actor's runtime. An actor that is dead or dies does not need it. */
-  async #call(actor: ActorId, method: string, update: unknown): Promise<void> {
-    const callee = this.#guests.find(actor) ?? this.#children.find(actor)?.thread;
-    try {
-      await callee?.call(method, [update], { isUpdate: true });
-    } catch (error) {
-      const isGone = isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_STOPPED');
-      if (!isGone) throw error;
-    }
   }
 
   #actorOf(name: ActorName): ActorId {
@@ -594,15 +487,11 @@ export class Supervisor implements AsyncDisposable {
    */
   #resolveEndpoint(name: ActorName): ActorId {
     const actor = this.#actorOf(name);
-    if (actor === supervisorId || this.#isAllocated(actor)) return actor;
+    if (actor === supervisorId || this.#topology.isAllocated(actor)) return actor;
     const message =
       `The supervisor has no actor with id ${actor}. Pass the name or id of one of its actors, ` +
       'or reserve an id with supervisor.allocateActor() first.';
     throw rejected('RAFT_UNKNOWN_NODE', message, { nodeId: `actor ${actor}` });
-  }
-
-  #isAllocated(actor: ActorId): boolean {
-    return this.#self.link(actor) !== undefined;
   }
 
   #assertOpen(): void {
