@@ -10,7 +10,8 @@ import type { BatchReader } from '../protocol/batch-reader.js';
 import { type ByteRange, copyBytes } from '../protocol/bytes.js';
 import { firstDeadlineId } from '../protocol/entry.js';
 import { commandRecordAllowanceOf, keyOverheadOf, noQuota, type Quota } from './capacity.js';
-import { type KeyLimits, Records } from './keys/records.js';
+import type { KeyLimits } from './keys/key-index.js';
+import { Records } from './keys/records.js';
 import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
 

@@ -2,7 +2,7 @@
  * Read-only access to the keys in a store's memory, by address. Each key points to a chain of
  * immutable versions, newest first, that hold its values (`version.ts`).
  *
- * `KeyView` is the base class of `Records`. Because it never writes, it also works on its own on
+ * `KeyView` is the base class of `KeyIndex`. Because it never writes, it also works on its own on
  * any store memory, such as one left behind by a node that has exited.
  */
 import type { Address, MemoryView } from '../memory/memory.js';

@@ -14,14 +14,10 @@
  * Keys and versions live in shared memory and are identified by their `Address`, where 0 means
  * none. `key-table.ts` and `version.ts` show their layouts. An address counts 8-byte units, so a
  * 32-bit field is at `words[2 * address + offset]`, and a 64-bit one at `floats[address + offset]`.
- * Other threads see a change only after `publish`.
+ * Other threads see a change only after `publish`. The base class, `KeyIndex`, finds the keys.
  */
 
-import type { BatchReader } from '../../protocol/batch-reader.js';
-import { copyBytes } from '../../protocol/bytes.js';
-import { commandFlag, op } from '../../protocol/command.js';
 import { type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
-import { onceEnd, onceStart } from '../../protocol/once-keys.js';
 import { LeasedKeys } from '../leases/leased-keys.js';
 import type { Address, Pages } from '../memory/memory.js';
 import {
@@ -31,13 +27,12 @@ import {
   publishVersion,
   publishVersions,
 } from '../memory/published.js';
-import { Slab } from '../memory/slab.js';
-import { allocateKey, copyValue, writeKey } from './copy-in.js';
+import { copyValue } from './copy-in.js';
 import { Defragmenter } from './defragmenter.js';
 import { type ChangeNumber, column, History, type RowVisitor, rowWords } from './history.js';
-import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
-import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
-import { KeyView, keyWord } from './key-view.js';
+import { KeyIndex, type KeyLimits } from './key-index.js';
+import type { ByteSource } from './key-table.js';
+import { keyWord } from './key-view.js';
 import { isCommandRecordKey, isRecordKey, OnceUsage } from './once-usage.js';
 import {
   createRevisionOf,
@@ -55,18 +50,8 @@ import {
 /** The revision of an empty store. The first write creates the next one. */
 export const firstRevision = 1;
 
-/**
- * The keys between two positions of the sorted index. The range shrinks as keys are taken from it.
- */
-export interface KeyCursor {
-  readonly start: KeyPosition;
-  readonly end: KeyPosition;
-}
-
-export type KeyLimits = { readonly blockKeysMax: number; readonly prefetchedMax: number };
-
-/** Stores the keys and their versions, and keeps the hash table, indexes and history consistent. */
-export class Records extends KeyView<Pages> {
+/** Stores the versions of the keys, and keeps the history, counters and leases in step with them. */
+export class Records extends KeyIndex {
   readonly history: History;
   readonly leased: LeasedKeys;
   readonly defragmenter: Defragmenter;
@@ -84,35 +69,17 @@ export class Records extends KeyView<Pages> {
    */
   byteLength = 0;
   readonly once: OnceUsage = new OnceUsage();
-  /**
-   * The probable key address for each command of the entry being applied. Removing a key
-   * invalidates all of them.
-   */
-  readonly #prefetched: Int32Array;
-  #prefetchedCount = 0;
   /** The first change that is not visible to other threads yet. */
   #published: ChangeNumber = 0;
-  readonly #slab: Slab;
-  readonly #table: KeyTable;
-  readonly #order: KeyOrder;
   /** Called with the lease id whenever a key is detached from a lease. */
   readonly #onLeaseDetached: (leaseId: number) => void;
 
   constructor(memory: Pages, bounds: KeyLimits, onLeaseDetached: (leaseId: number) => void) {
-    super(memory);
-    this.#prefetched = new Int32Array(bounds.prefetchedMax);
+    super(memory, bounds);
     this.history = new History(firstRevision);
-    this.#slab = new Slab(memory);
-    this.#table = new KeyTable(memory, this.#slab);
-    this.#order = new KeyOrder(new ByteOrdering(memory), bounds.blockKeysMax);
     this.leased = new LeasedKeys(memory, bounds.blockKeysMax);
-    this.defragmenter = new Defragmenter(this, this.#slab);
+    this.defragmenter = new Defragmenter(this, this.slab);
     this.#onLeaseDetached = onLeaseDetached;
-  }
-
-  /** The address of the hash table. */
-  get table(): Address {
-    return this.#table.root;
   }
 
   /** The number of changes that are not visible to other threads yet. */
@@ -137,9 +104,9 @@ export class Records extends KeyView<Pages> {
 
   /** Directs readers to these records, in place of any others that were in the same memory. */
   publishAll(): void {
-    this.#table.flush();
+    this.hashed.flush();
     this.prepublish(this.unpublished);
-    publishTable(this.memory, this.#table.root);
+    publishTable(this.memory, this.table);
     this.#publishOldest();
     publishRevision(this.memory, this.revision);
   }
@@ -163,24 +130,7 @@ export class Records extends KeyView<Pages> {
   /** Frees all memory. */
   clear(): void {
     this.isCleared = true;
-    for (const part of [this.#slab, this.#order, this.leased]) part.clear();
-  }
-
-  /** Returns the address of the key with these bytes, or 0. The key may be a deleted one. */
-  find(source: ByteSource, start: number, end: number): Address {
-    const hash = hashOf(source, start, end);
-    return findKey(this.memory, partOf(this.#table.root, hash), hash, source, start, end);
-  }
-
-  textOf(key: Address): Buffer {
-    const start = this.keyStart(key);
-    return Buffer.from(this.memory.bytes.subarray(start, start + this.keyBytes(key)));
-  }
-
-  /** Returns a key's current version, or 0 if the key is absent or deleted. */
-  newest(key: Address): Address {
-    const version = key === 0 ? 0 : (this.memory.words[2 * key + keyWord.newest] ?? 0);
-    return version === 0 || valueBytesOf(this.memory, version) === deleted ? 0 : version;
+    for (const part of [this.slab, this.sorted, this.leased]) part.clear();
   }
 
   leaseOf(version: Address): number {
@@ -202,8 +152,8 @@ export class Records extends KeyView<Pages> {
   ): void {
     if (key !== 0 && leaseId === 0 && this.#replace(key, source, valueStart, valueEnd)) return;
     const { memory, revision } = this;
-    const own = key || this.#addKey(source, keyStart, keyEnd);
-    const version = this.#slab.allocate(versionBytes(valueEnd - valueStart, leaseId));
+    const own = key || this.addKey(source, keyStart, keyEnd);
+    const version = this.slab.allocate(versionBytes(valueEnd - valueStart, leaseId));
     const { words, floats } = memory;
     const before = words[2 * own + keyWord.newest] ?? 0;
     const isNew = before === 0 || words[2 * before + versionWord.valueBytes] === deleted;
@@ -222,7 +172,7 @@ export class Records extends KeyView<Pages> {
    * value.
    */
   delete(key: Address): void {
-    const version = this.#slab.allocate(versionHeadBytes);
+    const version = this.slab.allocate(versionHeadBytes);
     this.memory.floats[version + versionFloat.createRevision] = 0;
     this.memory.words[2 * version + versionWord.setCount] = 0;
     this.#link(key, version, deleted, this.revision, 0);
@@ -233,9 +183,9 @@ export class Records extends KeyView<Pages> {
    */
   restore(entry: EntryReader): void {
     const { keyStart, keyEnd, valueStart, valueBytes, revision, leaseId } = entry;
-    const key = this.#restoreKey(entry, keyStart, keyEnd);
+    const key = this.restoreKey(entry, keyStart, keyEnd);
     if (revision > this.revision) this.revision = revision;
-    const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), leaseId));
+    const version = this.slab.allocate(versionBytes(Math.max(0, valueBytes), leaseId));
     const { words, floats } = this.memory;
     floats[version + versionFloat.createRevision] = entry.createRevision;
     words[2 * version + versionWord.setCount] = entry.version;
@@ -262,117 +212,6 @@ export class Records extends KeyView<Pages> {
   }
 
   /**
-   * Looks up the keys of a whole log entry and touches the newest version of each, before any
-   * command runs. Here the CPU can overlap many cache misses, whereas the commands would incur them
-   * one after another. Once the state outgrows the CPU caches, a replica spends most of its time
-   * waiting for memory.
-   */
-  prefetch(entry: BatchReader): void {
-    const { memory } = this;
-    const { words } = memory;
-    const keys = this.#prefetched;
-    let count = 0;
-    while (entry.nextBatch()) {
-      while (entry.nextCommand()) {
-        const { position } = entry;
-        // The key of a custom state machine's command is only the name of the state machine.
-        if (position >= keys.length || entry.op === op.command) continue;
-        while (count < position) keys[count++] = 0;
-        keys[count++] = hashOf(entry, entry.keyStart, entry.keyEnd);
-      }
-    }
-    this.#table.guessKeys(keys, count);
-    this.#prefetchedCount = count;
-    let sum = 0;
-    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0;
-    for (let at = 0; at < count; at += 1) {
-      const version = words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0;
-      sum ^= words[2 * version + versionWord.valueBytes] ?? 0;
-    }
-    memory.prefetched = sum;
-  }
-
-  /** Like `find`, for the key of a command. Usually `prefetch` has already found it. */
-  keyOf(command: BatchReader): Address {
-    const { keyStart, keyEnd, position } = command;
-    const key = position < this.#prefetchedCount ? (this.#prefetched[position] ?? 0) : 0;
-    const isFound = key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd);
-    return isFound ? key : this.find(command, keyStart, keyEnd);
-  }
-
-  /**
-   * Returns the keys in a command's range, which runs from the command's key up to its value, or to
-   * the last key if it is open-ended. Idempotency records are hidden unless the range starts among
-   * them, so a range that spans them is returned as two cursors. Data format 3 treated them as
-   * ordinary keys.
-   */
-  rangesOf({ bytes, flags, keyStart, keyEnd, valueEnd, format }: BatchReader): KeyCursor[] {
-    const isOpen = (flags & commandFlag.isOpen) !== 0;
-    const start = this.#seek(bytes, keyStart, keyEnd);
-    const end = isOpen ? this.#order.end : this.#seek(bytes, keyEnd, valueEnd);
-    if (format <= 3) return [{ start, end }];
-    const endsBefore = !isOpen && onceStart.compare(bytes, keyEnd, valueEnd) >= 0;
-    if (endsBefore || onceStart.compare(bytes, keyStart, keyEnd) <= 0) return [{ start, end }];
-    const before = { start, end: this.#seek(onceStart, 0, onceStart.length) };
-    return [before, { start: this.#seek(onceEnd, 0, onceEnd.length), end }];
-  }
-
-  /** Returns a cursor over the keys that are greater than or equal to `text`. */
-  from(text: Buffer): KeyCursor {
-    return { start: this.#seek(text, 0, text.length), end: this.#order.end };
-  }
-
-  /** A new cursor over all keys, including deleted ones that are still in the index. */
-  get all(): KeyCursor {
-    return { start: this.#order.start, end: this.#order.end };
-  }
-
-  get order(): Pick<KeyOrder, 'numbered'> {
-    return this.#order;
-  }
-
-  /** Takes the first key from a cursor. Returns 0 if it is empty. */
-  next({ start, end }: KeyCursor): Address {
-    return isBefore(start, end) ? this.#order.next(start) : 0;
-  }
-
-  /**
-   * Skips deleted keys at the start of a cursor. Returns false if there may be more. See
-   * `KeyOrder.skipDeleted`.
-   */
-  skipDeleted({ start, end }: KeyCursor): boolean {
-    return this.#order.skipDeleted(start, end, this.#isDeleted);
-  }
-
-  readonly #isDeleted = (key: Address): boolean => this.newest(key) === 0;
-
-  /**
-   * Fills `keys` from the start of a cursor, and prefetches their newest versions. Returns the
-   * count.
-   */
-  take(range: KeyCursor, keys: Uint32Array): number {
-    const { words } = this.memory;
-    let count = 0;
-    for (; count < keys.length && isBefore(range.start, range.end); count += 1) {
-      keys[count] = this.#order.next(range.start);
-    }
-    let sum = 0;
-    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0;
-    for (let at = 0; at < count; at += 1) {
-      const word = 2 * (words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0);
-      // A cache line holds 16 words, so this touches three consecutive lines.
-      sum ^= (words[word] ?? 0) ^ (words[word + 16] ?? 0) ^ (words[word + 32] ?? 0);
-    }
-    this.memory.prefetched = sum;
-    return count;
-  }
-
-  /** Takes the last key from a cursor. Returns 0 if it is empty. */
-  previous({ start, end }: KeyCursor): Address {
-    return isBefore(start, end) ? this.#order.previous(end) : 0;
-  }
-
-  /**
    * Discards up to `changesMax` changes that nobody needs or that are not after the revision
    * `compacted`, and frees their memory.
    */
@@ -392,11 +231,13 @@ export class Records extends KeyView<Pages> {
   readonly #free: RowVisitor = (rows, start, end) => {
     for (let row = start; row < end; row += rowWords) {
       const before = rows[row + column.before] ?? 0;
-      if (before !== 0) this.#slab.free(before);
+      if (before !== 0) this.slab.free(before);
       if (rows[row + column.valueBytes] !== deleted) continue;
       const key = rows[row + column.key] ?? 0;
       const version = rows[row + column.version] ?? 0;
-      if (this.memory.words[2 * key + keyWord.newest] === version) this.#removeKey(key, version);
+      if (this.memory.words[2 * key + keyWord.newest] === version) {
+        this.removeKey(key, version);
+      }
     }
   };
 
@@ -411,7 +252,7 @@ export class Records extends KeyView<Pages> {
     const createRevision = memory.floats[before + versionFloat.createRevision] as number;
     if (createRevision <= 0 || memory.words[2 * before + versionWord.lease] !== 0) return false;
     const valueBytes = end - start;
-    const version = this.#slab.allocate(versionHeadBytes + valueBytes);
+    const version = this.slab.allocate(versionHeadBytes + valueBytes);
     const { words, floats } = memory;
     const bytesBefore = words[2 * before + versionWord.valueBytes] as number;
     words[2 * version + versionWord.previous] = before;
@@ -454,7 +295,7 @@ export class Records extends KeyView<Pages> {
         (floats[before + versionFloat.createRevision] ?? 0) < 0);
     if (bytesBefore === deleted || valueBytes === deleted) {
       const change = Number(valueBytes !== deleted) - Number(bytesBefore !== deleted);
-      if (change > 0 && before !== 0) this.#order.revive(key);
+      if (change > 0 && before !== 0) this.sorted.revive(key);
       this.size += change;
       this.byteLength += change * (versionHeadBytes + (words[2 * key + keyWord.length] ?? 0));
     }
@@ -502,45 +343,5 @@ export class Records extends KeyView<Pages> {
   #leasedBytes(key: Address, version: Address, leaseId: number): number {
     if (leaseId === 0) return 0;
     return this.keyBytes(key) + versionBytes(valueBytesOf(this.memory, version), leaseId);
-  }
-
-  #seek(bytes: Buffer, start: number, end: number): KeyPosition {
-    const probe = allocateKey(this.memory, this.#slab, end - start);
-    copyBytes({ bytes, start, end }, this.memory.bytes, this.keyStart(probe));
-    const position = this.#order.seek(probe);
-    this.#slab.free(probe);
-    return position;
-  }
-
-  #addKey(source: ByteSource, start: number, end: number): Address {
-    const key = writeKey(this.memory, this.#slab, source, start, end);
-    this.#table.add(hashOf(source, start, end), key);
-    this.#order.add(key);
-    return key;
-  }
-
-  /**
-   * Finds or adds a key during a restore. A snapshot begins with its keys in sorted order, and a
-   * key that sorts after all others needs no search.
-   */
-  #restoreKey(source: ByteSource, start: number, end: number): Address {
-    const key = writeKey(this.memory, this.#slab, source, start, end);
-    if (this.#order.append(key)) {
-      this.#table.addBuffered(hashOf(source, start, end), key);
-      return key;
-    }
-    this.#slab.free(key);
-    this.#table.flush();
-    return this.find(source, start, end) || this.#addKey(source, start, end);
-  }
-
-  #removeKey(key: Address, version: Address): void {
-    this.#prefetchedCount = 0;
-    const start = this.keyStart(key);
-    const hash = hashOf(this.memory, start, start + this.keyBytes(key));
-    this.#table.remove(hash, key);
-    this.#order.remove(key);
-    this.#slab.free(version);
-    this.#slab.free(key);
   }
 }

@@ -51,7 +51,7 @@ export function touchesExpiredKey(
   return false;
 }
 
-/** Returns whether a key is in a read's range. Must agree with `Records.rangesOf`. */
+/** Returns whether a key is in a read's range. Must agree with `KeyIndex.rangesOf`. */
 function isInSpan(records: Records, key: Address, span: BatchReader): boolean {
   const { bytes } = records.memory;
   const { keyStart, keyEnd, valueEnd } = span;

@@ -15,8 +15,9 @@ import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js'
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
 import type { StoreBounds } from '../bounds.js';
 import { copyEntry } from '../keys/entry-copy.js';
+import type { KeyCursor } from '../keys/key-index.js';
 import type { KeyView } from '../keys/key-view.js';
-import type { KeyCursor, Records } from '../keys/records.js';
+import type { Records } from '../keys/records.js';
 import {
   createRevisionOf,
   leaseOf,

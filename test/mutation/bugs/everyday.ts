@@ -289,7 +289,7 @@ export const everyday: readonly Mutant[] = [
     seen: 'any cache whose hits are not validated',
     edits: [
       {
-        file: 'state-machine/keys/records.js',
+        file: 'state-machine/keys/key-index.js',
         find: 'key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd)',
         replace: 'key !== 0',
       },
