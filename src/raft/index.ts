@@ -141,6 +141,7 @@
 //     roles/, election.ts       follower, candidate and leader, and the rules for voting
 //     replication.ts            AppendEntries and commits, with progress.ts (flow control),
 //                               retransmission.ts (lost messages) and snapshot.ts
+//     compaction.ts             discarding entries that a snapshot covers
 //     membership/, quorum.ts    joint consensus, and counting majorities
 //     reads/                    ReadIndex and lease reads
 //     quiescence.ts             the clocks, and idling without heartbeats

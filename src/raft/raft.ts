@@ -10,9 +10,9 @@
  * functions in the neighboring files.
  */
 
-import { assert } from './assert.js';
+import { compact, recordApplied, recordSnapshot } from './compaction.js';
 import type { Configuration, RaftMembership } from './configuration.js';
-import { compactThrough, indexLeaving, lastIndex, lastTerm, membershipAt, termAt } from './log.js';
+import { indexLeaving, lastIndex, lastTerm, membershipAt, termAt } from './log.js';
 import type { MemberChange } from './membership/change.js';
 import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.js';
 import type { Message, NodeId } from './message.js';
@@ -32,17 +32,16 @@ import type {
 } from './ready.js';
 import { confirmDurable, isReadyDue, takeReady } from './ready-builder.js';
 import { handleUnreachable } from './replication.js';
-import { campaign, campaignAsSuccessor } from './roles/candidate.js';
+import { campaign } from './roles/candidate.js';
 import { tickElection } from './roles/follower.js';
 import { hasRecentQuorumContact, propose, tickLeader, transferLeadership } from './roles/leader.js';
-import { becomeFollower } from './roles/transition.js';
+import { handleLeaderEnded } from './roles/succession.js';
 import { completeInstall, oldestTransfer, rejectInstall, restartTransfer } from './snapshot.js';
 import {
   createState,
   hasRecentLeaderContact,
   type RaftState,
   type SnapshotPosition,
-  savedSnapshot,
 } from './state.js';
 import { electionOf, recentlyActivePeers, statusOf } from './status.js';
 import { step } from './step.js';
@@ -198,16 +197,7 @@ export class Raft {
     term: number,
     options: { readonly campaigns?: boolean; readonly committed?: number } = {},
   ): void {
-    const state = this.#state;
-    const { campaigns = false, committed = 0 } = options;
-    state.committedElsewhere = Math.max(state.committedElsewhere, committed);
-    const { timers } = state;
-    const latest = timers.now + 3 * state.options.electionTicksMax;
-    timers.electionNotBefore = Math.min(timers.electionNotBefore, latest);
-    if (state.currentTerm > term) return;
-    becomeFollower(state, term);
-    state.timers.leaderContactAt = undefined;
-    if (campaigns) campaignAsSuccessor(state);
+    handleLeaderEnded(this.#state, term, options);
   }
 
   /**
@@ -281,18 +271,7 @@ export class Raft {
 
   /** Reports that the state machine has applied all entries up to and including `index`. */
   applied(index: number): void {
-    const state = this.#state;
-    assert(
-      index <= state.commitIndex,
-      'The index passed to applied() must not exceed the commit index.',
-      'caller',
-    );
-    assert(
-      index >= state.lastApplied,
-      'The index passed to applied() must not decrease.',
-      'caller',
-    );
-    state.lastApplied = index;
+    recordApplied(this.#state, index);
   }
 
   /**
@@ -304,17 +283,7 @@ export class Raft {
    * your storage, and this call does not delete them.
    */
   compact(index: number): void {
-    assert(
-      index <= this.#state.lastApplied,
-      'Log entries must be applied before compact() discards them.',
-      'caller',
-    );
-    assert(
-      index <= this.#state.snapshot.index,
-      'Log entries must be covered by a snapshot before compact() discards them.',
-      'caller',
-    );
-    compactThrough(this.#state.log, index);
+    compact(this.#state, index);
   }
 
   /**
@@ -322,13 +291,7 @@ export class Raft {
    * the last log entry that the snapshot covers.
    */
   snapshotTaken(index: number, term: number): void {
-    const state = this.#state;
-    assert(
-      index <= state.lastApplied,
-      'The snapshot passed to snapshotTaken() must cover only entries that have been applied.',
-      'caller',
-    );
-    if (index > state.snapshot.index) state.snapshot = savedSnapshot(state.log, { index, term });
+    recordSnapshot(this.#state, { index, term });
   }
 
   /**

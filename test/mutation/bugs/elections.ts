@@ -249,10 +249,8 @@ export const elections: readonly Mutant[] = [
     scenario: toldLate,
     edits: [
       {
-        file: 'raft/raft.js',
-        find:
-          'if (state.currentTerm > term)\n            return;\n' +
-          '        becomeFollower(state, term);',
+        file: 'raft/roles/succession.js',
+        find: 'if (state.currentTerm > term)\n        return;\n    becomeFollower(state, term);',
         replace: 'becomeFollower(state, Math.max(term, state.currentTerm));',
       },
     ],

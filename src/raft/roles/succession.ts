@@ -1,0 +1,23 @@
+/**
+ * Shortens the election after a leader is known to have stopped, so that the nodes need not wait
+ * for its lease or for an election timeout. `Raft.leaderEnded` documents the options.
+ */
+import type { RaftState } from '../state.js';
+import { campaignAsSuccessor } from './candidate.js';
+import { becomeFollower } from './transition.js';
+
+export function handleLeaderEnded(
+  state: RaftState,
+  term: number,
+  options: { readonly campaigns?: boolean; readonly committed?: number },
+): void {
+  const { campaigns = false, committed = 0 } = options;
+  state.committedElsewhere = Math.max(state.committedElsewhere, committed);
+  const { timers } = state;
+  const latest = timers.now + 3 * state.options.electionTicksMax;
+  timers.electionNotBefore = Math.min(timers.electionNotBefore, latest);
+  if (state.currentTerm > term) return;
+  becomeFollower(state, term);
+  state.timers.leaderContactAt = undefined;
+  if (campaigns) campaignAsSuccessor(state);
+}
