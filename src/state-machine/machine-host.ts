@@ -2,23 +2,21 @@
  * Runs a custom (user-supplied) state machine inside the store's state machine.
  *
  * `MachineHost` is the boundary to the user's code. It decodes commands and queries, calls the
- * state machine, encodes the results, and saves and restores its state for snapshots. An error
- * thrown by `apply` or `query` becomes an outcome for the client, and a failure of `snapshot` or
+ * state machine, and saves and restores its state for snapshots. An error thrown by `apply` or
+ * `query` becomes an outcome for the client (`machine-results.ts`), and a failure of `snapshot` or
  * `restore` throws `RAFT_MACHINE_FAILED`.
  *
  * Retries need no handling here, because client sessions ensure that every command is applied
  * exactly once (`state-machine.ts`).
  */
 
-import { isRaftError, RaftError, tryOrUndefined } from '../base/errors.js';
-import { stringText } from '../base/print/string-text.js';
-import { Prng } from '../base/prng.js';
+import { RaftError } from '../base/errors.js';
 import { crc32 } from '../base/runtime/builtins.js';
 import type { BatchReader } from '../protocol/batch-reader.js';
 import { bufferOf, unpooled } from '../protocol/bytes.js';
-import { type Machine, type MachineContext, resultBytesMax } from '../protocol/custom-machine.js';
-import { type EncodingRules, rulesOfFormat } from '../protocol/encoding/rules.js';
-import { type Outcome, outcome } from '../protocol/outcome.js';
+import { type Machine, resultBytesMax } from '../protocol/custom-machine.js';
+import { rulesOfFormat } from '../protocol/encoding/rules.js';
+import { outcome } from '../protocol/outcome.js';
 import type { ResponseWriter } from '../protocol/response.js';
 import {
   bytesOf,
@@ -32,20 +30,22 @@ import {
   storedPromiseResult,
 } from '../protocol/synchronous.js';
 import { decodeValue, encodeValue, type Value, valueToBytes } from '../protocol/value.js';
+import { contextOf, type LoggedCommand } from './apply-context.js';
 import { type Digest, digestBytes } from './digest/digest.js';
+import {
+  type CommandResult,
+  commandResult,
+  longResult,
+  messageOf,
+  messageToBytes,
+  queryResultToBytes,
+} from './machine-results.js';
 import { piecesOf } from './machine-snapshot.js';
 import type { Work } from './work.js';
 
 /** The custom state machines of a store, by name. */
 export type Machines = ReadonlyMap<string, MachineHost>;
 
-/** The maximum encoded size of a query result, in bytes. */
-const queryResultBytesMax = 2 ** 24;
-/**
- * The maximum length of an error message sent to the caller, in characters. A message of this
- * length fits into a result.
- */
-const messageMax = 1000;
 const fnv = { basis: 0x811c9dc5 | 0, prime: 0x01000193 } as const;
 const shortResult = Buffer.allocUnsafeSlow(resultBytesMax);
 
@@ -57,33 +57,6 @@ export interface MachineReader {
   /** Reads the bytes that have arrived so far. Returns true when the state is complete. */
   read(cursor: PieceCursor): boolean;
   finish(): void;
-}
-
-/** The context that the log provides for a command. `nowMs` is the leader's wall-clock time. */
-interface LoggedCommand {
-  readonly index: number;
-  readonly nowMs: number;
-  readonly version: string;
-  /** The command's position in its batch. */
-  readonly position: number;
-  /** The client's limit on the size of a value, which applies to the result, or 0. */
-  readonly valueBytesMax: number;
-}
-
-/** The outcome and result of a custom state machine's command. */
-export interface CommandResult {
-  readonly code: Outcome;
-  /** Begins with the encoded result or error message. Valid until the next command. */
-  readonly bytes: Buffer | undefined;
-  /** The length of the result or message in `bytes`. */
-  readonly byteLength: number;
-  /** The value that `apply` threw, if any. */
-  readonly thrown: unknown;
-}
-
-/** Creates a `CommandResult` whose result or message is all of `bytes`. */
-export function commandResult(code: Outcome, bytes?: Buffer, thrown?: unknown): CommandResult {
-  return { code, bytes, byteLength: bytes?.length ?? 0, thrown };
 }
 
 export class MachineHost {
@@ -184,7 +157,7 @@ export class MachineHost {
   read(query: BatchReader, response: ResponseWriter): void {
     try {
       const result = this.#machine.query(valueAt(query));
-      const bytes = resultToBytes(requireSynchronous('query', result), queryTooLargeText);
+      const bytes = queryResultToBytes(requireSynchronous('query', result));
       response.push(outcome.done, bytes, 0, bytes.length);
     } catch (error) {
       response.addCause(error);
@@ -344,42 +317,6 @@ export class MachineHost {
   }
 }
 
-/**
- * The third argument of `apply`. `random` is an accessor, so that it can be destructured but is not
- * part of `{ ...context }`. A state machine may store that copy, and a function cannot be encoded.
- */
-export class ApplyContext implements MachineContext {
-  readonly nowMs: number;
-  readonly version: string | undefined;
-  #random: () => number;
-
-  constructor(nowMs: number, version: string | undefined, random: () => number) {
-    this.nowMs = nowMs;
-    this.version = version;
-    this.#random = random;
-  }
-
-  get random(): () => number {
-    return this.#random;
-  }
-
-  set random(random: () => number) {
-    this.#random = random;
-  }
-}
-
-/** Creates the context of a command. The seed is the command's position in the log. */
-function contextOf(
-  { clientId, firstSerial }: BatchReader,
-  { index, position, nowMs, version }: LoggedCommand,
-): MachineContext {
-  let prng: Prng | undefined;
-  return new ApplyContext(nowMs, version || undefined, () => {
-    prng ??= new Prng(`${index} ${clientId} ${firstSerial} ${position}`);
-    return prng.next();
-  });
-}
-
 function valueAt(reader: BatchReader): Value {
   return decodeValue(reader.bytes, reader.keyEnd, reader.valueEnd);
 }
@@ -397,60 +334,6 @@ function commandAt(reader: BatchReader, index: number): Value {
   }
 }
 
-/**
- * Returns the message of any thrown value. This must never throw, because that would stop every
- * node at the same log entry, on every restart.
- */
-export function messageOf(error: unknown): string {
-  const text = tryOrUndefined(() => {
-    if (!(error instanceof Error)) return stringText(error, 10_000);
-    return typeof error.message === 'string' ? error.message : stringText(error.message, 10_000);
-  });
-  return text ?? 'a value that has no text';
-}
-
-/** Encodes an error's message as the value that accompanies an outcome. */
-export function messageToBytes(error: unknown): Buffer {
-  return valueToBytes(messageOf(error).slice(0, messageMax));
-}
-
-/**
- * Encodes a result that does not fit into `shortResult`, and throws if it exceeds the limit.
- * Sessions store the error message, so every release must use the same words.
- */
-function longResult(value: Value, valueBytesMax: number, rules: EncodingRules): Buffer {
-  const bytesMax = Math.max(valueBytesMax, resultBytesMax);
-  const limit = `at most ${bytesMax} are sent; ask for more by a query`;
-  const bytes = resultToBytes(
-    value,
-    (size) => `it has at least ${size} encoded bytes; ${limit}`,
-    rules,
-  );
-  if (bytes.length <= bytesMax) return bytes;
-  throw new Error(`it has ${bytes.length} encoded bytes; ${limit}`);
-}
-
 function machineFailed(problem: string, cause: unknown): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', `${problem}: ${messageOf(cause)}`, { cause });
-}
-
-function queryTooLargeText(size: unknown): string {
-  return (
-    `The result of query() is at least ${size} bytes when encoded, but the limit is ` +
-    `${queryResultBytesMax}. Return less data per query.`
-  );
-}
-
-/** Encodes a result. `tooLargeText` builds the error message for one that exceeds the limit. */
-function resultToBytes(
-  value: Value,
-  tooLargeText: (size: unknown) => string,
-  rules?: EncodingRules,
-): Buffer {
-  try {
-    return valueToBytes(value, queryResultBytesMax, rules);
-  } catch (error) {
-    if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
-    throw new Error(tooLargeText(error.details['byteLength']));
-  }
 }

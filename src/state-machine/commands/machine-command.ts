@@ -23,7 +23,7 @@ import { submitRules } from '../../protocol/custom-machine.js';
 import { outcome } from '../../protocol/outcome.js';
 import { numbersAsBytes, type ResponseWriter } from '../../protocol/response.js';
 import { revisionOf } from '../keys/version.js';
-import { type CommandResult, commandResult } from '../machine-host.js';
+import { type CommandResult, commandResult } from '../machine-results.js';
 import { firstUseInRecord, firstUseInSession } from '../replay/once-sessions.js';
 import type { State } from '../state.js';
 import { loggedMachine } from './logged-machine.js';

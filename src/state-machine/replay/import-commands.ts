@@ -27,7 +27,8 @@ import { changeKey } from '../commands/key-commands.js';
 import { loggedMachine } from '../commands/logged-machine.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf } from '../keys/version.js';
-import { type MachineHost, messageOf, messageToBytes } from '../machine-host.js';
+import type { MachineHost } from '../machine-host.js';
+import { messageOf, messageToBytes } from '../machine-results.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 

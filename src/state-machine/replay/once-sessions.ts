@@ -24,7 +24,7 @@ import { type RecordedCommand, recordIn } from '../../protocol/once-record.js';
 import { outcome } from '../../protocol/outcome.js';
 import { ResponseReader } from '../../protocol/response.js';
 import { recordOfSuccess, storedIn } from '../commands/once-command.js';
-import { type CommandResult, commandResult } from '../machine-host.js';
+import { type CommandResult, commandResult } from '../machine-results.js';
 import type { State } from '../state.js';
 
 interface FirstUse {

@@ -9,7 +9,7 @@ import { crc32 } from 'node:zlib';
 import { tryOrUndefined } from '../../../base/errors.js';
 import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
-import { ApplyContext } from '../../../state-machine/machine-host.js';
+import { ApplyContext } from '../../../state-machine/apply-context.js';
 import { piecesOf } from '../../../state-machine/machine-snapshot.js';
 import {
   areEquivalentEncodings,
