@@ -9,7 +9,7 @@ import type { Clock } from '../../src/base/time/clock.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import type { ClusterMethods, NodeReport } from '../../src/lab/faults/nemesis.js';
 import type { Clients } from '../../src/lab/load/clients.js';
-import type { LoadSize, LoadTarget } from '../../src/lab/load/load.js';
+import type { LoadSize, LoadTarget } from '../../src/lab/load/load-options.js';
 import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
 import type { VerifiedCluster } from '../../src/lab/load/verdict.js';
 import type { Subject } from '../harness/subject.js';

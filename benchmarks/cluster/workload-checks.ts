@@ -9,7 +9,7 @@ import { Prng } from '../../src/base/prng.js';
 import { type Clock, systemClock } from '../../src/base/time/clock.js';
 import type { Clients } from '../../src/lab/load/clients.js';
 import { customCallOf, importWorkload } from '../../src/lab/load/custom-workload.js';
-import type { LoadTarget } from '../../src/lab/load/load.js';
+import type { LoadTarget } from '../../src/lab/load/load-options.js';
 import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
 import { thrownText } from '../../src/lab/load/thrown-text.js';
 

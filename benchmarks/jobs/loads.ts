@@ -11,12 +11,8 @@ import {
   type LatencyMicros,
   summarizeLatencies,
 } from '../../src/lab/load/latency.js';
-import {
-  type LoadOptions,
-  type LoadReport,
-  type LoadTarget,
-  runLoad,
-} from '../../src/lab/load/load.js';
+import { type LoadReport, runLoad } from '../../src/lab/load/load.js';
+import type { LoadOptions, LoadTarget } from '../../src/lab/load/load-options.js';
 import type { KeysInput } from './keys.js';
 
 export interface LoadInput extends KeysInput {

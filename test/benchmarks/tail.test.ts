@@ -1,6 +1,6 @@
 import test from 'ava';
 import { latenciesAtRate, noStore } from '../../benchmarks/jobs/loads.js';
-import type { LoadTarget } from '../../src/lab/load/load.js';
+import type { LoadTarget } from '../../src/lab/load/load-options.js';
 
 const input = { keys: 10, rate: 1_000, seconds: 0.2, seed: 1 };
 

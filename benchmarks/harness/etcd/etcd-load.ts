@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { openEtcdStore } from '../../../src/etcd/store.js';
 import { type Clients, clientOnThisThread } from '../../../src/lab/load/clients.js';
-import type { LoadSize } from '../../../src/lab/load/load.js';
+import type { LoadSize } from '../../../src/lab/load/load-options.js';
 import {
   type Verification,
   verifyLoad,

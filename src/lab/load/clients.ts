@@ -12,7 +12,8 @@ import { Piscina } from 'piscina';
 import { Prng } from '../../base/prng.js';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import type { LoadReport, LoadSize, LoadTarget } from './load.js';
+import type { LoadReport } from './load.js';
+import type { LoadSize, LoadTarget } from './load-options.js';
 import { type LoadSpec, type LoadTask, runLoadSpec, type VirtualLoad } from './load-task.js';
 
 interface LoadContext {

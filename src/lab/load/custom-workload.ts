@@ -8,7 +8,7 @@ import type { Prng } from '../../base/prng.js';
 import { isThenable } from '../../base/runtime/promises.js';
 import { nextTurn } from '../../base/time/clock.js';
 import { bindMethods } from '../../client/bound-methods.js';
-import type { CustomCall, LoadTarget } from './load.js';
+import type { CustomCall, LoadTarget } from './load-options.js';
 import { aliasMachine } from './machine-alias.js';
 
 /** The inputs that the load generator chose for one call. */

@@ -10,13 +10,8 @@
 import { Prng } from '../../base/prng.js';
 import { type ClientPort, openClient } from '../../client/port.js';
 import { type CustomWorkload, customCallOf, importWorkload } from './custom-workload.js';
-import {
-  type LoadOptions,
-  type LoadReport,
-  type LoadSize,
-  type LoadTarget,
-  runLoad,
-} from './load.js';
+import { type LoadReport, runLoad } from './load.js';
+import type { LoadOptions, LoadSize, LoadTarget } from './load-options.js';
 
 export interface LoadSpec
   extends Partial<LoadSize>,

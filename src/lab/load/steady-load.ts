@@ -8,7 +8,8 @@
  */
 import { systemClock } from '../../base/time/clock.js';
 import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
-import { type LoadOptions, type LoadReport, runLoad } from './load.js';
+import { type LoadReport, runLoad } from './load.js';
+import type { LoadOptions } from './load-options.js';
 
 export interface StageFigures {
   /** How long the stage lasted. */

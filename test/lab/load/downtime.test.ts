@@ -4,7 +4,8 @@ import { Prng } from '../../../src/base/prng.js';
 import { nextTurn } from '../../../src/base/time/clock.js';
 import { type Downtime, downtimeOf, WriteGaps } from '../../../src/lab/load/downtime.js';
 import { summarizeLatencies } from '../../../src/lab/load/latency.js';
-import { type CustomCall, runLoad } from '../../../src/lab/load/load.js';
+import { runLoad } from '../../../src/lab/load/load.js';
+import type { CustomCall } from '../../../src/lab/load/load-options.js';
 import { ManualClock } from '../../client/manual-clock.js';
 import { propertySeed } from '../../support/seeds.js';
 

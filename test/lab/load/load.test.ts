@@ -8,7 +8,8 @@ import {
   type LatencyCounts,
   summarizeLatencies,
 } from '../../../src/lab/load/latency.js';
-import { type LoadOptions, type LoadReport, runLoad } from '../../../src/lab/load/load.js';
+import { type LoadReport, runLoad } from '../../../src/lab/load/load.js';
+import type { LoadOptions } from '../../../src/lab/load/load-options.js';
 import {
   countDone,
   countWait,
