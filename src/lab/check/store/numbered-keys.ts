@@ -4,7 +4,7 @@
  * interval of integers.
  */
 import type { SeenRange } from '../fields.js';
-import type { KeyNumbers } from './store-model.js';
+import type { KeyNumbers } from './steps.js';
 
 export class NumberedKeys {
   readonly keys: readonly string[];

@@ -23,8 +23,8 @@ import {
   type KeyNumbers,
   type KnownEntry,
   type Step,
-  ttlLease,
-} from './store-model.js';
+} from './steps.js';
+import { ttlLease } from './store-model.js';
 
 /** An atomic action that revealed something about the store, or that may have changed it. */
 export interface Act {

@@ -17,8 +17,8 @@ import { type Positions, positionsOf } from '../entry-list.js';
 import type { Nanoseconds } from '../event.js';
 import { compareTimes, type Operation } from '../operation.js';
 import type { ValueTable } from '../values.js';
+import { certainlyWrites, type KeyNumbers, type KnownEntry, type Step } from './steps.js';
 import { type Act, Translation } from './store-acts.js';
-import { certainlyWrites, type KeyNumbers, type KnownEntry, type Step } from './store-model.js';
 
 /** One position in the revision order. */
 export interface Mark {

@@ -20,16 +20,9 @@ import { EntryList, never } from '../entry-list.js';
 import { groupBy } from '../groups.js';
 import { fullLabelOf, locationOf } from '../label.js';
 import type { SearchSpace } from '../search.js';
+import { certainlyWrites, dependsOnTtl, type KeyNumbers, writtenKeys } from './steps.js';
 import type { Act } from './store-acts.js';
-import {
-  certainlyWrites,
-  dependsOnTtl,
-  type KeyNumbers,
-  type Performed,
-  type RevisionRange,
-  StoreModel,
-  writtenKeys,
-} from './store-model.js';
+import { type Performed, type RevisionRange, StoreModel } from './store-model.js';
 import { type Mark, mayWrite, type StoreProblem } from './store-problem.js';
 
 /** A search state. The search itself sees only its number (see `#numberOf`). */
