@@ -1,7 +1,7 @@
 /**
  * Copies keys and values from a caller's buffer, such as a log entry, into the store's shared
  * memory. `key-table.ts` shows the layout of a key, and `version.ts` that of a version, which holds
- * a value. These functions only write bytes: `Records` adds the result to its indexes.
+ * a value. These functions only write bytes: `Records` links the result into the store.
  */
 import type { Address, MemoryView } from '../memory/memory.js';
 import type { Slab } from '../memory/slab.js';
