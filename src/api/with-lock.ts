@@ -44,18 +44,26 @@ export async function withLock<T>(
   const lock = await locking;
   let endMs = beganMs + (limits?.timeoutMs ?? Infinity);
   const pendingWrites = new Set<Promise<unknown>>();
-  const signals = [lock, ...outer, limits].map((one) => one?.signal);
-  const end = new CallDeadline({ clock, signals, timeoutMs: undefined, late: () => {} });
+  const others = [...outer, limits].map((one) => one?.signal);
+  // Creating a signal costs more than acquiring the lock, so combine signals only if necessary.
+  const end = others.some((signal) => signal !== undefined)
+    ? new CallDeadline({
+        clock,
+        signals: [lock.signal, ...others],
+        timeoutMs: undefined,
+        late: () => {},
+      })
+    : undefined;
   const release = async (): Promise<void> => {
     if (pendingWrites.size > 0) await Promise.allSettled(pendingWrites);
     // Ignore a failure: the work is done, and the lock is released as soon as the store is
     // reachable.
     await lock.release().catch(() => undefined);
-    end[Symbol.dispose]();
+    end?.[Symbol.dispose]();
   };
   try {
     const locked = lockedStoreOf({ store, clock, nested, locks: [...outer, lock] }, pendingWrites);
-    return await nested.hold(lock, () => code(locked, end.signal));
+    return await nested.hold(lock, () => code(locked, (end ?? lock).signal));
   } catch (error) {
     // Leave no time for the release beyond the grace period of `cleanUp`, so that the error is
     // reported promptly.
