@@ -159,6 +159,11 @@ export class Cluster
   /** Queries the state machine set by the `stateMachine` option. */
   readonly query: Client['query'] = this.#method('query');
 
+  /** @internal Returns how full the store is. This costs much less than `status`. */
+  storeSize(): ReturnType<EmbeddedClient['storeSize']> {
+    return this.#client.storeSize();
+  }
+
   /** The cluster's built-in client, for use on the thread that created the cluster. */
   get client(): Client {
     return this.#client;

@@ -10,8 +10,8 @@ export interface Usage {
 }
 
 /**
- * The optional methods that report usage. A cluster and a shared store have `status`, and a client
- * from `connect` has only `storeSize`.
+ * The optional methods that report usage. A cluster and a client from `connect` have `storeSize`,
+ * which reads shared memory. A shared store, or a wrapper, may have only `status`.
  */
 interface Source {
   status?(
@@ -30,10 +30,11 @@ export async function usageOf(
 ): Promise<Usage | undefined> {
   try {
     const source = store as Source;
-    const status = await source.status?.(options);
-    const usage = status
-      ? status.nodes?.find(({ id }) => id === status.leaderId)
-      : await source.storeSize?.();
+    let usage = await source.storeSize?.();
+    if (usage === undefined) {
+      const status = await source.status?.(options);
+      usage = status?.nodes?.find(({ id }) => id === status.leaderId);
+    }
     return usage?.storeFreeBytes === undefined ? undefined : usage;
   } catch {
     // If the store is unavailable, the feature's other calls report it.
