@@ -43,6 +43,10 @@ interface ThreadState {
   names: number;
   /** The number of loads that have begun. */
   loads: number;
+  /** For each client, the number of running loads by cache key. */
+  readonly loadKeys: WeakMap<object, Map<string, number>>;
+  /** The number of transaction callbacks that are running. */
+  transactions: number;
 }
 
 /** The store, the queue and the cache are bundled separately, so each has a copy of this module. */
@@ -53,7 +57,16 @@ export const thread: ThreadState = Reflect.get(globalThis, stateKey) ?? newThrea
 function newThreadState(): ThreadState {
   const runners = new Map<string, WeakRef<Runner>>();
   const collected = new FinalizationRegistry<string>((name) => runners.delete(name));
-  const value = { runners, collected, spare: [], clients: new WeakMap(), names: 0, loads: 0 };
+  const value: ThreadState = {
+    runners,
+    collected,
+    spare: [],
+    clients: new WeakMap(),
+    names: 0,
+    loads: 0,
+    loadKeys: new WeakMap(),
+    transactions: 0,
+  };
   Reflect.defineProperty(globalThis, stateKey, { value });
   return value;
 }
@@ -66,6 +79,11 @@ export function enclosing(): Activity[] {
     if (activity) found.push(activity);
   }
   return found;
+}
+
+/** Returns all callbacks that are running in the thread. */
+export function running(): Activity[] {
+  return [...thread.runners.values()].flatMap((runner) => runner.deref()?.activity ?? []);
 }
 
 /**
@@ -115,6 +133,7 @@ export class Nesting {
     if (!this.#isMarkQueued) void inMicrotask(this.#runMark);
     this.#isMarkQueued = true;
     runner.mark = this.#mark;
+    thread.transactions += 1;
     this.#running += 1;
     this.#fresh += 1;
     return runner;
@@ -143,6 +162,7 @@ export class Nesting {
   abandon(runner: Runner): void {
     if (runner.activity === undefined) return;
     if (runner.mark === this.#mark) this.#fresh -= 1;
+    thread.transactions -= 1;
     this.#running -= 1;
     runner.activity = undefined;
   }

@@ -1,7 +1,7 @@
 /**
- * Internal markers for best-effort reads and writes in a transaction. A feature such as the job
+ * Internal markers with which a feature tells the store that part of a call is optional. The job
  * queue uses them for its own keys inside an application's transaction, so that those keys never
- * push the transaction over its size limits.
+ * push the transaction over its size limits. The cache uses one to skip values in a range read.
  */
 
 /**
@@ -19,3 +19,9 @@ export const optionalRead: unique symbol = Symbol.for('balsa.optional-read');
  * the write is an ordinary one.
  */
 export const optionalWrite: unique symbol = Symbol.for('balsa.optional-write');
+
+/**
+ * Pass this as the third argument of `store.entries` to list keys and revisions without values. If
+ * a wrapper drops the argument, the entries have their values as usual.
+ */
+export const withoutValues: unique symbol = Symbol.for('balsa.without-values');

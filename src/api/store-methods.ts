@@ -35,6 +35,7 @@ import type {
   PageQuery,
   StoreOperation,
 } from './operation.js';
+import { withoutValues } from './optional-access.js';
 import { type Hold, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type * as api from './store.js';
 import type {
@@ -224,8 +225,11 @@ export abstract class StoreMethods implements Store {
   entries<T = Value>(
     range?: api.ReadRange,
     options?: api.RangeOptions,
+    /** @internal */
+    marker?: unknown,
   ): AsyncIterableIterator<api.StoreEntry<T>> {
-    return entriesIn<T>(deferError(() => this.#pages(range, options, 'entries')));
+    const what = marker === withoutValues ? 'keys' : 'entries';
+    return entriesIn<T>(deferError(() => this.#pages(range, options, what)));
   }
 
   keys(range?: api.ReadRange, options?: api.RangeOptions): AsyncIterableIterator<string> {
@@ -310,8 +314,11 @@ export abstract class StoreMethods implements Store {
   }
 
   withLock<T>(name: string, code: LockedCode<T>, options?: api.LeaseOptions): Promise<T> {
-    const scope = { store: this, clock: this.#limitClock, nested: this.common.nestedLocks };
-    return withLock({ ...scope, locks: [] }, { name, code, options });
+    const nested = this.common.nestedLocks;
+    return withLock(
+      { store: this, clock: this.#limitClock, nested, locks: [] },
+      { name, code, options },
+    );
   }
 
   info(): StoreInfo {

@@ -42,6 +42,7 @@ export const smallCacheLimits: SmallValues<CacheLimits> = {
   conflictsMax: [2, 8],
   pageRecords: [1, 3],
   poolRecords: [1, 4],
+  headerBytesMax: [0, 1_000],
 };
 
 /** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */

@@ -26,6 +26,11 @@ export interface CacheLimits {
    * to scan the cache a second time.
    */
   readonly poolRecords: number;
+  /**
+   * The most memory that a handle uses to remember record headers between eviction passes. If the
+   * headers take more, each pass reads all records.
+   */
+  readonly headerBytesMax: number;
 }
 
 export const cacheLimits: CacheLimits = {
@@ -35,4 +40,5 @@ export const cacheLimits: CacheLimits = {
   conflictsMax: 200,
   pageRecords: 1_000,
   poolRecords: 50_000,
+  headerBytesMax: 16 * 2 ** 20,
 };

@@ -13,7 +13,7 @@ import { isRaftError } from '../../base/errors.js';
 import { newToken, random, startBackgroundTimer } from '../shared/ambient.js';
 import { pause } from './backoff.js';
 import type { SpaceAllocator } from './capacity/space-allocator.js';
-import { accessHashDigits, accessHashOf, toBase36 } from './format/keys.js';
+import { accessHashDigits, toBase36 } from './format/keys.js';
 import type { CacheSpace } from './format/space.js';
 import type { UsageCounters } from './format/usage-counters.js';
 import { readConvertedCounters } from './old-layout.js';
@@ -134,7 +134,9 @@ export class Reporter {
     );
     for (const all = [...readLog.hits]; all.length > 0; ) {
       const keys = all.splice(0, count);
-      const text = keys.map((key) => toBase36(accessHashOf(key), accessHashDigits)).join('');
+      const text = keys
+        .map((key) => toBase36(space.keys.accessHash(key), accessHashDigits))
+        .join('');
       if (!(await allocator.writeIfSpare(`a/${newToken()}`, text))) return;
       for (const key of keys) readLog.hits.delete(key);
     }

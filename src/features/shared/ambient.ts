@@ -22,6 +22,7 @@ const clearRealTimeout = unfaked(timers, 'clearTimeout');
 const realNextTick = unfaked(mainProcess, 'nextTick');
 
 const timerMsMax = 2 ** 31 - 1;
+const tokenBytes = 6;
 
 /** The wall clock, in ms since 1970. */
 export function nowMs(): number {
@@ -35,7 +36,22 @@ export function random(): number {
 
 /** A random, practically unique name of 12 hex digits, for example for a worker. */
 export function newToken(): string {
-  return randomBytes(6).toString('hex');
+  return randomBytes(tokenBytes).toString('hex');
+}
+
+/**
+ * Draws tokens like those of `newToken` in bulk, because one draw costs several microseconds. Do not
+ * share a source between simulations, which each need tokens from their own seed.
+ */
+export class TokenSource {
+  #digits = '';
+
+  next(): string {
+    if (this.#digits === '') this.#digits = randomBytes(64 * tokenBytes).toString('hex');
+    const token = this.#digits.slice(0, 2 * tokenBytes);
+    this.#digits = this.#digits.slice(2 * tokenBytes);
+    return token;
+  }
 }
 
 /** Starts a timer for a duration that the user chose. Fake timers control it. */

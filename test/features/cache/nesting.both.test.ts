@@ -46,6 +46,41 @@ onTextStores('uncommitted data is neither cached nor shared', async (t, store) =
   t.is(await cache.get('inner'), undefined);
 });
 
+onTextStores(
+  'uncommitted data of a later transaction is not cached by an outer load',
+  async (t, store) => {
+    const cache = cacheOf(store);
+    const [asked, done] = [gate(), gate()];
+    let running: Promise<unknown>;
+    const txLater = new Promise((resolve) => {
+      const code = async (tx) => {
+        tx.set('price', 'uncommitted');
+        resolve(tx);
+        await done.opened;
+        throw new Error('rolled back');
+      };
+      running = asked.opened.then(() => store.transaction(code)).catch(() => undefined);
+    });
+    const outer = async () => {
+      const inner = cache.getOrLoad('inner', async () => await (await txLater).get('price'));
+      // The transaction begins after the inner call has missed, and before its load does.
+      const { atomic } = store;
+      store.atomic = () => {
+        store.atomic = atomic;
+        asked.open();
+        return store.atomic();
+      };
+      return await inner;
+    };
+
+    t.is(await cache.getOrLoad('outer', outer), 'uncommitted');
+    done.open();
+    await running;
+
+    t.deepEqual([await cache.get('outer'), await cache.get('inner')], [undefined, undefined]);
+  },
+);
+
 onTextStores('transactions whose loads read through tx lose no update', async (t, store) => {
   const cache = cacheOf(store);
   const awaited = async (tx) => tx.set('n', (await cache.getOrLoad('n', () => tx.get('n'))) + 1);

@@ -21,6 +21,7 @@ import { nowMs, startBackgroundTimer } from '../../shared/ambient.js';
 import type { CacheSpace } from '../format/space.js';
 import { type EvictionState, UsageCounters } from '../format/usage-counters.js';
 import { EvictionScan } from './eviction-scan.js';
+import type { KnownHeaders } from './known-headers.js';
 import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.js';
 
 /**
@@ -65,6 +66,8 @@ export interface EvictionPlan {
    * count as recently used.
    */
   readonly hits?: Iterable<string>;
+  /** What this handle remembers from its last pass. */
+  readonly headers?: KnownHeaders;
 }
 
 /** One eviction pass. Call `begin`, and then `run` if that succeeds. */
@@ -97,11 +100,16 @@ export class EvictionPass {
     return succeeded;
   }
 
-  async run({ capacityOf, writeBytes = 0, hits = [] }: EvictionPlan): Promise<void> {
+  async run({ capacityOf, writeBytes = 0, hits = [], headers }: EvictionPlan): Promise<void> {
     const [space, { allocatedBytes }] = [this.#space, this.#usageCounters];
     const stopHeartbeat = this.#startHeartbeat();
     try {
-      const setup = { epoch: this.epoch, capacity: capacityOf(allocatedBytes), hits: [...hits] };
+      const setup = {
+        epoch: this.epoch,
+        capacity: capacityOf(allocatedBytes),
+        hits: [...hits],
+        headers,
+      };
       const scan = new EvictionScan(space, setup);
       for await (const _ of this.#runScan(scan));
       this.#keptBytes += scan.bytes - allocatedBytes;

@@ -15,10 +15,11 @@
  * Accesses and tag reference counts are kept in fixed-size hash tables that do not resolve
  * collisions. A collision only keeps a record longer, and the hash function differs in each epoch.
  */
-import { accessHashDigits, accessHashOf, readBase36 } from '../format/keys.js';
+import { accessHashDigits, readBase36, shortHashOf } from '../format/keys.js';
 import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { type Candidate, EvictionPool } from './eviction-pool.js';
+import type { KnownHeaders } from './known-headers.js';
 import {
   bytesOf,
   chunkTokensOf,
@@ -37,6 +38,16 @@ const agingDivisors = [1, 2.5, 3] as const;
 const reportsShare = 1 / 20;
 const tableBits = { min: 12, max: 22 } as const;
 const none: readonly never[] = [];
+const noLinks: Links = {};
+
+export interface ScanSetup {
+  readonly epoch: number;
+  readonly capacity: number;
+  /** The store keys that this handle has read but not yet reported. */
+  readonly hits: Iterable<string>;
+  /** What the handle remembers from its last scan. Without this, the scan reads all records. */
+  readonly headers?: KnownHeaders | undefined;
+}
 
 export class EvictionScan {
   /**
@@ -50,6 +61,7 @@ export class EvictionScan {
   readonly #space: CacheSpace;
   readonly #epoch: number;
   readonly #capacity: number;
+  readonly #headers: KnownHeaders | undefined;
   readonly #bits: number;
   /**
    * By key hash: the age of the key's latest access report times four, plus the number of its
@@ -60,20 +72,17 @@ export class EvictionScan {
   readonly #tagRefCounts: Uint32Array;
   #isComplete = false;
 
-  /** `hits` contains the store keys that this handle has read but not yet reported. */
-  constructor(
-    space: CacheSpace,
-    { epoch, capacity, hits }: { epoch: number; capacity: number; hits: Iterable<string> },
-  ) {
+  constructor(space: CacheSpace, { epoch, capacity, hits, headers }: ScanSetup) {
     this.#space = space;
     this.#epoch = epoch;
     this.#capacity = capacity;
+    this.#headers = headers;
     this.pool = new EvictionPool(space.limits.poolRecords);
     const bits = Math.ceil(Math.log2(capacity / 16));
     this.#bits = Math.max(tableBits.min, Math.min(tableBits.max, bits));
     this.#accesses = new Uint32Array(2 ** this.#bits);
     this.#tagRefCounts = new Uint32Array(2 ** this.#bits);
-    for (const key of hits) this.#access(accessHashOf(key), epoch);
+    for (const key of hits) this.#access(space.keys.accessHash(key), epoch);
   }
 
   /**
@@ -85,10 +94,14 @@ export class EvictionScan {
     // A pin is a marker that protects the chunks of a large value until its entry is written.
     // Reading pins before entries ensures that we see at least one of the two.
     const [tokens] = await Promise.all([chunkTokensOf(space), this.#addReports()]);
-    for await (const page of pagesOf(space, ['e', '~'])) {
-      const links = page.map((one) => (this.#keyTypeOf(one) === 'e' ? linksOf(one.record) : {}));
+    const paths = ['e', '~'] as const;
+    for await (const page of this.#headers?.pages(paths) ?? pagesOf(space, paths)) {
+      const links = page.map((one) =>
+        this.#keyTypeOf(one) === 'e' ? linksOf(one.record) : noLinks,
+      );
       const tags = await this.#tokensOfTags(links);
-      for (const [at, one] of page.entries()) {
+      for (let at = 0; at < page.length; at += 1) {
+        const one = page[at] as ScannedRecord;
         const own = links[at] as Links;
         this.#add(one, own, own.chunks ? await this.#linkedChunks(one, own, tokens) : none, tags);
         if (own.chunks && !own.bytes) yield;
@@ -146,8 +159,8 @@ export class EvictionScan {
     tags: Map<string, unknown>,
   ): void {
     const { key, revision, bytes, record } = one;
-    const [keyType, isOld] = [this.#keyTypeOf(one), this.#count(one)];
-    if (keyType === 't') {
+    const isOld = this.#count(one);
+    if (this.#keyTypeOf(one) === 't') {
       // A writer may be about to reuse an unused tag, so keep the tag while there is space. Its age
       // makes it the first to be evicted.
       const isUnused = this.#addTagRefs(this.#space.keys.pathOf(key), 0) === 0;
@@ -245,7 +258,8 @@ export class EvictionScan {
   }
 
   #ageOf({ key, revision }: RecordRef): number {
-    const [age, access] = [this.#epoch - revision, this.#accesses[this.#slotOf(accessHashOf(key))]];
+    const age = this.#epoch - revision;
+    const access = this.#accesses[this.#slotOf(this.#space.keys.accessHash(key))];
     return access ? Math.min(age, access >>> 2) / (agingDivisors[access & 3] ?? 1) : age;
   }
 
@@ -259,7 +273,7 @@ export class EvictionScan {
 
   /** Adds `count` to the reference count of a tag, and returns the new count. */
   #addTagRefs(path: string, count: number): number {
-    const slot = this.#slotOf(accessHashOf(path));
+    const slot = this.#slotOf(shortHashOf(path));
     this.#tagRefCounts[slot] = (this.#tagRefCounts[slot] ?? 0) + count;
     return this.#tagRefCounts[slot];
   }

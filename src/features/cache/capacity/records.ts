@@ -3,7 +3,8 @@
  * of large values and access reports. Eviction and `stats` use these functions. Measuring a cache
  * requires reading its values, because the store does not report the size of a key.
  */
-import type { Store } from '../../../api/store.js';
+import { withoutValues } from '../../../api/optional-access.js';
+import type { ReadRange, Store, StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
@@ -23,6 +24,9 @@ export interface ScannedRecord extends RecordRef {
   readonly record: StoredRecord;
 }
 
+/** A key with the revision at which its record was written. */
+export type RecordVersion = Pick<StoreEntry, 'key' | 'revision'>;
+
 export const pageBytes: number = 2 ** 20;
 
 /**
@@ -30,25 +34,55 @@ export const pageBytes: number = 2 ** 20;
  * `from` and `to`, skipping the usage counters. If the scan's revision is compacted away, the scan
  * resumes at a later one, so the result is not necessarily a consistent snapshot.
  */
-export async function* pagesOf(
+export function pagesOf(
   space: CacheSpace,
-  [from, to]: readonly [string, string],
+  paths: readonly [string, string],
   store: Store = space.store,
 ): AsyncGenerator<ScannedRecord[]> {
-  const { prefix, state } = space.keys;
-  let [page, bytesOfPage]: [ScannedRecord[], number] = [[], 0];
+  return pagesFrom(space, paths, {
+    read: (range) => store.entries(range),
+    itemOf: (entry) => scannedOf(space, entry),
+  });
+}
+
+/** Like `pagesOf`, but reads no values. */
+export function listedPagesOf(
+  space: CacheSpace,
+  paths: readonly [string, string],
+): AsyncGenerator<RecordVersion[]> {
+  const { store } = space;
+  return pagesFrom(space, paths, {
+    read: (range) => Reflect.apply(store.entries, store, [range, undefined, withoutValues]),
+    itemOf: ({ key, revision }) => ({ key, revision, bytes: 0 }),
+  });
+}
+
+export function scannedOf(space: CacheSpace, { key, value, revision }: StoreEntry): ScannedRecord {
+  const record = space.fromValue(value) as StoredRecord;
+  return { key, revision, bytes: space.costOfRecord(key, record), record };
+}
+
+interface PageSource<T> {
+  readonly read: (range: ReadRange) => AsyncIterable<StoreEntry>;
+  readonly itemOf: (entry: StoreEntry) => T;
+}
+
+async function* pagesFrom<T extends RecordRef>(
+  { keys: { prefix, state }, limits }: CacheSpace,
+  [from, to]: readonly [string, string],
+  { read, itemOf }: PageSource<T>,
+): AsyncGenerator<T[]> {
+  let [page, bytesOfPage]: [T[], number] = [[], 0];
   for (let gt = prefix + from; ; ) {
     try {
       // `prefix` is included because `simulate` uses it to recognize the cache's calls.
-      const range = { prefix, gt, lt: prefix + to };
-      for await (const { key, value, revision } of store.entries(range)) {
-        gt = key;
-        if (key[prefix.length] === state[prefix.length]) continue;
-        const record = space.fromValue(value) as StoredRecord;
-        const bytes = space.costOfRecord(key, record);
-        page.push({ key, revision, bytes, record });
-        bytesOfPage += bytes;
-        if (page.length < space.limits.pageRecords && bytesOfPage < pageBytes) continue;
+      for await (const entry of read({ prefix, gt, lt: prefix + to })) {
+        gt = entry.key;
+        if (gt[prefix.length] === state[prefix.length]) continue;
+        const item = itemOf(entry);
+        page.push(item);
+        bytesOfPage += item.bytes;
+        if (page.length < limits.pageRecords && bytesOfPage < pageBytes) continue;
         yield page;
         [page, bytesOfPage] = [[], 0];
       }

@@ -29,6 +29,7 @@ import {
   isEvictionRunning,
   watermarks,
 } from './eviction-pass.js';
+import { KnownHeaders } from './known-headers.js';
 import type { SizeLimit } from './size-limit.js';
 import { cacheShareOf } from './store-share.js';
 
@@ -70,6 +71,7 @@ export class SpaceAllocator {
    */
   capacity: number;
   readonly #parts: SpaceAllocatorParts;
+  readonly #headers: KnownHeaders;
   /** The unused part of this handle's grant. Epoch 0 means that there is none. */
   #grant = { epoch: 0, bytes: 0 };
   /**
@@ -83,6 +85,7 @@ export class SpaceAllocator {
 
   constructor(parts: SpaceAllocatorParts) {
     this.#parts = parts;
+    this.#headers = new KnownHeaders(parts.space);
     this.capacity = parts.sizeLimit.bytesMax;
   }
 
@@ -309,8 +312,9 @@ export class SpaceAllocator {
   /** Runs an eviction pass that has begun, in the background. */
   #runEviction(eviction: EvictionPass, snapshot: CapacitySnapshot, writeBytes: number): void {
     const { hits, onError } = this.#parts;
+    const capacityOf = (bytes: number): number => this.#capacityIn(snapshot, bytes);
     this.#evicting = eviction
-      .run({ capacityOf: (bytes) => this.#capacityIn(snapshot, bytes), writeBytes, hits })
+      .run({ capacityOf, writeBytes, hits, headers: this.#headers })
       .finally(() => {
         this.#evicting = undefined;
       });

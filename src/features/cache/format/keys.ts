@@ -38,6 +38,7 @@ export class CacheKeys {
   readonly eviction: string;
   readonly taken: string;
   readonly #entries: string;
+  readonly #prefixHash: number;
 
   constructor(name: string) {
     this.prefix = `${rootPrefix}${escapedName(name)}/`;
@@ -46,6 +47,7 @@ export class CacheKeys {
     this.eviction = `${this.state}-sweep`;
     this.taken = `${this.state}-taken`;
     this.#entries = `${this.prefix}e/`;
+    this.#prefixHash = shortHashOf(this.prefix);
   }
 
   entry(key: string): string {
@@ -61,6 +63,15 @@ export class CacheKeys {
     return `${this.prefix}c/${token}-${at}`;
   }
 
+  /**
+   * Returns the hash that identifies one of the cache's store keys in an access report. A collision
+   * only keeps an entry in the cache longer.
+   */
+  accessHash(key: string): number {
+    // This is `36 ** accessHashDigits`. V8 uses integer division only for a literal.
+    return (shortHashOf(key, this.prefix.length, this.#prefixHash) >>> 0) % 60_466_176;
+  }
+
   /** Strips the cache's prefix from a key. Records refer to tags in this form. */
   pathOf(key: string): string {
     return key.slice(this.prefix.length);
@@ -71,14 +82,12 @@ export function tagPath(tag: string): string {
   return isPlain(tag) ? `t/${tag}` : `t#${hashOf(tag)}`;
 }
 
-/**
- * Returns the hash (FNV-1a) that identifies a key in an access report. A collision only keeps an
- * entry in the cache longer.
- */
-export function accessHashOf(key: string): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x1000193);
-  return (hash >>> 0) % 36 ** accessHashDigits;
+/** Returns the FNV-1a hash of a text. To skip a start whose hash is known, pass both. */
+export function shortHashOf(text: string, start = 0, hashOfStart: number = 0x811c9dc5 | 0): number {
+  let hash = hashOfStart;
+  for (let at = start; at < text.length; at += 1)
+    hash = Math.imul(hash ^ text.charCodeAt(at), 0x1000193);
+  return hash;
 }
 
 /** Whether a cache key or tag appears verbatim in its store key, rather than as a hash. */

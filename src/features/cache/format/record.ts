@@ -56,6 +56,7 @@ export interface RecordContent {
 
 const [pageDigits, timeDigits] = [9, 9];
 const noPage = 'z'.repeat(pageDigits);
+const noPageOrExpiry = noPage + toBase36(0, timeDigits);
 const kindAt = pageDigits + timeDigits;
 const linksAt = kindAt + 1;
 const newline = 0x0a;
@@ -66,7 +67,8 @@ export const headerBytes: number = linksAt + 1;
 const noLinks: Links = {};
 
 export function recordOf({ kind, expiresAt, links, payload }: RecordContent): StoredRecord {
-  const fixed = noPage + toBase36(expiresAt, timeDigits) + kind;
+  const fixed =
+    (expiresAt === 0 ? noPageOrExpiry : noPage + toBase36(expiresAt, timeDigits)) + kind;
   const header = `${fixed}${links ? JSON.stringify(links) : ''}\n`;
   return typeof payload === 'string' ? header + payload : [header, plainBytesOf(payload)];
 }
@@ -90,6 +92,12 @@ export function hasLinks(record: StoredRecord): boolean {
 
 export function linksOf(record: StoredRecord): Links {
   return hasLinks(record) ? JSON.parse(headerOf(record).slice(linksAt)) : noLinks;
+}
+
+/** Whether the record is the load lock with this token. This is faster than `linksOf`. */
+export function isLoadLock(record: StoredRecord, token: string): boolean {
+  // A tag cannot imitate the field, because JSON escapes its quotes. A lock has no payload.
+  return kindOf(record) === 'l' && textOf(record).includes(`"claim":"${token}"`);
 }
 
 export function headerOf(record: StoredRecord): string {

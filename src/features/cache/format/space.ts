@@ -12,6 +12,7 @@ import type { Store, Value } from '../../../api/store.js';
 import { tryOrUndefined } from '../../../base/errors.js';
 import { type FeatureObserver, simulatedObserver } from '../../../base/runtime/simulated.js';
 import { bufferOf } from '../../../protocol/bytes.js';
+import { TokenSource } from '../../shared/ambient.js';
 import type { StoreTraits } from '../../shared/traits.js';
 import type { CacheLimits } from '../limits.js';
 import { CacheKeys, featurePrefix, rootPrefix } from './keys.js';
@@ -40,6 +41,8 @@ export class CacheSpace {
   /** The failed writes that could still undo a later removal. */
   readonly late: LateWrites;
   readonly keys: CacheKeys;
+  /** Supplies the tokens of load locks, tags and large values. */
+  readonly tokens: TokenSource = new TokenSource();
   /** The maximum total cost of the records in one commit. */
   readonly batchBytesMax: number;
   /** The maximum cost of one record. A larger value is split into chunks. */

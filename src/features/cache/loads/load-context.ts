@@ -8,7 +8,7 @@
  */
 
 import type { Load, RunningTransaction } from '../../../api/activity.js';
-import { enclosing, runAs, thread } from '../../../api/nesting.js';
+import { enclosing, runAs, running, thread } from '../../../api/nesting.js';
 import type { Value } from '../../../api/store.js';
 import { describe, optionError } from '../../../base/options/options.js';
 import type { CacheSpace } from '../format/space.js';
@@ -22,19 +22,30 @@ interface LoadOutcome {
 }
 
 export class LoadContext {
-  readonly #entry: Pick<Load, 'client' | 'key'>;
+  readonly #client: object;
+  readonly #storeKey: string;
+  /** The number of running loads of the client, by cache key. */
+  readonly #loadKeys: Map<string, number>;
+  /** The value of `thread.loads` at the time of the call. */
+  readonly #earlierLoads = thread.loads;
   /** The enclosing transactions, of any store. */
   readonly #runs: RunningTransaction[] = [];
-  /** The enclosing loads that are inside those transactions. */
-  readonly #loads: Load[] = [];
+  /** The enclosing loads that are inside those transactions, if a stack trace was taken. */
+  readonly #loads: Load[] | undefined;
 
   /** Must be called once the caller of `getOrLoad` has had the chance to await it. */
   constructor({ traits: { client }, keys }: CacheSpace, key: string) {
-    this.#entry = { client, key: keys.entry(key) };
+    this.#client = client;
+    this.#storeKey = keys.entry(key);
+    this.#loadKeys = loadKeysOf(client);
+    // A stack trace costs more than the rest of a miss, so take one only if it could find a
+    // transaction or a load of this key.
+    if (thread.transactions === 0 && !this.#loadKeys.has(key)) return;
+    this.#loads = [];
     for (const one of enclosing()) {
       if (one.kind === 'transaction') this.#runs.push(one.run);
       if (one.kind !== 'load') continue;
-      if (one.client === client && one.key === this.#entry.key) throw nestedLoad(key);
+      if (one.client === client && one.key === this.#storeKey) throw nestedLoad(key);
       if (this.#runs.length === 0) this.#loads.push(one);
     }
   }
@@ -52,23 +63,43 @@ export class LoadContext {
     thread.loads += 1;
     const own: Load = {
       kind: 'load',
-      ...this.#entry,
+      client: this.#client,
+      key: this.#storeKey,
       serial: thread.loads,
       hasUsedTransaction: false,
     };
     const reads = this.#reads;
     let value: Value;
     let failure: LoadOutcome['failure'];
+    this.#countLoad(key, 1);
     try {
       value = await runAs(own, load, key);
     } catch (reason) {
       failure = { reason };
     }
+    this.#countLoad(key, -1);
     let isPrivate = own.hasUsedTransaction || this.#reads !== reads;
     const validated = isPrivate || failure ? undefined : this.#validatedByCommit();
     for (const run of this.#runs) isPrivate ||= !(await run.isCurrent().catch(() => false));
-    if (isPrivate) for (const outer of this.#loads) outer.hasUsedTransaction = true;
+    if (isPrivate) for (const outer of this.#outerLoads()) outer.hasUsedTransaction = true;
     return { value, failure, isPrivate, validated };
+  }
+
+  #countLoad(key: string, change: number): void {
+    const count = (this.#loadKeys.get(key) ?? 0) + change;
+    if (count === 0) this.#loadKeys.delete(key);
+    else this.#loadKeys.set(key, count);
+  }
+
+  /**
+   * Returns the loads that may use this call's result. Without a stack trace, that is any load that
+   * began before the call. The result is then private only if `load` read through a transaction that
+   * began after the call.
+   */
+  #outerLoads(): Load[] {
+    if (this.#loads) return this.#loads;
+    const loads = running().filter((one) => one.kind === 'load');
+    return loads.filter(({ serial }) => serial <= this.#earlierLoads);
   }
 
   /** A commit checks all reads of the run, and publishes the writes that it has not replaced. */
@@ -83,6 +114,15 @@ export class LoadContext {
   get #reads(): number {
     return this.#runs.reduce((sum, { work }) => sum + work.reads, 0);
   }
+}
+
+function loadKeysOf(client: object): Map<string, number> {
+  let keys = thread.loadKeys.get(client);
+  if (keys === undefined) {
+    keys = new Map();
+    thread.loadKeys.set(client, keys);
+  }
+  return keys;
 }
 
 function nestedLoad(key: string): Error {

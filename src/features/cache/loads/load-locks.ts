@@ -10,12 +10,11 @@
  */
 import { outcomeClaimedBy } from '../../../api/write-outcome.js';
 import { isRaftError } from '../../../base/errors.js';
-import { newToken } from '../../shared/ambient.js';
 import type { SizeLimit } from '../capacity/size-limit.js';
 import type { SpaceAllocator } from '../capacity/space-allocator.js';
 import { tagPath } from '../format/keys.js';
 import type { Packed } from '../format/payload.js';
-import { headerOf, linksOf, type TagLink } from '../format/record.js';
+import { headerOf, isLoadLock, type TagLink } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { type CheckedEntry, tagsMax } from '../options.js';
 import type { LoadLock, Miss } from '../reader.js';
@@ -79,13 +78,17 @@ export class LoadLocks {
    */
   async acquire(
     entry: LoadTarget,
-    { stale, validTags = [] }: Miss,
+    { stale, validTags }: Miss,
     check: () => void,
   ): Promise<LoadLockResult> {
     const { space, sizeLimit } = this.#parts;
-    const [use, token, key] = [this.#lease.use(), newToken(), space.keys.entry(entry.key)];
+    const use = this.#lease.use();
+    const token = space.tokens.next();
+    const key = space.keys.entry(entry.key);
     const ownPaths = entry.tags.map(tagPath);
-    const allPaths = [...new Set([...ownPaths, ...validTags.map(([path]) => path)])];
+    const allPaths = validTags
+      ? [...new Set([...ownPaths, ...validTags.map(([path]) => path)])]
+      : ownPaths;
     const condition: Condition = (record) =>
       record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
     try {
@@ -193,5 +196,5 @@ export class LoadLocks {
 }
 
 function isLockWithToken(token: string): Condition {
-  return (record) => record !== undefined && linksOf(record).claim === token;
+  return (record) => record !== undefined && isLoadLock(record, token);
 }

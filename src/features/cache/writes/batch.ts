@@ -14,7 +14,7 @@
  * new epoch, which cancels earlier reservations.
  */
 import assert from 'node:assert';
-import type { Atomic, ExpiryOptions } from '../../../api/store.js';
+import type { Atomic } from '../../../api/store.js';
 import { isEvictionRunning } from '../capacity/eviction-pass.js';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
@@ -34,15 +34,17 @@ export interface Task {
 
 /** The batch's view of one key. `revision` is set if the commit may have to check it. */
 interface KeyState {
-  record?: StoredRecord | undefined;
-  revision?: number;
-  write?: ExpiryOptions | 'delete';
-  isChecked?: true;
+  readonly key: string;
+  record: StoredRecord | undefined;
+  revision: number | undefined;
+  /** The last step that changes the key. */
+  write: Step | undefined;
+  isChecked: boolean;
   /**
    * Set for a tag that the running eviction pass may delete as unused. Rewriting the tag makes that
    * delete fail its revision check.
    */
-  needsRewrite?: boolean;
+  needsRewrite: boolean;
 }
 
 /**
@@ -72,17 +74,18 @@ export class Batch<T extends Task> {
    * false if the batch is full.
    */
   add(task: T): boolean {
-    const rest = task.steps.slice(task.done);
+    const rest = task.done === 0 ? task.steps : task.steps.slice(task.done);
     const bytes = rest.reduce((sum, step) => sum + step.bytes, 0);
     const isTooMuch = bytes > 0 && this.neededBytes + bytes > this.#bytesMax;
     if (this.tasks.size > 0 && (isTooMuch || !this.#fits(rest))) return false;
-    for (const [at, step] of rest.entries()) {
+    for (let at = 0; at < rest.length; at += 1) {
+      const step = rest[at] as Step;
       if (at > 0 && !this.#fits([step])) return false;
       this.neededBytes += step.bytes;
       this.#requestBytes += step.bytes + requestBytesOf(step.key);
+      const slot = this.#slotOf(step.key);
       // Revision 0 is a placeholder, which makes `read` fetch the key's revision too.
-      if (step.condition) this.#slots.set(step.key, { revision: 0 });
-      else if (!this.#slots.has(step.key)) this.#slots.set(step.key, {});
+      if (step.condition) slot.revision = 0;
       if (step.kind === 'tag') this.#tags.add(step.key);
       this.tasks.set(task, task.done + at + 1);
     }
@@ -91,16 +94,22 @@ export class Batch<T extends Task> {
 
   /** Reads the current record of every key in the batch. Resolves to the current epoch. */
   async read(): Promise<number> {
-    const [space, slots] = [this.#space, [...this.#slots]];
-    const plain = slots.filter(([, slot]) => slot.revision === undefined);
-    const [head, records] = await Promise.all([
+    const space = this.#space;
+    const slots = [...this.#slots.values()];
+    const plain = slots.filter(({ revision }) => revision === undefined);
+    const versioned = slots.filter(({ revision }) => revision !== undefined);
+    const [head, records, entries] = await Promise.all([
       this.#tags.size > 0 ? UsageCounters.read(space) : space.readVersioned(space.keys.epoch),
-      space.readRecords(plain.map(([key]) => key)),
-      ...slots
-        .filter(([, slot]) => slot.revision !== undefined)
-        .map(async ([key, slot]) => Object.assign(slot, await space.readVersioned(key))),
+      space.readRecords(plain.map(({ key }) => key)),
+      Promise.all(versioned.map(({ key }) => space.store.entry(key))),
     ]);
-    for (const [at, [, slot]] of plain.entries()) slot.record = records[at];
+    plain.forEach((slot, at) => {
+      slot.record = records[at];
+    });
+    versioned.forEach((slot, at) => {
+      slot.record = space.fromValue(entries[at]?.value);
+      slot.revision = entries[at]?.revision ?? 0;
+    });
     if (!(head instanceof UsageCounters)) return head.revision;
     if (isEvictionRunning(head))
       await Promise.all([...this.#tags].map((key) => this.#readTag(key, head)));
@@ -125,21 +134,38 @@ export class Batch<T extends Task> {
         'This is a bug in balsa. Please report it.',
     );
     let write: Atomic | undefined;
-    for (const [key, { record, revision = 0, write: how, isChecked }] of this.#slots) {
-      if (how === undefined) continue;
+    for (const { key, record, revision = 0, write: step, isChecked } of this.#slots.values()) {
+      if (step === undefined) continue;
       write ??= space.store.atomic();
       if (isChecked) write.check({ key, revision });
-      if (how === 'delete') write.delete(key);
-      else write.set(key, space.toValue(record as StoredRecord), how);
+      if (step.kind === 'remove') write.delete(key);
+      else write.set(key, space.toValue(record as StoredRecord), step.expiry);
     }
     if (this.spentBytes > 0) write?.check({ key: space.keys.epoch, revision: epoch });
     return write;
   }
 
+  #slotOf(key: string): KeyState {
+    let slot = this.#slots.get(key);
+    if (slot === undefined) {
+      slot = {
+        key,
+        record: undefined,
+        revision: undefined,
+        write: undefined,
+        isChecked: false,
+        needsRewrite: false,
+      };
+      this.#slots.set(key, slot);
+    }
+    return slot;
+  }
+
   async #readTag(key: string, { epoch }: UsageCounters): Promise<void> {
-    if (this.#slots.get(key)?.record === undefined) return;
+    const slot = this.#slotOf(key);
+    if (slot.record === undefined) return;
     const tag = await this.#space.readVersioned(key);
-    this.#slots.set(key, { ...tag, needsRewrite: tag.revision < epoch });
+    Object.assign(slot, tag, { needsRewrite: tag.revision < epoch });
   }
 
   /** Whether the steps still fit in one request. One operation is left over for the epoch check. */
@@ -154,7 +180,7 @@ export class Batch<T extends Task> {
 
   /** Applies one step to the batch's view of its key. An existing tag keeps its token. */
   #apply(task: Task, step: Step): void {
-    const slot = this.#slots.get(step.key) as KeyState;
+    const slot = this.#slotOf(step.key);
     const { record } = slot;
     task.hasFailedCondition = step.condition?.(record) === false;
     if (step.kind === 'tag') step.token = payloadOf(record ?? recordOf(step.content())) as string;
@@ -164,7 +190,7 @@ export class Batch<T extends Task> {
     if ((step.condition || step.kind === 'tag') && slot.write === undefined) slot.isChecked = true;
     task.replaced = record;
     slot.record = step.kind === 'remove' ? undefined : (tag ?? recordOf(step.content()));
-    slot.write = step.kind === 'remove' ? 'delete' : (step.expiry ?? {});
+    slot.write = step;
     this.spentBytes += step.bytes;
   }
 }

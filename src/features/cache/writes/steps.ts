@@ -10,7 +10,7 @@
  */
 
 import type { ExpiryOptions } from '../../../api/store.js';
-import { newToken, nowMs } from '../../shared/ambient.js';
+import { nowMs } from '../../shared/ambient.js';
 import type { Packed } from '../format/payload.js';
 import {
   headerBytes,
@@ -83,7 +83,7 @@ export function tagSteps(
 ): { readonly steps: PutStep[]; readonly links: () => TagLink[] } {
   const steps = paths.map((path): PutStep => {
     const key = space.keys.prefix + path;
-    const token = newToken();
+    const token = space.tokens.next();
     const content = (): RecordContent => ({ kind: 't', expiresAt: 0, payload: token });
     return putStep(space, { kind: 'tag', key, content });
   });
@@ -127,7 +127,7 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
     putStep(space, { kind: 'put', key, content, expiry, condition });
   const whole = entry(contentOf(packed.kind, packed.payload));
   if (whole.bytes <= space.recordBytesMax) return [whole];
-  const token = newToken();
+  const token = space.tokens.next();
   const parts = splitIntoChunks(space, packed).map((payload, at): PutStep => {
     const content = (): RecordContent => ({ kind: 'c', expiresAt, payload });
     return putStep(space, { kind: 'put', key: space.keys.chunk(token, at), content, expiry });

@@ -91,13 +91,17 @@ export class Writer {
         );
       }
       this.#waiting.bytes += callOverheadBytes + bytes;
-      const results = {
+      const call: Call = {
+        steps,
+        bytes,
+        check,
+        resolve,
+        reject,
         done: 0,
         hasFailedCondition: false,
         replaced: undefined,
         isTooLarge: false,
       };
-      const call = { steps, bytes, check, resolve, reject, ...results };
       this.#calls.add(call);
       if (bytes === 0) {
         this.#removals.add(call);
