@@ -96,10 +96,10 @@ soak('a burst that takes longer than storeWaitMs is cached', (t) =>
 
       const [, ms] = await timed(Promise.all(keys.map((key) => cache.getOrLoad(key, String))));
 
-      t.true(ms > 3 * 25, `${ms}`);
+      t.true(ms > 3 * 8, `${ms}`);
       t.like(await cache.stats(), { entries: keys.length });
     },
-    { bytesMax: 2 ** 23, storeWaitMs: 25 },
+    { bytesMax: 2 ** 23, storeWaitMs: 8 },
   ),
 );
 

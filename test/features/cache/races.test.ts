@@ -7,13 +7,18 @@ import { storedBytes } from './helpers.js';
 
 const quietly = { seed: 1, size: 1, faults: 'none', shrink: false } as const;
 
-/** The same store, but each call of one method first waits for `before`. */
-function delayed(store, method: string, before: () => unknown) {
+/** The same store, but the result of each range read arrives only after `meanwhile` has finished. */
+function delayed(store, meanwhile: () => unknown) {
   async function* later(...args) {
-    await before();
-    yield* store[method](...args);
+    const entries = [];
+    for await (const entry of store.entries(...args)) entries.push(entry);
+    await meanwhile();
+    yield* entries;
   }
-  return new Proxy({}, { get: (_, name) => (name === method ? later : store[name]?.bind(store)) });
+  return new Proxy(
+    {},
+    { get: (_, name) => (name === 'entries' ? later : store[name]?.bind(store)) },
+  );
 }
 
 test.serial('a writer that is overtaken by another still finds space', async (t) => {
@@ -26,7 +31,7 @@ test.serial('a writer that is overtaken by another still finds space', async (t)
       rival ??= open(cluster).set('e', 1);
       return rival;
     };
-    const cache = open(delayed(cluster, 'keys', overtake));
+    const cache = open(delayed(cluster, overtake));
 
     t.true(await cache.set('z', value));
 
