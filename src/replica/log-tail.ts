@@ -1,7 +1,7 @@
 /**
  * Summarizes the last entries of a node's Raft log for display, with a few words for each entry,
  * such as `set seats/12`. An entry contains batches of client commands, so one entry may read
- * `3 commands`.
+ * `3 commands`. Also finds the entry of a recent write, which the dashboard highlights.
  */
 
 import { BatchReader } from '../protocol/batch-reader.js';
@@ -35,6 +35,8 @@ const keyLengthMax = 40;
 const batchesMax = 1_000;
 /** For a batch with more commands than this, the count is taken from its header. */
 const shortBatchMax = 16;
+/** A search for a key ends after this many entries and commands, so that it does not stall the node. */
+const searchedMax = 10_000;
 
 /** Summarizes up to `entriesMax` entries from the end of the log. Trimmed entries are left out. */
 export function tailOf(log: StoredLog, entriesMax: number): LogTail {
@@ -45,6 +47,31 @@ export function tailOf(log: StoredLog, entriesMax: number): LogTail {
     return { term: log.termAt(index) ?? 0, text: entryText(log.payload(index), reader) };
   });
   return { first, entries };
+}
+
+/**
+ * Returns the newest entry that has a command for `key`, or `undefined` if none of the last
+ * `searchedMax` entries and commands has one.
+ */
+export function newestEntryWith(
+  log: StoredLog,
+  key: string,
+): { readonly index: number; readonly term: number } | undefined {
+  const reader = new BatchReader();
+  let left = searchedMax;
+  for (let index = log.lastIndex; index >= log.firstIndex && left > 0; index -= 1) {
+    const payload = log.payload(index);
+    left -= 1;
+    if (payload.start === payload.end || isConfiguration(payload)) continue;
+    reader.reset(payload);
+    while (left > 0 && reader.nextBatch()) {
+      for (; left > 0 && reader.nextCommand(); left -= 1) {
+        if (reader.keyEnd === reader.keyStart || reader.key() !== key) continue;
+        return { index, term: log.termAt(index) ?? 0 };
+      }
+    }
+  }
+  return undefined;
 }
 
 function entryText(payload: StoredPayload, reader: BatchReader): string {

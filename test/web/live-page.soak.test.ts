@@ -1,29 +1,20 @@
 /** The page of a live cluster, with its server. The page controls real nodes. */
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import type { Locator, Page } from 'playwright-core';
-import { type Cluster, createCluster } from '../../src/index.js';
+import { createCluster } from '../../src/index.js';
 import { dashboard } from '../../src/lab/live/index.js';
 import { lineWith, start } from '../cli/balsa.js';
 import { steadyCluster } from '../lab/live/steady-cluster.js';
 import { directoryOf } from '../support/directory.js';
 import { until } from '../support/until.js';
 import { pageOfFile, withBrowser } from './browser.js';
+import { openLive, press } from './live-page.js';
 
 const open = pageOfFile();
-
-/** A cluster with a leader, and its page. */
-async function openLive(t: ExecutionContext): Promise<{ cluster: Cluster; page: Page }> {
-  const cluster = await steadyCluster({ nodes: 5 });
-  t.teardown(() => cluster.close());
-  const { url } = await dashboard(cluster);
-  const page = await open(t);
-  await page.goto(url);
-  await page.getByRole('heading', { name: /^n\d is the leader in term \d+\.$/ }).waitFor();
-  return { cluster, page };
-}
 
 /** The page of `balsa dashboard`, as a person first sees it. */
 async function openCommand(t: ExecutionContext, words: readonly string[]): Promise<Page> {
@@ -51,10 +42,6 @@ async function outOfSight(page: Page, parts: Readonly<Record<string, Locator>>):
     if (box === null || box.y + box.height > fold || box.x + box.width > edge) names.push(name);
   }
   return names;
-}
-
-function press(page: Page, name: string): Promise<void> {
-  return page.getByRole('button', { name, exact: true }).click();
 }
 
 /** How much of the ring has the colour of a cut link. */
@@ -108,7 +95,7 @@ withBrowser('with a data directory there are disks to hurt, and no clients unask
 });
 
 withBrowser('after a crash of the leader, the console asks a node that runs', async (t) => {
-  const { cluster, page } = await openLive(t);
+  const { cluster, page } = await openLive(t, open);
   const { leaderId } = cluster.status();
   await page.getByRole('button', { name: /^n\d leader/ }).click();
   await press(page, 'Crash');
@@ -124,7 +111,7 @@ withBrowser('after a crash of the leader, the console asks a node that runs', as
 });
 
 withBrowser('a click kills the leader, and the page shows the next one', async (t) => {
-  const { cluster, page } = await openLive(t);
+  const { cluster, page } = await openLive(t, open);
   const { leaderId: first, currentTerm } = cluster.status();
 
   await press(page, 'Crash leader');
@@ -142,7 +129,7 @@ withBrowser('a click kills the leader, and the page shows the next one', async (
 withBrowser(
   'dragging a line across links cuts them, and the page shows the cut until they heal',
   async (t) => {
-    const { cluster, page } = await openLive(t);
+    const { cluster, page } = await openLive(t, open);
     t.is(await page.evaluate(cutPixels), 0);
 
     // Just below n1, at the top of the ring, from the left to the right.
@@ -172,7 +159,7 @@ withBrowser(
 );
 
 withBrowser('the keyboard alone cuts a link', async (t) => {
-  const { cluster, page } = await openLive(t);
+  const { cluster, page } = await openLive(t, open);
 
   await page.getByRole('button', { name: 'n3', exact: true }).press('Enter');
   await page.keyboard.press('Enter');
@@ -184,7 +171,7 @@ withBrowser('the keyboard alone cuts a link', async (t) => {
 withBrowser(
   'the past of a live cluster can be seen, and Live returns to the present',
   async (t) => {
-    const { cluster, page } = await openLive(t);
+    const { cluster, page } = await openLive(t, open);
     const { leaderId, currentTerm } = cluster.status();
     const before = page.getByRole('heading', {
       name: `${leaderId} is the leader in term ${currentTerm}.`,
@@ -202,7 +189,7 @@ withBrowser(
 );
 
 withBrowser('the console queries a node, and shows the response as plain text', async (t) => {
-  const { cluster, page } = await openLive(t);
+  const { cluster, page } = await openLive(t, open);
   const hostile = '<img src=x onerror=alert(1)>';
   await cluster.set('x', hostile);
 
@@ -216,7 +203,7 @@ withBrowser('the console queries a node, and shows the response as plain text', 
 });
 
 withBrowser('a watch at the console shows each change', async (t) => {
-  const { cluster, page } = await openLive(t);
+  const { cluster, page } = await openLive(t, open);
   await page.getByRole('textbox', { name: 'Command' }).fill('watch x');
   await press(page, 'Run');
   await page.getByRole('log').getByText('changes appear').waitFor();
@@ -227,7 +214,7 @@ withBrowser('a watch at the console shows each change', async (t) => {
 });
 
 withBrowser('the page shows whether the history that clients saw was linearizable', async (t) => {
-  const { page } = await openLive(t);
+  const { page } = await openLive(t, open);
   await press(page, 'Start clients');
   await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
 
@@ -245,7 +232,8 @@ withBrowser('buttons add, promote and remove nodes, and a rejection is reported'
   const page = await open(t);
   await page.goto((await dashboard(cluster)).url);
   page.on('dialog', (dialog) => void dialog.accept());
-  const settled = (): Promise<void> => page.locator('#change:empty').waitFor({ state: 'attached' });
+  const settled = (): Promise<void> =>
+    page.locator('#status-text:empty').waitFor({ state: 'attached' });
 
   await press(page, 'Add learner');
   await page.getByRole('button', { name: /^n2 learner/ }).click();
@@ -259,12 +247,12 @@ withBrowser('buttons add, promote and remove nodes, and a rejection is reported'
   // The chosen node is gone, so the first one is chosen.
   await press(page, 'Remove n1');
 
-  await page.locator('#change.refused').getByText(/voter/).waitFor();
+  await page.locator('#status.refused').getByText(/voter/).waitFor();
   t.deepEqual(cluster.nodes, ['n1']);
 });
 
 withBrowser('a lost connection is reported, and the page reconnects', async (t) => {
-  const { page } = await openLive(t);
+  const { page } = await openLive(t, open);
   let isRefused = true;
   await page.route('**/events?*', (route) => (isRefused ? route.abort() : route.continue()));
 
@@ -330,7 +318,7 @@ withBrowser('one click shows an election in slow motion, and one click ends it',
 });
 
 withBrowser('the speed control runs from slow on the left to normal on the right', async (t) => {
-  const { cluster, page } = await openLive(t);
+  const { cluster, page } = await openLive(t, open);
   const slider = page.getByRole('slider', { name: 'Speed' });
 
   await slider.press('Home');
@@ -346,7 +334,7 @@ withBrowser('the speed control runs from slow on the left to normal on the right
 });
 
 withBrowser('the event log has the space of the empty console, and shows its end', async (t) => {
-  const { cluster, page } = await openLive(t);
+  const { cluster, page } = await openLive(t, open);
   const heightOf = async (id: string) => (await page.locator(id).boundingBox())?.height ?? 0;
   const before = await heightOf('#events');
   t.true(before > 4 * (await heightOf('#console')));

@@ -9,7 +9,8 @@ import type { Order } from '../../src/lab/recording/live.js';
 import { conditionOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
-import { element, make, makeButton, setText } from './elements.js';
+import { counted } from '../shared/words.js';
+import { element, make, makeButton, onClick, setText } from './elements.js';
 import type { Choice } from './ring.js';
 import { pair } from './ring-shape.js';
 
@@ -126,6 +127,8 @@ export class ControlPanel {
    * button may have the focus.
    */
   #showFaults({ faults }: Scene): void {
+    element('active-faults').hidden = faults.size === 0;
+    setText(element('faults-name'), counted(faults.size, 'active fault'));
     for (const [fault, line] of this.#faults) {
       if (faults.get(fault)?.text === line.firstChild?.textContent) continue;
       line.remove();
@@ -144,17 +147,11 @@ export class ControlPanel {
   }
 }
 
-function onClick(id: string, act: () => void): void {
-  element(id).addEventListener('click', () => {
-    // Use `aria-disabled`, because with `disabled` the button would lose focus at every election.
-    if (element(id).getAttribute('aria-disabled') !== 'true') act();
-  });
-}
-
 function nodeText(node: NodeEvent | undefined, members: MembersEvent): string {
   if (node === undefined) return '';
-  const { leaderId, id, lastLogIndex, failure } = node;
-  const whom = leaderId === null || leaderId === id ? '' : ` of ${leaderId}`;
+  const { leaderId, id, state, lastLogIndex, failure } = node;
+  const isFollowing = state === 'running' && leaderId !== null && leaderId !== id;
+  const whom = isFollowing ? ` of ${leaderId}` : '';
   return failure ?? `${conditionOf(node, members)}${whom}, ${entriesText(lastLogIndex)}`;
 }
 

@@ -31,3 +31,13 @@ export function makeButton(text: string, act: () => void): HTMLButtonElement {
   button.addEventListener('click', act);
   return button;
 }
+
+/**
+ * Handles the clicks on a button while it is not `aria-disabled`. That attribute suits a button
+ * that is unavailable briefly, because with `disabled` it would lose the focus.
+ */
+export function onClick(id: string, act: () => void): void {
+  element(id).addEventListener('click', () => {
+    if (element(id).ariaDisabled !== 'true') act();
+  });
+}

@@ -11,6 +11,8 @@ import type { NotableEvent, RecordingSummary } from './recording-summary.js';
 const linesMax = 300;
 
 export class EventList {
+  /** The number of decimals of the times in new lines. */
+  decimals = 1;
   /** The first event of the displayed recording. If it changes, the list is rebuilt. */
   #first: NotableEvent | undefined;
   #count = 0;
@@ -68,7 +70,7 @@ export class EventList {
     const line = make('li', '', kind);
     line.dataset['at'] = String(at);
     const button = makeButton('', () => this.#seek(at));
-    button.append(make('time', momentText(at)), make('span', text));
+    button.append(make('time', momentText(at, { decimals: this.decimals })), make('span', text));
     line.append(button);
     return line;
   }

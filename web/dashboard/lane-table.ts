@@ -15,6 +15,9 @@ import { element, make, makeButton, setText } from './elements.js';
  */
 const rowsPerPage = 300;
 
+/** The decimals of a row's time. Simulated calls are often less than a millisecond apart. */
+export const laneDecimals = 4;
+
 export class LaneTable {
   readonly #seek: (at: number) => void;
   readonly #earlier = element('earlier');
@@ -59,8 +62,7 @@ export class LaneTable {
   #rowOf(row: LaneRow, names: readonly string[]): HTMLElement {
     const time = make('th');
     time.scope = 'row';
-    // Simulated calls are often less than a millisecond apart.
-    const button = makeButton(momentText(row.at, { decimals: 4 }), () => {
+    const button = makeButton(momentText(row.at, { decimals: laneDecimals }), () => {
       this.#seek(row.at);
       element('cluster').scrollIntoView();
     });

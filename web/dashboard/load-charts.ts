@@ -47,8 +47,8 @@ export class LoadCharts {
     const { callsPerSecond = 0, p50Ms = null, p99Ms = null } = scene.load ?? {};
     setText(element('calls'), Math.round(callsPerSecond).toLocaleString('en'));
     setText(element('latency-name'), scene.load?.isOfLeader ? 'Write latency' : 'Latency');
-    setText(element('median'), p50Ms === null ? '–' : durationText(p50Ms));
-    setText(element('slowest'), p99Ms === null ? '–' : durationText(p99Ms));
+    setText(element('median'), p50Ms === null ? '' : durationText(p50Ms));
+    setText(element('slowest'), p99Ms === null ? '' : durationText(p99Ms));
     // Quantize the time to about half a pixel, because a smaller move would not be visible.
     const step = (span.to - span.from) / 500;
     const drawn = [
@@ -76,11 +76,13 @@ export class LoadCharts {
     for (const chart of this.#charts) chart.destroy();
     this.#charts = [
       this.#chart('throughput', [{ colour: 'done' }]),
-      this.#chart('latency', [{ colour: 'done' }, { colour: 'vote', dash: [5, 3] }]),
+      this.#chart('latency', [{ colour: 'done' }, { colour: 'vote', dash: [5, 3] }], {
+        values: (_chart, splits) => splits.map(durationText),
+      }),
     ];
   }
 
-  #chart(id: string, curves: readonly Curve[]): uPlot {
+  #chart(id: string, curves: readonly Curve[], yAxis: uPlot.Axis = {}): uPlot {
     const style = getComputedStyle(document.body);
     const colour = (name: string): string => colourOf(`var(--${name})`);
     const axis: uPlot.Axis = {
@@ -105,8 +107,8 @@ export class LoadCharts {
       cursor: { show: false },
       scales: { x: { time: false }, y: { range: (_chart, _least, most) => [0, most * 1.1 || 1] } },
       axes: [
-        { ...axis, size: 18, gap: 3, space: 70, values: (_chart, splits) => splits.map(axisText) },
-        { ...axis, size: 48, space: 20 },
+        { ...axis, size: 18, gap: 3, space: 60, values: (_chart, splits) => splits.map(axisText) },
+        { ...axis, size: 54, space: 20, ...yAxis },
       ],
       series: [{}, ...series],
       hooks: { draw: [(chart) => this.#drawMoment(chart, colour('ink'))] },

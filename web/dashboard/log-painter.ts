@@ -4,12 +4,14 @@
  * flagged if they conflict with the leader's log.
  *
  * The columns show the newest entries. If a log has diverged or fallen behind at an earlier index,
- * a few columns show that position too.
+ * a few columns show that position too. The entry of the latest console write is highlighted, and
+ * keeps a column of its own when newer entries would push it out.
  */
 
 import { leadersOf } from '../../src/lab/recording/headline.js';
-import type { LogEntry, LogEvent } from '../../src/lab/recording/recording.js';
+import type { EntryId, LogEntry, LogEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
+import { endOf } from '../../src/lab/recording/steady-logs.js';
 import type { Brush } from '../shared/brush.js';
 
 /** Sizes in pixels. Cells are widened to fill the available space. */
@@ -29,17 +31,23 @@ interface Measures {
   readonly rowHeight: number;
 }
 
+interface Logs extends Pick<Scene, 'nodes' | 'logs'> {
+  /** The entry to highlight, with the nodes that have it. It may precede the recorded tails. */
+  readonly marked: (EntryId & LogEntry & { readonly holders: readonly string[] }) | undefined;
+}
+
 interface Cell {
   readonly entry: LogEntry;
   readonly isCommitted: boolean;
   readonly isApplied: boolean;
   /** Whether the leader's entry at this index has a different term. */
   readonly isConflict: boolean;
+  readonly isMarked: boolean;
 }
 
 export class LogPainter {
   readonly #brush: Brush;
-  readonly #scene: Pick<Scene, 'nodes' | 'logs'>;
+  readonly #scene: Logs;
   readonly #measures: Measures;
   readonly #reference: LogEvent | undefined;
   #left = 0;
@@ -47,7 +55,7 @@ export class LogPainter {
   /** The log index shown in each column. */
   #columns: readonly number[] = [];
 
-  constructor(brush: Brush, scene: Pick<Scene, 'nodes' | 'logs'>, measures: Measures) {
+  constructor(brush: Brush, scene: Logs, measures: Measures) {
     this.#brush = brush;
     this.#scene = scene;
     this.#measures = measures;
@@ -59,15 +67,33 @@ export class LogPainter {
     this.#left = hasNames ? nameWidth : 0;
     const count = Math.max(1, Math.floor((width - this.#left) / cellWidthMin));
     this.#cellWidth = (width - this.#left) / count;
-    this.#columns = columnsOf([...this.#scene.logs.values()], this.#reference, count);
+    const { logs, marked } = this.#scene;
+    const columnsFor = (some: number) => columnsOf([...logs.values()], this.#reference, some);
+    this.#columns = columnsFor(count);
+    if (marked && !this.#columns.includes(marked.index)) {
+      this.#columns = [...new Set([marked.index, ...columnsFor(count - 1)])].sort((a, b) => a - b);
+    }
     const { pen, useColour, write } = this.#brush;
     for (const [column, index] of this.#columns.entries()) {
       const x = this.#xOf(column);
-      useColour('faint');
+      if (index === marked?.index) {
+        useColour('mark');
+        pen.beginPath();
+        pen.roundRect(
+          x - cellGap / 2,
+          0,
+          this.#cellWidth,
+          headHeight + rowHeight * names.length,
+          5,
+        );
+        pen.fill();
+      }
+      useColour(index === marked?.index ? 'ink' : 'faint');
       const text = `entry ${index.toLocaleString('en')}`;
       write(text, { x: x + 7, y: headHeight / 2, space: this.#cellWidth - 8, size: 11 });
       if (column === 0 || this.#columns[column - 1] === index - 1) continue;
       // Draw a dashed line where indexes were skipped.
+      useColour('faint');
       pen.setLineDash([2, 4]);
       pen.lineWidth = 1.5;
       pen.strokeRect(x - cellGap / 2, 4, 0, headHeight + rowHeight * names.length);
@@ -100,7 +126,8 @@ export class LogPainter {
     if (cell === undefined) return undefined;
     const state = cell.isApplied ? 'applied' : cell.isCommitted ? 'committed' : 'not committed';
     const conflict = cell.isConflict ? ', differs from the leader’s log' : '';
-    return `${index}: ${cell.entry.text}, term ${cell.entry.term}, ${state}${conflict}`;
+    const mark = cell.isMarked ? ', written in the console' : '';
+    return `${index}: ${cell.entry.text}, term ${cell.entry.term}, ${state}${conflict}${mark}`;
   }
 
   #xOf(column: number): number {
@@ -108,8 +135,9 @@ export class LogPainter {
   }
 
   #cellOf(name: string, index: number): Cell | undefined {
-    const { nodes, logs } = this.#scene;
-    const entry = entryOf(logs.get(name), index);
+    const { nodes, logs, marked } = this.#scene;
+    const isMarked = index === marked?.index && marked.holders.includes(name);
+    const entry = isMarked ? marked : entryOf(logs.get(name), index);
     if (entry === undefined) return undefined;
     const { commitIndex = 0, lastApplied = 0 } = nodes.get(name) ?? {};
     const expected = entryOf(this.#reference, index);
@@ -118,6 +146,7 @@ export class LogPainter {
       isCommitted: index <= commitIndex,
       isApplied: index <= lastApplied,
       isConflict: isConflict(entry, expected),
+      isMarked,
     };
   }
 
@@ -133,7 +162,8 @@ export class LogPainter {
     pen.globalAlpha = 1;
   }
 
-  #drawCell({ entry, isCommitted, isApplied, isConflict }: Cell, x: number, y: number): void {
+  #drawCell(cell: Cell, x: number, y: number): void {
+    const { entry, isCommitted, isApplied, isConflict, isMarked } = cell;
     const { pen, useColour, write } = this.#brush;
     const [width, height] = [this.#cellWidth - cellGap, this.#measures.rowHeight - 2 * cellGap];
     const colour = `term-${entry.term % 6}`;
@@ -142,8 +172,9 @@ export class LogPainter {
     useColour(isCommitted ? colour : 'panel');
     pen.fill();
     const change = changeText(entry);
-    const hasFrame = isConflict || change !== undefined;
-    useColour(isConflict ? 'bad' : change === undefined ? `${colour}-ink` : 'joint');
+    const hasFrame = isConflict || isMarked || change !== undefined;
+    const frame = isMarked ? 'ink' : change === undefined ? `${colour}-ink` : 'joint';
+    useColour(isConflict ? 'bad' : frame);
     pen.lineWidth = hasFrame ? 2 : 1.25;
     pen.setLineDash(isCommitted ? [] : [3, 3]);
     if (hasFrame || !isCommitted) pen.stroke();
@@ -239,10 +270,6 @@ function isConflict(entry: LogEntry | undefined, expected: LogEntry | undefined)
 
 function indexes(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, number) => first + number);
-}
-
-function endOf({ first, entries }: LogEvent): number {
-  return first + entries.length - 1;
 }
 
 function entryOf(log: LogEvent | undefined, index: number): LogEntry | undefined {

@@ -7,6 +7,7 @@
 import { conditionOf, membershipStatusOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
+import { holdersOf } from '../../src/lab/recording/write-progress.js';
 import { element, make, setText } from './elements.js';
 import { LogPainter } from './log-painter.js';
 import { Surface } from './surface.js';
@@ -27,11 +28,12 @@ export class LogRows {
   #rows: readonly Row[] = [];
   /** The inputs of the last drawing, compared by identity to skip redundant redraws. */
   #drawn: readonly unknown[] = [];
+  #last: Parameters<LogRows['show']> | undefined;
   #painter: LogPainter | undefined;
   /** The pointer's position over the canvas. */
   #pointer: { readonly x: number; readonly y: number } | undefined;
   readonly #view = element('entries');
-  readonly #surface = new Surface(this.#view);
+  readonly #surface = new Surface(this.#view, () => this.#last && this.show(...this.#last));
 
   constructor() {
     this.#view.addEventListener('pointermove', ({ clientX, clientY }) => {
@@ -63,10 +65,13 @@ export class LogRows {
     this.#drawn = [];
   }
 
-  show({ nodes, logs, members }: Scene): void {
+  /** Shows a scene, with `logs` in place of its own (see `steadyLogs`). */
+  show(scene: Scene, logs: Scene['logs']): void {
+    this.#last = [scene, logs];
+    const { nodes, members, write } = scene;
     const names = this.#rows.map(({ name }) => name);
     const parts = names.flatMap((name) => [nodes.get(name), logs.get(name)]);
-    const next = [this.#surface.version, members, ...parts];
+    const next = [this.#surface.version, members, write, ...parts];
     if (next.every((part, number) => part === this.#drawn[number])) return;
     this.#drawn = next;
     const brush = this.#surface.clear();
@@ -74,7 +79,14 @@ export class LogRows {
     // On a narrow page the canvas wraps below the table, so its rows need their own node names.
     const isBelow = this.#view.offsetLeft < 100;
     const { width } = this.#surface;
-    this.#painter = new LogPainter(brush, { nodes, logs }, { width, headHeight, rowHeight });
+    const marked = write?.entry
+      ? { ...write.entry, text: write.text, holders: holdersOf(write.entry, scene) }
+      : undefined;
+    this.#painter = new LogPainter(
+      brush,
+      { nodes, logs, marked },
+      { width, headHeight, rowHeight },
+    );
     this.#painter.draw(names, isBelow);
     for (const { name, cells } of this.#rows) {
       const node = nodes.get(name);

@@ -8,14 +8,15 @@ import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import { jointExplained, membershipStatusOf } from '../../src/lab/recording/members.js';
 import type { MembersEvent } from '../../src/lab/recording/recording.js';
 import { majorityOf } from '../../src/raft/quorum.js';
-import { element, make, setText } from './elements.js';
+import { element, make, onClick, setText } from './elements.js';
 import type { Choice } from './ring.js';
 
 const verbs = { promote: 'Promote', replace: 'Replace', remove: 'Remove' } as const;
 type NodeChange = keyof typeof verbs;
 
 interface Orders {
-  readonly send: (order: Order) => Promise<OrderResult>;
+  /** Sends a command, and shows `doing` in the status line while it runs. */
+  readonly send: (order: Order, doing: string) => Promise<OrderResult>;
   /** Asks the user for confirmation if the command needs it, and returns whether to go ahead. */
   readonly isConfirmed: (order: Order) => boolean;
 }
@@ -30,14 +31,14 @@ export class MemberPanel {
 
   constructor(orders: Orders) {
     this.#orders = orders;
-    element('add').addEventListener('click', () => {
+    onClick('add', () => {
       void this.#order({ order: 'add' }, 'Adding a node…');
     });
-    element('add-learner').addEventListener('click', () => {
+    onClick('add-learner', () => {
       void this.#order({ order: 'add', isLearner: true }, 'Adding a learner…');
     });
     for (const order of Object.keys(verbs) as NodeChange[]) {
-      element(order).addEventListener('click', () => this.#change(order));
+      onClick(order, () => this.#change(order));
     }
   }
 
@@ -83,20 +84,15 @@ export class MemberPanel {
   }
 
   /**
-   * Sends a command, showing `doing` while it runs and the reason if it is rejected. Success needs
-   * no message, because the page then shows the new members.
+   * Sends a command, and disables the buttons until it has ended. A cluster accepts one membership
+   * change at a time, and the buttons move on to another node when the selected one is removed.
    */
   async #order(order: Order, doing: string): Promise<void> {
     if (!this.#orders.isConfirmed(order)) return;
-    const line = element('change');
-    line.className = '';
-    setText(line, doing);
-    const { isDone, text } = await this.#orders.send(order);
-    // If a second change was rejected in the meantime, keep its message when the first one
-    // succeeds.
-    if (isDone && line.className !== '') return;
-    line.className = isDone ? '' : 'refused';
-    setText(line, isDone ? '' : text);
+    const buttons = element('member-orders').querySelectorAll('button');
+    for (const button of buttons) button.ariaDisabled = 'true';
+    await this.#orders.send(order, doing);
+    for (const button of buttons) button.ariaDisabled = null;
   }
 }
 

@@ -18,18 +18,18 @@ import {
   rolesExplained,
   subline,
   termExplained,
-  verdictText,
 } from '../../src/lab/recording/headline.js';
 import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.js';
 import { jointExplained, learnerExplained } from '../../src/lab/recording/members.js';
 import type { MembersEvent, RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
+import { steadyLogs } from '../../src/lab/recording/steady-logs.js';
 import { momentText } from '../../src/lab/recording/times.js';
 import { ServerConnection } from './connection.js';
 import { ControlPanel } from './controls.js';
 import { element, make, setText } from './elements.js';
 import { EventList } from './event-list.js';
-import { LaneTable } from './lane-table.js';
+import { LaneTable, laneDecimals } from './lane-table.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
 import { MemberPanel } from './member-panel.js';
@@ -38,9 +38,13 @@ import { Prompt } from './prompt.js';
 import { readRecording, saveRecording } from './recording-file.js';
 import { RecordingSummary } from './recording-summary.js';
 import { type Choice, Ring } from './ring.js';
+import { ignoreRepeatedClicks } from './single-click.js';
 import { SpeedSlider } from './speed-slider.js';
+import { StatusLine } from './status-line.js';
 import { StorePage } from './store/store-page.js';
 import { TimelineStrip } from './timeline-strip.js';
+import { VerdictLine } from './verdict-line.js';
+import { showWrite } from './write-line.js';
 
 /**
  * For a live cluster, the page keeps the last five minutes of events, plus up to one more minute.
@@ -61,11 +65,8 @@ let { recording, isLive } = given;
 let projector = new Projector();
 let summary = new RecordingSummary();
 let playhead = new Playhead(isLive);
-/**
- * The verdict that was showing when the user requested a new check, or `'none'` if no check is
- * pending.
- */
-let verdictBefore: Scene['verdict'] | 'none' = 'none';
+/** Whether the panels show a past moment of a live cluster. */
+let isPast = false;
 let isConnected = false;
 let { access = 'control', isAttached = false } = given;
 /** The membership that the widgets are currently laid out for. */
@@ -74,15 +75,21 @@ let chosen: Choice = [''];
 let panelsUpdatedAt = Number.NEGATIVE_INFINITY;
 
 const connection = given.isLive
-  ? new ServerConnection({ onEvents, onConnectionChange: showConnection })
+  ? new ServerConnection({ onEvents, onConnectionChange })
   : undefined;
 const cut = (links: readonly (readonly [string, string])[]): void => {
   order(...links.map((between): Order => ({ order: 'link', between, fault: 'cut' })));
 };
 const ring = new Ring({ choose, cut });
 const controls = new ControlPanel({ choose, order, watchElection });
-const panel = new MemberPanel({ send, isConfirmed });
-const prompt = new Prompt(send);
+const status = new StatusLine();
+const verdictLine = new VerdictLine(() => sendAndReport({ order: 'check' }));
+const panel = new MemberPanel({ send: sendAndReport, isConfirmed });
+const prompt = new Prompt((call) => {
+  // A call runs in the present, so that is where its effect can be seen.
+  playhead.isFollowing = true;
+  return send(call);
+});
 const rows = new LogRows();
 const strip = new TimelineStrip();
 const charts = new LoadCharts();
@@ -103,7 +110,7 @@ const store =
       if (rights.access === access && rights.isAttached === isAttached) return;
       ({ access, isAttached } = rights);
       showAccess();
-      if (isConnected) showConnection(true);
+      showTense();
     },
     isFirst: given.isStoreFirst === true,
   });
@@ -123,7 +130,11 @@ function open(next: PageData): void {
   showAccess();
   panel.hasDisks = next.hasDisks ?? false;
   prompt.open();
+  verdictLine.open();
+  status.showError('');
   lanes.open(recording.events);
+  // A moment reads the same in the lanes and in the event log.
+  eventList.decimals = element('program').hidden ? 1 : laneDecimals;
   ring.arrange([]);
   controls.open({ hasDisks: panel.hasDisks });
   shown = undefined;
@@ -135,7 +146,6 @@ function open(next: PageData): void {
 function showAccess(): void {
   document.body.classList.toggle('read-only', isLive && access === 'read');
   document.body.classList.toggle('no-control', isLive && access !== 'control');
-  ring.canCut = isLive && access === 'control';
   const examples = access === 'read' ? 'get x, keys, help' : 'set x 1, get x, help';
   element<HTMLInputElement>('line').placeholder = examples;
 }
@@ -175,20 +185,49 @@ function onEvents(events: readonly RecordedEvent[], isNew: boolean): void {
   if (startTime() < tooOld - spareMs) replaceEvents(projector.eventsFrom(tooOld));
 }
 
-function showConnection(isThere: boolean): void {
+function onConnectionChange(isThere: boolean): void {
   isConnected = isThere;
   document.body.classList.toggle('lost', !isThere);
-  const live = { read: 'Live (read-only)', write: 'Live (read-write)', control: 'Live' }[access];
-  setText(element('connection'), isThere ? live : 'Connection lost. Reconnecting…');
+  setText(element('connection'), connectionText());
 }
 
+function connectionText(): string {
+  if (!isConnected) return 'Connection lost. Reconnecting…';
+  if (isPast) return 'Viewing the past';
+  return { read: 'Live (read-only)', write: 'Live (read-write)', control: 'Live' }[access];
+}
+
+/**
+ * Shows whether the page is in the past of a live cluster. The controls are labelled from the
+ * displayed moment, so they are disabled unless that is the present. A check changes nothing, and
+ * stays available.
+ */
+function showTense(): void {
+  isPast = isLive && !playhead.isFollowing;
+  document.body.classList.toggle('past', isPast);
+  if (isConnected) setText(element('connection'), connectionText());
+  const isCurrent = isConnected && !isPast;
+  ring.canCut = isCurrent && access === 'control';
+  const selector = 'button.for-orders, .for-orders button:not(#check)';
+  for (const button of document.querySelectorAll<HTMLButtonElement>(selector)) {
+    if (button.disabled === isCurrent) button.disabled = !isCurrent;
+  }
+}
+
+/** Sends a command whose result the caller shows. */
 async function send(order: Order): Promise<OrderResult> {
+  status.showError('');
   return (
     (await connection?.order(order)) ?? {
       isDone: false,
       text: 'A recording does not accept commands.',
     }
   );
+}
+
+/** Sends a command, and shows its progress and any error in the status line. */
+function sendAndReport(order: Order, doing?: string): Promise<OrderResult> {
+  return status.report(send(order), doing);
 }
 
 /**
@@ -208,20 +247,17 @@ function order(...orders: Order[]): void {
 /** Sends commands one after another, and stops at the first that is rejected. */
 async function sendInOrder(orders: readonly Order[]): Promise<void> {
   for (const one of orders) {
-    const { isDone, text } = await send(one);
-    setText(element('refusal'), isDone ? '' : text);
-    if (!isDone) return;
+    if (!(await sendAndReport(one)).isDone) return;
   }
 }
 
 /**
- * Returns to the present, slows down the cluster unless it is slow already, and crashes its leader.
+ * Slows down the cluster unless it is slow already, and crashes its leader.
  * Nodes that are down are restarted first if the others could not hold an election without them.
  */
 function watchElection(): void {
   const { nodes, members, hopMs } = projector.sceneAt(projector.endsAt);
   const [leader] = leadersOf(nodes);
-  playhead.isFollowing = true;
   if (leader === undefined) return;
   const down = members.voters.filter((id) => nodes.get(id)?.state === 'down');
   const isQuorumAtRisk = 2 * (down.length + 1) >= members.voters.length;
@@ -260,9 +296,12 @@ function seekEvent(step: -1 | 1): void {
 function renderFrame(screenMs: number): void {
   requestAnimationFrame(renderFrame);
   if (document.body.classList.contains('on-store')) {
+    // The store view always shows the present.
+    playhead.isFollowing = true;
     if (screenMs - panelsUpdatedAt < textMs) return;
     panelsUpdatedAt = screenMs;
     store?.showLoad(projector.sceneAt(projector.endsAt).load);
+    showTense();
     return;
   }
   const end = isConnected ? Math.max(startTime(), playhead.now(screenMs)) : projector.endsAt;
@@ -271,7 +310,8 @@ function renderFrame(screenMs: number): void {
   const scene = projector.sceneAt(playhead.at);
   arrange(scene.members);
   ring.draw(scene, { rate: playhead.isFollowing ? 1 : playhead.rate, screenMs });
-  if (screenMs - panelsUpdatedAt < textMs) return;
+  const isSameTense = isPast === (isLive && !playhead.isFollowing);
+  if (isSameTense && screenMs - panelsUpdatedAt < textMs) return;
   panelsUpdatedAt = screenMs;
   updatePanels(scene, end);
 }
@@ -284,13 +324,19 @@ function updatePanels(scene: Scene, end: number): void {
   setText(element('term'), hasTimers ? timerExplained : termExplained);
   // Omit active faults from this line, because they have their own list.
   setText(element('subline'), scene.faults.size === 0 ? subline(scene) : remarksOf(scene));
-  rows.show(scene);
+  // A paused or slowed-down timeline shows the logs exactly as they were recorded.
+  const isAtSpeed =
+    playhead.isFollowing || (playhead.isPlaying && playhead.rate >= 1 && scene.at < end);
+  rows.show(scene, isAtSpeed ? steadyLogs(projector, scene) : scene.logs);
+  showWrite(scene);
   controls.show(scene);
+  showTense();
   eventList.show(summary, scene.at);
   strip.draw(summary, span);
   charts.show(summary, scene, span);
   showTime(scene, end);
-  showVerdict(scene);
+  const latest = isLive ? projector.sceneAt(projector.endsAt).verdict : undefined;
+  verdictLine.show({ displayed: scene.verdict, latest });
 }
 
 function showTime({ at, hopMs, lastCall }: Scene, end: number): void {
@@ -308,20 +354,12 @@ function showTime({ at, hopMs, lastCall }: Scene, end: number): void {
     element('call'),
     isPlaying || !lastCall ? '' : `Last call: ${lastCall.text} (${lastCall.outcome})`,
   );
-  document.body.classList.toggle('past', isLive && !isFollowing);
   element('now').hidden = !isLive;
   element('play').setAttribute('aria-label', isPlaying ? 'Pause playback' : 'Play');
   element('play').classList.toggle('playing', isPlaying);
   // On a live cluster the slider slows down the cluster itself, which requires `control` access.
   const canChange = !isFollowing || access === 'control';
   speedSlider.show({ isLive: isFollowing, canChange, hopMs, slowness: 1 / rate });
-}
-
-function showVerdict({ verdict }: Scene): void {
-  if (verdict === verdictBefore) return;
-  verdictBefore = 'none';
-  setText(element('verdict'), verdict === undefined ? '' : verdictText(verdict));
-  element('verdict').className = verdict?.verdict ?? '';
 }
 
 async function openFile(file: File | undefined): Promise<void> {
@@ -333,7 +371,7 @@ async function openFile(file: File | undefined): Promise<void> {
     isConnected = false;
     open({ recording: next, isLive: false });
   } catch (error) {
-    setText(element('connection'), (error as Error).message);
+    status.showError((error as Error).message);
   }
 }
 
@@ -358,19 +396,12 @@ element('now').addEventListener('click', () => {
   playhead.isFollowing = true;
 });
 scrub.addEventListener('input', () => seek(Number(scrub.value)));
-element('check').addEventListener('click', () => {
-  verdictBefore = projector.sceneAt(playhead.at).verdict;
-  setText(element('verdict'), 'Checking…');
-  // On success, the verdict arrives as an event in the recording.
-  void send({ order: 'check' }).then(({ isDone, text }) => {
-    if (!isDone) setText(element('verdict'), text);
-  });
-});
 
 for (const [role, meaning] of Object.entries(rolesExplained)) {
   element('roles').append(make('dt', role), make('dd', meaning));
 }
 element('roles').append(make('dt', 'learner'), make('dd', learnerExplained));
 element('joint').append(` ${jointExplained}`);
+ignoreRepeatedClicks();
 open(given);
 requestAnimationFrame(renderFrame);

@@ -70,6 +70,7 @@ function isEvent(event: RecordedEvent): boolean {
     const { nodes, voters, outgoing = [], learners } = event;
     return [nodes, voters, outgoing, learners].every(Array.isArray);
   }
+  if (event.kind === 'write') return typeof event.text === 'string' && event.entry !== undefined;
   if (event.kind === 'log') return Array.isArray(event.entries);
   return event.kind === 'fault' || event.kind === 'traffic' ? Array.isArray(event.links) : true;
 }

@@ -12,6 +12,8 @@ import {
 } from '../../src/lab/recording/members.js';
 import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
+import { votesFor } from '../../src/lab/recording/votes.js';
+import { counted } from '../shared/words.js';
 import { element, make, setText } from './elements.js';
 import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.js';
 import { type Point, pair, RingShape } from './ring-shape.js';
@@ -130,7 +132,13 @@ export class Ring {
   #updateButton(name: string, { nodes, members }: Scene): void {
     const node = nodes.get(name);
     const button = this.#buttons.get(name);
-    if (button === undefined || node === undefined || this.#shown.get(name) === node) return;
+    if (button === undefined || node === undefined) return;
+    // The count changes with the other nodes, so it is updated even if this node is unchanged.
+    const votes = votesFor(node, nodes);
+    const badge = votes && counted(votes.length, 'vote');
+    if (badge === undefined) delete button.dataset['votes'];
+    else if (button.dataset['votes'] !== badge) button.dataset['votes'] = badge;
+    if (this.#shown.get(name) === node) return;
     this.#shown.set(name, node);
     const [, role, term] = button.children as unknown as HTMLElement[];
     const condition = conditionOf(node, members);

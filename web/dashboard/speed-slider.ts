@@ -51,9 +51,10 @@ export class SpeedSlider {
 
   /** Shows the current speed, and highlights the toolbar during slow motion. */
   show({ isLive, canChange, hopMs, slowness }: Speed): void {
-    this.#isLive = isLive;
-    // Don't move the slider while the user is dragging it.
+    // While the user drags the slider, it neither moves nor changes from playback to the cluster.
     if (this.#input.matches(':active')) return;
+    if (isLive !== this.#isLive) this.#requested.untilMs = 0;
+    this.#isLive = isLive;
     const [steps, value, normal] = isLive ? [hops, hopMs, 0] : [slownesses, slowness, 1];
     // Moving the slider back before the cluster has caught up would undo quick key presses.
     if (value === this.#requested.value) this.#requested.untilMs = 0;

@@ -16,12 +16,20 @@ export class Surface {
   version = 0;
   readonly #canvas: HTMLCanvasElement;
 
-  constructor(view: HTMLElement) {
+  /**
+   * `redraw` is called after each such change, before the browser paints. A canvas that is not
+   * drawn on every frame would otherwise be blank for a moment.
+   */
+  constructor(view: HTMLElement, redraw: () => void = () => {}) {
+    const refit = (): void => {
+      this.#fit(view);
+      redraw();
+    };
     this.#canvas = view.querySelector('canvas') as HTMLCanvasElement;
     // Observe the size, because querying it on every frame would cost more than drawing the frame.
-    new ResizeObserver(() => this.#fit(view)).observe(view);
+    new ResizeObserver(refit).observe(view);
     const dark = window.matchMedia('(prefers-color-scheme: dark)');
-    dark.addEventListener('change', () => this.#fit(view));
+    dark.addEventListener('change', refit);
     this.#fit(view);
   }
 

@@ -22,10 +22,12 @@ interface Window {
 }
 
 export class TimelineStrip {
-  readonly #surface = new Surface(element('strip'));
+  readonly #surface = new Surface(element('strip'), () => this.#last && this.draw(...this.#last));
   #drawn = '';
+  #last: [RecordingSummary, Window] | undefined;
 
   draw(summary: RecordingSummary, { from, to }: Window): void {
+    this.#last = [summary, { from, to }];
     const { leaderTerms, faults, notableEvents, calls } = summary;
     const counts = [leaderTerms.length, faults.length, notableEvents.length, calls.size];
     // A live recording grows continuously, so redraw only when the scale has changed by about a
@@ -82,16 +84,18 @@ function drawFaults(
   { faults }: RecordingSummary,
   xOf: Position,
 ): void {
-  let free = 0;
-  for (const { text, from, to } of faults) {
+  for (const { from, to } of faults) {
     const [left, right] = [xOf(from), xOf(to)];
     useColour('band');
     pen.fillRect(left, faultTop, Math.max(2, right - left), faultHeight);
     useColour('band-ink');
     pen.fillRect(left, faultTop, 1.5, faultHeight);
-    const x = left + 6;
-    if (right - x < 30 || x < free) continue;
-    free = x + 8 + write(text, { x, y: faultTop + 7.5, space: right - x - 4, size: 10 });
+  }
+  for (const [number, { text, from, to }] of faults.entries()) {
+    // A label ends where the next fault begins, whose mark would cross it.
+    const right = xOf(Math.min(to, faults[number + 1]?.from ?? to));
+    const x = xOf(from) + 6;
+    if (right - x >= 30) write(text, { x, y: faultTop + 7.5, space: right - x - 4, size: 10 });
   }
 }
 

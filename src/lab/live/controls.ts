@@ -21,6 +21,7 @@ import type { LiveCluster } from './live-cluster.js';
 import { changeMembers } from './member-orders.js';
 import { readOrder } from './orders.js';
 import { changeStore } from './store/store-orders.js';
+import { WriteTracker } from './write-tracker.js';
 
 export interface ControlOptions {
   /** Which commands are allowed. Default: `control`. */
@@ -43,6 +44,7 @@ export class Controls implements AsyncDisposable {
   readonly #broadcaster: Broadcaster;
   readonly #clients: DemoClients;
   readonly #console: Console;
+  readonly #writes: WriteTracker;
   readonly access: () => Access;
   readonly #handover: ControlOptions['handover'];
   readonly #faults: FaultOrders;
@@ -63,7 +65,10 @@ export class Controls implements AsyncDisposable {
       const now = broadcaster.nowMs;
       broadcaster.add({ kind: 'call', client, text, begunAt: now, outcome: 'ok' });
     };
-    this.#console = new Console(cluster, onChange, { isReadOnly: () => this.access() === 'read' });
+    this.#writes = new WriteTracker(cluster, (event) => broadcaster.add(event));
+    this.#console = new Console(this.#writes.tracking(cluster), onChange, {
+      isReadOnly: () => this.access() === 'read',
+    });
   }
 
   /** Validates and executes one command. Never rejects: a failure is reported in the result. */
@@ -89,6 +94,7 @@ export class Controls implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ending.abort();
+    this.#writes[Symbol.dispose]();
     await this.undo();
   }
 

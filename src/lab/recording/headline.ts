@@ -3,10 +3,12 @@
  * node does, and which faults are active. The web dashboard and `balsa top` show these as their
  * status lines. Also holds their explanations of Raft terms for newcomers.
  */
+
 import { majorityOf } from '../../raft/quorum.js';
 import { jointText, listed } from './members.js';
 import type { ElectionEvent, NodeEvent, VerdictEvent } from './recording.js';
 import type { Scene } from './scene.js';
+import { voteCounts } from './votes.js';
 
 /** Returns the main status line: which node leads, or why there is no leader. */
 export function headline({ nodes, members }: Scene): string {
@@ -45,12 +47,14 @@ export function subline(scene: Scene): string {
 }
 
 /**
- * Describes a joint configuration in progress, and each deposed leader that still believes it
- * leads. Returns an empty string if there is neither.
+ * Describes each candidate's votes, a joint configuration in progress, and each deposed leader that
+ * still believes it leads. Returns an empty string if there is none of these.
  */
-export function remarksOf({ nodes, members }: Scene): string {
+export function remarksOf(scene: Scene): string {
+  const { nodes, members } = scene;
   const [, ...deposed] = leadersOf(nodes);
   return [
+    ...voteCounts(scene),
     ...(members.outgoing ? [`Joint consensus: ${jointText(members)}.`] : []),
     ...deposed.map(({ id, term }) => `${id} is a stale leader from term ${term}.`),
   ].join(' ');

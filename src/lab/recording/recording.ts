@@ -38,6 +38,7 @@ export type RecordedEvent = { readonly at: number } & (
   | VoteRejectionEvent
   | FaultEvent
   | CallEvent
+  | WriteEvent
   | LoadEvent
   | PaceEvent
   | ClientsEvent
@@ -193,6 +194,23 @@ export interface CallEvent {
    * false.
    */
   readonly isEvent?: boolean;
+}
+
+/** The progress of the latest write that was made in the live dashboard's console. */
+export interface WriteEvent {
+  readonly kind: 'write';
+  /** The command and its key, such as `set x`. The key is not escaped. */
+  readonly text: string;
+  /** The log entry that contains the write, or `null` if none has been found. */
+  readonly entry: EntryId | null;
+  /** `null` while the write is pending. */
+  readonly outcome: CallEvent['outcome'] | null;
+}
+
+/** Identifies a log entry on all nodes (§5.3). */
+export interface EntryId {
+  readonly index: number;
+  readonly term: number;
 }
 
 /** The throughput and latency of all clients since the previous event of this kind. */

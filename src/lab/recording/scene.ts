@@ -18,6 +18,7 @@ import type {
   TimerEvent,
   TrafficEvent,
   VerdictEvent,
+  WriteEvent,
 } from './recording.js';
 
 /**
@@ -37,6 +38,8 @@ export interface Scene {
   readonly traffic: TrafficEvent['links'];
   readonly load: LoadEvent | undefined;
   readonly lastCall: CallEvent | undefined;
+  /** The latest console write, until `writeShownMs` after it ended. */
+  readonly write: (WriteEvent & { readonly at: number }) | undefined;
   readonly verdict: VerdictEvent | undefined;
   readonly hopMs: number;
   /** Whether the live dashboard's demo clients are running. */
@@ -60,10 +63,14 @@ const emptyScene: Scene = {
   traffic: [],
   load: undefined,
   lastCall: undefined,
+  write: undefined,
   verdict: undefined,
   hopMs: 0,
   hasClients: false,
 };
+
+/** How long a console write stays in the scene after it has ended. */
+const writeShownMs = 30_000;
 
 /** The number of events between two checkpoint scenes. */
 const eventsPerCheckpoint = 1_024;
@@ -118,7 +125,7 @@ export class Projector {
     const scene = this.sceneAt(at);
     const { messages, nodes, logs, timers, faults, traffic, load, verdict, hopMs } = scene;
     const ofNodes = [...nodes.values(), ...logs.values(), ...timers.values()];
-    const states = [...ofNodes, ...faults.values(), load, verdict]
+    const states = [...ofNodes, ...faults.values(), load, scene.write, verdict]
       .filter((event) => event !== undefined)
       .map((event): RecordedEvent => ({ ...event, at }));
     const first: readonly RecordedEvent[] = [
@@ -165,6 +172,7 @@ function play(before: Scene, events: readonly RecordedEvent[], at: number): Scen
   // A lost message disappears half a hop after it was sent, so that the dashboard can show its
   // loss.
   scene.messages = messages.filter((message) => (message.until ?? lostAt(message, scene)) > at);
+  if (scene.write?.outcome && at - scene.write.at > writeShownMs) scene.write = undefined;
   return scene;
 }
 
@@ -205,6 +213,9 @@ function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'm
       break;
     case 'call':
       scene.lastCall = event;
+      break;
+    case 'write':
+      scene.write = event;
       break;
     case 'verdict':
       scene.verdict = event;

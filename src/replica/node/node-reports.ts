@@ -1,6 +1,6 @@
 /**
  * Builds the diagnostic reports that operator tools request from a node: resource usage, write
- * latency, key prefixes, keys, locks and election status. Reports are plain JSON and never change
+ * latency, key prefixes, keys, locks, election status and the entry of a write. Reports are plain JSON and never change
  * the store.
  */
 
@@ -15,6 +15,8 @@ import {
 } from '../../state-machine/queries/survey.js';
 import type { StateMachine } from '../../state-machine/state-machine.js';
 import type { Work } from '../../state-machine/work.js';
+import type { StoredLog } from '../../storage/storage.js';
+import { newestEntryWith } from '../log-tail.js';
 import type { Replica } from '../replica.js';
 import type { NodeUsage } from '../usage-monitor.js';
 import type { Latency, WriteLatency } from './write-latency.js';
@@ -34,6 +36,8 @@ export interface Reports {
   readonly election: Pick<ElectionStatus, 'refusals'> & {
     readonly timer?: { readonly timeoutMs: number; readonly leftMs: number };
   };
+  /** The newest log entry that has a command for the query's `key`, if it is a recent one. */
+  readonly write: { readonly entry?: { readonly index: number; readonly term: number } };
 }
 
 /**
@@ -43,6 +47,7 @@ export interface Reports {
 export interface ReportQuery {
   readonly prefix?: string;
   readonly from?: string;
+  readonly key?: string;
   /** A longer prefix whose keys `prefixes` groups one level further down, and `keys` leaves out. */
   readonly deeper?: string;
 }
@@ -52,6 +57,7 @@ export interface ReportSources {
   readonly machine: StateMachine;
   readonly replica: Replica;
   readonly raft: Raft;
+  readonly log: StoredLog;
   /** Returns the real time in ms until the Raft core has advanced by `ticks`. */
   readonly msUntil: (ticks: number) => number;
   readonly latency: WriteLatency;
@@ -68,9 +74,9 @@ const headBytes = 1_536;
  * generator (`Work`) that yields during long scans, so that the node can keep running.
  */
 export function* reportOf(
-  { machine, replica, raft, msUntil, latency, bytesMax }: ReportSources,
+  { machine, replica, raft, log, msUntil, latency, bytesMax }: ReportSources,
   name: keyof Reports,
-  { prefix = '', from = '', deeper = '' }: ReportQuery,
+  { prefix = '', from = '', key = '', deeper = '' }: ReportQuery,
 ): Work<Reports[keyof Reports]> {
   const fitting = <Row>(rows: readonly Row[]): Row[] => {
     let left = bytesMax - headBytes;
@@ -89,6 +95,10 @@ export function* reportOf(
       if (timer === undefined) return { refusals };
       const timeoutMs = msUntil(timer.timeoutTicks) - msUntil(0);
       return { timer: { timeoutMs, leftMs: msUntil(timer.leftTicks) }, refusals };
+    }
+    case 'write': {
+      const entry = newestEntryWith(log, Buffer.from(key, 'latin1').toString());
+      return entry ? { entry } : {};
     }
     case 'prefixes': {
       const survey = yield* surveyPrefixes(machine, { prefix, deeper });

@@ -243,9 +243,10 @@ class Node implements InternalBehavior {
       const nowMs = clock.nowMs();
       const msUntil = (ticks: number): number => (this.#time.msAt(ticks) - nowMs) * clock.slowness;
       const bytesMax = this.#context.data.limits.entryBytesMax;
+      const { log } = this.#opened.storage;
       return this.#inPieces(
         reportOf(
-          { machine, replica, raft, msUntil, latency: this.#latency, bytesMax },
+          { machine, replica, raft, log, msUntil, latency: this.#latency, bytesMax },
           name,
           query,
         ),

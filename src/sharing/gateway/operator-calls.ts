@@ -101,13 +101,19 @@ const reportName = oneOf<keyof Reports>([
   'keys',
   'locks',
   'election',
+  'write',
 ]);
 const key: Option<string> = {
   expected: 'a string',
   default: '',
   accept: (given) => (typeof given === 'string' ? given : undefined),
 };
-const reportQuery: OptionTable<Required<ReportQuery>> = { prefix: key, from: key, deeper: key };
+const reportQuery: OptionTable<Required<ReportQuery>> = {
+  prefix: key,
+  from: key,
+  key,
+  deeper: key,
+};
 const duration = integer({ min: 1, max: requestMsMax });
 
 export class OperatorCalls {

@@ -228,6 +228,7 @@ soak('with --control the orders work on the running cluster', async (t) => {
   await page.sees((_, events) => events.some((one) => one.kind === 'election' && one.id === node));
   await done({ order: 'call', line: 'set k [1]' });
   t.deepEqual(await cluster.get('k'), [1]);
+  await page.sees(({ write }) => write?.text === 'set k' && write.entry !== null);
   await done({ order: 'load', isOn: true });
   await done({ order: 'pace', hopMs: 5 });
   await page.sees((_, events) =>

@@ -1,0 +1,52 @@
+/**
+ * Works out how far the latest console write has come at one moment (a `Scene`): which nodes have
+ * appended its log entry, and which have committed and applied it.
+ */
+import type { EntryId } from './recording.js';
+import type { Scene } from './scene.js';
+
+export interface WriteStep {
+  readonly text: string;
+  readonly isDone: boolean;
+}
+
+/** Returns the nodes that have this entry in their log, or had it before trimming their log. */
+export function holdersOf(entry: EntryId, scene: Scene): readonly string[] {
+  return [...scene.nodes.values()]
+    .filter(({ id, commitIndex }) => {
+      const log = scene.logs.get(id);
+      if (log === undefined) return false;
+      if (entry.index >= log.first)
+        return log.entries[entry.index - log.first]?.term === entry.term;
+      // The entry precedes the recorded tail. §5.3: a log with a later entry of the same term has
+      // this one too. Otherwise the node has it only if this entry was the one committed.
+      if (log.entries[0]?.term === entry.term) return true;
+      return scene.write?.outcome === 'ok' && commitIndex >= entry.index;
+    })
+    .map(({ id }) => id);
+}
+
+/** Returns the four steps of the scene's console write, or none if there is no such write. */
+export function writeSteps(scene: Scene): readonly WriteStep[] {
+  const { write, nodes } = scene;
+  if (write === undefined) return [];
+  const { entry, outcome } = write;
+  const ending = { ok: 'done', fail: 'failed', info: 'outcome unknown' };
+  if (entry === null && outcome !== null) return [{ text: ending[outcome], isDone: true }];
+  const index = entry?.index ?? 0;
+  const holders = (entry ? holdersOf(entry, scene) : []).flatMap((id) => nodes.get(id) ?? []);
+  const applied = holders.filter(({ lastApplied }) => lastApplied >= index).length;
+  return [
+    {
+      text: entry ? `appended as entry ${index.toLocaleString('en')}` : 'appended',
+      isDone: entry !== null,
+    },
+    {
+      text: `replicated to ${holders.length} of ${nodes.size}`,
+      isDone: holders.length >= Math.min(2, nodes.size),
+    },
+    { text: 'committed', isDone: holders.some(({ commitIndex }) => commitIndex >= index) },
+    { text: `applied on ${applied} of ${nodes.size}`, isDone: applied > 0 },
+    ...(outcome === null || outcome === 'ok' ? [] : [{ text: ending[outcome], isDone: true }]),
+  ];
+}

@@ -1,0 +1,49 @@
+/** Tests that the recording names the log entry of each write that is made in the console. */
+import test, { type ExecutionContext } from 'ava';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
+import { Controls } from '../../../src/lab/live/controls.js';
+import { writeSteps } from '../../../src/lab/recording/write-progress.js';
+import { steadyCluster } from './steady-cluster.js';
+import { Viewer } from './viewer.js';
+
+async function openConsole(t: ExecutionContext) {
+  const cluster = await steadyCluster({ size: 3, threads: 0 });
+  t.teardown(() => cluster.close());
+  await cluster.set('é', 0);
+  const broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
+  // The recorder's timer does not keep the process alive.
+  const keepAlive = setInterval(() => {}, 1_000);
+  t.teardown(() => clearInterval(keepAlive));
+  const viewer = new Viewer();
+  broadcaster.show(viewer.watch);
+  const controls = new Controls(cluster, broadcaster);
+  const run = (line: string, node?: string) => controls.execute({ order: 'call', line, node });
+  return { cluster, viewer, run };
+}
+
+test('a write is found in an entry that it shares with other commands', async (t) => {
+  const { cluster, viewer, run } = await openConsole(t);
+
+  for (const line of ['set é 1', 'increment é', 'delete é']) {
+    const before = cluster.status().nodes.find(({ role }) => role === 'leader').lastLogIndex;
+    await Promise.all([cluster.set('a', 1), run(line), cluster.set('b', 1)]);
+    const { first, entries } = await cluster.log(cluster.leaderId);
+    await cluster.set('later', 1);
+
+    const text = line.replace(' 1', '');
+    const { entry } = await viewer.finds('write', (one) => one.text === text && !!one.outcome);
+    t.regex(entries[entry.index - first].text, /commands$/);
+    t.true(entry.index > before);
+  }
+});
+
+test('a rejected write is not taken for an earlier write of its key', async (t) => {
+  const { cluster, viewer, run } = await openConsole(t);
+  const follower = cluster.nodes.find((id) => id !== cluster.leaderId);
+  await cluster.crash(follower, { restart: false });
+
+  await run('set é 1', follower);
+
+  const scene = await viewer.sees(({ write }) => Boolean(write?.outcome));
+  t.deepEqual(writeSteps(scene), [{ text: 'failed', isDone: true }]);
+});

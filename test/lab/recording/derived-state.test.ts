@@ -1,0 +1,85 @@
+/** Tests what the dashboard derives from a scene: steady logs, a write’s progress, and votes. */
+import test from 'ava';
+import { allVoting } from '../../../src/lab/recording/members.js';
+import { Projector } from '../../../src/lab/recording/scene.js';
+import { endOf, steadyLogs } from '../../../src/lab/recording/steady-logs.js';
+import { voteCounts } from '../../../src/lab/recording/votes.js';
+import { holdersOf } from '../../../src/lab/recording/write-progress.js';
+
+const nodes = ['n1', 'n2', 'n3'];
+
+/** A node whose recorded tail is the 20 entries up to `end`. */
+function sample(at: number, id: string, { end, commitIndex = end, term = 1 }) {
+  const entries = Array.from({ length: 20 }, () => ({ term, text: 'set x' }));
+  return [
+    { at, kind: 'node', id, commitIndex, lastApplied: commitIndex },
+    { at, kind: 'log', id, first: end - 19, entries },
+  ];
+}
+
+/** Three seconds of samples, in which each log is a few entries ahead of its commit index. */
+function recording(entriesPerPoll: number): Projector {
+  const events = Array.from({ length: 30 }, (_, poll) =>
+    nodes.flatMap((id, number) => {
+      const commitIndex = 100 + Math.floor(poll * entriesPerPoll);
+      return sample(100 * poll, id, { end: commitIndex + ((poll + number) % 3), commitIndex });
+    }),
+  );
+  return new Projector(events.flat(), nodes);
+}
+
+test('the logs of a busy cluster end together, with entries that are applied', (t) => {
+  const projector = recording(20);
+
+  for (let at = 1_500; at < 3_000; at += 100) {
+    const scene = projector.sceneAt(at);
+    const ends = new Set([...steadyLogs(projector, scene).values()].map(endOf));
+    t.is(ends.size, 1);
+    t.true([...ends][0] <= scene.nodes.get('n1').lastApplied);
+  }
+});
+
+test('logs that grow slowly enough to read are shown as recorded', (t) => {
+  const projector = recording(0.5);
+  const scene = projector.sceneAt(2_000);
+
+  t.is(steadyLogs(projector, scene), scene.logs);
+});
+
+test('an entry before the recorded tails counts only where it is known to be', (t) => {
+  const entry = { index: 5, term: 1 };
+  const holdersIf = (outcome: string) => {
+    const events = [
+      ...sample(0, 'n1', { end: 100 }),
+      ...sample(0, 'n2', { end: 100, term: 2 }),
+      ...sample(0, 'n3', { end: 20, term: 2 }),
+      { at: 0, kind: 'write', text: 'set x', entry, outcome },
+    ];
+    return holdersOf(entry, new Projector(events, nodes).sceneAt(0));
+  };
+
+  t.deepEqual(holdersIf('info'), ['n1']);
+  t.deepEqual(holdersIf('ok'), ['n1', 'n2']);
+});
+
+test('a write leaves the scene half a minute after it has ended', (t) => {
+  const write = { kind: 'write', text: 'set x', entry: null };
+  const projector = new Projector([
+    { ...write, at: 0, outcome: null },
+    { ...write, at: 60_000, outcome: 'fail' },
+  ]);
+
+  const isShown = [59_000, 89_000, 91_000].map((at) => projector.sceneAt(at).write !== undefined);
+
+  t.deepEqual(isShown, [true, true, false]);
+});
+
+test('in joint consensus, votes are counted among the old and the new voters', (t) => {
+  const members = { at: 0, ...allVoting(nodes), voters: ['n2', 'n3'], outgoing: ['n1'] };
+  const node = { at: 0, kind: 'node', state: 'running', term: 2, votedFor: 'n2' };
+  const events = [members, { ...node, id: 'n2', role: 'candidate' }];
+
+  t.deepEqual(voteCounts(new Projector(events).sceneAt(0)), [
+    'n2 has 0 of 1 old votes (1 needed) and 1 of 2 new votes (2 needed).',
+  ]);
+});
