@@ -1,11 +1,12 @@
 import { EventEmitter } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { Confirmation } from '../../../src/cli/commands/top/confirmation.js';
+import { Hotkeys, orderOf } from '../../../src/cli/commands/top/hotkeys.js';
 import { NodePrompt } from '../../../src/cli/commands/top/node-prompt.js';
-import { orderOf } from '../../../src/cli/commands/top/top.js';
 import { TopView } from '../../../src/cli/commands/top/top-view.js';
 import { Screen, type ScreenStreams } from '../../../src/cli/terminal/screen.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
+import type { Order } from '../../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { replacement } from '../../lab/recording/replacement.js';
 import { balsaHere } from '../in-process.js';
@@ -62,17 +63,69 @@ function viewOf(events: readonly RecordedEvent[]): TopView {
   return view;
 }
 
-test('on the cluster of a program, a fault needs a y, and a heal needs none', (t) => {
-  const { scene } = viewOf(recording);
-  const confirmation = new Confirmation();
-  const [pause, heal] = [orderOf('s', scene), orderOf('h', scene)];
+/** Hotkeys on a manual clock. `type` presses keys with `gapMs` before each. */
+function keyboardOf(view: TopView, { isAttached = false, finished = Promise.resolve() } = {}) {
+  const orders: Order[] = [];
+  let nowMs = 0;
+  const hotkeys = new Hotkeys({
+    clock: { nowMs: () => nowMs },
+    scene: () => view.scene,
+    isAttached: () => isAttached,
+    carryOut: (order) => {
+      orders.push(order);
+      return finished;
+    },
+  });
+  const type = async (keys: string, gapMs = 1_000): Promise<Order[]> => {
+    for (const key of keys) {
+      nowMs += gapMs;
+      await Promise.race([hotkeys.press(key), setImmediate()]);
+    }
+    return orders.splice(0);
+  };
+  return { type, confirmation: hotkeys.confirmation };
+}
 
-  t.is(confirmation.ask(heal, scene), heal);
-  t.is(confirmation.ask(pause, scene), undefined);
+test('on the cluster of a program, a fault needs a y, and a heal needs none', async (t) => {
+  const { type, confirmation } = keyboardOf(viewOf(recording), { isAttached: true });
+
+  t.deepEqual(await type('h'), [{ order: 'heal' }]);
+  t.deepEqual(await type('s'), []);
   t.regex(confirmation.line, /^Pause node n1\? The cluster will lose its quorum/);
-  t.deepEqual([confirmation.press('s'), confirmation.line], [undefined, undefined]);
-  confirmation.ask(pause, scene);
-  t.is(confirmation.press('y'), pause);
+  t.deepEqual([await type('n'), confirmation.line], [[], undefined]);
+  t.deepEqual(await type('ssyy', 400), [{ order: 'pause', node: 'n1' }]);
+});
+
+test('a y confirms nothing if the leader or the consequence has changed since', async (t) => {
+  const view = viewOf([node('n1', { role: 'leader' }), node('n2', {}), node('n3', {})]);
+  const { type, confirmation } = keyboardOf(view, { isAttached: true });
+
+  await type('3');
+  view.add([node('n2', { state: 'down' })]);
+  t.deepEqual(await type('y'), []);
+  t.regex(confirmation.line, /has changed\. Crash node n3\? The cluster will lose its quorum/);
+  t.deepEqual(await type('y'), [{ order: 'crash', node: 'n3' }]);
+
+  await type('k');
+  view.add([node('n1', { term: 3 }), node('n3', { role: 'leader', term: 3 })]);
+  t.deepEqual(await type('y'), []);
+  t.regex(confirmation.line, /has changed\. Crash node n3\?/);
+  view.add([node('n3', { term: 4 })]);
+  t.deepEqual([await type('yy'), confirmation.line], [[], undefined]);
+});
+
+test('a key that is held down acts once, and again after it is released', async (t) => {
+  const { type } = keyboardOf(viewOf(recording));
+
+  t.deepEqual(await type('+'.repeat(100), 30), [{ order: 'add' }]);
+  t.deepEqual(await type('+'), [{ order: 'add' }]);
+  t.deepEqual(await type('--n11\r\r', 30), [{ order: 'remove', node: 'n11' }]);
+});
+
+test('while a node is being added, + does nothing, and other keys still work', async (t) => {
+  const { type } = keyboardOf(viewOf(recording), { finished: new Promise(() => {}) });
+
+  t.deepEqual(await type('++hh'), [{ order: 'add' }, { order: 'heal' }, { order: 'heal' }]);
 });
 
 test('balsa top shows nodes, links, load and what has happened', (t) => {

@@ -9,21 +9,33 @@ import { confirmationFor } from '../../../lab/recording/fault-confirmation.js';
 import type { Order } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
 
+const changedNotice = 'Nothing was done, because the cluster has changed.';
+
 export class Confirmation {
   /** The text of the prompt, or `undefined` if none is open. */
   line: string | undefined;
-  #order: Order | undefined;
+  /** The prompt without its notice. It names the action, its target and its consequence. */
+  #question: string | undefined;
 
   /** Opens a prompt for the order, or returns the order immediately if it needs no confirmation. */
   ask(order: Order, scene: Scene): Order | undefined {
-    this.line = confirmationFor([order], scene);
-    this.#order = order;
+    this.#question = confirmationFor([order], scene);
+    this.line = this.#question;
     return this.line === undefined ? order : undefined;
   }
 
-  /** Closes the prompt. Returns the pending order if the key is `y`, and otherwise `undefined`. */
-  press(key: string): Order | undefined {
+  /**
+   * Handles the user's answer. `order` is what the hotkey means in the current `scene`, and is
+   * returned if the key is `y` and the prompt still describes it. If the target or the consequence
+   * has changed while the prompt was open, the user is asked again.
+   */
+  press(key: string, order: Order | undefined, scene: Scene): Order | undefined {
     this.line = undefined;
-    return key === 'y' ? this.#order : undefined;
+    if (key !== 'y' || this.#question === undefined) return undefined;
+    const question = order && confirmationFor([order], scene);
+    if (question === this.#question) return order;
+    this.#question = question;
+    this.line = `${changedNotice} ${question ?? 'Press any key.'}`;
+    return undefined;
   }
 }

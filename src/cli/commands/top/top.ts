@@ -27,8 +27,7 @@ import { define } from '../../define-command.js';
 import { attach, controlFlag } from '../../running-cluster.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { Confirmation } from './confirmation.js';
-import { NodePrompt } from './node-prompt.js';
+import { Hotkeys } from './hotkeys.js';
 import { TopView, wrapped } from './top-view.js';
 
 const options = {
@@ -73,6 +72,8 @@ Keys:
   l        start or stop the clients
   y        confirm a fault after reading how it will affect your application
   q        quit
+
+A key that you hold down, or press twice in quick succession, acts once.
 
 Columns such as "to n2" show the messages per second from each node to n2. "cut"
 means that no messages get through, and "~" marks a slow or unreliable link.
@@ -151,15 +152,27 @@ async function show(
   const quitting = new AbortController();
   const ending = AbortSignal.any([signal, quitting.signal]);
   let errorText = '';
-  const question = new NodePrompt();
-  const confirmation = new Confirmation();
+  const hotkeys =
+    carryOut &&
+    new Hotkeys({
+      clock: systemClock,
+      scene: () => view.scene,
+      isAttached: () => attached?.aborted === true,
+      carryOut: async (order) => {
+        errorText = '';
+        const { isDone, text } = await carryOut(order);
+        // Show only failures. A successful order is visible in the table and in the list of events.
+        if (!isDone) errorText = text;
+      },
+    });
+  const { question, confirmation } = hotkeys ?? {};
   const draw = (): void => {
     const { columns } = screen.size;
-    const usual = question.line ? promptHelp : carryOut ? help : readOnlyHelp;
-    const offered = confirmation.line ? confirmationHelp : usual;
+    const usual = question?.line ? promptHelp : carryOut ? help : readOnlyHelp;
+    const offered = confirmation?.line ? confirmationHelp : usual;
     const keys = wrapped(offered, { columns, gap: '   ' }).map(stdout.colours.dim);
     const messageLines = wrapped(
-      printable(confirmation.line ?? question.line ?? errorText).split(' '),
+      printable(confirmation?.line ?? question?.line ?? errorText).split(' '),
       {
         columns,
       },
@@ -170,24 +183,12 @@ async function show(
     ];
     screen.draw(view.lines(screen.size, stdout.colours, footer));
   };
-  const orderFor = (key: string): Order | undefined => {
-    if (confirmation.line) return confirmation.press(key);
-    if (carryOut !== undefined && question.handlesKey(key)) return question.press(key);
-    if (key === 'q') quitting.abort();
-    const order = carryOut && orderOf(key, view.scene);
-    return order && attached?.aborted ? confirmation.ask(order, view.scene) : order;
-  };
-  const press = async (key: string): Promise<void> => {
-    const order = orderFor(key);
-    if (!ending.aborted) draw();
-    if (order === undefined || carryOut === undefined) return;
-    errorText = '';
-    const { isDone, text } = await carryOut(order);
-    // Show only failures. A successful order is visible in the table and in the list of events.
-    if (!isDone) errorText = text;
+  const press = (key: string): void => {
+    if (key === 'q' && !hotkeys?.isPrompting) quitting.abort();
+    else void hotkeys?.press(key);
     if (!ending.aborted) draw();
   };
-  using screen = new Screen({ onKey: (key) => void press(key), onResize: draw });
+  using screen = new Screen({ onKey: press, onResize: draw });
   while (!ending.aborted) {
     draw();
     await sleep(systemClock, drawEveryMs, { signal: ending });
@@ -215,35 +216,3 @@ const promptHelp = ['Type the node name and press Enter', 'Esc cancel'];
 const confirmationHelp = ['y confirm', 'any other key cancels'];
 
 const readOnlyHelp = ['read-only (use --control to inject faults)', 'q quit'];
-
-/**
- * Maps a hotkey to an order, given the cluster's current state. Returns `undefined` if the key does
- * nothing, as with a key that targets the leader while there is none.
- */
-export function orderOf(key: string, { nodes, members, hasClients }: Scene): Order | undefined {
-  const [leader] = leadersOf(nodes);
-  const node = leader?.id;
-  switch (key) {
-    case 'k':
-      return node === undefined ? undefined : { order: 'crash', node };
-    case 'p':
-      return node === undefined ? undefined : { order: 'isolate', node };
-    case 's':
-      return node === undefined ? undefined : { order: 'pause', node };
-    case '+':
-      return { order: 'add' };
-    case 'e':
-      return { order: 'add', isLearner: true };
-    case 'h':
-      return { order: 'heal' };
-    case 'l':
-      return { order: 'load', isOn: !hasClients };
-    case 'c':
-      return { order: 'check' };
-    default: {
-      const named = nodes.get(members.nodes[Number(key) - 1] ?? '');
-      if (named === undefined) return undefined;
-      return { order: named.state === 'down' ? 'restart' : 'crash', node: named.id };
-    }
-  }
-}
