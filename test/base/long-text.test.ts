@@ -2,7 +2,6 @@
 import test from 'ava';
 import { Command } from 'commander';
 import { isAddress } from '../../src/base/options/address.js';
-import { parseTagged } from '../../src/cli/commands/store/tagged-values.js';
 import { reportUsageErrors } from '../../src/cli/usage-error.js';
 import { parseEdn } from '../../src/lab/check/formats/edn.js';
 import { parseLogLine } from '../../src/lab/check/formats/jepsen-log.js';
@@ -10,6 +9,7 @@ import { parseJson } from '../../src/lab/check/json.js';
 import { Expectation } from '../../src/lab/chistributed/expectation.js';
 import { pythonFloat } from '../../src/lab/chistributed/python.js';
 import { isWrite } from '../../src/lab/live/console.js';
+import { parseTagged } from '../../src/lab/values/tagged-values.js';
 
 const spaces = ' '.repeat(2_000_000);
 

@@ -125,6 +125,11 @@ withBrowser('with --write, buttons change the data, and none makes a fault', asy
     .getByText(/^paused/)
     .waitFor();
   await press(/^Clear cache/, 'The cache was cleared.');
+  await page.getByRole('button', { name: /^Edit </ }).click();
+  await page.getByRole('textbox', { name: /^Value/ }).fill('edited');
+  await press(/^Save$/, 'The key was saved.');
+  await page.getByRole('button', { name: "'edited'" }).waitFor();
+  await page.locator('#keys').getByText('2 h').waitFor();
   await press(/^Delete </, 'The key was deleted.');
   await press(/^Break lock/, 'The lock was broken.');
 

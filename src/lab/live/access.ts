@@ -25,6 +25,7 @@ const storeOrders: Readonly<Record<StoreOrder['order'], true>> = {
   'pause-queue': true,
   'resume-queue': true,
   'clear-cache': true,
+  'edit-key': true,
   'delete-key': true,
   'break-lock': true,
 };

@@ -3,14 +3,27 @@
  * against the store, and returns the result as text. A command goes to any node, or to the one that
  * the user selected.
  *
- * A value is parsed as JSON, or else taken as a plain string. A key that contains spaces must be in
- * double quotes. A trailing star denotes a prefix: `keys user/*`.
+ * `console-line.ts` defines the syntax. For `keys` and `watch`, a trailing star denotes a prefix.
  */
 
-import { RaftError, tryOrUndefined } from '../../base/errors.js';
 import { describe, nameAdvice } from '../../base/options/options.js';
-import { jsonText } from '../../base/print/json-text.js';
-import type { LiveStore } from './live-cluster.js';
+import { printable } from '../../base/runtime/printable.js';
+import {
+  type Arguments,
+  amountIn,
+  invalidInput,
+  quotingAdvice,
+  requireKey,
+  singleKey,
+  splitArguments,
+  splitCommand,
+  valueIn,
+} from './console-line.js';
+import type { LiveCluster, LiveStore } from './live-cluster.js';
+import { changeableKey, codecOf } from './store/key-changes.js';
+import { previewOf, textOf } from './store/value-text.js';
+
+type ConsoleStore = LiveStore & Pick<LiveCluster, 'client'>;
 
 /** Receives a change that a watch observed. `change` is text such as `x = 1` or `x was deleted`. */
 export type OnChange = (watched: string, change: string) => void;
@@ -23,20 +36,17 @@ const watchesMax = 20;
 const textLengthMax = 2_000;
 
 const help = `get KEY
-set KEY VALUE
+set KEY VALUE (the key keeps its TTL or lease)
 delete KEY
 increment KEY [NUMBER]
 keys [PREFIX*]
 watch KEY, watch PREFIX*
-unwatch`;
+unwatch
+If a key or text contains spaces, put it in double quotes.`;
 
-interface Call {
+interface Call extends Arguments {
   /** The node to send the call to. If `node` is absent, any node that can respond. */
   readonly at: { readonly node?: string };
-  /** A key, or a prefix followed by a star. */
-  readonly key: string;
-  /** The rest of the line after the key. */
-  readonly rest: string;
 }
 
 type Command = (call: Call) => Promise<string> | string;
@@ -46,14 +56,8 @@ export function isWrite(line: string): boolean {
   return ['set', 'delete', 'increment'].includes(splitCommand(line).name);
 }
 
-function splitCommand(line: string): { readonly name: string; readonly argumentText: string } {
-  const text = line.trim();
-  const [name = ''] = text.split(/\s/, 1);
-  return { name, argumentText: text.slice(name.length).trimStart() };
-}
-
 export class Console implements Disposable {
-  readonly #cluster: LiveStore;
+  readonly #cluster: ConsoleStore;
   readonly #onChange: OnChange;
   #ending = new AbortController();
   readonly #watched = new Set<string>();
@@ -61,7 +65,7 @@ export class Console implements Disposable {
 
   /** While `isReadOnly` returns true, the help text omits the write commands. */
   constructor(
-    cluster: LiveStore,
+    cluster: ConsoleStore,
     onChange: OnChange,
     { isReadOnly = () => false }: { isReadOnly?: () => boolean } = {},
   ) {
@@ -92,15 +96,12 @@ export class Console implements Disposable {
       const names = Object.keys(this.#commands).filter((one) => this.#isOffered(one));
       throw invalidInput(`Unknown command ${describe(name)}. ${nameAdvice(name, names)}`);
     }
-    const [word = ''] = /^(?:"(?:[^"\\]|\\.)*"|\S+)/.exec(argumentText) ?? [];
-    const rest = argumentText.slice(word.length).trim();
-    if (rest !== '' && ['get', 'delete', 'keys', 'watch'].includes(name)) {
-      throw invalidInput(
-        `The ${name} command takes one key. If the key contains spaces, put it in double quotes.`,
-      );
-    }
-    const at = node === undefined ? {} : { node };
-    return await command({ at, key: word.startsWith('"') ? parseKey(word) : word, rest });
+    const given = splitArguments(argumentText);
+    if (given.rest !== '' && ['get', 'delete', 'keys', 'watch'].includes(name))
+      throw invalidInput(`The ${name} command takes one key. ${quotingAdvice}`);
+    if (argumentText !== '' && name === 'unwatch')
+      throw invalidInput('The unwatch command takes no key, because it stops all watches.');
+    return await command({ at: node === undefined ? {} : { node }, ...given });
   }
 
   /** Cancels all watches. The console remains usable. */
@@ -112,28 +113,28 @@ export class Console implements Disposable {
 
   readonly #commands: Readonly<Record<string, Command>> = {
     help: () => this.#help,
-    get: async ({ at, key }) => {
-      const value = await this.#cluster.get(requireKey(key), { ...at, timeoutMs });
-      return value === undefined ? `Key ${key} does not exist.` : valueText(value);
+    get: async (call) => {
+      const value = await this.#cluster.get(singleKey(call), { ...call.at, timeoutMs });
+      return value === undefined ? missingText(call) : textOf(value, textLengthMax);
     },
-    set: async ({ at, key, rest }) => {
-      if (rest === '') throw invalidInput(`The value is missing. Use "set KEY VALUE".`);
-      const { revision } = await this.#cluster.set(requireKey(key), parse(rest), {
-        ...at,
-        timeoutMs,
-      });
+    set: async (call) => {
+      const key = changeableKey('set', singleKey(call));
+      const value = valueIn(call, codecOf(this.#cluster.client));
+      const options = { ...call.at, timeoutMs, keepTtl: true };
+      const { revision } = await this.#cluster.set(key, value, options);
       return `OK (revision ${revision})`;
     },
-    delete: async ({ at, key }) => {
-      const { existed } = await this.#cluster.delete(requireKey(key), { ...at, timeoutMs });
-      return existed ? 'OK' : `Key ${key} does not exist.`;
+    delete: async (call) => {
+      const key = changeableKey('delete', singleKey(call));
+      const { existed } = await this.#cluster.delete(key, { ...call.at, timeoutMs });
+      return existed ? 'OK' : missingText(call);
     },
-    increment: async ({ at, key, rest }) => {
-      const by = rest === '' ? 1 : Number(rest);
-      return String(await this.#cluster.increment(requireKey(key), by, { ...at, timeoutMs }));
+    increment: async (call) => {
+      const key = changeableKey('increment', singleKey(call));
+      return String(await this.#cluster.increment(key, amountIn(call), { ...call.at, timeoutMs }));
     },
     keys: ({ at, key }) => this.#list(at, key),
-    watch: ({ at, key }) => this.#watch(at, requireKey(key)),
+    watch: (call) => this.#watch(call.at, requireKey(call)),
     unwatch: () => {
       this[Symbol.dispose]();
       return 'Stopped all watches.';
@@ -144,7 +145,7 @@ export class Console implements Disposable {
     const options = { ...at, timeoutMs, limit: keysMax };
     const lines: string[] = [];
     for await (const entry of this.#cluster.entries({ prefix: withoutStar(key) }, options)) {
-      lines.push(`${entry.key} = ${valueText(entry.value)}`);
+      lines.push(`${keyText(entry.key)} = ${previewOf(entry.value)}`);
     }
     if (lines.length === keysMax) lines.push(`Showing the first ${keysMax} keys.`);
     return lines.join('\n') || 'No keys found.';
@@ -162,15 +163,15 @@ export class Console implements Disposable {
     return `Watching ${name}. Changes appear in the event log.`;
   }
 
-  async #follow(name: string, { at, key }: Omit<Call, 'rest'>): Promise<void> {
+  async #follow(name: string, { at, key }: Pick<Call, 'at' | 'key'>): Promise<void> {
     const { signal } = this.#ending;
     const target = key.endsWith('*') ? { prefix: withoutStar(key) } : key;
     try {
       for await (const { changes } of this.#cluster.watch(target, { ...at, signal })) {
         for (const change of changes) {
           const isSet = change.type === 'set';
-          const what = isSet ? `= ${valueText(change.value)}` : 'was deleted';
-          this.#onChange(`watch ${name}`, `${change.key} ${what}`);
+          const what = isSet ? `= ${previewOf(change.value)}` : 'was deleted';
+          this.#onChange(`watch ${name}`, `${keyText(change.key)} ${what}`);
         }
       }
     } catch (error) {
@@ -181,36 +182,16 @@ export class Console implements Disposable {
   }
 }
 
-function requireKey(key: string): string {
-  if (key === '')
-    throw invalidInput('The key is missing. Run "help" to see the syntax of each command.');
-  return key;
+/** Formats a key as the user would have to type it. */
+function keyText(key: string): string {
+  const isPlain = /^[^\s"'“”„«‘’‚]\S*$/.test(key) && !key.endsWith('*') && printable(key) === key;
+  return isPlain ? key : printable(JSON.stringify(key));
+}
+
+function missingText({ key }: Call): string {
+  return `Key ${keyText(key)} does not exist.`;
 }
 
 function withoutStar(key: string): string {
   return key.replace(/\*$/, '');
-}
-
-function parseKey(word: string): string {
-  const key = parse(word);
-  if (typeof key === 'string') return key;
-  throw invalidInput(`${word} is not a valid key. A quoted key must be a JSON string.`);
-}
-
-/** Parses text as JSON, or returns it unchanged if it is not valid JSON. */
-function parse(text: string): string | number | boolean | null | object {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
-}
-
-function valueText(value: unknown): string {
-  // Bigints and cyclic values have no JSON form.
-  return tryOrUndefined(() => jsonText(value, { lengthMax: textLengthMax })) ?? describe(value);
-}
-
-function invalidInput(text: string): RaftError {
-  return new RaftError('RAFT_INVALID_OPTION', text);
 }

@@ -75,6 +75,13 @@ function tablesFor(nodes: readonly string[]): Tables {
     'pause-queue': { queue: nameOption },
     'resume-queue': { queue: nameOption },
     'clear-cache': { name: nameOption },
+    'edit-key': {
+      key: anyText,
+      revision: integer({ min: 1 }),
+      text: anyText,
+      ttlMs: optional(integer({ min: 1 })),
+      isPermanent: flag(false),
+    },
     'delete-key': { key: anyText, revision: optional(integer({ min: 1 })) },
     'break-lock': { name: text('the name of a lock'), token: integer({ min: 1 }) },
   };

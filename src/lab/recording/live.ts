@@ -32,8 +32,8 @@ export interface PageData {
 }
 
 /**
- * A command that changes the store's data. `state` and `token` are the values that the user saw,
- * and the command has no effect if they have changed since.
+ * A command that changes the store's data. `state`, `revision` and `token` are the values that the
+ * user saw, and the command has no effect if they have changed since.
  */
 export type StoreOrder =
   | { readonly order: 'retry-job' | 'cancel-job'; readonly queue: string; readonly id: string }
@@ -44,6 +44,15 @@ export type StoreOrder =
       readonly queue: string;
       readonly id: string;
       readonly state: JobState;
+    }
+  /** `text` is the edited `Draft`. Without `ttlMs` or `isPermanent`, the key keeps its deadline. */
+  | {
+      readonly order: 'edit-key';
+      readonly key: string;
+      readonly revision: number;
+      readonly text: string;
+      readonly ttlMs?: number | undefined;
+      readonly isPermanent?: boolean;
     }
   | { readonly order: 'delete-key'; readonly key: string; readonly revision?: number | undefined }
   | { readonly order: 'break-lock'; readonly name: string; readonly token: number };

@@ -25,6 +25,7 @@ export interface StoreQueries {
   readonly prefixes: { readonly prefix: string };
   readonly keys: { readonly prefix: string; readonly from?: string | undefined };
   readonly value: { readonly key: string };
+  readonly edit: { readonly key: string };
   readonly locks: { readonly prefix: string };
   readonly queues: { readonly from?: string | undefined };
   readonly jobs: {
@@ -45,6 +46,7 @@ export interface StoreResponses {
   readonly prefixes: Rows<PrefixRow>;
   readonly keys: Rows<KeyRow>;
   readonly value: string;
+  readonly edit: EditedKey;
   readonly locks: Rows<LockRow> & { readonly count: number };
   readonly queues: Rows<QueueRow>;
   readonly jobs: Rows<JobRow>;
@@ -134,7 +136,7 @@ export interface PrefixRow {
 
 export interface KeyRow {
   readonly key: string;
-  /** Who owns the key. Only the application's own keys (`key`) can be deleted from the page. */
+  /** Who owns the key. Only the application's own keys (`key`) can be changed from the page. */
   readonly kind: 'key' | 'once' | 'queue' | 'cache';
   /** The text to display: the key itself, or the idempotency key of a `once` record. */
   readonly label: string;
@@ -145,6 +147,26 @@ export interface KeyRow {
   readonly revision?: number;
   readonly ttlMs?: number;
 }
+
+/** A key as the editor opens it. */
+export interface EditedKey {
+  readonly revision: number;
+  readonly draft: Draft;
+  readonly hasLease: boolean;
+  /** The time left until the key or its lease expires. Absent if the key does not expire. */
+  readonly ttlMs?: number;
+}
+
+/**
+ * A value as text for the editor. `type` names the value's type, such as `number` or `Map`. `form`
+ * says whether the text is the string itself, is JSON, or is only for display. `reason` completes
+ * the sentence "This value is read-only, because …".
+ */
+export type Draft = { readonly type: string; readonly text: string } & (
+  | { readonly form: 'text' }
+  | { readonly form: 'json' }
+  | { readonly form: 'read-only'; readonly reason: string }
+);
 
 export interface LockRow {
   readonly name: string;

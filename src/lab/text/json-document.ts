@@ -1,5 +1,6 @@
 /**
- * Parses a hand-written JSON file, such as the command line's options file, with helpful errors.
+ * Parses hand-written JSON, such as the command line's options file or a value for `balsa set`,
+ * with helpful errors.
  *
  * Unlike `JSON.parse`, it reports the line of a syntax error, names common mistakes (trailing
  * commas, comments, curly quotes), and rejects duplicate keys.
@@ -23,15 +24,26 @@ const causes: Partial<Record<ReturnType<typeof printParseErrorCode>, string>> = 
   ColonExpected: 'a colon is missing',
 };
 
+/** A mistake in JSON text. */
+export class JsonError extends TextError {
+  /** The index of the mistake in the text. */
+  readonly at: number;
+
+  constructor(text: string, at: number, problem: string) {
+    super(text.slice(0, at).split('\n').length, problem);
+    this.at = at;
+  }
+}
+
 /**
- * Parses JSON text, or throws a `TextError`. The error never quotes a value, which could be a
+ * Parses JSON text, or throws a `JsonError`. The error never quotes a value, which could be a
  * password.
  */
 export function parseDocument(text: string): unknown {
   /** The keys so far of each open object. `JSON.parse` would silently keep only the last value. */
   const keys: Set<string>[] = [];
-  const invalid = (offset: number, cause: string): TextError =>
-    new TextError(lineAt(text, offset), `is not valid JSON: ${cause}.`);
+  const invalid = (offset: number, cause: string): JsonError =>
+    new JsonError(text, offset, `is not valid JSON: ${cause}.`);
   visit(
     text,
     {
@@ -41,7 +53,7 @@ export function parseDocument(text: string): unknown {
         if (keys.at(-1)?.has(key)) {
           const quoted = text.slice(offset, offset + length);
           const problem = `repeats the key ${quoted}. A key may appear only once in an object.`;
-          throw new TextError(lineAt(text, offset), problem);
+          throw new JsonError(text, offset, problem);
         }
         keys.at(-1)?.add(key);
       },
@@ -50,7 +62,7 @@ export function parseDocument(text: string): unknown {
         const before = text.slice(0, offset).trimEnd();
         if (token === '') throw invalid(before.length, 'the text ends unexpectedly');
         if (before.endsWith(',') && (token === '}' || token === ']')) {
-          throw invalid(before.length, 'it has a trailing comma');
+          throw invalid(before.length - 1, 'it has a trailing comma');
         }
         const lookalike = lookalikeIn(token.charAt(0));
         if (lookalike !== undefined) throw invalid(offset, `it has ${lookalike}`);
@@ -62,8 +74,4 @@ export function parseDocument(text: string): unknown {
     { disallowComments: true },
   );
   return JSON.parse(text);
-}
-
-function lineAt(text: string, offset: number): number {
-  return text.slice(0, offset).split('\n').length;
 }

@@ -77,6 +77,7 @@ const changes: readonly Order[] = [
     queue: 'q',
   })),
   { order: 'clear-cache', name: 'c' },
+  { order: 'edit-key', key: 'k', revision: 1, text: '{}' },
   { order: 'delete-key', key: 'k' },
   { order: 'break-lock', name: 'a', token: 1 },
   ...['set k 2', ' delete k', '\nincrement\tn'].map((line) => ({ order: 'call' as const, line })),
@@ -97,7 +98,7 @@ test.serial('an attached page shows the cluster and rejects every change', async
 
   t.deepEqual(await page.order({ order: 'call', line: 'get k' }), {
     isDone: true,
-    text: '{"n":1}',
+    text: '{ n: 1 }',
   });
   t.notRegex((await page.order({ order: 'call', line: 'help' })).text, /set|delete|increment/);
   t.is(cluster.faults.length, 1);
@@ -327,7 +328,7 @@ soak(
     await page.sees((scene) => hasLeader(scene) && scene.faults.size === 0);
 
     const { text } = await page.order({ order: 'call', line: 'get greeting' });
-    t.is(text, `"from ${second.pid}"`);
+    t.is(text, `'from ${second.pid}'`);
   },
 );
 

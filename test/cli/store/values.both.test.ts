@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { type CodecName, codecs } from '../../../src/api/codec.js';
 import { formatKey, parseKey } from '../../../src/cli/commands/store/key-argument.js';
 import { encodeInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
-import { jsonOfStored } from '../../../src/cli/commands/store/value-json.js';
+import { jsonOfStored } from '../../../src/lab/values/value-json.js';
 import { soak } from '../../support/soak.js';
 
 const printed = (value: unknown): string => jsonOfStored(codecs.balsa.encode(value), 'balsa');
@@ -97,6 +97,8 @@ test('set takes JSON as JSON, and other words as text', (t) => {
     ['"42"', '42'],
     ['42', '42', { form: 'text' }],
     ['1.10', 1.1, { form: 'json' }],
+    ['[0.10000000000000001, 1e21, 1152921504606846976, 0e5, 1.50]', [0.1, 1e21, 2 ** 60, 0, 1.5]],
+    ['NaN', 'NaN', { form: 'text' }],
     ['01234', '01234'],
     ['', ''],
     ['null', null],
@@ -115,6 +117,8 @@ test('set takes JSON as JSON, and other words as text', (t) => {
 test('set rejects an argument that would be stored as a different value', (t) => {
   const words = [
     ...['{"a":1', '{a:1}', '1.10', '12e45', ' 1', '12345678901234567890', '[9007199254740993]'],
+    ...['[9007199254740993.0]', '[9.007199254740993e15]', '[0.12345678901234567890]', '[1e-400]'],
+    ...['NaN', '-Infinity', '10n', '{"a":1,"a":2}', `'{"a":1}'`],
     ...['[1e999]', '{"$balsa":"Date","value":"2026-02-31"}', '{"$balsa":"Map","value":1}'],
     ...['{"$balsa":"undefined","value":null}', `${'['.repeat(9_000)}${']'.repeat(9_000)}`],
   ];

@@ -1,19 +1,21 @@
 /**
  * The key browser in the web dashboard's store view. For the current key prefix, one table breaks
- * down the space used by sub-prefix, and another lists the keys with their values and a delete
- * button. The user navigates by clicking a prefix, typing one or going up a level.
+ * down the space used by sub-prefix, and another lists the keys with their values and buttons to
+ * edit and delete them. The user navigates by clicking a prefix, typing one or going up a level.
  */
 import type { KeyRow, PrefixRow } from '../../../src/lab/recording/store-view.js';
 import { durationText } from '../../../src/lab/recording/times.js';
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';
 import { bytesText, countText, escapeInvisible } from './figures.js';
-import { Panel, type StoreContext } from './panel.js';
+import { KeyEditor } from './key-editor.js';
+import { Panel, prefixOfFilter, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
 export class KeyPanel {
   readonly panels: readonly [Panel<'prefixes'>, Panel<'keys'>];
   readonly #context: StoreContext;
+  readonly #editor: KeyEditor;
   readonly #input = element<HTMLInputElement>('key-prefix');
   #prefix = '';
   #bytes = 0;
@@ -30,11 +32,12 @@ export class KeyPanel {
     { head: 'Value', kind: 'code', of: (row) => this.#valueOf(row) },
     { head: 'Size', kind: 'number', of: ({ valueBytes }) => bytesText(valueBytes) },
     { head: 'TTL', kind: 'number', of: ttlText },
-    { head: 'Actions', kind: 'for-changes', of: (row) => this.#deleteOf(row) },
+    { head: 'Actions', kind: 'for-changes', of: (row) => this.#changesOf(row) },
   ]);
 
   constructor(context: StoreContext) {
     this.#context = context;
+    this.#editor = new KeyEditor(context);
     const question = () => (context.isShown() ? { prefix: this.#prefix } : undefined);
     this.panels = [
       new Panel(context.sendQuery, {
@@ -50,7 +53,7 @@ export class KeyPanel {
     ];
     element('key-search').addEventListener('submit', (event) => {
       event.preventDefault();
-      this.#choose(this.#input.value);
+      this.#choose(prefixOfFilter(this.#input.value));
     });
     element('key-up').addEventListener('click', () => {
       this.#choose(
@@ -77,7 +80,10 @@ export class KeyPanel {
 
   #list(rows: readonly KeyRow[]): string {
     this.#keys.show(rows, ({ key }) => key);
-    return rows.length > 0 ? '' : 'No application keys found.';
+    if (rows.length > 0) return '';
+    if (this.#prefix === '') return 'No application keys found.';
+    const prefix = escapeInvisible(this.#prefix);
+    return `No application keys found. The filter is a prefix, so a key must begin with ${prefix}`;
   }
 
   #nameOf({ kind, prefix, name = '' }: PrefixRow): Cell {
@@ -102,11 +108,15 @@ export class KeyPanel {
     return { text: escapeInvisible(preview ?? 'Show value'), act };
   }
 
-  #deleteOf({ key, kind, revision }: KeyRow): Cell {
+  #changesOf({ key, kind, revision }: KeyRow): Cell {
     if (kind !== 'key') return [];
     const label = `Delete ${escapeInvisible(key)}`;
     const act = () => this.#context.change({ order: 'delete-key', key, revision }, `${label}?`);
-    return [{ text: 'Delete', label, act }];
+    const edit = () => void this.#editor.open(key);
+    return [
+      { text: 'Edit', label: `Edit ${escapeInvisible(key)}`, act: edit },
+      { text: 'Delete', label, act },
+    ];
   }
 }
 

@@ -6,7 +6,7 @@ import type { LockRow, StoreResponses } from '../../../src/lab/recording/store-v
 import { counted } from '../../shared/words.js';
 import { element } from '../elements.js';
 import { countText, escapeInvisible } from './figures.js';
-import { Panel, type StoreContext } from './panel.js';
+import { Panel, prefixOfFilter, type StoreContext } from './panel.js';
 import { type Cell, Table } from './table.js';
 
 export function lockPanel({ sendQuery, change, isShown }: StoreContext): Panel<'locks'> {
@@ -31,7 +31,7 @@ export function lockPanel({ sendQuery, change, isShown }: StoreContext): Panel<'
     const cut = `Showing ${rows.length} of ${counted(count, 'lock')}, most waiters first.`;
     return count > rows.length ? cut : '';
   };
-  const question = () => (isShown() ? { prefix: input.value } : undefined);
+  const question = () => (isShown() ? { prefix: prefixOfFilter(input.value) } : undefined);
   const panel = new Panel(sendQuery, { part: 'locks', question, show });
   input.addEventListener('change', () => panel.reset());
   return panel;

@@ -6,7 +6,7 @@
  * and provides Previous and Next buttons. It polls once per second, backs off if the server is
  * slow, and sends nothing while the browser tab is hidden.
  */
-import type { StoreOrder } from '../../../src/lab/recording/live.js';
+import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
 import type {
   Part,
   Reply,
@@ -29,6 +29,12 @@ export interface StoreContext {
    * Sends a command that changes the store. If `question` is given, the user must confirm it first.
    */
   readonly change: (order: StoreOrder, question?: string) => void;
+  /**
+   * Like `change`, but leaves showing the result to the caller. Resolves to `undefined` if the
+   * command was dropped, because an identical one is in progress.
+   */
+  readonly send: (order: StoreOrder) => Promise<OrderResult | undefined>;
+  readonly showResult: (result: OrderResult) => void;
   readonly showText: (title: string, text: string) => void;
 }
 
@@ -49,6 +55,11 @@ const pollIntervalMs = 1_000;
  */
 const backoffFactor = 10;
 const pollIntervalMsMax = 15_000;
+
+/** Returns the prefix that a filter stands for. `user/` and `user/*` mean the same. */
+export function prefixOfFilter(filter: string): string {
+  return filter.replace(/\*$/, '');
+}
 
 export class Panel<Name extends Part> {
   readonly #sendQuery: SendQuery;

@@ -43,6 +43,8 @@ const resultMs = 8_000;
 export class StorePage {
   readonly #parts: StoreParts;
   readonly #panels: readonly Refreshable[];
+  /** The commands in progress, as JSON. One remains here until the panels show its effect. */
+  readonly #pending = new Set<string>();
   #isLive = true;
   #result: ReturnType<typeof setTimeout> | undefined;
 
@@ -52,6 +54,8 @@ export class StorePage {
       sendQuery: parts.sendQuery,
       isShown: () => this.#isShown,
       change: (order, question) => void this.#change(order, question),
+      send: (order) => this.#send(order),
+      showResult: (result) => this.#showResult(result),
       showText,
     };
     const hosts = new HostPanel();
@@ -78,6 +82,9 @@ export class StorePage {
         this.#switch();
       });
     }
+    ignoreRepeats(element('store'));
+    // An error describes the previous action, so it must not remain on screen during the next one.
+    element('store').addEventListener('click', (event) => this.#dismissError(event), true);
     element('text-close').addEventListener('click', () =>
       element<HTMLDialogElement>('text').close(),
     );
@@ -112,27 +119,64 @@ export class StorePage {
     document.body.classList.toggle('on-store', isShown);
     element('show-store').ariaPressed = String(isShown);
     element('show-nodes').ariaPressed = String(!isShown);
-    this.#refresh();
+    void this.#refresh();
   }
 
-  #refresh(): void {
-    for (const panel of this.#panels) void panel.refresh();
+  async #refresh(): Promise<void> {
+    await Promise.all(this.#panels.map((panel) => panel.refresh()));
   }
 
   async #change(order: StoreOrder, question: string | undefined): Promise<void> {
+    if (this.#pending.has(JSON.stringify(order))) return;
     if (question !== undefined && !confirm(question)) return;
-    const result = element('store-result');
-    clearTimeout(this.#result);
     // Show progress, because retrying thousands of failed jobs takes a while.
-    setText(result, 'Working…');
-    result.classList.remove('refused');
-    const { isDone, text } = await this.#parts.order(order);
-    setText(result, text);
-    result.classList.toggle('refused', !isDone);
+    this.#showResult({ isDone: true, text: 'Working…' });
     clearTimeout(this.#result);
-    this.#result = setTimeout(() => setText(result, ''), resultMs);
-    this.#refresh();
+    const result = await this.#send(order);
+    if (result !== undefined) this.#showResult(result);
   }
+
+  async #send(order: StoreOrder): Promise<OrderResult | undefined> {
+    const json = JSON.stringify(order);
+    if (this.#pending.has(json)) return undefined;
+    this.#pending.add(json);
+    const result = await this.#parts.order(order);
+    const refreshing = this.#refresh();
+    // After a success, the button that sent the command is out of date until the refresh.
+    if (result.isDone) void refreshing.then(() => this.#pending.delete(json));
+    else this.#pending.delete(json);
+    return result;
+  }
+
+  #showResult({ isDone, text }: OrderResult): void {
+    const line = element('store-result');
+    setText(line, text);
+    line.classList.toggle('refused', !isDone);
+    clearTimeout(this.#result);
+    this.#result = setTimeout(() => setText(line, ''), resultMs);
+  }
+
+  #dismissError({ target }: Event): void {
+    const line = element('store-result');
+    if (target instanceof HTMLButtonElement && line.classList.contains('refused'))
+      setText(line, '');
+  }
+}
+
+/**
+ * Makes a double click, or an Enter key that is held down, press a button only once. By the second
+ * click, another row's button may have moved under the pointer, or "Pause" may read "Resume".
+ */
+function ignoreRepeats(view: HTMLElement): void {
+  const ignore = (event: Event): void => {
+    if (!(event.target instanceof HTMLButtonElement)) return;
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  };
+  view.addEventListener('click', (event) => event.detail > 1 && ignore(event), true);
+  view.addEventListener('keydown', (event) => {
+    if (event.repeat && event.key === 'Enter') ignore(event);
+  });
 }
 
 function showText(title: string, text: string): void {

@@ -6,8 +6,8 @@
 import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
 import { printable } from '../../../base/runtime/printable.js';
 import type { JobError, JobInfo, JobState } from '../../../features/queue/index.js';
+import { jsonOfValue } from '../../../lab/values/value-json.js';
 import { formatKey } from '../store/key-argument.js';
-import { jsonOfValue } from '../store/value-json.js';
 
 /** A job in any state, including completed. */
 type Job = Omit<JobInfo<unknown>, 'state'> & { readonly state: JobState | 'completed' };

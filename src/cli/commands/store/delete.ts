@@ -8,7 +8,8 @@ import { flag, integer, optional, optionError, text } from '../../../base/option
 import { setting } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { boundFlags, parseKeyOrRange, quotedFlag } from './key-argument.js';
+import { allowInternalFlag, checkKey, checkRange } from './internal-guard.js';
+import { boundFlags, explainStar, parseKeyOrRange, quotedFlag } from './key-argument.js';
 import { openTarget, targetFlags, upgradeFlag } from './target.js';
 import { warnIfOutcomeUnknown } from './write-outcome.js';
 
@@ -32,6 +33,7 @@ export const deleteCommand: CommandMaker = define({
       'delete all idempotency records; a retry of an earlier write is then applied again',
       flag(false),
     ),
+    allowInternal: allowInternalFlag,
     ifRevision: setting(
       'delete the key only if it has this revision',
       optional(integer({ min: 0 })),
@@ -43,7 +45,8 @@ Examples:
   balsa delete --prefix session/ --data-dir data
 
 If you combine --prefix with bounds such as --gt, only the keys that match all of them
-are deleted. An empty prefix or bound is rejected.`,
+are deleted. An empty prefix or bound is rejected, and so is a range that includes
+internal keys of a queue or a cache.`,
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     const named = parseKeyOrRange(word, flags);
     if (flags.onceRecords && named !== undefined) {
@@ -60,13 +63,17 @@ are deleted. An empty prefix or bound is rejected.`,
         'Specify what to delete: a key, or a non-empty --prefix, --gt, --gte, --lt or --lte.',
       );
     }
+    const isGuarded = !flags.allowInternal && !flags.onceRecords;
+    if (isGuarded && typeof keys === 'string') checkKey(keys);
     await using target = await openTarget(flags, 'write', signal);
+    if (isGuarded && typeof keys !== 'string') await checkRange(target.store, keys, signal);
     const { ifRevision } = flags;
     const call = { signal, ...(ifRevision !== undefined && { ifRevision }) };
     const result = await warnIfOutcomeUnknown(target.store.delete(keys, call), { stderr, signal });
     const { succeeded, deleted, entry } = result;
     if (succeeded) {
       stdout.write(`${deleted}\n`);
+      if (deleted === 0) explainStar(flags.prefix ?? word, stderr);
       return exitCode.ok;
     }
     const why =

@@ -9,13 +9,13 @@ import { unreadableAt } from '../../../api/stored-value.js';
 import { flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable, printableLines } from '../../../base/runtime/printable.js';
+import { codecOfBytes, jsonOfStored } from '../../../lab/values/value-json.js';
 import { isWellFormed } from '../../../protocol/text.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Output } from '../../terminal/terminal.js';
 import { formatKey, parseKey, quotedFlag } from './key-argument.js';
 import { codecFlag, openTarget, targetFlags } from './target.js';
-import { codecOfBytes, jsonOfStored } from './value-json.js';
 
 export const getCommand: CommandMaker = define({
   name: 'get',

@@ -17,6 +17,7 @@ import {
 } from '../../../base/options/options.js';
 import { type Setting, setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
+import type { Output } from '../../terminal/terminal.js';
 
 export const quotedFlag: Setting<boolean> = setting(
   'parse a key that starts with " as a JSON string, as printed by "balsa keys"',
@@ -75,6 +76,15 @@ export function parseKey(name: string, word: string, flags: { readonly quoted: b
     `The argument ${describe(word)} (${name}) is not valid UTF-8. Use --quoted and pass it as ` +
     'a JSON string, as printed by "balsa keys".';
   throw optionError(name, message);
+}
+
+/** Prints a hint if a key or prefix that matched nothing looks like a pattern, such as `user/*`. */
+export function explainStar(word: string | undefined, stderr: Output): void {
+  if (!word?.includes('*')) return;
+  stderr.write(
+    'balsa: Nothing matched. A star is an ordinary character, not a wildcard. To select keys by ' +
+      'their beginning, use --prefix without a star.\n',
+  );
 }
 
 /** Returns the range given by `--prefix` and the bound flags, or `undefined` if none is set. */

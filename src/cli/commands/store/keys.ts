@@ -9,6 +9,7 @@ import { define } from '../../define-command.js';
 import {
   anyPrefix,
   boundFlags,
+  explainStar,
   formatKey,
   parseKey,
   quotedFlag,
@@ -44,7 +45,7 @@ Examples:
   balsa keys --data-dir data
   balsa keys --prefix session/ --count --data-dir data
   balsa keys --prefix user/ --gt user/ann --limit 20 --data-dir data`,
-  run: async (flags, { stdout, signal }, word: string | undefined) => {
+  run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     if (word !== undefined && flags.prefix !== undefined) {
       throw optionError(
         '--prefix',
@@ -55,14 +56,21 @@ Examples:
     const { limit, reverse } = flags;
     const call = { signal, reverse, ...(limit !== undefined && { limit }) };
     await using target = await openTarget(flags, 'read', signal);
-    if (flags.count) return void stdout.write(`${await target.store.count(range, call)}\n`);
+    if (flags.count) {
+      const count = await target.store.count(range, call);
+      if (count === 0) explainStar(flags.prefix ?? word, stderr);
+      return void stdout.write(`${count}\n`);
+    }
     let chunk = '';
+    let isEmpty = true;
     for await (const key of target.store.keys(range, call)) {
+      isEmpty = false;
       chunk += `${formatKey(key)}\n`;
       if (chunk.length < chunkCharsMin) continue;
       await stdout.writeWithBackpressure(chunk, signal);
       chunk = '';
     }
+    if (isEmpty) explainStar(flags.prefix ?? word, stderr);
     return void stdout.write(chunk);
   },
 });

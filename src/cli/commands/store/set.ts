@@ -10,13 +10,14 @@ import type { SetOptions } from '../../../api/store.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
 import { describe, flag, integer, optional, optionError } from '../../../base/options/options.js';
 import { setting, type ValuesOf } from '../../../base/options/setting.js';
+import { codecOfBytes } from '../../../lab/values/value-json.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
+import { allowInternalFlag, checkKey } from './internal-guard.js';
 import { formatKey, parseKey, quotedFlag } from './key-argument.js';
 import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
 import { encodeInput, type ValueInput } from './value-input.js';
-import { codecOfBytes } from './value-json.js';
 import { warnIfOutcomeUnknown } from './write-outcome.js';
 
 /**
@@ -34,6 +35,8 @@ const options = {
   text: setting('store the value as a string, exactly as given', flag(false)),
   bytes: setting('store the value as binary data, exactly as given', flag(false)),
   ttlMs: setting('delete the key after this many milliseconds', optional(integer({ min: 1 }))),
+  persist: setting("remove the key's TTL or lease, instead of keeping it", flag(false)),
+  allowInternal: allowInternalFlag,
   ifAbsent: setting('set the key only if it does not exist', flag(false)),
   ifRevision: setting(
     'compare-and-swap: set the key only if it has this revision',
@@ -49,7 +52,8 @@ export const setCommand: CommandMaker = define({
   description:
     'Sets a key and prints the new revision. By default, the value is parsed as JSON if it is ' +
     'valid JSON, and otherwise stored as a string. Malformed JSON and ambiguous numbers such ' +
-    'as 1.10 are rejected. Exits with 4 if --if-absent or --if-revision is not satisfied.',
+    'as 1.10 are rejected. An existing key keeps its TTL or lease, unless you pass --ttl-ms or ' +
+    '--persist. Exits with 4 if --if-absent or --if-revision is not satisfied.',
   words: {
     '<key>': 'the key; put -- before a key or value that starts with a dash',
     '[value]':
@@ -80,6 +84,9 @@ async function run(
   valueWord: string | undefined,
 ): Promise<number> {
   const key = parseKey('the key', keyWord, flags);
+  if (!flags.allowInternal) checkKey(key);
+  if (flags.persist && flags.ttlMs !== undefined)
+    throw optionError('--persist', 'Pass either --ttl-ms or --persist, not both.');
   // Read the input before opening the store, because the command that feeds the pipe may need the
   // same directory.
   const input = await inputOf(valueWord, flags, signal);
@@ -95,8 +102,10 @@ async function run(
   await using target = await openTarget(flags, 'write', signal);
   const value = await valueFor(target);
   const { ttlMs, ifRevision, ifAbsent } = flags;
+  const keepTtl = ttlMs === undefined && !flags.persist && !ifAbsent;
   const conditions = {
     ttlMs,
+    keepTtl,
     ifAbsent,
     ...(ifRevision !== undefined && { ifRevision }),
   } as SetOptions;
@@ -104,12 +113,28 @@ async function run(
   const { succeeded, revision, entry } = await warnIfOutcomeUnknown(writing, { stderr, signal });
   if (succeeded) {
     stdout.write(`${revision}\n`);
+    if (keepTtl) await reportDeadline(target, key, { stderr, signal });
     return exitCode.ok;
   }
   const found = entry === undefined ? 'does not exist' : `exists with revision ${entry.revision}`;
   const condition = ifAbsent ? '--if-absent' : '--if-revision';
   stderr.write(`balsa: Key ${formatKey(key)} ${found}, so ${condition} prevented the write.\n`);
   return exitCode.unmet;
+}
+
+/** Tells the user if the key that was just set will expire. */
+async function reportDeadline(
+  { store }: OpenedTarget,
+  key: string,
+  { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
+): Promise<void> {
+  // The write has succeeded, so a failure of this read must not make the command fail.
+  const leftMs = await store.ttl(key, { signal }).catch(() => undefined);
+  if (leftMs === undefined || leftMs === Infinity) return;
+  stderr.write(
+    `balsa: Key ${formatKey(key)} keeps its TTL or lease, which has ${Math.ceil(leftMs / 1_000)} s ` +
+      'left. To make the key permanent, add --persist.\n',
+  );
 }
 
 async function inputOf(

@@ -22,11 +22,11 @@ import {
 import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
 import { openEtcdStore } from '../../../etcd/store.js';
+import { codecOfBytes } from '../../../lab/values/value-json.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { checkEtcdUrl } from '../../etcd-url.js';
 import { type OpenedDirectory, openDirectory } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
-import { codecOfBytes } from './value-json.js';
 
 export const targetFlags: {
   readonly dataDir: Setting<string | undefined>;

@@ -12,13 +12,13 @@ import { isRaftError, tryOrUndefined } from '../../../base/errors.js';
 import { integer, optional } from '../../../base/options/options.js';
 import { setting } from '../../../base/options/setting.js';
 import { printable } from '../../../base/runtime/printable.js';
+import { jsonOfStored, jsonOfUnreadable } from '../../../lab/values/value-json.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { jsonOfEntry } from './get.js';
 import { anyPrefix, boundFlags, parseKeyOrRange, quotedFlag } from './key-argument.js';
 import { codecFlag, openTarget, type TargetFlags, targetFlags } from './target.js';
-import { jsonOfStored, jsonOfUnreadable } from './value-json.js';
 
 export const watchCommand: CommandMaker = define({
   name: 'watch',

@@ -9,16 +9,11 @@
 import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import { isRaftError } from '../../../base/errors.js';
-import { inspectText } from '../../../base/print/inspect-text.js';
 import {
   featurePrefix as cachePrefix,
   rootPrefix as cacheRoot,
 } from '../../../features/cache/format/keys.js';
-import {
-  featurePrefix as queuePrefix,
-  rootPrefix,
-  rulesKeyOf,
-} from '../../../features/queue/keys.js';
+import { featurePrefix as queuePrefix, rootPrefix } from '../../../features/queue/keys.js';
 import { nameBelow } from '../../../features/shared/names.js';
 import type { Reports } from '../../../status/status.js';
 import type {
@@ -27,13 +22,14 @@ import type {
   StoreQueries,
   StoreResponses,
 } from '../../recording/store-view.js';
+import { ownerOf } from '../../values/internal-keys.js';
 import type { LiveStore } from '../live-cluster.js';
 import type { NodeReports } from './node-reports.js';
 import { QueryCache } from './query-cache.js';
+import { previewOf, textOf } from './value-text.js';
 
 /** Larger values are not read for a preview in the key list. */
 const previewBytesMax = 2 ** 14;
-const previewLengthMax = 200;
 const valueLengthMax = 100_000;
 /** The first key after all cache keys. `0` is the character that follows `/`. */
 const afterCaches = `${cacheRoot.slice(0, -1)}0`;
@@ -68,7 +64,7 @@ export class KeyBrowser {
     const { rows, next } = await this.#list(prefix, from);
     const shown = rows.map(async (facts): Promise<KeyRow> => {
       const key = keyOfBytes(facts.key);
-      const kind = kindOf(key);
+      const kind: KeyRow['kind'] = ownerOf(key) ?? 'key';
       const row = { ...facts, key, kind, label: key };
       if (kind === 'once') return { ...row, label: key.slice(onceRange.prefix.length) };
       if (facts.valueBytes > previewBytesMax) return row;
@@ -113,25 +109,6 @@ export class KeyBrowser {
   }
 }
 
-/** Formats a value as a short, single-line preview. */
-export function previewOf(value: unknown): string {
-  const limits = { maxArrayLength: 30, maxStringLength: previewLengthMax };
-  const layout = { breakLength: Infinity, compact: true };
-  return inspectText(value, { lengthMax: previewLengthMax, depth: 3, ...layout, ...limits });
-}
-
-export function textOf(value: unknown, lengthMax: number): string {
-  const limits = { maxArrayLength: 1_000, maxStringLength: lengthMax };
-  return inspectText(value, { lengthMax, depth: 20, ...limits });
-}
-
-/** Classifies a key as internal to a feature (`once`, `cache`, `queue`) or as an ordinary `key`. */
-export function kindOf(key: string): KeyRow['kind'] {
-  if (key.startsWith(onceRange.prefix)) return 'once';
-  if (key.startsWith(cacheRoot)) return 'cache';
-  return key.startsWith(rootPrefix) || key.startsWith(rulesKeyOf('')) ? 'queue' : 'key';
-}
-
 /** Encodes a key as node reports expect it: one Latin-1 character per byte. */
 export function bytesOfKey(key: string): string {
   return Buffer.from(keyBytes(key, anyKey)).toString('latin1');
@@ -142,7 +119,7 @@ function keyOfBytes(latin1: string): string {
 }
 
 function meaningOf(prefix: string): Pick<PrefixRow, 'kind' | 'prefix' | 'name'> {
-  if (kindOf(prefix) === 'once') {
+  if (ownerOf(prefix) === 'once') {
     return { kind: 'once', prefix, name: prefix.slice(onceRange.prefix.length) };
   }
   if (prefix === cachePrefix) return { kind: 'cache', prefix };

@@ -18,7 +18,7 @@ import type {
   ValueText,
 } from '../../recording/store-view.js';
 import type { Growth } from './growth.js';
-import { previewOf, textOf } from './keys.js';
+import { previewOf, textOf } from './value-text.js';
 
 const queuesMax = 10;
 const jobsMax = 10;

@@ -1,6 +1,7 @@
 /**
  * Executes the dashboard's commands (`StoreOrder`s) that change data: retrying, cancelling or
- * removing jobs, pausing or resuming a queue, clearing a cache, deleting a key and breaking a lock.
+ * removing jobs, pausing or resuming a queue, clearing a cache, editing or deleting a key and
+ * breaking a lock.
  *
  * The page may be out of date, so some commands carry the job state, revision or lock token that
  * the user saw. If a command no longer applies, it changes nothing and rejects with a message for
@@ -13,7 +14,7 @@ import { clearCache } from '../../../features/cache/overview.js';
 import { changeFailedJobs } from '../../../features/queue/bulk.js';
 import { openQueue } from '../../../features/queue/index.js';
 import type { StoreOrder } from '../../recording/live.js';
-import { kindOf } from './keys.js';
+import { deleteKey, saveKey } from './key-changes.js';
 
 /** Executes one command and resolves to a confirmation message for the user. */
 export async function changeStore(
@@ -56,31 +57,10 @@ export async function changeStore(
               'since it was listed. Check its current state and try again.',
       );
     }
-    case 'delete-key': {
-      const keyRejection = (why: string): RaftError =>
-        rejection(`Cannot delete the key ${describe(order.key)}, because ${why}`);
-      // Deleting an internal key directly would corrupt the counters of its queue or cache.
-      if (kindOf(order.key) === 'queue')
-        throw keyRejection('it is part of a job queue. Remove the job instead.');
-      if (kindOf(order.key) === 'cache')
-        throw keyRejection('it is part of a cache. Clear the cache instead.');
-      if (kindOf(order.key) === 'once')
-        throw keyRejection(
-          'it is an idempotency record, which keeps a retried write from being applied twice. ' +
-            'To delete all such records, run "balsa delete --once-records".',
-        );
-      const { key, revision: ifRevision } = order;
-      const { succeeded, existed, entry } = await store.delete(
-        key,
-        ifRevision ? { ifRevision } : {},
-      );
-      if (succeeded && existed) return 'The key was deleted.';
-      if (entry === undefined) throw keyRejection('it no longer exists.');
-      throw keyRejection(
-        'it has changed since it was listed. Try again, or ' +
-          'delete it from the console in the Cluster view.',
-      );
-    }
+    case 'edit-key':
+      return await saveKey(store, order);
+    case 'delete-key':
+      return await deleteKey(store, order);
     case 'break-lock':
       if (await store.breakLock(order.name, { token: order.token })) return 'The lock was broken.';
       throw rejection(

@@ -31,6 +31,7 @@ import type { LiveCluster } from '../live-cluster.js';
 import { anyText } from '../orders.js';
 import { CacheBrowser } from './caches.js';
 import { Growth } from './growth.js';
+import { openKey } from './key-changes.js';
 import { KeyBrowser } from './keys.js';
 import { NodeReports } from './node-reports.js';
 import { locksOf, overviewOf } from './processes.js';
@@ -44,6 +45,7 @@ const tables: { readonly [Name in Part]: OptionTable<Required<StoreQueries[Name]
   prefixes: { prefix },
   keys: { prefix, from },
   value: { key: anyText },
+  edit: { key: anyText },
   locks: { prefix },
   queues: { from },
   jobs: { queue: nameOption, state: anyStateOption, from, reverse: flag(false) },
@@ -71,6 +73,7 @@ export class StoreView {
       prefixes: (request) => keys.prefixes(request.prefix),
       keys: (request) => keys.page(request),
       value: ({ key }) => keys.value(key),
+      edit: ({ key }) => openKey(cluster.client, key),
       locks: (request) => locksOf(nodes, request.prefix),
       queues: (request) => queuesOf({ store: cluster.client, growth }, request),
       jobs: (request) => jobsOf(cluster.client, request),

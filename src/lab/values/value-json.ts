@@ -8,14 +8,14 @@
  * `tagged-values.ts` parses tagged values back.
  */
 import { types } from 'node:util';
-import { type CodecName, codecs } from '../../../api/codec.js';
-import { tryOrUndefined } from '../../../base/errors.js';
-import { boundedText, digitsOf, type Write } from '../../../base/print/text-buffer.js';
-import { printable } from '../../../base/runtime/printable.js';
-import { mapOutsideStrings } from '../../../lab/text/scanning.js';
-import { bufferOf, plainBytesOf } from '../../../protocol/bytes.js';
-import { isDense, viewNameOf } from '../../../protocol/encoding/kind.js';
-import { isValueTag } from '../../../protocol/encoding/tags.js';
+import { type CodecName, codecs } from '../../api/codec.js';
+import { tryOrUndefined } from '../../base/errors.js';
+import { boundedText, digitsOf, type Write } from '../../base/print/text-buffer.js';
+import { printable } from '../../base/runtime/printable.js';
+import { bufferOf, plainBytesOf } from '../../protocol/bytes.js';
+import { isDense, viewNameOf } from '../../protocol/encoding/kind.js';
+import { isValueTag } from '../../protocol/encoding/tags.js';
+import { mapOutsideStrings } from '../text/scanning.js';
 
 export const tagProperty = '$balsa';
 

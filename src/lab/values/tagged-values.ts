@@ -6,8 +6,8 @@
  * "mark"), such as `{"$balsa":"BigInt","value":"10"}`. A tagged object is accepted only in exactly
  * the form in which `balsa get` would print it.
  */
-import { tryOrUndefined } from '../../../base/errors.js';
-import { optionError } from '../../../base/options/options.js';
+import { type RaftError, tryOrUndefined } from '../../base/errors.js';
+import { optionError } from '../../base/options/options.js';
 import { jsonOfValue, tagProperty } from './value-json.js';
 
 type Pairs = [string, unknown][];
@@ -56,8 +56,7 @@ const constructors: ReadonlyMap<unknown, (value: never) => unknown> = new Map(
  */
 export function parseTagged(json: unknown, level = 0): unknown {
   if (typeof json !== 'object' || json === null) return json;
-  if (level > levelsMax)
-    throw optionError('the value', 'The value is nested too deeply. The limit is 1,000 levels.');
+  if (level > levelsMax) throw nestedTooDeeply();
   if (Array.isArray(json)) return json.map((part) => parseTagged(part, level + 1));
   const parts = Object.entries(json).map(([name, part]) => [name, parseTagged(part, level + 1)]);
   const object = Object.fromEntries(parts) as Record<string, unknown>;
@@ -73,6 +72,10 @@ export function parseTagged(json: unknown, level = 0): unknown {
     'Number, Date, RegExp, Map, Set, Object, Boxed or a binary type such as Uint8Array. ' +
     'Write such an object exactly as "balsa get" prints it.';
   throw optionError('the value', message);
+}
+
+export function nestedTooDeeply(): RaftError {
+  return optionError('the value', 'The value is nested too deeply. The limit is 1,000 levels.');
 }
 
 /**

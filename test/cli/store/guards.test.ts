@@ -1,0 +1,63 @@
+/** How `balsa set` and `balsa delete` protect deadlines and the keys of queues and caches. */
+import { Readable } from 'node:stream';
+import test from 'ava';
+import { openCache } from '../../../src/features/cache/index.js';
+import { openQueue } from '../../../src/features/queue/index.js';
+import { newPlace } from './stores.js';
+
+test.serial('balsa set keeps a TTL or lease, unless a flag changes it @slow', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await using lease = await cluster.lease({ ttlMs: 60_000 });
+  await cluster.set('leased', 1, { leaseId: lease.id });
+  await cluster.set('k', 1, { ttlMs: 3_600_000 });
+  const before = await cluster.ttl('k');
+
+  t.regex((await place.run('set', 'k', '2')).stderr, /keeps its TTL.*--persist/);
+  t.true((await cluster.ttl('k')) <= before);
+  await place.run('set', 'leased', '2');
+  t.like(await cluster.entry('leased'), { value: 2, leaseId: lease.id });
+  t.like(await place.run('set', 'k', '3', '--persist', '--ttl-ms', '5'), { exitCode: 2 });
+  t.like(await place.run('set', 'k', '3', '--persist'), { exitCode: 0, stderr: '' });
+  t.is(await cluster.ttl('k'), Infinity);
+});
+
+test.serial('internal keys change only with --allow-internal, even in a range @slow', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await openQueue(cluster, 'mails').add(1);
+  await openCache(cluster, 'pages', { bytesMax: 2 ** 20 }).set('a', 1);
+  await cluster.setMany(Object.entries({ a: 1, banana: 2, z: 3 }), { once: 'first' });
+  const [job] = await Readable.from(cluster.keys({ prefix: 'balsa-queue/' })).toArray();
+  const count = await cluster.count();
+  const cases = [
+    [['set', job, '1'], /"balsa queue"/],
+    [['delete', job], /"balsa queue"/],
+    [['delete', '--prefix', 'balsa-queue/v1/mails/'], /"balsa queue"/],
+    [['delete', '--gt', 'a'], /"balsa queue"/],
+    [['delete', '--lt', 'balsa-d'], /"balsa cache"/],
+    [['delete', '--quoted', '--prefix', '"\\udcff\\udcff\\udcffonce/f"'], /--once-records/],
+  ] as const;
+
+  for (const [[name, ...words], message] of cases) {
+    const { exitCode, stderr } = await place.run(name, ...words);
+    t.is(exitCode, 2, words.join(' '));
+    t.regex(stderr, message);
+  }
+  t.is(await cluster.count(), count);
+  t.is((await place.run('delete', '--gte', 'banana')).stdout, '2\n');
+  await place.run('delete', '--prefix', 'b', '--allow-internal');
+  t.deepEqual(await Readable.from(cluster.keys()).toArray(), ['a']);
+  t.like(await place.run('delete', '--prefix', 'b'), { exitCode: 0, stdout: '0\n' });
+});
+
+test.serial('a star that matches nothing is explained on standard error @slow', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await cluster.set('user/1', 1);
+
+  for (const [name, ...words] of [['keys'], ['keys', '--count'], ['delete']]) {
+    t.regex((await place.run(name, ...words, 'user/*')).stderr, /not a wildcard/);
+  }
+  t.true(await cluster.has('user/1'));
+});
