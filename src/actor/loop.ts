@@ -9,13 +9,15 @@
  *
  * 1. Work: give each ready actor a turn, for at most as many rounds as there are actors. The limit
  *    keeps a flood of frames from starving the event loop, which serves timers and control calls.
- * 2. If the thread may block, wait up to 1 ms for the doorbell and work again, at most 16 times.
+ * 2. If the thread may block, poll briefly (`poller.ts`), wait up to 1 ms for the doorbell and work
+ *    again, at most 16 times.
  * 3. Sleep: announce sleep, check for work once more so that no wake-up is lost, and wait for the
  *    doorbell asynchronously. If there is work, yield to the event loop and run again.
  */
 import { afterInput, type Cancel, nextTick, type Timer } from '../base/time/clock.js';
 import type { Behavior } from './behavior.js';
 import type { Mailbox } from './mailbox/mailbox.js';
+import { Poller } from './poller.js';
 import { type ActorId, ringReason, type Space } from './space.js';
 
 /** The loop's view of an actor. */
@@ -49,6 +51,7 @@ export class Loop {
   readonly #bell: ActorId;
   readonly #canBlock: boolean;
   readonly #registrations = new Map<ActorId, Registration>();
+  readonly #poller = new Poller(() => this.#hasWork());
   #isRunning = false;
   #isScheduled = false;
   /**
@@ -204,6 +207,7 @@ export class Loop {
    * Returns true if there is work that can be done without returning to the event loop.
    */
   #blockBriefly(): boolean {
+    if (this.#poller.poll()) return !this.#mustYield;
     this.space.announceSleep(this.#bell);
     if (!this.#hasWork() && !this.space.blockForRing(this.#bell, blockMs)) return false;
     this.space.announceAwake(this.#bell);

@@ -1,0 +1,68 @@
+/** Tests how long a thread polls for work before it blocks, and how it backs off. */
+import test from 'ava';
+import { Poller } from '../../src/actor/poller.js';
+
+/**
+ * Returns a function that runs one wait of a poller, in which work arrives after `arrivalMs`. Each
+ * check for work takes 1 µs on the poller's clock.
+ */
+function waiter(): (arrivalMs: number) => { isFound: boolean; tookMs: number } {
+  let [nowMs, workAtMs] = [0, 0];
+  const hasWork = (): boolean => {
+    nowMs += 0.001;
+    return nowMs >= workAtMs;
+  };
+  const poller = new Poller(hasWork, () => nowMs);
+  return (arrivalMs) => {
+    const beganMs = nowMs;
+    workAtMs = nowMs + arrivalMs;
+    return { isFound: poller.poll(), tookMs: nowMs - beganMs };
+  };
+}
+
+test('work that arrives within 0.1 ms is found, and later work is not waited for', (t) => {
+  const wait = waiter();
+
+  t.true(wait(0.09).isFound);
+  const { isFound, tookMs } = wait(1);
+  t.false(isFound);
+  t.true(tookMs < 0.13, `${tookMs}`);
+});
+
+test('a thread keeps polling if one wait in four is in vain', (t) => {
+  const wait = waiter();
+
+  const found = Array.from({ length: 1_000 }, (_, at) => wait(at % 4 === 0 ? 1 : 0.05).isFound);
+
+  t.is(found.filter(Boolean).length, 750);
+});
+
+test('a thread whose polls are in vain polls in only one of 257 waits', (t) => {
+  const wait = waiter();
+  for (let count = 0; count < 2_000; count += 1) wait(1);
+
+  const times = Array.from({ length: 4 * 257 }, () => wait(1).tookMs);
+
+  t.is(times.filter((ms) => ms > 0.01).length, 4);
+});
+
+test('work that is already waiting does not end the back-off', (t) => {
+  const wait = waiter();
+  for (let count = 0; count < 2_000; count += 1) wait(1);
+
+  const times = Array.from({ length: 257 }, () => {
+    t.true(wait(0).isFound);
+    return wait(1).tookMs;
+  });
+
+  t.is(times.filter((ms) => ms > 0.01).length, 1);
+});
+
+test('a thread that has backed off polls again once work arrives quickly', (t) => {
+  const wait = waiter();
+  for (let count = 0; count < 2_000; count += 1) wait(1);
+
+  const found = Array.from({ length: 1_000 }, () => wait(0.05).isFound);
+
+  t.true(found.slice(256).every(Boolean));
+});
