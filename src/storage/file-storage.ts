@@ -195,7 +195,7 @@ class FileStorage implements Storage {
     this.#attempt(writingSnapshot, () => {
       this.#assertInPlace();
       this.#writer?.abandon();
-      // Old snapshots are removed only during a sync, and an idle node would otherwise never sync.
+      // Remove obsolete files first, because the new snapshot may need their space.
       if (this.#hasGarbage) this.#syncNow();
     });
     this.#writer = undefined;
@@ -310,9 +310,9 @@ class FileStorage implements Storage {
       const isSaving = this.#isOwnSnapshot && this.#writer?.isAbandoned === false;
       const mayUseSpace = !(isSaving && this.disk.isScarce);
       if (this.disk.maintain({ mayUseSpace })) this.#hasGarbage = true;
-      const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
-      const needsSpace = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;
-      if (needsSpace || (isInterval && this.#isSyncDue())) this.#syncNow();
+      // Obsolete files are removed only during a sync, and an idle node has no other reason for one.
+      const canFreeSpace = this.#hasGarbage && this.log.snapshotIndex > 0;
+      if (canFreeSpace || (isInterval && this.#isSyncDue())) this.#syncNow();
       return this.#wal.maintain({ mayUseSpace }) || (isInterval && !this.#wal.isDurable);
     });
   }

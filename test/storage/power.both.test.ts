@@ -229,6 +229,51 @@ test('files go only once the record that makes them useless is durable (pitfall 
   }
 });
 
+for (const syncPolicy of ['always', 'none'] as const) {
+  test(`an idle storage removes obsolete files, and a power loss meanwhile spares the fallback: ${syncPolicy}`, (t) => {
+    const roomy = { ...options, logBytesMax: 16_384, entriesMax: 64, syncPolicy };
+    const disk = new SimulatedDisk();
+    const storage = openFileStorage({ ...roomy, fileSystem: disk });
+    const save = (index: number): void => {
+      saveSnapshot(storage, { index, term: 1, bytes: new Uint8Array(60).fill(index) });
+      storage.trim(index);
+    };
+    const filesOf = (of: SimulatedDisk, kind: RegExp): string[] =>
+      of.list('/node').filter((name) => kind.test(name));
+    for (let index = 1; index <= 60; index++) storage.append([makeEntry(index, 1, 64)]);
+    for (const index of [10, 40]) save(index);
+    storage.sync(() => {});
+    save(55);
+    const segments = filesOf(disk, /^\d+\.wal$/).length;
+    const cuts: SimulatedDisk[] = [];
+    disk.onChange = () => cuts.push(disk.clone());
+
+    storage.maintain();
+
+    t.is(filesOf(disk, /\.snap/).length, 2);
+    t.true(filesOf(disk, /^\d+\.wal$/).length < segments);
+    for (const [at, cut] of [...cuts, disk].entries()) {
+      for (const survival of ['none', 'all', 'some'] as const) {
+        const left = cut.clone();
+        left.losePower(survival, new Prng(at));
+        const damaged = left.clone();
+        damaged.damage(
+          `/node/${filesOf(damaged, /\.snap/)
+            .sort()
+            .at(-1)}`,
+          40,
+          1,
+        );
+
+        t.is(openFileStorage({ ...roomy, fileSystem: left }).log.lastIndex, 60);
+        const { log } = openFileStorage({ ...roomy, fileSystem: damaged });
+        t.deepEqual([log.snapshotIndex, log.lastIndex], [40, 60]);
+        t.true(log.firstIndex <= 41);
+      }
+    }
+  });
+}
+
 test('a damaged snapshot is replaced by the one before it and the log behind', (t) => {
   const roomy = { ...options, logBytesMax: 16_384, entriesMax: 64 };
   const disk = new SimulatedDisk();

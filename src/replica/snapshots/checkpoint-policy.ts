@@ -93,6 +93,11 @@ export const changesBytes: number = mebi;
 const workOf = { entry: 12, logByte: 1 / 256, save: 2 ** 14, stateByte: 1 / 8 } as const;
 /** The write rate counts as high if the log grows by this much soon after a snapshot. */
 const burstBytesMin = 4 * mebi;
+/**
+ * A snapshot is postponed only until the log is this many times as large as the state, so that disk
+ * use follows the stored data. A state below 512 KiB counts as that large.
+ */
+const burstLog = { bytesPerStateByte: 32, stateBytesMin: mebi / 2 } as const;
 /** A state of this size or more is never saved just to shorten replay. */
 const largeStateBytes = 8 * mebi;
 /** The least disk space that a snapshot must free to be worth writing for that purpose. */
@@ -199,11 +204,14 @@ export function ticksUntilLogSave(facts: CheckpointInputs): number {
 /**
  * Returns the ticks for which a snapshot is postponed because of a high write rate. Frequent
  * snapshots would then take a large share of the disk's time, and each would be outdated almost
- * immediately. They are postponed only if the disk has plenty of space for the longer log.
+ * immediately. They are postponed only if the disk has plenty of space for the longer log, and
+ * only while that log is in proportion to the state.
  */
 function postponedTicks(facts: CheckpointInputs): number {
   const { mayPostpone, unsaved, capacity, ticksSinceCheckpoint, disk } = facts;
   if (!mayPostpone || disk === undefined || unsaved.bytes < burstBytesMin) return 0;
+  const stateBytes = Math.max(burstLog.stateBytesMin, stateBytesOf(facts));
+  if (unsaved.bytes >= burstLog.bytesPerStateByte * stateBytes) return 0;
   if (disk.isScarce || disk.freeBytes < 4 * capacity.bytes) return 0;
   return Math.max(0, pauseTicks.burst - ticksSinceCheckpoint);
 }
@@ -217,9 +225,8 @@ function postponedTicks(facts: CheckpointInputs): number {
  * wait for `pauseTicks.replay`.
  */
 function ticksUntilReplaySave(facts: CheckpointInputs): number {
-  const { unsaved, lastBytes, nextBytes, ticksSinceCheckpoint, disk } = facts;
-  // `nextBytes` excludes client sessions, whose size is known only from the last snapshot.
-  const stateBytes = Math.max(nextBytes, lastBytes - changesBytes);
+  const { unsaved, ticksSinceCheckpoint, disk } = facts;
+  const stateBytes = stateBytesOf(facts);
   if (!facts.boundsReplay || stateBytes >= largeStateBytes) return Number.POSITIVE_INFINITY;
   const saveCost = workOf.save + workOf.stateByte * stateBytes;
   const entriesCost = workOf.entry * unsaved.entries;
@@ -227,4 +234,10 @@ function ticksUntilReplaySave(facts: CheckpointInputs): number {
   if (replayCost < saveCost) return Number.POSITIVE_INFINITY;
   if (disk !== undefined && entriesCost >= saveCost) return 0;
   return Math.max(0, pauseTicks.replay - ticksSinceCheckpoint);
+}
+
+/** Estimates the size of the state, without the history that a snapshot adds to it. */
+function stateBytesOf({ nextBytes, lastBytes }: CheckpointInputs): number {
+  // `nextBytes` excludes client sessions, whose size is known only from the last snapshot.
+  return Math.max(nextBytes, lastBytes - changesBytes);
 }

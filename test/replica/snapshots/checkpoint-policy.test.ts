@@ -40,8 +40,10 @@ const writes = (entries: number, commands: number) => ({
 });
 const singles = { ...tiny, ...writes(2_000, 2_000), ticksSinceCheckpoint: 1 };
 const batches = { ...tiny, ...writes(20, 20_000) };
-/** 16 MiB within two seconds, with the default options. */
-const burst = { ...tiny, ...after(16), mayPostpone: true, ticksSinceCheckpoint: 200 };
+/** 15 MiB within two seconds, with the default options. */
+const burst = { ...tiny, ...after(15), mayPostpone: true, ticksSinceCheckpoint: 200 };
+/** The same for 16 MiB, which would be due for a snapshot in any case at a lower rate. */
+const longBurst = { ...burst, ...after(16), nextBytes: 4 * mib };
 
 const running: Record<string, [Partial<CheckpointInputs>, boolean]> = {
   'a short log': [after(15), false],
@@ -66,9 +68,13 @@ const running: Record<string, [Partial<CheckpointInputs>, boolean]> = {
   ],
   'a burst of writes': [burst, false],
   'that burst ten seconds after the last save': [{ ...burst, ticksSinceCheckpoint: 1_000 }, true],
-  'that burst when it fills a quarter of the log': [{ ...burst, ...after(64) }, true],
-  'that burst in a crowded log': [{ ...burst, ...after(32), isCrowded: true }, true],
-  'that burst and a stated checkpointBytes': [{ ...burst, mayPostpone: false }, true],
+  'that burst when it reaches 16 MiB beside a tiny state': [{ ...burst, ...after(16) }, true],
+  'that burst at 31 times the state': [{ ...burst, ...after(31), nextBytes: mib }, false],
+  'that burst at 32 times the state': [{ ...burst, ...after(32), nextBytes: mib }, true],
+  'that burst beside a larger state': [{ ...longBurst, ...after(63) }, false],
+  'that burst when it fills a quarter of the log': [{ ...longBurst, ...after(64) }, true],
+  'that burst in a crowded log': [{ ...longBurst, ...after(32), isCrowded: true }, true],
+  'that burst and a stated checkpointBytes': [{ ...longBurst, mayPostpone: false }, true],
   'that burst in memory': [{ ...burst, disk: undefined }, true],
   'that burst on a small disk': [{ ...burst, disk: { ...disk, freeBytes: 900 * mib } }, true],
   'that burst on a scarce disk': [{ ...burst, disk: { ...disk, isScarce: true } }, true],
@@ -100,7 +106,7 @@ for (const [name, [facts, isDue]] of Object.entries(running)) {
 
 test('a node that falls idle after a burst knows when its snapshot is due', (t) => {
   t.is(ticksUntilLogSave({ ...calm, ...burst }), 800);
-  t.is(ticksUntilLogSave({ ...calm, ...burst, nextBytes: 8 * mib }), 800);
+  t.is(ticksUntilLogSave({ ...calm, ...longBurst, nextBytes: 8 * mib }), 800);
   t.is(ticksUntilLogSave({ ...calm, ...burst, ...after(5), nextBytes: 8 * mib }), Infinity);
 });
 
