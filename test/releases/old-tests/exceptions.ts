@@ -189,4 +189,6 @@ export const exceptions: Record<string, string[]> = {
  * Today's wording for the texts that `wording.ts` cannot recognize as messages, usually because an
  * old test searches for them itself. The keys are test files, without `.test`.
  */
-export const searchedTexts: Edits = {};
+export const searchedTexts: Edits = {
+  'lab/live/dashboard.both': { '&#60;/title&#62;&#60;script&#62;': '&lt;/title&gt;&lt;script&gt;' },
+};
