@@ -12,7 +12,6 @@
 import type { Command, Option as Flag } from 'commander';
 import { describe, optionError } from '../base/options/options.js';
 
-const dashes = /[\u2010-\u2015\u2212\ufe58\ufe63\uff0d]/g;
 /**
  * Matches an argument that starts with a curly quote and contains no space. An argument with a
  * space must have been quoted for the shell, so its curly quotes are intentional.
@@ -114,7 +113,7 @@ function checkOperand(command: Command, word: string, at: number): void {
  */
 function isPastedFlag(command: Command, word: string): boolean {
   const [head = ''] = word.replace(/^[\u00a0\u200b]+/, '').split(/[=\u00a0]/, 1);
-  const plain = head.replace(dashes, '-');
+  const plain = head.replace(/\p{Dash}/gu, '-');
   if (plain === head || !plain.startsWith('-')) return false;
   const name = plain.replace(/^-+/, '');
   const has = ({ options, commands }: Command): boolean =>

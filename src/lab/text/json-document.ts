@@ -64,7 +64,7 @@ export function parseDocument(text: string): unknown {
         if (before.endsWith(',') && (token === '}' || token === ']')) {
           throw invalid(before.length - 1, 'it has a trailing comma');
         }
-        const lookalike = lookalikeIn(token.charAt(0));
+        const lookalike = lookalikeIn(token.slice(0, 2));
         if (lookalike !== undefined) throw invalid(offset, `it has ${lookalike}`);
         const cause =
           causes[token.startsWith('#') ? 'InvalidCommentToken' : printParseErrorCode(code)];

@@ -8,8 +8,8 @@
 const lookalikes: readonly (readonly [pattern: RegExp, name: string, plain: string])[] = [
   [/[“”„«»]/, 'a curly quote', 'a straight quote (")'],
   [/(?<!\p{L})[‘’‚]/u, 'a curly quote', "a straight quote (')"],
-  [/(?<!\S)[–—−](?=\w)/, 'a typographic dash', 'a hyphen (-)'],
-  [/[\u00a0\u2007\u202f\u200b]/, 'a special space', 'a plain space'],
+  [/(?<!\S)(?!-)\p{Dash}(?=\w)/u, 'a typographic dash', 'a hyphen (-)'],
+  [/(?! )[\p{Space_Separator}\u200b]/u, 'a special space', 'a plain space'],
 ];
 
 /**

@@ -69,6 +69,8 @@ for (const [json, message] of [
   ['{\n"a":\u00a0"secret"}', /^Line 2 .* a special space \(U\+00A0\)/],
   ['{\n"a": "secret"\n', /^Line 2 .* the text ends unexpectedly\.$/],
   ['{"a": "se\tcret"}', /^Line 1 .* a tab/],
+  ['{"a":\u2009"secret"}', /^Line 1 .* a special space \(U\+2009\)/],
+  ['{"a": \u20111}', /^Line 1 .* a typographic dash/],
 ] as const) {
   test(`the JSON ${JSON.stringify(json)} is rejected with line and cause, and is not quoted`, (t) => {
     t.notRegex(t.throws(() => parseDocument(json), { message }).message, /secret/);
