@@ -84,7 +84,7 @@ withEtcd('bench etcd measures without h2load, too', async (t) => {
 
   t.like(ended, { exitCode: 0, stderr: '' });
   const { etcd, verified } = JSON.parse(ended.stdout);
-  t.is(etcd.generator, undefined);
+  t.is(etcd.generator, '@grpc/grpc-js');
   t.like(verified, { balsa: { lost: 0 }, etcd: { lost: 0, done: verified.etcd.acknowledged } });
   t.true(verified.etcd.done > 0);
 });

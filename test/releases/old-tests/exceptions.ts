@@ -121,12 +121,16 @@ export const upgradeSteps: Record<string, Edits> = {
     },
   },
   'snapshotBytesMax becomes storeBytesMax': Object.fromEntries(
-    [
-      'cluster/calls/bad-input.both.test',
-      'cluster/directories/backup.both.test',
-      'cluster/limits/full-store.both.test',
-    ].map((file) => [file, { snapshotBytesMax: 'storeBytesMax' }]),
+    ['cluster/calls/bad-input.both.test', 'cluster/directories/backup.both.test'].map((file) => [
+      file,
+      { snapshotBytesMax: 'storeBytesMax' },
+    ]),
   ),
+  'config.seed replaces seed in the JSON output of balsa bench': {
+    'releases/json-output.both.test': {
+      '!found.has(field)': "!found.has(field) && !(field === 'seed' && found.has('config.seed'))",
+    },
+  },
   'restoreFrom replaces importSnapshot': {
     'cluster/machines/submit.test': { 'await restored.importSnapshot(file);': '' },
     'cluster/machines/versions.both.test': {
@@ -138,8 +142,7 @@ export const upgradeSteps: Record<string, Edits> = {
     'cluster/faults/fault-scope.test': { "'read-reply'": "'part-of-reply'" },
     'releases/calls.test': { "{ kind: 'fixed', ms: 10 }": '10' },
   },
-  'isAlwaysFilming becomes isAlwaysRecording, and /film becomes /events': {
-    'lab/live/dashboard.both.test': { isAlwaysFilming: 'isAlwaysRecording' },
+  'the route /film becomes /events': {
     'lab/live/server.test': { "'/film'": "'/events'" },
   },
   'a sweep is rejected only if all of its combinations are invalid': {
@@ -151,7 +154,6 @@ export const upgradeSteps: Record<string, Edits> = {
 export const exceptions: Record<string, string[]> = {
   'the name was deprecated or undocumented, and is removed': [
     'an import needs space for its keys*',
-    'an import is one revision*',
     'openGuest needs no await*',
     'waitUntil resolves to the first value*',
   ],
