@@ -4,7 +4,6 @@
  */
 import type { Clock } from '../base/time/clock.js';
 import { type MethodOptions, type MethodSettings, methodOptions } from './call-options.js';
-import { CallQueue } from './call-queue.js';
 import { Contention } from './contention.js';
 import { type EngineLimits, engineLimits } from './engine-limits.js';
 import { KeyLocks } from './key-locks.js';
@@ -25,8 +24,6 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly readBudget?: ReadBudget;
   /** Whether the empty key is allowed. Default false. */
   readonly hasEmptyKey?: boolean;
-  /** Whether the engine applies commits in the order in which they are sent. Default false. */
-  readonly keepsOrder?: boolean;
   /**
    * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
    * limited.
@@ -50,8 +47,6 @@ export interface Common extends EngineOptions {
   readonly contention: Contention;
   readonly outside: OutsideCalls;
   readonly nestedLocks: NestedLocks;
-  /** Orders writes to the same keys. */
-  readonly order: CallQueue;
 }
 
 /** `knownRevision` returns a revision that the store has reached, without sending a request. */
@@ -79,6 +74,5 @@ export function commonOf(engine: EngineOptions, knownRevision: () => number): Co
     contention: new Contention(engine.clock, engine.bounds),
     outside,
     nestedLocks: new NestedLocks(engine.storeId, limitClock, outside),
-    order: new CallQueue({ ...engine, clock: limitClock }),
   };
 }

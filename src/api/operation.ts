@@ -1,12 +1,11 @@
 /**
  * The data types of the two primitives that a store's engine (balsa's own cluster, or etcd)
- * provides: reading one page of a key range (`PageQuery`, `Page`), and committing a list of
- * operations atomically (`StoreOperation`, `CommitResult`). Most `Store` methods are built on these
- * two, so they behave the same on both engines.
+ * provides: reading one page of a key range (`PageQuery`, `Page`), and applying a write, which is a
+ * list of `StoreOperation`s (`writes/write.ts`). Most `Store` methods are built on these two, so
+ * they behave the same on both engines.
  */
 import type { KeySpan } from '../protocol/batch-writer.js';
-import type { CheckedCall, Reserve } from './call-options.js';
-import type { AtomicResult, LeaseId, Lock, StoreEntry, WriteName } from './store.js';
+import type { LeaseId, Lock, StoreEntry } from './store.js';
 
 export type { KeySpan };
 
@@ -71,20 +70,6 @@ export type StoreOperation =
    * not exist, or has no TTL or lease to remove.
    */
   | { readonly kind: 'expire'; readonly key: Uint8Array; readonly ttlMs: number | undefined };
-
-export interface CommitCall extends CheckedCall, Reserve {
-  readonly once?: WriteName | undefined;
-  /** Whether the result must include the number of deleted keys. Default false. */
-  readonly countsDeleted?: boolean;
-}
-
-/**
- * The result of a commit. It includes `deleted` if the call set `countsDeleted`. `entries` has one
- * element for each `check` or `value` guard.
- */
-export interface CommitResult extends AtomicResult {
-  readonly deleted?: number;
-}
 
 /** An entry whose value is not decoded. */
 export type RawEntry = StoreEntry<Uint8Array>;

@@ -1,10 +1,11 @@
 /**
  * The abstract base class of both store engines: the client of balsa's own cluster (`src/client/`)
  * and the etcd client (`src/etcd/`). It implements most of `Store` on top of two primitives
- * that the engine provides, `readPage` and `commit`:
+ * that the engine provides, `readPage` and `write`:
  *
- *     readPage          has, ttl, entry, getMany, entries, keys, count
- *     readPage, commit  all key writes (`writes/`), transaction
+ *     readPage         has, ttl, entry, getMany, entries, keys, count
+ *     write            all key writes (`writes/`)
+ *     readPage, write  transaction
  *
  * An engine may override any of these methods with a faster version. One client can have several
  * handles, which are instances of this class that share their state but are closed separately.
@@ -27,14 +28,7 @@ import { type Common, commonOf, type EngineOptions } from './client-state.js';
 import { Deadlines } from './deadlines.js';
 import type { Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
-import type {
-  CommitCall,
-  CommitResult,
-  KeySpan,
-  Page,
-  PageQuery,
-  StoreOperation,
-} from './operation.js';
+import type { KeySpan, Page, PageQuery } from './operation.js';
 import { withoutValues } from './optional-access.js';
 import { type Hold, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type * as api from './store.js';
@@ -52,9 +46,8 @@ import type {
 import { deferError, orRejected } from './store-errors.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
-import { HeadReader } from './writes/head-reader.js';
-import { type Decider, KeyWrites } from './writes/key-writes.js';
-import { isBasic } from './writes/plans.js';
+import { KeyWrites } from './writes/key-writes.js';
+import type { CalledWrite, Outcome } from './writes/write.js';
 
 /**
  * How long disposing of a lease or lock may wait if the store has `retry`. The disposer cannot know
@@ -74,12 +67,7 @@ export abstract class StoreMethods implements Store {
    * engine.
    */
   protected readonly closing: AbortController = new AbortController();
-  protected readonly keyWrites: KeyWrites;
-  /**
-   * Set by an engine that can evaluate whole writes on the server. Any other write is planned on
-   * the client (`writes/plans.ts`) and sent with `commit`.
-   */
-  protected decider: Decider | undefined;
+  readonly #keyWrites: KeyWrites;
   readonly #engine: TransactionEngine;
 
   /**
@@ -89,24 +77,15 @@ export abstract class StoreMethods implements Store {
   constructor(origin: EngineOptions | StoreMethods) {
     this.common = 'common' in origin ? origin.common : commonOf(origin, () => this.knownRevision());
     storeClasses().add(new.target.prototype);
-    const engine = {
+    this.#keyWrites = new KeyWrites({ ...this.common, write: (write) => this.write(write) });
+    this.#engine = {
       ...this.common,
       closing: this.closing.signal,
-      readPage: (query: PageQuery, call: ReadCall) => this.readPage(query, call),
-    };
-    this.keyWrites = new KeyWrites({
-      ...engine,
-      commit: (operations, call) => this.commit(operations, call),
-      has: (operation) => this.hasOperation(operation),
-      heads: new HeadReader(this.common.bounds),
-      decider: () => this.decider,
-    });
-    this.#engine = {
-      ...engine,
+      readPage: (query, call) => this.readPage(query, call),
       deadlines: new Deadlines(this.#limitClock, this.closing.signal),
       observe: (key, revision, call) => this.observe(key, revision, call),
       hold: (revision) => this.hold(revision),
-      write: (operations, call) => orRejected(() => this.keyWrites.commit(operations, call)),
+      write: (operations, call) => orRejected(() => this.#keyWrites.commit(operations, call)),
     };
   }
 
@@ -122,13 +101,13 @@ export abstract class StoreMethods implements Store {
   protected abstract readPage(query: PageQuery, call: ReadCall): Promise<Page>;
 
   /**
-   * Applies all operations in one revision, or none if a guard fails. With no operations, it
-   * resolves to the store's current revision. The call's options have already been validated.
+   * Applies all operations of a write in one revision, or none if a guard fails. With no operations,
+   * it resolves to the store's current revision. The call's options have already been validated.
+   *
+   * Writes to the same key must take effect in the order of the calls to this method. It may throw
+   * instead of rejecting.
    */
-  protected abstract commit(
-    operations: readonly StoreOperation[],
-    call: CommitCall,
-  ): Promise<CommitResult>;
+  protected abstract write(write: CalledWrite): Promise<Outcome>;
 
   /** Returns a revision that the store has reached, without sending a request. */
   protected abstract knownRevision(): number;
@@ -150,14 +129,6 @@ export abstract class StoreMethods implements Store {
    * is also identified by a lease id.
    */
   protected abstract timeLeft(leaseId: api.LeaseId, call: ReadCall): Promise<number>;
-
-  /**
-   * Whether `commit` supports this guard or operation. The client emulates an unsupported one by
-   * reading the key first (`writes/plans.ts`).
-   */
-  protected hasOperation(operation: StoreOperation): boolean {
-    return isBasic(operation);
-  }
 
   /** Keeps a revision (0 for the latest) from being compacted, if the engine supports that. */
   protected hold(_revision: number): Hold | undefined {
@@ -245,19 +216,19 @@ export abstract class StoreMethods implements Store {
   }
 
   set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
-    return orRejected(() => this.keyWrites.set(key, value, options));
+    return orRejected(() => this.#keyWrites.set(key, value, options));
   }
 
   delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
-    return orRejected(() => this.keyWrites.delete(target, options));
+    return orRejected(() => this.#keyWrites.delete(target, options));
   }
 
   deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
-    return orRejected(() => this.keyWrites.deleteMany(keys, options));
+    return orRejected(() => this.#keyWrites.deleteMany(keys, options));
   }
 
   increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    return orRejected(() => this.keyWrites.increment(key, by, options));
+    return orRejected(() => this.#keyWrites.increment(key, by, options));
   }
 
   cas(
@@ -266,22 +237,22 @@ export abstract class StoreMethods implements Store {
     value: Value | undefined,
     options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.CasResult> {
-    return orRejected(() => this.keyWrites.cas(key, [expected, value], options));
+    return orRejected(() => this.#keyWrites.cas(key, [expected, value], options));
   }
 
   setMany(
     entries: Iterable<readonly [key: Key, value: Value]>,
     options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.SetResult> {
-    return orRejected(() => this.keyWrites.setMany(entries, options));
+    return orRejected(() => this.#keyWrites.setMany(entries, options));
   }
 
   expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
-    return orRejected(() => this.keyWrites.expire(key, ttlMs, options));
+    return orRejected(() => this.#keyWrites.expire(key, ttlMs, options));
   }
 
   persist(key: Key, options?: api.WriteOptions): Promise<boolean> {
-    return orRejected(() => this.keyWrites.persist(key, options));
+    return orRejected(() => this.#keyWrites.persist(key, options));
   }
 
   atomic<Write extends api.Atomic = BalsaAtomic>(): Write;
@@ -289,7 +260,7 @@ export abstract class StoreMethods implements Store {
   atomic(): BalsaAtomic {
     return new AtomicWrite(this.common, async (operations, options) => {
       const call = checkOption(this.common.options.commit, '', options);
-      return await this.keyWrites.atomic(operations, call);
+      return await this.#keyWrites.atomic(operations, call);
     });
   }
 

@@ -24,7 +24,8 @@ import type { Deadlines } from './deadlines.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { anyKey, keyBytes } from './key-range.js';
 import type { Runner } from './nesting.js';
-import type { CommitResult, StoreOperation } from './operation.js';
+import type { StoreOperation } from './operation.js';
+import type { Outcome } from './writes/write.js';
 import {
   observeLatest,
   type RunEngine,
@@ -52,7 +53,7 @@ export interface TransactionEngine extends RunEngine {
    * Commits the operations after the client's earlier writes to the same keys, provided that the
    * locks in `call.lock` are still held.
    */
-  readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
+  readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<Outcome>;
 }
 
 type Code<T, Tx = Transaction> = (tx: Tx) => Promise<T> | T;
@@ -115,7 +116,7 @@ class TransactionLoop<T> implements RunOwner {
   /**
    * The commit that may have been applied, if any. A commit that has only checks is not recorded.
    */
-  #write: Promise<CommitResult> | undefined;
+  #write: Promise<Outcome> | undefined;
   /**
    * The error with which that commit rejected. It is passed on unchanged, because the engine knows
    * the outcome best.
@@ -424,7 +425,7 @@ class TransactionLoop<T> implements RunOwner {
    * Handles a successful commit, by publishing the new values to this client's waiting
    * transactions.
    */
-  #handleSuccess({ reads, writes }: TransactionRun, { revision }: CommitResult): undefined {
+  #handleSuccess({ reads, writes }: TransactionRun, { revision }: Outcome): undefined {
     const changed: string[] = [];
     for (const [key, write] of writes) {
       const read = reads.get(key);
@@ -441,7 +442,7 @@ class TransactionLoop<T> implements RunOwner {
   async #handleConflict(
     { reads, writes }: TransactionRun,
     guards: readonly RangeGuard[],
-    { revision, entries = [] }: CommitResult,
+    { revision, entries = [] }: Outcome,
   ): Promise<RunHints | undefined> {
     const { codec } = this.engine;
     this.#write = undefined;

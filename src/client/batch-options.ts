@@ -8,13 +8,19 @@
  */
 
 import type { ReadCall } from '../api/call-options.js';
-import type { CommitCall } from '../api/operation.js';
+import type { WriteName } from '../api/store.js';
+import type { CheckedCall, Reserve } from '../api/call-options.js';
 import type { Consistency } from '../api/store.js';
 import { stopped } from '../api/store-errors.js';
 import type { BatchOptions } from './batches/batch.js';
 import type { Batcher } from './batches/batcher.js';
 import type { CallStart } from './reads/message-reads.js';
 import type { Routes } from './routing/routes.js';
+
+/** The options of a write. `once` selects a named session and a serial number in it. */
+export interface CommitCall extends CheckedCall, Reserve {
+  readonly once?: WriteName | undefined;
+}
 
 type BatchCall = CommitCall & Partial<ReadCall> & CallStart;
 

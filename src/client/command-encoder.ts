@@ -1,5 +1,5 @@
 /**
- * Prepares the keys, values and TTLs of the store client's calls for `BatchWriter`, which
+ * Prepares the keys and values of the store client's calls for `BatchWriter`, which
  * serializes them into commands. Keys are validated, and values are encoded with the store's codec.
  * Plain string keys and values in the default codec pass through unchanged, because the writer can
  * encode them directly into the batch.
@@ -27,20 +27,11 @@ export class CommandEncoder {
   readonly #codec: Codec;
   readonly #keys: KeyOptions;
   readonly #valueBytesMax: number;
-  readonly #ttlSlackMs: () => number;
 
-  /**
-   * `ttlSlackMs` returns the time to add to each TTL, so that nodes of earlier releases, whose
-   * clock is coarser, do not expire a key early.
-   */
-  constructor(
-    options: KeyOptions & Pick<WriteLimits, 'codec' | 'valueBytesMax'>,
-    ttlSlackMs: () => number,
-  ) {
+  constructor(options: KeyOptions & Pick<WriteLimits, 'codec' | 'valueBytesMax'>) {
     this.#codec = options.codec;
     this.#keys = options;
     this.#valueBytesMax = options.valueBytesMax;
-    this.#ttlSlackMs = ttlSlackMs;
   }
 
   key(key: Key): Key {
@@ -63,9 +54,5 @@ export class CommandEncoder {
    */
   number(by: number): Value {
     return this.#codec === codecs.balsa ? by : new EncodedValue(Buffer.from(`${by}`));
-  }
-
-  ttlArguments(ttlMs: number | undefined): readonly number[] | undefined {
-    return ttlMs === undefined ? undefined : [ttlMs + this.#ttlSlackMs()];
   }
 }

@@ -19,7 +19,6 @@ import { MemoryReads } from './reads/memory-reads.js';
 import { Routes } from './routing/routes.js';
 import type { ClientSetup } from './setup.js';
 import { ClientWatches } from './watches/watches.js';
-import { SameKeyWrites } from './writes/same-key-writes.js';
 
 /** The maximum number of checks, and separately of writes, in one atomic write. */
 const operationsMax = 1_024;
@@ -29,7 +28,6 @@ export interface ClientCore {
   readonly requests: Requests;
   readonly writes: Batcher;
   readonly reads: Batcher;
-  readonly sameKeys: SameKeyWrites;
   readonly watches: ClientWatches;
   readonly memory: MemoryReads;
   readonly routes: Routes;
@@ -41,19 +39,8 @@ export interface ClientCore {
    * revoked when its thread exits.
    */
   readonly owner: string;
-  /**
-   * Returns the ms that the client adds to each TTL so that no key expires early. Nodes of release
-   * 0.3.0 or earlier count time in whole ticks, and a write may arrive just before their clock
-   * advances, so they get one extra tick. For later releases this is 0.
-   */
-  readonly ttlSlackMs: () => number;
   /** False while a majority of the nodes is down, or has failed and is about to stop. */
   readonly hasMajority: () => boolean;
-  /**
-   * Whether the nodes run release 0.3.0 or earlier, which is possible in a store shared between
-   * processes. Once false, it stays false.
-   */
-  readonly hasOldHost: () => boolean;
   isStopped: boolean;
 }
 
@@ -63,7 +50,6 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const requests = new Requests(setup);
   const { requestTimeoutMs: timeoutMs, retry } = requests.limits;
   const callTimeoutMs = retry ? Number.POSITIVE_INFINITY : timeoutMs;
-  const hasOldHost = (): boolean => requests.hostFormat() < 5;
   const routes = new Routes(requests);
   const route = routes.defaultRoute;
   const options = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
@@ -72,9 +58,8 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const silence = actor.space.silences?.of(actor.id);
   const { bounds } = requests;
   const reader = peer?.reader ?? (stores && new StoreReader(stores, steady, silence, bounds));
-  const sameKeys = new SameKeyWrites();
   const batcher = (own: Batcher['options']): Batcher =>
-    new Batcher({ requests, whenTickEnds, sameKeys }, { ...own, timeoutMs: callTimeoutMs });
+    new Batcher({ requests, whenTickEnds }, { ...own, timeoutMs: callTimeoutMs });
   const writes = batcher({ ...options, isRead: false });
   const reads = batcher(readOptions);
   const watches = new ClientWatches({ setup, requests, reader, readOptions, writes, reads });
@@ -95,16 +80,13 @@ export function coreOf(setup: ClientSetup): ClientCore {
     requests,
     writes,
     reads,
-    sameKeys,
     watches,
     memory: new MemoryReads(reader, engine),
     routes,
     lapses: new Lapses(silence, requests.clock),
     machines,
     owner: requests.owner,
-    ttlSlackMs: () => (hasOldHost() ? (setup.tickMs ?? 0) : 0),
     hasMajority: () => requests.routing.hasLivingMajority && !failures?.lostMajority(),
-    hasOldHost,
     isStopped: false,
   };
 }
@@ -122,6 +104,5 @@ function engineOptionsOf(requests: Requests): Omit<EngineOptions, 'requestTimeou
     operationsMax,
     hasEmptyKey: true,
     hasSessions: true,
-    keepsOrder: true,
   };
 }

@@ -29,18 +29,13 @@ import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js
 import { checkValue } from '../api/codec.js';
 import type { Observation } from '../api/key-locks.js';
 import { watchedSpanOf } from '../api/key-range.js';
-import type {
-  CommitCall,
-  CommitResult,
-  Page,
-  PageQuery,
-  StoreOperation,
-} from '../api/operation.js';
+import type { Page, PageQuery } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange, Watch } from '../api/store.js';
 import { presumedDead, rejectSoon, stopped, tryGet } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
+import type { CalledWrite, Outcome } from '../api/writes/write.js';
 import type { StoreSize } from '../base/memory/size-board.js';
 import { anyList, checkOption, integer, type Option } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
@@ -101,7 +96,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#core = core;
     this.#size = isHandle ? origin.#size : origin.size;
     this.#keepAlive = isHandle ? undefined : origin.keepAlive;
-    this.#encoder = new CommandEncoder(core.engine, core.ttlSlackMs);
+    this.#encoder = new CommandEncoder(core.engine);
     this.#batchOptions = new BatchOptionsResolver(this, core.routes);
     this.#messages = new MessageReads(core, (call, instead) =>
       this.#batchOptions.of(call, true, instead),
@@ -110,7 +105,6 @@ export class EmbeddedClient extends StoreMethods implements Client {
       optionsOf: (call) => this.#batchOptions.of(call, false),
       now: (call) => this.#messages.now({ ...call, consistency: 'linearizable' }),
     });
-    this.decider = this.#commits;
     const { clock } = this.common;
     const localLeases = isHandle ? origin.#localLeases : new LocalLeases(core, clock);
     this.#localLeases = localLeases;
@@ -287,13 +281,13 @@ export class EmbeddedClient extends StoreMethods implements Client {
   // ── writes ──
 
   /**
-   * Sets a key. This is the only write with a fast path: without options, and with no tracked
-   * writes to order it against, it is encoded directly into its batch.
+   * Sets a key. This is the only write with a fast path: without options, it is encoded
+   * directly into its batch, unless `OutsideCalls` may have to delay, fence or refuse it.
    */
   override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
-    const { writes, sameKeys } = this.#core;
-    const { order, outside } = this.common;
-    const isFree = order.isEmpty && sameKeys.isEmpty && (outside.isIdle || !outside.mayHold(key));
+    const { writes } = this.#core;
+    const { outside } = this.common;
+    const isFree = outside.isIdle || !outside.mayHold(key);
     if (options !== undefined || !isFree) return super.set(key, value, options);
     try {
       checkValue(value);
@@ -304,17 +298,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
     }
   }
 
-  /**
-   * Sends the operations of a _plan_, which emulates a complex write with reads and simpler
-   * conditional operations (`api/writes/plans.ts`). This client needs plans only while the nodes
-   * run an earlier release.
-   */
-  protected override async commit(
-    operations: readonly StoreOperation[],
-    call: CommitCall,
-  ): Promise<CommitResult> {
-    const method = call.countsDeleted ? 'deleteMany' : 'atomic';
-    return await this.#commits.send({ method, operations, use: undefined }, call);
+  /** The nodes evaluate every write, and apply a client's writes in the order in which it sent them. */
+  protected override write(write: CalledWrite): Promise<Outcome> {
+    return this.#commits.send(write);
   }
 
   async compact(revision: number, options?: api.CallOptions): Promise<void> {

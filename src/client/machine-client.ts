@@ -4,17 +4,15 @@
  * store. These calls travel in the same batches as ordinary writes and reads.
  */
 
-import { isOnceKey, type OnceKey, type WriteCall } from '../api/call-options.js';
+import { isOnceKey, type WriteCall } from '../api/call-options.js';
 import { codecs } from '../api/codec.js';
-import type { CommitCall } from '../api/operation.js';
+import type { CommitCall } from './batch-options.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import { rejectSoon } from '../api/store-errors.js';
 import { IdempotentCall } from '../api/writes/once.js';
 import { RaftError } from '../base/errors.js';
 import { describe, nameAdvice, optionError } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
-import { submitRules } from '../protocol/custom-machine.js';
-import { onceSessionPrefix } from '../protocol/once-keys.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 import type { BatchOptions, CommandResponse } from './batches/batch.js';
 import { submitResultOf } from './batches/machine-results.js';
@@ -38,7 +36,7 @@ interface Caller {
  * of the call.
  */
 export function machineClient(name: string, core: ClientCore, caller: Caller): MachineClient {
-  const { writes, reads, requests, engine } = core;
+  const { writes, reads, engine } = core;
   const limits = [engine.valueBytesMax];
   const send = (command: Value, call?: CommitCall): Promise<SubmitResult> =>
     writes.add(caller.writeOptions(call), op.command, name, encodable(command), limits);
@@ -54,9 +52,6 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
     }
     if (!isOnceKey(once)) return send(command, { timeoutMs, signal, node, once });
     const call = { timeoutMs, signal, node };
-    if (requests.hostFormat() < submitRules) {
-      return send(command, { ...call, once: sessionForOldHost(once) });
-    }
     // This is how long the nodes remember the idempotency key (`once`). 0 selects their default.
     const ttlMs = Object(options.once).ttlMs === undefined ? 0 : once.ttlMs;
     const bytes = codecs.balsa.encode(command, engine.valueBytesMax);
@@ -84,20 +79,6 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
       }
     },
   };
-}
-
-/**
- * Emulates an idempotency key for nodes that run a release before 0.6.0, by using a session named
- * after the key with serial number 1 (`state-machine/commands/once-sessions.ts`).
- */
-function sessionForOldHost({ name, fingerprint, onRepeat }: OnceKey): CommitCall['once'] {
-  if (!fingerprint && !onRepeat) return { session: onceSessionPrefix + name, serial: 1 };
-  const option = fingerprint ? 'once.fingerprint' : 'once.onRepeat';
-  throw optionError(
-    option,
-    `submit() does not support '${option}' while the process that hosts the store runs a balsa ` +
-      'release older than 0.6.0. Upgrade that process, or omit the option.',
-  );
 }
 
 /**

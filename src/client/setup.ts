@@ -95,11 +95,6 @@ export interface ClientSetup {
   /** Replaces limits and capabilities of the store methods. `simulate` passes those of etcd. */
   readonly engine?: Omit<Partial<EngineOptions>, 'bounds'> | undefined;
   /**
-   * The nodes' tick length. The store's clock advances in steps of this length if the host runs
-   * release 0.3.0 or earlier.
-   */
-  readonly tickMs?: number | undefined;
-  /**
    * Reads the wall clock, in ms since 1970. Default: wall-clock jumps are not reported to the
    * store.
    */

@@ -10,6 +10,11 @@ export interface EtcdLimits {
    * (`connection/request-limiter.ts`).
    */
   readonly requestsMax: number;
+  /**
+   * The number of calls that `CallQueue` runs concurrently when it throttles. In a larger burst,
+   * each call would take so long that it is resent, and leases would expire.
+   */
+  readonly runningMax: number;
 
   // ── reads ──
   /** The target size of a page of entries, estimated from the entry sizes of the previous page. */
@@ -30,6 +35,17 @@ export interface EtcdLimits {
    * of the two kinds (`reads/reverse-reader.ts`).
    */
   readonly cutsMax: number;
+  /**
+   * The size of a read window, in keys. A move reads only this far into its prefix
+   * (`plans/head-reader.ts`).
+   */
+  readonly windowKeys: number;
+  /**
+   * The number of reads before a window is recomputed, since many keys may have been added to it.
+   */
+  readonly windowReads: number;
+  /** The maximum number of prefixes that have a window. */
+  readonly windowsMax: number;
   /** The largest value that is read again and compared to detect a restore (`restore-check.ts`). */
   readonly witnessBytesMax: number;
 
@@ -144,12 +160,16 @@ export interface EtcdLimits {
 
 export const etcdLimits: EtcdLimits = {
   requestsMax: 256,
+  runningMax: 512,
   pageBytesMax: 4 * 2 ** 20,
   answerBytesMax: 8 * 2 ** 20,
   pageKeys: 1_000,
   scanPagesMax: 16,
   pagesLoadedMax: 4,
   cutsMax: 16,
+  windowKeys: 1_000,
+  windowReads: 1_000,
+  windowsMax: 256,
   witnessBytesMax: 1_024,
   comparedBytesMax: 2 ** 14,
   strictAttemptsMax: 8,

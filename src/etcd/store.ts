@@ -3,15 +3,16 @@
  * of the embedded cluster when it is given an `etcd://` URL.
  *
  * `StoreMethods`, which both engines share, builds most of the API on a few primitives: read a
- * page, commit a list of operations, open a lease and take a lock. `EtcdStore` implements these by
+ * page, apply a write, open a lease and take a lock. `EtcdStore` implements these by
  * delegating to the other parts of this directory:
  *
  *     range reads     PageReader   reads/     pages in either order, without lock keys
- *     writes          Writer       writes/    one etcd transaction per commit
+ *     writes          WritePlanner plans/     in call order, with reads first where necessary
+ *     commits         Writer       writes/    one etcd transaction per commit
  *     watches         Watch        watches/   streams that resume after a failure
  *     leases          EtcdLease    leases/    leases that renew themselves
  *     keys with TTL   TtlLeases    leases/    leases shared by keys that expire together
- *     expired keys      Expiry       leases/    treated as missing before etcd deletes them
+ *     expired keys    Expiry       leases/    treated as missing before etcd deletes them
  *     locks           EtcdLocks    locks/     fair locks, compatible with `etcdctl lock`
  *
  * `KeySpace` maps the application's keys to etcd keys. Every request then goes through `Connection`
@@ -27,14 +28,15 @@ import {
   isGuarded,
   type ReadCall,
 } from '../api/call-options.js';
-import { CallQueue } from '../api/call-queue.js';
+import { CallQueue } from './call-queue.js';
+import type { CalledWrite, Outcome } from '../api/writes/write.js';
+import type { CommitResult, PlanCall } from './plans/plan-engine.js';
+import { WritePlanner } from './plans/planner.js';
 import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
 import { codecs } from '../api/codec.js';
 import { keyBytes, watchedSpanOf } from '../api/key-range.js';
 import { lateWritesOf } from '../api/late-writes.js';
 import type {
-  CommitCall,
-  CommitResult,
   Page,
   PageQuery,
   StoreOperation,
@@ -97,6 +99,7 @@ export class EtcdStore extends StoreMethods {
   readonly #connection: Connection;
   readonly #space: KeySpace;
   readonly #idempotencyKeys: IdempotencyKeys;
+  readonly #planner: WritePlanner;
   readonly #writer: Writer;
   readonly #leases = new Set<EtcdLease>();
   readonly #ttlLeases: TtlLeases;
@@ -136,7 +139,14 @@ export class EtcdStore extends StoreMethods {
         options.separateLocks,
       ]),
     });
-    this.#reads = retry || share ? new CallQueue({ ...this.common, clock: limitClock }) : undefined;
+    const closing = this.closing.signal;
+    const parts = { ...this.common, limits: connection.limits, closing };
+    this.#reads = retry || share ? new CallQueue({ ...parts, clock: limitClock }) : undefined;
+    this.#planner = new WritePlanner({
+      ...parts,
+      readPage: (query, call) => this.readPage(query, call),
+      commit: (operations, call) => this.#commit(operations, call),
+    });
     this.#connection = connection;
     const space = new KeySpace(options);
     const features = lateWritesOf(this.common.info.client);
@@ -163,7 +173,6 @@ export class EtcdStore extends StoreMethods {
     this.#writer = writer;
     this.#pages = new PageReader(connection, this.#decoding);
     const lease = (call: CheckedLease): Promise<api.Lease> => this.openLease(call);
-    const closing = this.closing.signal;
     this.#locks = new EtcdLocks({ connection, space, writer, keyBytesMax, closing, lease });
   }
 
@@ -194,9 +203,9 @@ export class EtcdStore extends StoreMethods {
     } as const;
     const write = { method: 'increment', operations: [add], call, use: undefined } as const;
     return await this.common.outside.write(write, async (fenced) => {
-      if (fenced.lock) return (await this.keyWrites.send({ ...write, call: fenced })).total ?? 0;
+      if (fenced.lock) return (await this.write({ ...write, call: fenced })).total ?? 0;
       const queued = { call, keys: [own], closing: this.closing.signal };
-      const { sums } = await this.common.order.run(queued, (left, previous) => {
+      const { sums } = await this.#planner.order.run(queued, (left, previous) => {
         const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
         return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
       });
@@ -311,19 +320,13 @@ export class EtcdStore extends StoreMethods {
     return this.#reads?.run({ call, closing: this.closing.signal }, read) ?? read(call);
   }
 
-  /**
-   * Whether `commit` supports this guard or operation. The exception is a comparison with a large
-   * value (`cas`), which might not fit in the request together with the new value. The client then
-   * reads the key and compares the value itself.
-   */
-  protected override hasOperation(operation: StoreOperation): boolean {
-    const { comparedBytesMax } = this.#connection.limits;
-    return operation.kind !== 'value' || (operation.expected?.length ?? 0) <= comparedBytesMax;
+  protected override write(write: CalledWrite): Promise<Outcome> {
+    return this.#planner.write(write);
   }
 
-  protected override async commit(
+  async #commit(
     operations: readonly StoreOperation[],
-    call: CommitCall,
+    call: PlanCall,
   ): Promise<CommitResult> {
     if (operations.length === 0) {
       const { key } = this.#space.emptySpan;
@@ -332,7 +335,7 @@ export class EtcdStore extends StoreMethods {
       return { succeeded: true, revision, index: revision };
     }
     const bytes = operations.reduce((sum, one) => sum + bytesOfWrite(one), 0);
-    const writing = this.common.outstanding.during(bytes, () => this.#write(operations, call));
+    const writing = this.common.outstanding.during(bytes, () => this.#send(operations, call));
     const { succeeded, revision, entries, deleted } = await writing;
     const result = { succeeded, revision, index: revision };
     if (!succeeded) return { ...result, entries };
@@ -343,9 +346,9 @@ export class EtcdStore extends StoreMethods {
    * Commits the operations. A range delete goes through `RangeDelete` if the range may contain lock
    * keys, which must not be deleted.
    */
-  async #write(
+  async #send(
     operations: readonly StoreOperation[],
-    call: CommitCall,
+    call: PlanCall,
   ): Promise<Omit<Written, 'sums'>> {
     const space = this.#space;
     const range = operations.find(
@@ -390,7 +393,7 @@ export class EtcdStore extends StoreMethods {
         throw compacted(revision, await oldestRevision(this.#connection, this.#space, left));
       }
       if (etcdErrorIn(error) !== 'future') throw error;
-      throw futureRevision(revision, (await this.commit([], left)).revision);
+      throw futureRevision(revision, (await this.#commit([], left)).revision);
     }
   }
 

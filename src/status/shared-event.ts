@@ -13,7 +13,7 @@ export type HostEvent = {
   /** The time of the event in ms on the monotonic clock. Only differences are meaningful. */
   readonly at: number;
 } & /** This process became the host (the one that runs the nodes), or reconnected to the host. */ (
-  | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number | undefined }
+  | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number }
   /**
    * This process lost its connection to the host. When several processes share a store, the host is
    * the one that runs the Raft nodes. Store calls wait until there is a host again.

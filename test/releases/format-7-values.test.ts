@@ -7,6 +7,7 @@ import { itemOf } from '../../src/features/adapters/unstorage/items.js';
 import { openCache } from '../../src/features/cache/index.js';
 import { openQueue } from '../../src/features/queue/index.js';
 import { onceRange, openStore } from '../../src/index.js';
+import { lastOpOf, op } from '../../src/protocol/command.js';
 import { isFormat8Tag } from '../../src/protocol/encoding/tags.js';
 import { recordIn } from '../../src/protocol/once-record.js';
 import { MachineHost } from '../../src/state-machine/machine-host.js';
@@ -37,6 +38,11 @@ test('the records of the features and of idempotency keys have no new tag', asyn
   }
   t.false(isNew(frameToValue(bytes, 'balsa')));
   t.false(isNew(itemOf({ value: bytes, ttlMs: Infinity })));
+});
+
+// A new command needs a check in the client, like that of values in `client/batches/host-values.ts`.
+test('a host of format 7 knows every command that a client can send', (t) => {
+  t.is(lastOpOf(7), Math.max(...Object.values(op)));
 });
 
 test('an old host gets no value with a new tag, and the other calls of the tick succeed', async (t) => {

@@ -1,4 +1,5 @@
 /** Each internal bound is a parameter that seeds make tiny, or is listed as fixed (`bounds.ts`). */
+import { etcdLimits } from '../../src/etcd/limits.js';
 import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { clientBounds } from '../../src/client/bounds.js';
@@ -80,7 +81,7 @@ test('the limits documentation gives the value of each limit that a user can rea
     ['all named sessions together', simBounds.keptBytes],
     ['except for clients that have at most', simBounds.uncountedBytes],
     ['Stored values that one batch may copy', simBounds.storedBytesMax],
-    ['reads to etcd at a time', simBounds.runningMax],
+    ['reads to etcd at a time', etcdLimits.runningMax],
     ['Keys deleted per step', simBounds.applyStepsMax],
     ['Values in one response to `getMany`', simBounds.readBytesWanted],
     ['Rows that `locks()`', simBounds.leaseRowsWanted],

@@ -13,12 +13,11 @@ export const database =
  * line is in docs/limits.md, or in the etcd pages for a limit of the etcd client.
  */
 export const promised = {
-  'api/call-queue waitingMax': 'Calls in flight with `retry`',
+  'etcd/call-queue waitingMax': 'Calls in flight with `retry`',
   'features/cache/cache copyBytesMax': 'Size of a loaded value',
   'features/cache/options tagsMax': 'Tags on one entry',
   'client/batches/batcher waitingMax': 'Calls in flight or waiting',
   'client/core operationsMax': 'Checks and writes in one transaction',
-  'client/writes/same-key-writes uncountedMax': 'Writes exempt from `outstandingMax`',
   'cluster/assembly actorsMax': 'Nodes, clients and internal actors',
   'cluster/membership/plan votersMax': 'Voting nodes',
   'cluster/operators/operator-sessions sessionsMax': 'Commands attached to a running cluster',
@@ -62,7 +61,7 @@ export const fixed = {
     'state-machine/capacity sessionBytesMax',
   ],
   'It is a part of a format, or of the rules of the log.': [
-    'api/writes/move-plan requestBytesMax',
+    'etcd/plans/move-plan requestBytesMax',
     'features/cache/format/keys plainLengthMax',
     'features/cache/format/space commitBytesMax',
     'client/batches/transmitter requestIdMax',

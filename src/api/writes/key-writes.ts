@@ -3,50 +3,26 @@
  * This is the entry point of `src/api/writes/`.
  *
  * Each method validates its arguments, converts them to a `Write` (a list of guards and
- * operations), and converts the `Outcome` to its public result. A write takes one of three paths:
- *
- * - The engine's `Decider` sends it whole, to be evaluated on the server.
- * - Otherwise, the client reads the keys that it needs and commits basic operations (`plans.ts`,
- *   `plan-execution.ts`).
- * - If such a write includes a move, `move-plan.ts` executes it.
+ * operations), passes that to the engine, and converts the `Outcome` to its public result.
  */
 import { anyList, checkOption, describe, optionError } from '../../base/options/options.js';
 import { incrementAmount } from '../atomic.js';
-import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
+import { isOnceKey, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';
-import { deletedSpanOf, isRange, type KeyOptions, keyBytes, spanOfKey } from '../key-range.js';
+import { deletedSpanOf, isRange, keyBytes, spanOfKey } from '../key-range.js';
 import type { StoreOperation } from '../operation.js';
-import type { OutsideCalls } from '../outside-calls.js';
+import type { Common } from '../client-state.js';
 import { lastValues } from '../set-many-entries.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
 import { moveIn } from './move.js';
-import { executeMove, type MoveEngine } from './move-plan.js';
 import { IdempotentCall } from './once.js';
-import { type CalledWrite, executeWrite } from './plan-execution.js';
-import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
+import { type CalledWrite, checkOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
-/**
- * Implemented by an engine that evaluates guards, operations and `once` in its replicated state
- * machine. Such an engine applies writes in the order in which they are sent.
- */
-export interface Decider {
-  /** Whether the engine can evaluate this write. If not, the write needs a client-side plan. */
-  decides(write: CalledWrite): boolean;
-  /** Sends the write synchronously. May throw instead of rejecting. */
-  commit(write: CalledWrite): Promise<Outcome>;
-}
-
-export interface WriteEngine extends MoveEngine, Pick<KeyOptions, 'hasEmptyKey'> {
-  readonly options: MethodOptions;
-  readonly outside: OutsideCalls;
-  readonly decider: () => Decider | undefined;
-  /**
-   * The maximum number of keys in one `setMany` or `deleteMany`. Default: only their size is
-   * limited.
-   */
-  readonly keysMax?: number | undefined;
+export interface WriteEngine extends Common {
+  /** See `StoreMethods.write`. */
+  readonly write: (write: CalledWrite) => Promise<Outcome>;
 }
 
 type ExpiringOptions = api.WriteOptions & api.ExpiryOptions;
@@ -189,8 +165,8 @@ export class KeyWrites {
       isOfTransaction: true,
     } as const;
     const { outside } = this.#engine;
-    if (outside.isIdle) return this.send(write);
-    return outside.write(write, (fenced) => this.send({ ...write, call: fenced }));
+    if (outside.isIdle) return this.#engine.write(write);
+    return outside.write(write, (fenced) => this.#engine.write({ ...write, call: fenced }));
   }
 
   encode(value: Value): Uint8Array {
@@ -228,23 +204,8 @@ export class KeyWrites {
   }
 
   #sendFor<Result>(write: CalledWrite, resultIn: (outcome: Outcome) => Result): Promise<Result> {
-    const outcome = this.send(write);
+    const outcome = this.#engine.write(write);
     return write.use ? write.use.after(outcome, resultIn) : outcome.then(resultIn);
-  }
-
-  /** Sends a write that has passed `OutsideCalls`. */
-  send(write: CalledWrite): Promise<Outcome> {
-    const engine = this.#engine;
-    const { order, closing } = engine;
-    const decider = engine.decider();
-    if (!decider?.decides(write)) {
-      const move = moveIn(write.operations);
-      return move ? executeMove(engine, write, move) : executeWrite(engine, write);
-    }
-    if (order.isEmpty) return decider.commit(write);
-    // The write must not overtake an earlier client-side plan for one of its keys.
-    const queued = { ...footprintOf(write), call: write.call, isPipelined: true, closing };
-    return order.run(queued, (call) => decider.commit({ ...write, call }));
   }
 }
 

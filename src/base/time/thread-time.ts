@@ -77,16 +77,14 @@ export function adoptTime(offsetMs: number | undefined): void {
 }
 
 /**
- * A timestamp that any process on this machine can interpret. Earlier releases send and read only
- * `atMs`.
+ * A timestamp that any process on this machine can interpret. `atMs` alone is enough where both
+ * sides share a clock, as in the simulator.
  */
 export type Moment = [atMs: number, wallMs?: number, isOfMachineClock?: boolean];
 
 /** Converts a recent reading of `monotonicMs` to a timestamp for another process. */
 export function momentOf(atMs: number): Moment {
-  // Without a machine-wide clock, give earlier releases 0. The timestamp selects where a watch
-  // starts, so too early is safe, while too late would lose changes.
-  return [hasMachineClock ? atMs : 0, atMs + wallOffsetMs(), hasMachineClock];
+  return [atMs, atMs + wallOffsetMs(), hasMachineClock];
 }
 
 /** Converts a `Moment` from another process to this process's `monotonicMs` time. */

@@ -31,7 +31,7 @@ import {
   type Resolve,
   unstamped,
 } from './batch.js';
-import { checkFormat8Value } from './old-host.js';
+import { checkFormat8Value } from './host-values.js';
 import type { Requests } from './requests.js';
 
 /**
@@ -71,10 +71,6 @@ export interface CommitToSend {
 export interface BatcherParts {
   readonly requests: Requests;
   readonly whenTickEnds: (callback: () => void) => void;
-  /**
-   * Counts the pending calls that are exempt from `outstandingMax` (`writes/same-key-writes.ts`).
-   */
-  readonly sameKeys: { readonly uncounted: number };
 }
 
 // The batch to which `captureResolvers` adds a new promise's resolve and reject functions. A
@@ -99,7 +95,6 @@ export class Batcher {
   readonly options: BatchOptions;
   readonly #writer: BatchWriter;
   readonly #requests: Requests;
-  readonly #sameKeys: BatcherParts['sameKeys'];
   readonly #whenTickEnds: (callback: () => void) => void;
   readonly #batchMax: number;
   /**
@@ -124,12 +119,11 @@ export class Batcher {
   #isEncoding = false;
   #overload: RaftError | undefined;
 
-  constructor({ requests, whenTickEnds, sameKeys }: BatcherParts, options: BatchOptions) {
+  constructor({ requests, whenTickEnds }: BatcherParts, options: BatchOptions) {
     const { batchMax, batchBytesMax, outstandingMax, retry } = requests.limits;
     this.#pendingMax = retry ? waitingMax : outstandingMax;
     this.options = options;
     this.#requests = requests;
-    this.#sameKeys = sameKeys;
     this.#whenTickEnds = whenTickEnds;
     this.#batchMax = batchMax;
     this.#commandsMax = Math.min(batchMax, commandsMaxOf(batchBytesMax));
@@ -153,11 +147,6 @@ export class Batcher {
   /** Whether calls of this tick are waiting in a batch that has not been sent. */
   get hasOpenBatch(): boolean {
     return this.#batch !== undefined;
-  }
-
-  /** How many more calls the client can accept. */
-  get freeCalls(): number {
-    return this.#pendingMax - this.#requests.pendingCalls + this.#sameKeys.uncounted;
   }
 
   /**
@@ -290,7 +279,7 @@ export class Batcher {
           'probably from a getter of that value. Move the call out of the getter.',
       );
     }
-    if (this.freeCalls <= 0) throw this.#overloaded();
+    if (this.#requests.pendingCalls >= this.#pendingMax) throw this.#overloaded();
     if (mayBeLong(code)) this.#requests.outstandingOf(this.options).admit();
   }
 

@@ -20,7 +20,6 @@
  * In a _named_ session, the application chooses the serial numbers, and the window does not apply.
  */
 import { type BatchStamp, followsNone, op } from '../../protocol/command.js';
-import { ownerRules } from '../../state-machine/sessions/response-limits.js';
 import { BatchQueue } from './batch-queue.js';
 
 /** The fields of a batch (`batch.ts`) that a session uses. The session modifies only `previous`. */
@@ -81,11 +80,6 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   #window: number;
   #deferral: Deferral = 'none';
   #unconfirmedBytes = 0;
-  /**
-   * Whether the nodes know the session's _owner_, the thread whose exit closes the session. `sent`
-   * means that a registration naming the owner has had no response yet.
-   */
-  #owner: 'untold' | 'sent' | 'known' = 'untold';
 
   constructor(serialWindowMax: number, name = '') {
     this.#serialWindowMax = serialWindowMax;
@@ -94,29 +88,22 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   }
 
   /**
-   * Whether a registration must precede the next write. A session that was opened by nodes of an
-   * earlier release registers again after they are upgraded, to name its owner. `hostFormat` is the
-   * data format version of the nodes' release, which determines the features that they support.
+   * Whether the nodes may _defer_ this session's batches, that is, leave them unapplied while they
+   * hold too many unconfirmed responses. A deferred batch is resent under new serial numbers, which
+   * is impossible in a named session because the caller chooses them.
    */
-  mustRegister(hostFormat: number): boolean {
-    return this.clientId === 0 || (this.#owner !== 'known' && this.#takesOwner(hostFormat));
+  get mayDefer(): boolean {
+    return this.name === '';
   }
 
-  beginRegistration(owner: string, hostFormat: number): InternalCommand {
+  /**
+   * Returns the command that opens the session. An anonymous session names its _owner_, the thread
+   * whose exit closes it.
+   */
+  registrationFor(owner: string): InternalCommand {
     const code = op.register;
     if (this.name !== '') return { code, key: this.name, numbers: [] };
-    if (!this.#takesOwner(hostFormat)) return { code };
-    this.#owner = 'sent';
-    return { code, value: Buffer.from(owner), numbers: [this.clientId] };
-  }
-
-  registered(clientId: number): void {
-    this.clientId = clientId;
-    if (this.#owner === 'sent') this.#owner = 'known';
-  }
-
-  #takesOwner(hostFormat: number): boolean {
-    return this.name === '' && hostFormat >= ownerRules;
+    return { code, value: Buffer.from(owner), numbers: [0] };
   }
 
   /**

@@ -38,7 +38,6 @@ import type { ClientSetup } from '../setup.js';
 import type { Background } from './background.js';
 import { type AttemptFailure, type Batch, ClientRoute } from './batch.js';
 import { BatchPool } from './batch-pool.js';
-import { unsupportedByHost } from './old-host.js';
 import { PassTimer } from './pass-timer.js';
 import { isResendDue } from './resend-timeout.js';
 import { type RequestLoop, ResponseHandler } from './response-handler.js';
@@ -59,7 +58,7 @@ export class Requests implements RequestLoop {
    */
   readonly defaultRoute: ClientRoute;
   /**
-   * Returns the data format version of the nodes' release, which determines the commands that they
+   * Returns the data format version of the nodes' release, which determines the values that they
    * support. In a store shared between processes, they may run an earlier release than this client.
    */
   readonly hostFormat: () => number;
@@ -131,8 +130,8 @@ export class Requests implements RequestLoop {
     this.#failures = failures;
     const prng = new Prng(this.limits.seed).fork(actor.id);
     this.owner = peer?.owner ?? ownerName(run, actor.id, actor.space.incarnation(actor.id));
-    const { routing, hostFormat, owner } = this;
-    this.#sender = new Sender({ actor, routing, clock, prng, hostFormat, owner, bounds });
+    const { routing, owner } = this;
+    this.#sender = new Sender({ actor, routing, clock, prng, owner, bounds });
     this.#responses = new ResponseHandler(this, this.#sender, codecs[this.limits.codec]);
     this.defaultRoute = this.addRoute(undefined);
     this.#claims = this.#createClaimSender();
@@ -207,11 +206,6 @@ export class Requests implements RequestLoop {
     this.outstandingOf(batch.options).count(batch.countedBytes, batch.countedHeapBytes);
     if (this.#isClosed || signal?.aborted) {
       this.fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
-      return;
-    }
-    const rejection = unsupportedByHost(batch, this.hostFormat());
-    if (rejection !== undefined) {
-      this.fail(batch, rejection, 'rejected');
       return;
     }
     if (signal) batch.abortListener = onAbort(signal, () => this.fail(batch, signal.reason));

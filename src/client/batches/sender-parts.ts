@@ -9,12 +9,10 @@
 
 import type { Prng } from '../../base/prng.js';
 import type { Clock } from '../../base/time/clock.js';
-import { deferringRules } from '../../state-machine/sessions/response-limits.js';
 import type { ClientBounds } from '../bounds.js';
 import type { ClientActor } from '../client-actor.js';
 import type { Routing } from '../routing/routing.js';
 import type { Batch, BatchDelivery } from './batch.js';
-import type { ClientSession } from './client-session.js';
 
 export interface SenderParts {
   readonly actor: ClientActor;
@@ -23,11 +21,7 @@ export interface SenderParts {
   readonly bounds: ClientBounds;
   /** Provides the jitter for back-off delays. */
   readonly prng: Prng;
-  /**
-   * `hostFormat` returns the data format version of the nodes' release, which determines what they
-   * support. `owner` is the name under which they record this client's sessions and leases.
-   */
-  readonly hostFormat: () => number;
+  /** The name under which the nodes record this client's sessions and leases. */
   readonly owner: string;
 }
 
@@ -48,13 +42,4 @@ export type SenderReport =
 /** Returns a writable view of `batch.delivery`, which only the three sending classes may change. */
 export function deliveryOf(batch: Batch): BatchDelivery {
   return batch.delivery;
-}
-
-/**
- * Whether the nodes may _defer_ this session's batches, that is, leave them unapplied while they
- * hold too many unconfirmed responses. A deferred batch is resent under new serial numbers, which
- * is impossible in a named session because the caller chooses them.
- */
-export function mayDefer({ name }: ClientSession<Batch>, parts: SenderParts): boolean {
-  return name === '' && parts.hostFormat() >= deferringRules;
 }

@@ -183,7 +183,7 @@ export class Sender {
    * Records the response to a registration. `clientId` is 0 if the nodes did not open a session.
    */
   registered({ registers }: Batch, clientId: number): void {
-    registers?.registered(clientId);
+    if (registers) registers.clientId = clientId;
   }
 
   /**

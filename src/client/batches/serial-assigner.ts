@@ -10,7 +10,7 @@
  */
 
 import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
-import { deliveryOf, mayDefer, type SenderParts, type SenderReport } from './sender-parts.js';
+import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
 import type { Transmitter } from './transmitter.js';
 
 export class SerialAssigner {
@@ -50,14 +50,14 @@ export class SerialAssigner {
    */
   assign(route: ClientRoute, batch: Batch, nowMs: number): boolean {
     const { session } = route;
-    if (session.mustRegister(this.#parts.hostFormat())) {
+    if (session.clientId === 0) {
       if (session.registration === undefined) this.#register(route, batch, nowMs);
       return false;
     }
     for (const one of session.takeDoubts()) this.#reports.push({ kind: 'in-doubt', batch: one });
     if (route.expired?.lastOpen() || !session.admits(batch.commands)) return false;
     const delivery = deliveryOf(batch);
-    if (batch.movedBytesMax > delivery.movedBytesMax && !mayDefer(session, this.#parts)) {
+    if (batch.movedBytesMax > delivery.movedBytesMax && !session.mayDefer) {
       const wanted = this.#movedBytes + batch.movedBytesMax;
       if (this.#movedBytes > 0 && wanted > this.#parts.bounds.movedBytesMax) return false;
       this.#movedBytes = wanted;
@@ -90,7 +90,7 @@ export class SerialAssigner {
     }
     this.#registrations += 1;
     const options = { ...waiting.options, signal: undefined };
-    const command = route.session.beginRegistration(this.#parts.owner, this.#parts.hostFormat());
+    const command = route.session.registrationFor(this.#parts.owner);
     const batch = batchOfOne(options, waiting.deadlineMs, command);
     batch.registers = route.session;
     route.session.registration = batch;

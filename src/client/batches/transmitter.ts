@@ -14,7 +14,7 @@ import { clientFrame, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import type { ClientLink } from '../client-actor.js';
 import { type Batch, type ClientRoute, emptyBatch, unstamped } from './batch.js';
-import { deliveryOf, mayDefer, type SenderParts, type SenderReport } from './sender-parts.js';
+import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
 
 const requestIdMax = 0x7fffffff;
 
@@ -85,7 +85,7 @@ export class Transmitter {
   confirm({ session, pin }: ClientRoute): void {
     const { actor, routing, bounds } = this.#parts;
     const stamp = session.takeConfirmation(bounds.unconfirmedBytesMax);
-    const nodeId = stamp && mayDefer(session, this.#parts) && (pin ?? routing.leaderId);
+    const nodeId = stamp && session.mayDefer && (pin ?? routing.leaderId);
     if (!stamp || !nodeId || !routing.has(nodeId)) return;
     const link = actor.link(routing.actorOf(nodeId));
     link?.send('bulk', clientFrame.write, emptyBatch(stamp), this.#nextId());
@@ -141,7 +141,7 @@ export class Transmitter {
         }
       : unstamped;
     stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
-    if (session && batch.codes[0] !== op.claim && mayDefer(session, this.#parts)) {
+    if (session && batch.codes[0] !== op.claim && session.mayDefer) {
       memory[firstFlagsOffset] = (memory[firstFlagsOffset] ?? 0) | commandFlag.mayDefer;
     }
     const kind = isRead ? clientFrame.read : clientFrame.write;

@@ -185,13 +185,9 @@ export class Holdings {
     return begin();
   }
 
-  /**
-   * Returns the command's arguments. `reserveBytes` is not sent to nodes of release 0.3.0 or
-   * earlier, because a later release may replay their log and would then interpret it.
-   */
+  /** Returns the command's arguments. */
   #argumentsOf({ ttlMs, reserveBytes }: HoldingRequest, localLeaseId: number): number[] {
-    const hasReserve = reserveBytes !== undefined && !this.#parts.core.hasOldHost();
-    return hasReserve ? [ttlMs, localLeaseId, reserveBytes] : [ttlMs, localLeaseId];
+    return reserveBytes === undefined ? [ttlMs, localLeaseId] : [ttlMs, localLeaseId, reserveBytes];
   }
 
   #holdingOf(localLeaseId: number): Holding {

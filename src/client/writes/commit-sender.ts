@@ -13,12 +13,12 @@
 import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
 import { isOneKey } from '../../api/key-range.js';
-import type { CommitCall, StoreOperation } from '../../api/operation.js';
-import type { Decider } from '../../api/writes/key-writes.js';
+import type { StoreOperation } from '../../api/operation.js';
+import type { CommitCall } from '../batch-options.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
-import { type CalledWrite, fencesOf } from '../../api/writes/plan-execution.js';
-import { isBasic } from '../../api/writes/plans.js';
 import {
+  type CalledWrite,
+  fencesOf,
   isDeletion,
   type Outcome,
   recordsFailure,
@@ -44,7 +44,7 @@ export interface SendingClient {
   readonly now: (call: CommitCall) => Promise<{ index: number; revision: number }>;
 }
 
-export class CommitSender implements Decider {
+export class CommitSender {
   readonly #core: ClientCore;
   readonly #encoder: CommandEncoder;
   readonly #client: SendingClient;
@@ -56,47 +56,30 @@ export class CommitSender implements Decider {
   }
 
   /**
-   * Whether the nodes can evaluate this write in one request. Nodes of release 0.3.0 or earlier
-   * support only basic operations, so the caller must emulate the others with a plan
-   * (`api/writes/plans.ts`).
-   */
-  decides(write: CalledWrite): boolean {
-    if (!this.#core.hasOldHost()) return true;
-    if (write.use) return false;
-    return write.operations.every(isBasic) || codeOfOne(write) === op.cas;
-  }
-
-  /**
    * Sends a write, as a single command if possible. `write.use` is set if it has an idempotency
    * key.
    */
-  commit(write: CalledWrite): Promise<Outcome> {
-    const { sameKeys, writes } = this.#core;
-    if (!sameKeys.tracks(write, writes.freeCalls)) return this.#commit(write);
-    return sameKeys.send(write, () => this.#commit(write));
-  }
-
-  #commit(write: CalledWrite): Promise<Outcome> {
+  send(write: CalledWrite): Promise<Outcome> {
     const { call, use } = write;
     const own = use ? withoutOnce(call) : (call as CommitCall);
     const code = codeOfOne(write);
     if (code !== undefined) return this.#sendOne(code, write, own);
-    if (call.lock === undefined) return this.send(write, own);
-    return this.send({ ...write, operations: [...fencesOf(call), ...write.operations] }, own);
+    if (call.lock === undefined) return this.#sendAll(write, own);
+    return this.#sendAll({ ...write, operations: [...fencesOf(call), ...write.operations] }, own);
   }
 
   /**
    * Sends a commit in the general, multi-command form, with exactly the given guards and
    * operations.
    */
-  send(write: Omit<CalledWrite, 'call'>, call: CommitCall): Promise<Outcome> {
+  #sendAll(write: Omit<CalledWrite, 'call'>, call: CommitCall): Promise<Outcome> {
     const { method, operations, use } = write;
     if (operations.length === 0 && !use) {
       return this.#client
         .now(call)
         .then(({ revision, index }) => ({ succeeded: true, revision, index }));
     }
-    const { writes, engine, hasOldHost } = this.#core;
+    const { writes, engine } = this.#core;
     const options = this.#client.optionsOf(call);
     const record = use?.storedSuccess(engine.codec, engine.valueBytesMax);
     const parts = operations.length + (use ? 1 : 0);
@@ -108,10 +91,8 @@ export class CommitSender implements Decider {
       if (one.kind === 'check' || one.kind === 'value' || one.kind === 'expire') values += 1;
       if (one.kind === 'move') values += Math.ceil(moveBytesMax / engine.valueBytesMax);
     }
-    // Nodes of release 0.3.0 or earlier do not get `reserveBytes`, because a later release may
-    // replay their log and would then interpret it.
-    const reserveBytes = hasOldHost() ? undefined : call.reserveBytes;
-    const isAlone = hasOldHost() || byteLength > engine.writeBytesMax;
+    const { reserveBytes } = call;
+    const isAlone = byteLength > engine.writeBytesMax;
     // A commit that is alone in its batch needs no command count, and the largest commits have no
     // space for one.
     const count = isAlone ? undefined : [parts];
@@ -170,7 +151,6 @@ export class CommitSender implements Decider {
    * limit on the size of the whole commit. `ifRevision` applies only to a `set`.
    */
   #add(writer: BatchWriter, one: StoreOperation, byteLength: number, ifRevision?: number): boolean {
-    const encoder = this.#encoder;
     switch (one.kind) {
       case 'check':
         return writer.add(op.check, one.key, undefined, [one.revision]);
@@ -195,16 +175,13 @@ export class CommitSender implements Decider {
       case 'delete':
         return writer.addSpan(op.deleteSpan, one.span);
       case 'increment':
-        return writer.add(
-          op.increment,
-          one.key,
-          encoder.number(one.by),
-          encoder.ttlArguments(one.ttlMs),
+        return writer.add(op.increment, one.key, this.#encoder.number(one.by),
+          ttlArguments(one.ttlMs),
         );
       case 'move':
         return writer.addBytes(op.move, one.from, one.to, [one.limit, writer.keyBytesMax]);
       case 'expire':
-        return writer.add(op.expire, one.key, undefined, encoder.ttlArguments(one.ttlMs));
+        return writer.add(op.expire, one.key, undefined, ttlArguments(one.ttlMs));
     }
   }
 
@@ -215,7 +192,7 @@ export class CommitSender implements Decider {
   #setArguments({ leaseId, ttlMs }: OperationOf<'set'>, ifRevision?: number): number[] | undefined {
     if (ifRevision === undefined && leaseId === undefined && ttlMs === undefined) return undefined;
     const lease = leaseId === undefined ? 0 : Number.parseInt(leaseId, 16);
-    return [ifRevision ?? anyRevision, lease, this.#encoder.ttlArguments(ttlMs)?.[0] ?? 0];
+    return [ifRevision ?? anyRevision, lease, ttlMs ?? 0];
   }
 
   #addSwap(
@@ -242,8 +219,7 @@ export class CommitSender implements Decider {
       (method === 'increment' ? onceFlags.total : 0) |
       (isDeletion(method) ? onceFlags.deleted : 0) |
       (recordsFailure(method) ? onceFlags.failure : 0);
-    const ttlMs = this.#encoder.ttlArguments(once.ttlMs)?.[0] ?? 0;
-    const numbers = [ttlMs, codecNames.indexOf(codec), valueBytesMax, notes];
+    const numbers = [once.ttlMs, codecNames.indexOf(codec), valueBytesMax, notes];
     return writer.addBytes(op.once, once.key, record, numbers);
   }
 }
@@ -283,6 +259,10 @@ function codeOfOne({ method, operations, call, use }: CalledWrite): number | und
     default:
       return undefined;
   }
+}
+
+function ttlArguments(ttlMs: number | undefined): readonly number[] | undefined {
+  return ttlMs === undefined ? undefined : [ttlMs];
 }
 
 /** Returns the size of an operation's keys and value, in bytes. */

@@ -55,11 +55,8 @@ export interface Operator extends AsyncDisposable {
   readonly codec: CodecName;
   /** Whether this process is currently running the nodes. */
   readonly isHost: boolean;
-  /**
-   * The pid of the process that runs the nodes, or `undefined` if it is an earlier release that
-   * does not report it.
-   */
-  readonly hostPid: number | undefined;
+  /** The pid of the process that runs the nodes. */
+  readonly hostPid: number;
   /**
    * False if the operator could not create its liveness socket, which shows other processes that it
    * is using the store. A short-lived application may then start and exit unnoticed.

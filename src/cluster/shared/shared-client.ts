@@ -37,11 +37,8 @@ import { socketClock } from './socket-clock.js';
  * id of the process that runs them.
  */
 export interface SharedStatus extends ClusterStatus {
-  /**
-   * The id of the process that runs the nodes, or `undefined` if its version of balsa is too old to
-   * report it.
-   */
-  readonly hostPid: number | undefined;
+  /** The id of the process that runs the nodes. */
+  readonly hostPid: number;
 }
 
 /**

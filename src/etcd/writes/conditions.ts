@@ -8,8 +8,9 @@
  * fails, the write is retried with the state that the failure branch returned. `allows` tells
  * whether a real guard holds.
  */
-import type { Codec } from '../../api/codec.js';
-import { areEqual } from '../../api/writes/plans.js';
+import { type Codec, codecs } from '../../api/codec.js';
+import { withoutBufferMarks } from '../../protocol/encoding/tags.js';
+import { isSameValue } from '../../protocol/value.js';
 import {
   createdAt,
   type EtcdOperation,
@@ -139,4 +140,13 @@ export function allows(one: EtcdOperation, kv: KeyValue | undefined, codec: Code
     return kv !== undefined && (one.ttlMs !== undefined || kv.lease !== '0');
   if (one.kind !== 'value') return true;
   return kv && one.expected ? areEqual(kv.value, one.expected, codec) : !kv && !one.expected;
+}
+
+/**
+ * Whether two encoded values are equal. With balsa's codec, one value can have several encodings.
+ */
+export function areEqual(stored: Uint8Array, expected: Uint8Array, codec: Codec): boolean {
+  if (codec === codecs.balsa)
+    return isSameValue(withoutBufferMarks(stored), withoutBufferMarks(expected));
+  return Buffer.compare(stored, expected) === 0;
 }

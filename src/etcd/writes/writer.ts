@@ -12,7 +12,7 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText } from '../../api/key-range.js';
-import type { CommitCall } from '../../api/operation.js';
+import type { PlanCall } from '../plans/plan-engine.js';
 import type { Lock, StoreEntry } from '../../api/store.js';
 import { lockNotHeld, notANumber } from '../../api/store-errors.js';
 import {
@@ -71,7 +71,7 @@ export class Writer {
    */
   commit(
     operations: readonly EtcdOperation[],
-    call: Omit<CommitCall, 'once'>,
+    call: PlanCall,
     known?: readonly Counter[],
   ): Promise<Written> {
     const { connection, space, idempotencyKeys } = this.#parts;

@@ -99,7 +99,7 @@ export interface Host {
 export interface TakeoverRow {
   readonly host: Host;
   readonly before?: Host | undefined;
-  readonly cause?: 'deployment' | 'crash' | 'step-down' | undefined;
+  readonly cause: 'deployment' | 'crash' | 'step-down';
   readonly downtimeMs?: number | undefined;
 }
 

@@ -12,6 +12,7 @@ import {
   addNotice,
   type ClientNotice,
   checkAgreement,
+  explainRefusal,
   type GatewayNotice,
   type Hello,
   noticeKind,
@@ -142,8 +143,9 @@ export class HostConnection {
 
   #notice(): GatewayNotice {
     const notice = readNotice<GatewayNotice>(this.#reader);
-    if (notice.kind === 'refused') throw unpackError(notice.error);
-    return notice;
+    if (notice.kind !== 'refused') return notice;
+    const refusal = unpackError(notice.error);
+    throw this.#isWelcomed ? refusal : explainRefusal(refusal);
   }
 
   #guarded(read: () => void): void {

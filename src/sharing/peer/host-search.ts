@@ -22,7 +22,7 @@ import { type Clock, sleep } from '../../base/time/clock.js';
 import { lockDirectory } from '../../storage/owner/lock.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
-import { isSecret, type PipeKey, readPipeKey, unauthenticatedHost } from '../socket/pipe-key.js';
+import { isSecret, readPipeKey, unauthenticatedHost } from '../socket/pipe-key.js';
 import {
   handleYieldRequest,
   requestYield,
@@ -61,10 +61,7 @@ export interface Found {
   readonly welcome: Welcome;
 }
 
-/**
- * The backoff between attempts when there is no event to wait for, as when an earlier release holds
- * the directory.
- */
+/** The backoff between attempts when there is no event to wait for. */
 const pauseMs = { min: 2, max: 100 } as const;
 /**
  * Extra time after the handshake times out, so that this thread can read its socket if it was
@@ -174,7 +171,7 @@ export class HostSearch {
     try {
       const welcome = await greeting;
       if (welcome === undefined) return 'later';
-      if (folder.system.hasSocketFiles || (await this.#isHost(welcome, key))) {
+      if (folder.system.hasSocketFiles || (key && isSecret(welcome.secret, key.ofHost))) {
         return { connection, welcome };
       }
       throw unauthenticatedHost(folder);
@@ -203,14 +200,6 @@ export class HostSearch {
     // A killed process may have left a socket that is read-only or belongs to another user.
     if (!(await this.#plan.directory.isInUse())) return 'nobody';
     throw denied(folder, error);
-  }
-
-  /**
-   * Whether the process behind a named pipe really holds the directory. Release 0.2.0 writes no
-   * key.
-   */
-  async #isHost({ secret }: Welcome, key: PipeKey | undefined): Promise<boolean> {
-    return key ? isSecret(secret, key.ofHost) : await this.#plan.directory.isInUse();
   }
 
   /**
@@ -277,8 +266,7 @@ export class HostSearch {
 
   /**
    * Throws once a process without a gateway has held the directory for `silenceMsMax`. The wait
-   * allows for a non-shared process that is starting or closing. A process of an earlier release
-   * never responds.
+   * allows for a non-shared process that is starting or closing.
    */
   #checkLocked(): void {
     const locked = this.#locked;
@@ -290,8 +278,8 @@ export class HostSearch {
 function withoutGateway(folder: SocketFolder): RaftError {
   const directory = dirname(folder.path);
   const message =
-    `${directory} is in use by a process that does not accept connections. That process is either ` +
-    'still opening the store or running an older balsa release. Try again later, or stop it.';
+    `${directory} is in use by a process that does not accept connections. That process is ` +
+    'still opening or closing the store, or has no socket. Try again later, or stop it.';
   return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }
 

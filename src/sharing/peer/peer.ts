@@ -116,8 +116,8 @@ export class Peer<Store extends EmbeddedClient> {
   readonly codec: CodecName;
   readonly calls: GatewayCalls;
   readonly events: EventHub<SharedEvent> = new EventHub(sharedEventKinds);
-  /** The process id of the latest host. A host that runs an earlier release does not report it. */
-  hostPid: number | undefined;
+  /** The process id of the latest host. */
+  hostPid: number;
   readonly #plan: PeerPlan<Store>;
   readonly #clock: Clock;
   /**
@@ -158,9 +158,10 @@ export class Peer<Store extends EmbeddedClient> {
     this.calls = new GatewayCalls(system.clock);
     this.#reader = new StoreReader([], this.#steady, undefined, plan.bounds);
     const { clusterId, settings, state } = welcome;
-    const { nodes, codec, machines, tickMs } = settings;
+    const { nodes, codec, machines } = settings;
     const { owner } = livenessSocket;
     this.#plan = plan;
+    this.hostPid = welcome.pid;
     this.#hostFormat = formatOfHost(welcome);
     this.#livenessSocket = livenessSocket;
     this.#search = search;
@@ -196,7 +197,7 @@ export class Peer<Store extends EmbeddedClient> {
       hostCodec: codec,
     };
     const leave = (): Promise<void> => this.#leave();
-    const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
+    const setup = { actor, members, failures, options, machines, peer, leave };
     this.store = plan.createStore(
       { ...setup, budget: plan.budget, bounds: plan.bounds, keepAlive: livenessSocket.keepAlive },
       this,

@@ -15,7 +15,7 @@
  */
 
 import type { CodecName } from '../../api/codec.js';
-import { type ErrorRecord, RaftError } from '../../base/errors.js';
+import { type ErrorRecord, isRaftError, RaftError } from '../../base/errors.js';
 import type { MemberRow } from '../../base/memory/member-table.js';
 import { optionError } from '../../base/options/options.js';
 import type { NodeFailure } from '../../client/routing/failure-board.js';
@@ -31,11 +31,8 @@ import type { HostRun, ProcessRun } from './presence.js';
  * gateway.
  */
 export const protocolVersion = 5;
-/**
- * The protocol version of releases 0.2.0 and 0.3.0. Their nodes do not evaluate `once`, and support
- * only one commit per batch.
- */
-export const oldestProtocol = 1;
+/** The oldest protocol version that this release supports, which is that of 0.6.0 and 0.7.0. */
+export const oldestProtocol = 4;
 
 /** The frame kind that marks a notice. */
 export const noticeKind = 256;
@@ -57,10 +54,7 @@ export interface Settings {
 
 export interface Hello {
   readonly kind: 'hello';
-  /**
-   * The oldest protocol version that the client supports. A version 1 gateway rejects any value but
-   * 1.
-   */
+  /** The oldest protocol version that the client supports. */
   readonly protocol: number;
   /** The newest version that the client supports. Default: the same as `protocol`. */
   readonly newestProtocol?: number;
@@ -127,9 +121,9 @@ export interface Welcome {
    * Whether the client's liveness socket was found missing, so that its leases were set to expire.
    */
   readonly wasGivenUp: boolean;
-  /** The host's process id. Release 0.2.0 does not send it. */
-  readonly pid?: number;
-  /** See `Presence.hosts`. Releases up to 0.3.0 do not send it. */
+  /** The host's process id. */
+  readonly pid: number;
+  /** See `Presence.hosts`. */
   readonly hosts?: readonly HostRun[] | undefined;
   /** The version of each versioned custom state machine in a shared store. */
   readonly machineVersions?: Readonly<Record<string, string>> | undefined;
@@ -191,13 +185,11 @@ export function protocolFor({ protocol, newestProtocol = protocol }: Hello): num
 }
 
 /**
- * Returns the data format version of the host's release, which determines the commands that the
- * host supports. Protocol version 1 covers formats 3 (release 0.2.0, which sends no `pid`) and 4
- * (release 0.3.0).
+ * Returns the data format version of the host's release, which determines the values that the
+ * host supports.
  */
-export function formatOfHost({ protocol, pid }: Welcome): number {
-  if (protocol === oldestProtocol) return pid === undefined ? 3 : 4;
-  // From protocol version 2 and format 5 on, the two numbers have increased together.
+export function formatOfHost({ protocol }: Welcome): number {
+  // Protocol version 4 goes with data format 7, and the two numbers have increased together.
   return protocol + 3;
 }
 
@@ -212,11 +204,13 @@ export function checkAgreement(
 ): void {
   const { protocol: oldest, newestProtocol: newest = oldest } = guest;
   if (!(host.protocol >= oldest && host.protocol <= newest)) {
-    throw new RaftError(
-      'RAFT_WRONG_SERVER',
-      `The process that hosts the store uses protocol version ${host.protocol}, but this process ` +
-        `uses version ${newest}. Run the same balsa release in all processes.`,
-    );
+    const message =
+      newest < oldestProtocol
+        ? 'This process runs balsa 0.5.0 or earlier, which is too old for the process that hosts ' +
+          'the store. Upgrade balsa in this process.'
+        : `The process that hosts the store uses protocol version ${host.protocol}, but this ` +
+          `process uses version ${newest}. Run the same balsa release in all processes.`;
+    throw new RaftError('RAFT_WRONG_SERVER', message, { details: { protocol: host.protocol } });
   }
   if ((guest.clusterId ?? host.clusterId) !== host.clusterId) throw storeReplaced();
   for (const [name, value] of Object.entries(host.settings)) {
@@ -228,6 +222,19 @@ export function checkAgreement(
         'that hosts the store. Use the same value in all processes.',
     );
   }
+}
+
+/**
+ * Returns the error to report when a gateway has refused this process's hello. A host that is too
+ * old refuses it without `details.protocol`, and its message does not say how to upgrade.
+ */
+export function explainRefusal(refusal: Error): Error {
+  if (!isRaftError(refusal, 'RAFT_WRONG_SERVER') || 'protocol' in refusal.details) return refusal;
+  const message =
+    'The process that hosts the store runs balsa 0.5.0 or earlier, which is too old for this ' +
+    'process. Stop all processes that use the store before you start this release, or upgrade ' +
+    'them to 0.7.0 first.';
+  return new RaftError('RAFT_WRONG_SERVER', message, { cause: refusal });
 }
 
 function textOf(setting: unknown): string {

@@ -41,9 +41,7 @@ export interface OperatorMethods {
   /** Checks that a node can serve, and rejects with the reason if it cannot. */
   ping(node: NodeId, timeoutMs: number): void;
   log(node: NodeId, timeoutMs: number): LogTail;
-  /**
-   * Returns one of a node's reports. Releases up to 0.3.0 support neither this call nor `presence`.
-   */
+  /** Returns one of a node's reports. */
   report(node: NodeId, name: keyof Reports, query: ReportQuery): Reports[keyof Reports];
   presence(): Presence;
   beginExport(node: NodeId, minIndex: number): MachineNames;

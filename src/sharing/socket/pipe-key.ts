@@ -74,7 +74,7 @@ export class PipeGuard {
     throw denied(
       'The process that hosts the store rejected the connection, because the client did not ' +
         "present the key from the data directory's .sockets folder. Run the client as a user who " +
-        'can read the data directory, with a balsa release newer than 0.2.0.',
+        'can read the data directory.',
     );
   }
 }

@@ -15,9 +15,7 @@ export interface ProcessRun {
   readonly since: number;
 }
 
-/**
- * A process that has hosted the store. Releases up to 0.4.0 know only the fields of `ProcessRun`.
- */
+/** A process that has hosted the store. */
 export interface HostRun extends ProcessRun {
   /** Whether the previous host was killed or exited with an error. */
   readonly followsCrash?: boolean | undefined;
@@ -39,8 +37,8 @@ export interface Takeover {
   readonly host: ProcessRun;
   /** The previous host. Absent if no remaining process knew it. */
   readonly before?: ProcessRun | undefined;
-  /** Why the host changed. Absent if the new host runs release 0.4.0 or earlier. */
-  readonly cause?: 'deployment' | 'crash' | 'step-down' | undefined;
+  /** Why the host changed. */
+  readonly cause: 'deployment' | 'crash' | 'step-down';
   /**
    * How long the store was unavailable. Absent unless both the start and the end of the outage were
    * observed.
@@ -52,7 +50,7 @@ export interface ConnectedClient {
   /** The name under which the client owns its leases. */
   readonly owner: string;
   readonly isOperator: boolean;
-  /** The client's process. Releases up to 0.3.0 do not send it. */
+  /** The client's process. Absent if its hello did not describe one. */
   readonly process?: ProcessRun | undefined;
 }
 
@@ -100,8 +98,7 @@ export function takeoversOf(all: readonly HostRun[]): Takeover[] {
     const before = hosts[at - 1];
     const { followsCrash, readyAt, since } = host;
     if (before === undefined) return followsCrash ? [{ host: runOf(host), cause: 'crash' }] : [];
-    const ending = before.hasSteppedDown ? 'step-down' : followsCrash ? 'crash' : 'deployment';
-    const cause = followsCrash === undefined ? undefined : ending;
+    const cause = before.hasSteppedDown ? 'step-down' : followsCrash ? 'crash' : 'deployment';
     const isMeasured = readyAt !== undefined && before.lostAt !== undefined;
     const downtimeMs = isMeasured
       ? Math.max(0, Math.round(readyAt - Math.min(before.lostAt, since)))

@@ -61,7 +61,7 @@ const noListenerCodes: readonly unknown[] = [
 /**
  * Returns the places of the socket directory, given the initial members' directories by node id. If
  * these are all subdirectories of one `dataDir`, there is one place next to them. Otherwise there
- * is one inside each. Release 0.2.0 uses only the first place.
+ * is one inside each.
  */
 export function socketPlacesOf(directories: Readonly<Record<string, string>>): SocketPlaces {
   const [first = '', ...others] = Object.keys(directories).sort();

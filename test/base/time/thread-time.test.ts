@@ -7,7 +7,7 @@ test('a moment of another Node.js is taken as it is, whatever its wall clock sho
   t.is(timeOf([atMs, 0, isOfMachineClock]), atMs);
 });
 
-test('a moment of an earlier release is taken as it is', (t) => {
+test('a moment without a wall-clock time is taken as it is', (t) => {
   t.is(timeOf([1_234.5]), 1_234.5);
 });
 

@@ -1,7 +1,10 @@
-/** Writes are decided in the log, many in a batch. A host of an earlier release gets plans. */
+/**
+ * Tests that the nodes evaluate conditional writes, many in one batch, and that the etcd engine's
+ * client-side plans give the same results.
+ */
 import { Prng } from '../../../src/base/prng.js';
 import { BatchReader } from '../../../src/protocol/batch-reader.js';
-import { op } from '../../../src/protocol/command.js';
+import { planWrites } from '../../etcd/planned-writes.js';
 import { soak, test } from '../../support/soak.js';
 import { isRegistration, reactions, ready } from '../conversation.js';
 
@@ -173,16 +176,16 @@ for (const codec of Object.keys(valuesOf)) {
   register(
     `${codec}: plans give what the log gives, and each reads the records of the other @slow`,
     async (t) => {
-      let isOld = true;
+      let isPlanned = true;
       await using decided = await ready({ client: { codec } });
-      await using mixed = await ready({ client: { codec }, hostFormat: () => (isOld ? 4 : 6) });
+      await using mixed = await ready({ client: { codec } });
+      planWrites(mixed.client, () => isPlanned);
       const prng = new Prng(1);
 
       for (let step = 0; step < 150; step += 1) {
         const call = callOf(prng, codec);
         for (const each of prng.chance(0.3) ? [call, call] : [call]) {
-          isOld = prng.chance(0.5);
-          mixed.requests.length = 0;
+          isPlanned = prng.chance(0.5);
           const [wanted, found] = await Promise.all(
             [decided, mixed].map((one) => done(one, each(one.client))),
           );
@@ -195,36 +198,8 @@ for (const codec of Object.keys(valuesOf)) {
             JSON.parse(comparable(wanted)),
             `${step}: ${each}`,
           );
-          if (isOld)
-            t.true(
-              batchesOf(mixed)
-                .flat()
-                .every((code) => code < op.skip),
-            );
         }
       }
     },
   );
 }
-
-test('writes keep their order when the host is upgraded, and an old one gets each commit alone', async (t) => {
-  let isOld = true;
-  await using cluster = await ready({ hostFormat: () => (isOld ? 4 : 6) });
-  const { client } = cluster;
-  await done(cluster, client.setMany([['a', 1]]), client.increment('b'), client.deleteMany(['a']));
-  t.deepEqual(batchesOf(cluster), [
-    [op.atomic, op.set],
-    [op.increment],
-    [op.atomic, op.deleteSpan],
-  ]);
-
-  const planned = [1, 2].map((at) => client.increment('n', 1, { once: `${at}` }));
-  isOld = false;
-  const later = [
-    client.increment('n', 1, { once: '3' }),
-    client.set('n', 10),
-    client.increment('n'),
-  ];
-
-  t.like(await done(cluster, ...planned, ...later), [1, 2, 3, { succeeded: true }, 11]);
-});

@@ -161,12 +161,9 @@ test('settle() learns the outcome of a write, also before and after deferrals @s
   t.like(settled, [{ done: true }, { done: false }, { done: true }]);
 });
 
-for (const [what, hostFormat, once] of [
-  ['with serial numbers', 6, (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } })],
-  ['to a host of 0.4.0', 5, () => ({})],
-] as const) {
-  test(`moves ${what} cannot be deferred, so the client sends few at a time`, async (t) => {
-    await using cluster = await ready({ hostFormat: () => hostFormat });
+test('moves with serial numbers cannot be deferred, so the client sends few at a time', async (t) => {
+    await using cluster = await ready();
+    const once = (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } });
     cluster.reaction = (request) => (isRegistration(request) ? 'answer' : 'hold');
 
     const moves = Array.from({ length: 100 }, (_, at) =>
@@ -183,8 +180,7 @@ for (const [what, hostFormat, once] of [
       32,
     );
     t.true((await Promise.all(moves)).every(({ succeeded }) => succeeded));
-  });
-}
+});
 
 test('a write that times out while it is deferred was not done, and the next one is', async (t) => {
   await using cluster = await ready();

@@ -171,18 +171,3 @@ sized(
     }
   },
 );
-
-test('a client names its owner once, in the same session, when a host of 0.5.0 is replaced', async (t) => {
-  let format = 6;
-  await using cluster = await ready({ hostFormat: () => format });
-
-  format = 7;
-  for (const key of ['a', 'b']) {
-    void cluster.client.set(key, 1);
-    await cluster.settle();
-  }
-
-  t.deepEqual(cluster.requests.map(isRegistration), [true, false, false]);
-  t.deepEqual(writes(cluster), ['n1 2+1', 'n1 3+1']);
-  t.is(serialsOf(cluster.requests[2]).clientId, 1);
-});

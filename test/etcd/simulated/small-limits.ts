@@ -35,4 +35,8 @@ export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   enteringMax: [1, 2],
   keysForWaiter: [1, 2],
   lineChecksMax: [0, 1],
+  runningMax: [1, 3],
+  windowKeys: [1, 3],
+  windowReads: [1, 3],
+  windowsMax: [1],
 };

@@ -4,6 +4,7 @@ import { readdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { packError, RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BatchWriter } from '../../../src/protocol/batch-writer.js';
 import { op } from '../../../src/protocol/command.js';
@@ -17,7 +18,7 @@ import {
   readNotice,
 } from '../../../src/sharing/socket/notices.js';
 import { newOwner, SocketFolder } from '../../../src/sharing/socket/socket-folder.js';
-import { sized, soak, times } from '../../support/soak.js';
+import { sized, soak, test, times } from '../../support/soak.js';
 import { until } from '../../support/until.js';
 import { type Machine, machineOf } from '../peer/puppet.js';
 
@@ -124,6 +125,48 @@ soak('another version, an oversized frame and a hello without a name are rejecte
   const raw = await greet(t, machine);
   raw.socket.write(Buffer.alloc(16, 0x7f));
   t.is(await refusalOf(raw), 'RAFT_VALUE_TOO_LARGE');
+});
+
+test('a client of 0.5.0 or earlier is told to upgrade, and one of 0.6.0 or 0.7.0 is welcomed', async (t) => {
+  const machine = machineOf(t, { size: 1 });
+  await machine.open();
+
+  // Releases 0.2.0 and 0.3.0 send no `newestProtocol`.
+  for (const newestProtocol of [undefined, 2, 3]) {
+    const { notices } = await greet(t, machine, { protocol: 1, newestProtocol });
+    t.like(notices, [{ kind: 'refused', error: { code: 'RAFT_WRONG_SERVER' } }]);
+    t.regex(notices[0].error.message, /runs balsa 0\.5\.0 or earlier.* Upgrade balsa in this process/);
+  }
+  const { notices } = await greet(t, machine, { protocol: 1, newestProtocol: 4 });
+  t.like(notices, [{ kind: 'welcome', protocol: 4 }]);
+});
+
+test('a client that a host of 0.5.0 or earlier refuses is told how to upgrade', async (t) => {
+  const machine = machineOf(t, { size: 1 });
+  await (await machine.open()).close();
+  const folder = new SocketFolder([join(machine.dataDir, '.sockets')]);
+  const hosts = [
+    [3, {}, /runs balsa 0\.5\.0 or earlier.* Stop all processes .* 0\.7\.0 first/],
+    // A host that is too new explains the problem itself.
+    [protocolVersion + 1, { protocol: protocolVersion + 1 }, /^The host's own message$/],
+  ] as const;
+
+  for (const [protocol, details, message] of hosts) {
+    using _ = await folder.listen('host', (socket) => {
+      const [reader, writer] = [new FrameReader(2 ** 25), new FrameWriter(socket, () => {})];
+      socket.on('error', () => {});
+      socket.on('data', (chunk) => {
+        reader.push(chunk);
+        if (!reader.peek()) return;
+        const hello = readNotice(reader);
+        t.false(protocol >= hello.protocol && protocol <= hello.newestProtocol);
+        const error = new RaftError('RAFT_WRONG_SERVER', "The host's own message", { details });
+        addNotice(writer, { kind: 'refused', error: packError(error) });
+        writer.flush();
+      });
+    });
+    await t.throwsAsync(machine.open(), { code: 'RAFT_WRONG_SERVER', message });
+  }
 });
 
 soak('a client rejects a host that uses another protocol', async (t) => {

@@ -127,27 +127,18 @@ test('a notice must be an object with a kind, and another version or cluster is 
       code: 'RAFT_WRONG_SERVER',
     });
   }
-  const host = { protocol: 1, clusterId: 'a', settings: { nodes: ['n1', 'n2'] } };
+  const host = { protocol: 4, clusterId: 'a', settings: { nodes: ['n1', 'n2'] } };
   const meet = (guest) => () => checkAgreement(host, { ...host, ...guest });
   t.notThrows(meet({ clusterId: undefined, settings: { nodes: ['n2', 'n1'] } }));
-  t.throws(meet({ protocol: 2 }), {
+  t.throws(meet({ protocol: 5 }), {
     code: 'RAFT_WRONG_SERVER',
-    message: /version 1, .* version 2/,
+    message: /version 4, .* version 5/,
   });
-  t.notThrows(meet({ newestProtocol: 2 }));
-  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }, { newestProtocol: 6 }];
+  t.notThrows(meet({ newestProtocol: 5 }));
   t.deepEqual(
-    spoken.map((hello) => protocolFor({ protocol: 1, ...hello })),
-    [1, 2, 3, 5],
+    [4, 5, 6].map((newestProtocol) => protocolFor({ protocol: 1, newestProtocol })),
+    [4, 5, 5],
   );
-  const hosts = [{ protocol: 1 }, { protocol: 1, pid: 7 }, { protocol: 2 }, { protocol: 3 }];
-  t.deepEqual([...hosts, { protocol: 4 }, { protocol: protocolVersion }].map(formatOfHost), [
-    3,
-    4,
-    5,
-    6,
-    7,
-    dataFormat,
-  ]);
+  t.deepEqual([{ protocol: 4 }, { protocol: protocolVersion }].map(formatOfHost), [7, dataFormat]);
   t.throws(meet({ clusterId: 'b' }), { code: 'RAFT_STORAGE_LOST' });
 });

@@ -14,12 +14,9 @@ test('a host failover records its cause, and lasts from the first loss until the
     host(3.5, { followsCrash: false, readyAt: 3_600, lostAt: 3_700, isCommand: true }),
     host(4, { followsCrash: false, readyAt: 4_300 }),
     host(5, { followsCrash: true, readyAt: 5_100, lostAt: 5_900 }),
-    // Of release 0.4.0.
-    host(6),
   ];
 
   t.deepEqual(takeoversOf(hosts), [
-    { host: run(6), before: run(5), cause: undefined, downtimeMs: undefined },
     { host: run(5), before: run(4), cause: 'crash', downtimeMs: undefined },
     { host: run(4), before: run(3), cause: 'step-down', downtimeMs: 300 },
     { host: run(3), before: run(2), cause: 'crash', downtimeMs: 210 },

@@ -82,7 +82,7 @@ function hostText(host: Host | undefined): string {
 }
 
 function causeOf({ cause }: TakeoverRow): Cell {
-  return cause === 'crash' || cause === 'step-down' ? { warning: cause } : (cause ?? 'unknown');
+  return cause === 'deployment' ? cause : { warning: cause };
 }
 
 function downtimeText({ downtimeMs }: TakeoverRow): string {

@@ -14,7 +14,7 @@ import { timeText } from '../queue/job-text.js';
 export interface TakeoverRow {
   /** When the new host started, in milliseconds since the Unix epoch. */
   readonly at: number;
-  readonly cause: NonNullable<Takeover['cause']> | null;
+  readonly cause: Takeover['cause'];
   readonly downtimeMs: number | null;
   readonly pid: number;
   readonly pidBefore: number | null;
@@ -22,7 +22,7 @@ export interface TakeoverRow {
 
 /** Derives the failovers from the store's list of hosts, newest first. */
 export function takeoverRowsOf(hosts: readonly HostRun[]): TakeoverRow[] {
-  return takeoversOf(hosts).map(({ host, before, cause = null, downtimeMs = null }) => {
+  return takeoversOf(hosts).map(({ host, before, cause, downtimeMs = null }) => {
     const pids = { pid: host.pid, pidBefore: before?.pid ?? null };
     return { at: Math.round(host.since), cause, downtimeMs, ...pids };
   });
@@ -31,7 +31,7 @@ export function takeoverRowsOf(hosts: readonly HostRun[]): TakeoverRow[] {
 export function takeoverLines(takeovers: readonly TakeoverRow[]): string[] {
   const rows = takeovers.map(({ at, cause, downtimeMs, pid, pidBefore }) => [
     timeText(at),
-    cause ?? '',
+    cause,
     downtimeMs === null ? '' : ms(downtimeMs),
     `${pid}`,
     `${pidBefore ?? ''}`,

@@ -68,11 +68,7 @@ export const smallBounds: SmallValues<SimBounds> = {
   // The methods of the store.
   pageEntriesMax: [1, 2, 5],
   parallelReadsMax: [1, 2],
-  runningMax: [1, 3],
   contendedKeysMax: [1, 4],
-  windowKeys: [1, 3],
-  windowReads: [1, 3],
-  windowsMax: [1],
   // The client.
   batchMax: [1, 2, 5],
   storedBytesMax: [1, 5_000],

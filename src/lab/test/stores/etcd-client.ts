@@ -4,18 +4,19 @@
  * engine's own code and errors.
  *
  * A write that is far from every limit goes to the nodes as it is. Any other write is planned on the
- * client, as on etcd (`api/writes/plans.ts`), and each commit of that plan is first translated to
+ * client, as on etcd (`etcd/plans/`), and each commit of that plan is first translated to
  * etcd's request and measured (`etcd-request.ts`).
  */
-import type { CheckedLease } from '../../../api/call-options.js';
-import { keyBytes } from '../../../api/key-range.js';
-import type { CommitCall, CommitResult, StoreOperation } from '../../../api/operation.js';
+import { type CheckedLease, type ReadCall, remainderOf } from '../../../api/call-options.js';
+import { isOneKey, keyBytes } from '../../../api/key-range.js';
+import type { Page, PageQuery, StoreOperation } from '../../../api/operation.js';
 import type * as api from '../../../api/store.js';
 import type { Key, Value } from '../../../api/store.js';
 import { orRejected } from '../../../api/store-errors.js';
 import { bytesOfWrite } from '../../../api/write-limits.js';
-import type { Decider } from '../../../api/writes/key-writes.js';
-import type { CalledWrite } from '../../../api/writes/plan-execution.js';
+import { type CalledWrite, checkOf, footprintOf, type Outcome } from '../../../api/writes/write.js';
+import type { CommitResult, PlanCall } from '../../../etcd/plans/plan-engine.js';
+import { WritePlanner } from '../../../etcd/plans/planner.js';
 import { anyList, checkOption } from '../../../base/options/options.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
 import type { ClientSetup } from '../../../client/setup.js';
@@ -48,13 +49,19 @@ export function removeEmbeddedMethods(store: object): void {
 export class EtcdLikeClient extends EmbeddedClient {
   readonly #etcd: EtcdTarget;
   readonly #space: KeySpace;
+  readonly #planner: WritePlanner;
 
   constructor(client: EmbeddedClient, etcd: EtcdTarget) {
     super(client);
     this.#etcd = etcd;
     this.#space = new KeySpace(etcd);
-    const nodes = this.decider as Decider;
-    this.decider = { decides: (write) => isSmall(write), commit: (write) => nodes.commit(write) };
+    this.#planner = new WritePlanner({
+      ...this.common,
+      limits: etcdLimits,
+      closing: this.closing.signal,
+      readPage: (query, call) => this.#readForPlan(query, call),
+      commit: (operations, call) => this.#commit(operations, call),
+    });
   }
 
   override get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined> {
@@ -105,14 +112,28 @@ export class EtcdLikeClient extends EmbeddedClient {
     return super.takeLock(name, call, hasLimit);
   }
 
-  protected override hasOperation(operation: StoreOperation): boolean {
-    const { comparedBytesMax } = etcdLimits;
-    return operation.kind !== 'value' || (operation.expected?.length ?? 0) <= comparedBytesMax;
+  protected override write(write: CalledWrite): Promise<Outcome> {
+    if (!isSmall(write)) return this.#planner.write(write);
+    const { order } = this.#planner;
+    if (order.isEmpty) return super.write(write);
+    // The write must not overtake an earlier plan for one of its keys.
+    const queued = { ...footprintOf(write), call: write.call, closing: this.closing.signal };
+    return order.run(queued, (call) => super.write({ ...write, call }));
   }
 
-  protected override async commit(
+  /**
+   * A plan can fail on its read of a key alone, so that read must not overtake a small write that
+   * is still in flight. A commit cannot overtake one, so the read follows a commit of just a check.
+   */
+  async #readForPlan(query: PageQuery, call: ReadCall): Promise<Page> {
+    const left = remainderOf({ ...call, once: undefined }, this.common.clock);
+    if (isOneKey(query)) await this.#send(checkOf(query.start, 0), call);
+    return await this.readPage(query, left());
+  }
+
+  async #commit(
     operations: readonly StoreOperation[],
-    call: CommitCall,
+    call: PlanCall,
   ): Promise<CommitResult> {
     const { operationsMax } = this.common;
     const guards = operations.filter((one) => one.kind === 'range');
@@ -120,14 +141,21 @@ export class EtcdLikeClient extends EmbeddedClient {
     const reads = guards.map((guard) => this.#keysIn(guard, call));
     const ranges = reads.length > 0 ? await Promise.all(reads) : [];
     checkRequest(operations, { etcd: this.#etcd, space: this.#space, operationsMax, ranges });
-    return await super.commit(operations, call);
+    return await this.#send(operations, call);
+  }
+
+  /** Sends exactly these operations, which already include the guards for the call's locks. */
+  #send(operations: readonly StoreOperation[], call: PlanCall): Promise<Outcome> {
+    const method = call.countsDeleted ? 'deleteMany' : 'atomic';
+    const plain = { ...call, once: undefined, lock: undefined };
+    return super.write({ method, operations, call: plain, use: undefined });
   }
 
   /** Reads a guarded range again, as the etcd engine does, because each key needs a comparison. */
-  async #keysIn(guard: OperationOf<'range'>, call: CommitCall): Promise<GuardedRange> {
+  async #keysIn(guard: OperationOf<'range'>, call: PlanCall): Promise<GuardedRange> {
     const limit = guard.count;
     const query = { ...guard.span, limit, isReverse: false, revision: 0, what: 'keys' } as const;
-    const read = { ...call, consistency: 'linearizable' } as const;
+    const read = { ...call, once: undefined, consistency: 'linearizable' } as const;
     const entries = limit === 0 ? [] : (await this.readPage(query, read)).entries;
     return { guard, keys: entries.map(({ key }) => keyBytes(key, this.common)) };
   }

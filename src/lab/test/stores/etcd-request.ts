@@ -3,7 +3,7 @@
  * engine's own code builds the request, and turns the server's refusal into the error.
  */
 import type { StoreOperation } from '../../../api/operation.js';
-import { requestBytesMax } from '../../../api/writes/move-plan.js';
+import { requestBytesMax } from '../../../etcd/plans/move-plan.js';
 import {
   type EtcdTransaction,
   type OperationOf,

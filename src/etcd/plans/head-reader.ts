@@ -1,16 +1,15 @@
 /**
- * Efficiently reads the first keys under a prefix, for a `move` that the client executes itself
- * (`move-plan.ts`).
+ * Efficiently reads the first keys under a prefix, for a `move` (`move-plan.ts`).
  *
  * etcd counts all keys in the range on every read, regardless of the limit, so reading the start of
  * a large prefix is slow. `HeadReader` therefore remembers a key some way past the start (the end
  * of a window), and reads only up to that key for as long as that returns enough keys.
  */
 
-import { type EngineLimits, engineLimits } from '../engine-limits.js';
-import { anyKey, keyBytes, keyText, spanOf } from '../key-range.js';
-import type { Page, PageQuery } from '../operation.js';
-import { oneEntry } from '../pages.js';
+import type { EtcdLimits } from '../limits.js';
+import { anyKey, keyBytes, keyText, spanOf } from '../../api/key-range.js';
+import type { Page, PageQuery } from '../../api/operation.js';
+import { oneEntry } from '../../api/pages.js';
 
 interface Window {
   readonly end: Uint8Array;
@@ -19,9 +18,9 @@ interface Window {
 
 export class HeadReader {
   readonly #windows = new Map<string, Window>();
-  readonly #limits: EngineLimits;
+  readonly #limits: EtcdLimits;
 
-  constructor(limits: EngineLimits = engineLimits) {
+  constructor(limits: EtcdLimits) {
     this.#limits = limits;
   }
 
@@ -42,7 +41,6 @@ export class HeadReader {
     }
     windows.delete(name);
     const page = await readPage(query);
-    // Only etcd reports the size of the range here, so no other engine gets a window.
     if (page.count <= windowKeys) return page;
     const { entries } = await readPage({ ...query, what: 'keys', limit: windowKeys });
     const last = entries.at(-1);

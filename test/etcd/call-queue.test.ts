@@ -1,13 +1,15 @@
+/** Tests how many calls the etcd store's queue starts at once under a memory budget. */
 import test from 'ava';
-import { BudgetShare } from '../../../src/api/call-budget.js';
-import { CallQueue } from '../../../src/api/call-queue.js';
-import { OutstandingBytes } from '../../../src/api/client-limits.js';
-import { systemClock } from '../../../src/base/time/clock.js';
+import { BudgetShare } from '../../src/api/call-budget.js';
+import { CallQueue } from '../../src/etcd/call-queue.js';
+import { OutstandingBytes } from '../../src/api/client-limits.js';
+import { systemClock } from '../../src/base/time/clock.js';
+import { etcdLimits } from '../../src/etcd/limits.js';
 
 /** How many of 1,000 calls begin at once. All of them end. */
 async function begun(bytes: number, share?: BudgetShare): Promise<number> {
   const outstanding = new OutstandingBytes(2 ** 29, share);
-  const queue = new CallQueue({ clock: systemClock, outstanding });
+  const queue = new CallQueue({ clock: systemClock, outstanding, limits: etcdLimits });
   const call = { timeoutMs: 60_000, signal: undefined, node: undefined };
   const queued = { call, bytes, closing: new AbortController().signal };
   let count = 0;

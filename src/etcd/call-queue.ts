@@ -1,7 +1,8 @@
 /**
- * A store client's queue for ordering and throttling its calls. A call waits until earlier calls
- * that write the same keys have finished. With `retry` or a memory budget (`call-budget.ts`), it
- * also waits while too many calls are running. The call's timeout keeps running while it waits.
+ * The etcd store's queue for ordering and throttling its calls. etcd may apply concurrent requests
+ * in any order, so a call waits until earlier calls that write the same keys have finished. With
+ * `retry` or a memory budget (`api/call-budget.ts`), it also waits while too many calls are running.
+ * The call's timeout keeps running while it waits.
  *
  * Each call is a `Turn`, a node in a dependency graph. A turn follows the latest earlier turn for
  * each of its keys, and any earlier turn whose range it overlaps. It starts when all of those have
@@ -11,11 +12,11 @@ import { RaftError } from '../base/errors.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import type { Clock } from '../base/time/clock.js';
 import { bufferOf } from '../protocol/bytes.js';
-import { type CheckedCall, remainderOf } from './call-options.js';
-import { type OutstandingBytes, overloaded } from './client-limits.js';
-import { type EngineLimits, engineLimits } from './engine-limits.js';
-import type { KeySpan } from './operation.js';
-import { failureOf } from './write-outcome.js';
+import { type CheckedCall, remainderOf } from '../api/call-options.js';
+import { type OutstandingBytes, overloaded } from '../api/client-limits.js';
+import type { KeySpan } from '../api/operation.js';
+import { failureOf } from '../api/write-outcome.js';
+import type { EtcdLimits } from './limits.js';
 
 export interface CallQueueParts {
   readonly clock: Clock;
@@ -24,9 +25,8 @@ export interface CallQueueParts {
    * The store's `retry` option. With it, or with a memory budget, the number of running calls is
    * limited, so a burst waits in this queue. Default false.
    */
-  readonly retry?: boolean;
-  /** Default: `engineLimits`. */
-  readonly bounds?: EngineLimits;
+  readonly retry?: boolean | undefined;
+  readonly limits: Pick<EtcdLimits, 'runningMax'>;
 }
 
 export interface QueuedCall<Call> {
@@ -36,11 +36,6 @@ export interface QueuedCall<Call> {
   readonly range?: KeySpan | undefined;
   /** The call's encoded size, which counts as outstanding while the call waits. */
   readonly bytes?: number;
-  /**
-   * Whether later calls on the same keys may start as soon as this one has started. This is safe if
-   * the engine applies writes in the order in which they are sent.
-   */
-  readonly isPipelined?: boolean;
   /** Aborted when the call's store is closed. */
   readonly closing: AbortSignal;
 }
@@ -99,7 +94,7 @@ export class CallQueue {
   #waiting = 0;
 
   constructor(parts: CallQueueParts) {
-    const { runningMax } = parts.bounds ?? engineLimits;
+    const { runningMax } = parts.limits;
     this.#parts = parts;
     this.#freeSlots =
       parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
@@ -128,9 +123,7 @@ export class CallQueue {
     else call = await this.#wait(turn, queued);
     let result: T | undefined;
     try {
-      const running = task(call, turn.previous);
-      if (queued.isPipelined) this.#leave(turn, undefined);
-      result = await running;
+      result = await task(call, turn.previous);
       return result;
     } finally {
       this.#freeSlots += turn.slots;
@@ -212,10 +205,7 @@ export class CallQueue {
     });
   }
 
-  /**
-   * Releases a turn, and starts the turns that were waiting for it or for a slot. It is safe to
-   * call this twice for the same turn.
-   */
+  /** Releases a turn, and starts the turns that were waiting for it or for a slot. */
   #leave(first: Turn, result: unknown): void {
     this.#release(first, result);
     while (this.#freeSlots > 0 && this.#ready.size > 0) {

@@ -1,173 +1,60 @@
 /**
- * Executes a write on the client side, for engines that cannot evaluate all of it on the server:
- * etcd, or a store shared between processes whose host (the process that runs its nodes) has an
- * earlier release.
+ * Executes a write on etcd, unless it has a `move` (`move-plan.ts`).
  *
- * The write's plan (`plans.ts`) lists the keys to read and derives basic operations from their
+ * The write's plan (`plan.ts`) lists the keys to read, if any, and derives the commit from their
  * values. This file runs the plan in an optimistic retry loop. It also adds guards for the call's
  * locks. If the call has an idempotency key (`once`), it stores the result in an idempotency
  * record, from which a retry returns it.
  *
- *     wait for earlier writes ──> read ──> commit, if the locks are held, there is ──> done
- *                                  ^       no record yet, and the reads are unchanged
- *                                  └──────────────────────────────────┘
+ *     read ──> commit, if the locks are held, there is ──> done
+ *      ^       no record yet, and the reads are unchanged
+ *      └──────────────────────────────────┘
  */
+import { remainderOf, type WriteCall } from '../../api/call-options.js';
+import { Contender } from '../../api/contention.js';
+import { keyText, spanOfKey } from '../../api/key-range.js';
+import type { KeySpan, Page, RawEntry, StoreOperation } from '../../api/operation.js';
+import { oneEntry } from '../../api/pages.js';
+import type { StoreEntry } from '../../api/store.js';
+import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.js';
+import type { IdempotentCall } from '../../api/writes/once.js';
+import { type CalledWrite, checkOf, type Effect, fencesOf, isDeletion, type Outcome, recordsFailure, setOf } from '../../api/writes/write.js';
 import { isRaftError } from '../../base/errors.js';
-import { optionError } from '../../base/options/options.js';
-import type { Clock } from '../../base/time/clock.js';
-import {
-  leavesKeyFree,
-  type RecordedResult,
-  recordIn,
-  storedRecord,
-} from '../../protocol/once-record.js';
-import { isOnceKey, remainderOf, type WriteCall } from '../call-options.js';
-import type { CallQueue } from '../call-queue.js';
-import { Contender, type Contention } from '../contention.js';
-import { keyText, spanOfKey } from '../key-range.js';
-import type {
-  CommitCall,
-  CommitResult,
-  KeySpan,
-  Page,
-  PageQuery,
-  RawEntry,
-  StoreOperation,
-} from '../operation.js';
-import { oneEntry, type ReadPage } from '../pages.js';
-import type { StoreEntry } from '../store.js';
-import { lockNotHeld } from '../store-errors.js';
-import type { WriteLimits } from '../write-limits.js';
-import { failureOf, outcomeClaimedBy } from '../write-outcome.js';
-import type { IdempotentCall } from './once.js';
-import { type Plan, planOf, type Step } from './plans.js';
-import {
-  checkOf,
-  type Effect,
-  footprintOf,
-  isDeletion,
-  type Outcome,
-  recordsFailure,
-  setOf,
-  type Write,
-} from './write.js';
+import { leavesKeyFree, type RecordedResult, recordIn, storedRecord } from '../../protocol/once-record.js';
+import { type Plan, planOf, type Step } from './plan.js';
+import { type CommitResult, type PlanEngine, readLatest } from './plan-engine.js';
 
-/** What executing a plan needs from the store. */
-export interface PlanEngine extends WriteLimits {
-  readonly clock: Clock;
-  readonly keyBytesMax: number;
-  readonly order: CallQueue;
-  readonly contention: Contention;
-  /** Whether the engine applies commits in the order in which they are sent. */
-  readonly keepsOrder?: boolean | undefined;
-  readonly closing: AbortSignal;
-  readonly readPage: ReadPage;
-  /** Whether `commit` supports this guard or operation. */
-  readonly has: (operation: StoreOperation) => boolean;
-  readonly commit: (
-    operations: readonly StoreOperation[],
-    call: CommitCall,
-  ) => Promise<CommitResult>;
-}
-
-/** A write together with the options of its call. */
-export interface CalledWrite extends Write {
-  readonly call: WriteCall;
-  /** The idempotency state of the call, if `once` is an idempotency key. */
-  readonly use: IdempotentCall | undefined;
-  /**
-   * Whether this is a transaction's commit, which can do without the current values if a check
-   * fails. Default false.
-   */
-  readonly isOfTransaction?: boolean | undefined;
-}
-
-/**
- * Returns the guards for the call's `lock` option. Throws if a lock is already known to be lost.
- */
-export function fencesOf({ lock: locks = [] }: WriteCall): StoreOperation[] {
-  const lost = locks.find(({ signal }) => signal.aborted);
-  if (lost) throw lockNotHeld(lost.name);
-  return locks.map((lock) => ({ kind: 'lock', lock }));
-}
-
-/** Plans a write, and executes it after the client's earlier writes to the same keys. */
+/** Plans a write and executes it. A plan that reads nothing sends its commit synchronously. */
 export function executeWrite(engine: PlanEngine, write: CalledWrite): Promise<Outcome> {
-  const { method, call, use } = write;
-  const plan = planOf(write, {
-    codec: engine.codec,
-    has: engine.has,
-    needsResult: use !== undefined,
-  });
-  if (plan.reads.length > 0 && call.once && !use) {
-    throw optionError(
-      'once',
-      `This call to ${method}() has to read its key first, so it cannot use ` +
-        "once: { session, serial }. Use an idempotency key instead, such as once: 'order/7'.",
-    );
-  }
-  const footprint = footprintOf(write);
-  const { range } = footprint;
-  const readsFirst = plan.reads.length > 0 || (range !== undefined && use !== undefined);
-  const isPipelined = engine.keepsOrder === true && !readsFirst;
-  const queued = { ...footprint, call, isPipelined, closing: engine.closing };
-  return engine.order.run(queued, (left) =>
-    new PlanExecution(engine, { ...write, call: left }, plan, range).run(),
-  );
+  return new PlanExecution(engine, write).run();
 }
 
 /** Reads the latest entry of a key, without decoding its value. */
-export async function readKey(
-  engine: PlanEngine,
-  key: Uint8Array,
-  call: WriteCall,
-): Promise<RawEntry | undefined> {
-  return (await pageOfKey(engine, key, call)).entries[0] as RawEntry | undefined;
-}
-
 function pageOfKey(engine: PlanEngine, key: Uint8Array, call: WriteCall): Promise<Page> {
-  return readPage(engine, { ...oneEntry(spanOfKey(key), 0), isRaw: true }, call);
-}
-
-/**
- * Reads a page linearizably. No commit is in flight during the read, so a failure is always
- * `rejected`, whatever an abort reason claims.
- */
-async function readPage(engine: PlanEngine, query: PageQuery, call: WriteCall): Promise<Page> {
-  const read = { ...call, once: undefined, consistency: 'linearizable' } as const;
-  try {
-    return await engine.readPage(query, read);
-  } catch (error) {
-    throw failureOf(error, 'rejected');
-  }
+  return readLatest(engine, { ...oneEntry(spanOfKey(key), 0), isRaw: true }, call);
 }
 
 class PlanExecution {
   readonly #engine: PlanEngine;
   readonly #write: CalledWrite;
   readonly #plan: Plan;
-  readonly #range: KeySpan | undefined;
   readonly #remainder: () => WriteCall;
   readonly #contender: Contender;
   #isFirst = true;
   /** The revision of an existing idempotency record that this write may overwrite, or 0. */
   #replaced = 0;
 
-  constructor(engine: PlanEngine, write: CalledWrite, plan: Plan, range: KeySpan | undefined) {
+  constructor(engine: PlanEngine, write: CalledWrite) {
     this.#engine = engine;
     this.#write = write;
-    this.#plan = plan;
-    this.#range = range;
+    this.#plan = planOf(write, engine);
     this.#contender = new Contender(engine.contention, write.call);
     this.#remainder = remainderOf(write.call, engine.clock);
   }
 
-  /**
-   * Reads, decides and commits until there is no conflict. A plan that reads nothing sends its
-   * commit synchronously.
-   */
+  /** Reads, decides and commits until there is no conflict. */
   async run(): Promise<Outcome> {
-    const { reads, decide } = this.#plan;
+    const { reads, range, decide } = this.#plan;
     for (;;) {
       const reading = reads.map((key) => pageOfKey(this.#engine, key, this.#left()));
       const pages = reads.length > 0 ? await Promise.all(reading) : [];
@@ -185,11 +72,11 @@ class PlanExecution {
         if (end) return end;
         continue;
       }
-      if (!step.effect.succeeded && !this.#engine.keepsOrder) {
+      if (!step.effect.succeeded) {
         const revision = Math.min(...pages.map((page) => page.revision));
         step = { ...step, effect: { ...step.effect, revision } };
       }
-      if (this.#write.use && this.#range) step = await this.#withCount(step, this.#range);
+      if (range) step = await this.#withCount(step, range);
       const end = await this.#try(step, found);
       if (end) return end;
     }
@@ -207,9 +94,8 @@ class PlanExecution {
     const { method, use } = this.#write;
     const once = use?.once;
     const { reads, isByPresence } = this.#plan;
-    // A failed condition was valid at the time of its read, so it needs no guards, unless an
-    // earlier write of this client may still be in flight.
-    const found = effect.succeeded || this.#engine.keepsOrder ? read : [];
+    // A failed condition was valid at the time of its read, so it needs no guards.
+    const found = effect.succeeded ? read : [];
     const guardOf = (entry: RawEntry | undefined, key: Uint8Array): StoreOperation[] =>
       entry && isByPresence ? [{ kind: 'present', key }] : checkOf(key, entry?.revision ?? 0);
     const guards = [
@@ -251,15 +137,15 @@ class PlanExecution {
    */
   #waitFor(at: number, entry: StoreEntry | undefined): Promise<boolean> {
     const key = this.#plan.reads[at] as Uint8Array;
-    const poll = async (): Promise<number> => (await this.#read(key))?.revision ?? 0;
+    const poll = async (): Promise<number> =>
+      (await pageOfKey(this.#engine, key, this.#left())).entries[0]?.revision ?? 0;
     return this.#contender.wait(keyText(key), entry?.revision ?? 0, poll);
   }
 
   async #commit(operations: readonly StoreOperation[], effect: Effect): Promise<CommitResult> {
     const { method, call: whole } = this.#write;
     const fences = fencesOf(whole);
-    const once = isOnceKey(whole.once) ? undefined : whole.once;
-    const call = { ...this.#left(), once, countsDeleted: isDeletion(method) };
+    const call = { ...this.#left(), countsDeleted: isDeletion(method) };
     try {
       return await this.#engine.commit([...fences, ...operations], call);
     } catch (error) {
@@ -298,7 +184,7 @@ class PlanExecution {
    */
   async #withCount(step: Step, span: KeySpan): Promise<Step> {
     const query = { ...oneEntry(span, 0), what: 'count' } as const;
-    const { count } = await readPage(this.#engine, query, this.#left());
+    const { count } = await readLatest(this.#engine, query, this.#left());
     return { ...step, effect: { ...step.effect, deleted: count } };
   }
 
@@ -311,18 +197,11 @@ class PlanExecution {
     if (use === undefined || predicted.deleted === outcome.deleted) return outcome;
     const { index: _, ...result } = outcome;
     const operations = [...checkOf(use.once.key, outcome.revision), this.#recordOf(use, result)];
-    await this.#engine.commit(operations, { ...this.#left(), once: undefined }).catch(() => {});
+    await this.#engine.commit(operations, this.#left()).catch(() => {});
     return outcome;
   }
 
-  #read(key: Uint8Array): Promise<RawEntry | undefined> {
-    return readKey(this.#engine, key, this.#left());
-  }
-
-  /**
-   * Returns the call with its remaining timeout. The first request keeps the original timeout, so
-   * that it can share a batch with other calls.
-   */
+  /** Returns the call with its remaining timeout, which for the first request is all of it. */
   #left(): WriteCall {
     const call = this.#isFirst ? this.#write.call : this.#remainder();
     this.#isFirst = false;

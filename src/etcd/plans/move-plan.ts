@@ -1,7 +1,5 @@
 /**
- * Executes an atomic write that includes a `move` on the client side, for engines that do not
- * support moves: etcd, or a store shared between processes whose host (the process that runs its
- * nodes) has an earlier release.
+ * Executes an atomic write that includes a `move`, which etcd does not support.
  *
  * A move renames the first keys under a prefix (the head of the range) to another prefix. The
  * client reads those keys, and commits a set and a delete for each, retrying after a conflict:
@@ -12,18 +10,16 @@
  */
 import { optionError } from '../../base/options/options.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
-import { remainderOf, type WriteCall } from '../call-options.js';
-import { Contender } from '../contention.js';
-import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../key-range.js';
-import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../operation.js';
-import type { StoreEntry } from '../store.js';
-import { bytesOfWrite } from '../write-limits.js';
-import { failureOf } from '../write-outcome.js';
+import { remainderOf, type WriteCall } from '../../api/call-options.js';
+import { Contender } from '../../api/contention.js';
+import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../../api/key-range.js';
+import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../../api/operation.js';
+import type { StoreEntry } from '../../api/store.js';
+import { bytesOfWrite } from '../../api/write-limits.js';
 import type { HeadReader } from './head-reader.js';
-import { movedValue } from './move.js';
-import { type CalledWrite, fencesOf, type PlanEngine, readKey } from './plan-execution.js';
-import { type Plan, planOf } from './plans.js';
-import { checkOf, footprintOf, type Outcome, setOf } from './write.js';
+import { movedValue } from '../../api/writes/move.js';
+import { type CalledWrite, checkOf, fencesOf, type Outcome, setOf } from '../../api/writes/write.js';
+import { type PlanEngine, readLatest } from './plan-engine.js';
 
 export interface MoveEngine extends PlanEngine {
   readonly heads: HeadReader;
@@ -46,24 +42,11 @@ interface Head {
   readonly guard: StoreOperation;
 }
 
-interface Others {
-  readonly checks: readonly StoreOperation[];
-  readonly writes: readonly StoreOperation[];
-}
-
 /** etcd's default request size limit (`--max-request-bytes`). */
 export const requestBytesMax: number = 1.5 * 2 ** 20;
 
 export function executeMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
-  if (write.call.once) {
-    throw optionError(
-      'once',
-      'move() cannot be combined with once: { session, serial } while the process that hosts the ' +
-        "store runs a balsa release older than 0.4.0. Upgrade that process, or omit 'once'.",
-    );
-  }
-  const queued = { ...footprintOf(write), call: write.call, closing: engine.closing };
-  return engine.order.run(queued, (call) => new MovePlan(engine, { ...write, call }, move).run());
+  return new MovePlan(engine, write, move).run();
 }
 
 class MovePlan {
@@ -71,8 +54,6 @@ class MovePlan {
   readonly #move: Move;
   readonly #checks: readonly Extract<StoreOperation, { readonly kind: 'check' }>[];
   readonly #writes: readonly StoreOperation[];
-  /** The plan for the other writes, some of which the engine may not support either. */
-  readonly #plan: Plan;
   readonly #left: () => WriteCall;
   readonly #contender: Contender;
   #seen: { readonly first: string | undefined; readonly revision: number } | undefined;
@@ -86,9 +67,6 @@ class MovePlan {
     this.#move = move;
     this.#checks = operations.filter((one) => one.kind === 'check');
     this.#writes = operations.filter(({ kind }) => kind !== 'check' && kind !== 'move');
-    const { codec, has } = engine;
-    const others = { method: 'atomic', operations: this.#writes } as const;
-    this.#plan = planOf(others, { codec, has, needsResult: false });
     this.#left = remainderOf(call, engine.clock);
     this.#contender = new Contender(engine.contention, call);
   }
@@ -96,12 +74,10 @@ class MovePlan {
   async run(): Promise<Outcome> {
     const name = keyText(this.#move.from);
     const limit = this.#limit();
-    if (this.#engine.keepsOrder) await this.#afterEarlierWrites();
     for (let mustWait = this.#contender.mustWait(name); ; mustWait = this.#contender.lost(name)) {
       if (mustWait)
         await this.#contender.wait(name, await this.#pollHead(), () => this.#pollHead());
-      const [head, others] = await Promise.all([this.#head(limit), this.#others()]);
-      const outcome = await this.#try(head, others);
+      const outcome = await this.#try(await this.#head(limit));
       if (outcome === undefined) continue;
       if (outcome.moved?.length) this.#contender.won([name]);
       return outcome;
@@ -123,29 +99,6 @@ class MovePlan {
       'This atomic write has too many other operations to include move(). It can have at most ' +
         `${operationsMax - 4} checks and ${operationsMax - 2} writes in addition to the move.`,
     );
-  }
-
-  /**
-   * Waits for this client's in-flight writes by sending a commit that only has a check. A read
-   * could overtake those writes, but a commit cannot.
-   */
-  async #afterEarlierWrites(): Promise<void> {
-    try {
-      await this.#engine.commit(checkOf(this.#move.from, 0), { ...this.#left(), once: undefined });
-    } catch (error) {
-      throw failureOf(error, 'rejected');
-    }
-  }
-
-  /**
-   * Returns the other writes in a form that the engine supports, with checks for the keys that were
-   * read to convert them.
-   */
-  async #others(): Promise<Others> {
-    const { reads, decide } = this.#plan;
-    const found = await Promise.all(reads.map((key) => readKey(this.#engine, key, this.#left())));
-    const checks = reads.flatMap((key, at) => checkOf(key, found[at]?.revision ?? 0));
-    return { checks, writes: decide(found).operations };
   }
 
   /**
@@ -179,28 +132,25 @@ class MovePlan {
    * Makes one commit attempt. Resolves to `undefined` if something changed and the plan must read
    * again.
    */
-  async #try({ renames, hasMore, guard }: Head, others: Others): Promise<Outcome | undefined> {
+  async #try({ renames, hasMore, guard }: Head): Promise<Outcome | undefined> {
     const engine = this.#engine;
-    const isExact = engine.has(guard);
     const tooLong = renames.find(({ to }) => to.length > engine.keyBytesMax);
     const guards = [
       ...this.#checks,
       ...renames.flatMap(({ to, name }) => checkOf(to, this.#replaced.get(name)?.revision ?? 0)),
-      ...(isExact ? [guard] : renames.flatMap(({ from, entry }) => checkOf(from, entry.revision))),
-      ...others.checks,
+      guard,
     ];
     // If a new key is too long, still commit the guards. As in the state machine, a failed check
     // takes precedence over that error.
-    const writes = tooLong ? [] : [...others.writes, ...renames.flatMap(writesOf)];
-    const call = { ...this.#left(), once: undefined };
+    const writes = tooLong ? [] : [...this.#writes, ...renames.flatMap(writesOf)];
+    const call = this.#left();
     this.#contender.sent();
     const result = await engine.commit([...fencesOf(call), ...guards, ...writes], call);
     const { succeeded, revision, index, entries = [] } = result;
     if (succeeded) {
       if (tooLong) throw keyTooLong(tooLong.to.length, engine.keyBytesMax);
       const moved = renames.map((rename) => this.#entryOf(rename, revision));
-      const isLeft = hasMore || (!isExact && (await this.#hasKeys()));
-      return { succeeded, revision, index, moved, hasMore: isLeft };
+      return { succeeded, revision, index, moved, hasMore };
     }
     const own = entries.slice(0, this.#checks.length);
     if (this.#checks.some((check, at) => check.revision !== (own[at]?.revision ?? 0))) {
@@ -225,17 +175,6 @@ class MovePlan {
   }
 
   /**
-   * Checks whether any keys remain under the prefix. Without a range guard, one may have been added
-   * since the read. The write has already been applied, so an error counts as true.
-   */
-  #hasKeys(): Promise<boolean> {
-    return this.#read({ what: 'keys' }).then(
-      ({ entries }) => entries.length > 0,
-      () => true,
-    );
-  }
-
-  /**
    * Returns a revision that increases whenever the first key under the prefix changes, for
    * `Contender` to poll. This is the revision of the read that first found the key. The key's own
    * revision would not work, because many keys can share it.
@@ -247,19 +186,10 @@ class MovePlan {
     return this.#seen.revision;
   }
 
-  /**
-   * Reads the head of the range. No commit is in flight during the read, so a failure is always
-   * `rejected`, whatever an abort reason claims.
-   */
-  async #read(wanted: Partial<PageQuery>): Promise<Page> {
-    const { heads, readPage } = this.#engine;
-    try {
-      return await heads.read(this.#move.from, wanted, (query) =>
-        readPage(query, { ...this.#left(), consistency: 'linearizable' }),
-      );
-    } catch (error) {
-      throw failureOf(error, 'rejected');
-    }
+  /** Reads the head of the range. */
+  #read(wanted: Partial<PageQuery>): Promise<Page> {
+    const engine = this.#engine;
+    return engine.heads.read(this.#move.from, wanted, (query) => readLatest(engine, query, this.#left()));
   }
 }
 
