@@ -14,9 +14,9 @@ import {
   optionError,
   rejectExtraOptions,
 } from '../base/options/options.js';
-import type { MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
+import type { MethodOptions } from './method-options.js';
 import type { Move, StoreOperation } from './operation.js';
 import type {
   AtomicResult,

@@ -3,10 +3,10 @@
  * handles of one client share that state.
  */
 import type { Clock } from '../base/time/clock.js';
-import { type MethodOptions, type MethodSettings, methodOptions } from './call-options.js';
 import { Contention } from './contention.js';
 import { type EngineLimits, engineLimits } from './engine-limits.js';
 import { KeyLocks } from './key-locks.js';
+import { type MethodOptions, type MethodSettings, methodOptions } from './method-options.js';
 import { NestedLocks } from './nested-locks.js';
 import { OutsideCalls } from './outside-calls.js';
 import type { ReadBudget } from './read-budget.js';

@@ -8,10 +8,11 @@
 import type { RaftError } from '../base/errors.js';
 import { optionError } from '../base/options/options.js';
 import type { Clock } from '../base/time/clock.js';
-import type { CheckedCall, MethodOptions } from './call-options.js';
+import type { CheckedCall } from './call-options.js';
 import type { EngineLimits } from './engine-limits.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { keyBytes, spanOfKey } from './key-range.js';
+import type { MethodOptions } from './method-options.js';
 import type { RawEntry } from './operation.js';
 import type { OutsideCalls } from './outside-calls.js';
 import { type Holder, oneEntry, type ReadPage } from './pages.js';

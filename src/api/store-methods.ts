@@ -46,8 +46,9 @@ import type {
 import { deferError, orRejected } from './store-errors.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
+import type { CalledWrite } from './writes/called-write.js';
 import { KeyWrites } from './writes/key-writes.js';
-import type { CalledWrite, Outcome } from './writes/write.js';
+import type { Outcome } from './writes/write.js';
 
 /**
  * How long disposing of a lease or lock may wait if the store has `retry`. The disposer cannot know

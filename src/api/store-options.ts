@@ -1,5 +1,5 @@
 /**
- * The public option types of the `Store` methods. `call-options.ts` validates these options and
+ * The public option types of the `Store` methods. `method-options.ts` validates these options and
  * fills in their defaults.
  */
 import type { Consistency } from '../protocol/frames.js';

@@ -25,7 +25,6 @@ import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key
 import { anyKey, keyBytes } from './key-range.js';
 import type { Runner } from './nesting.js';
 import type { StoreOperation } from './operation.js';
-import type { Outcome } from './writes/write.js';
 import {
   observeLatest,
   type RunEngine,
@@ -41,6 +40,7 @@ import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from './write-outcome.js';
 import { IdempotentCall } from './writes/once.js';
+import type { Outcome } from './writes/write.js';
 
 /** What a transaction needs from its store. */
 export interface TransactionEngine extends RunEngine {

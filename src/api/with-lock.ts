@@ -10,7 +10,7 @@ import { callback, checkOption, copyOptions } from '../base/options/options.js';
 import { CallDeadline } from '../base/time/call-deadline.js';
 import { cleanUp } from '../base/time/clean-up.js';
 import type { Clock } from '../base/time/clock.js';
-import { writeOptionNames } from './call-options.js';
+import { writeOptionNames } from './method-options.js';
 import { type MethodName, methodsWhere, methodTable } from './method-table.js';
 import { type NestedLocks, notReentrant } from './nested-locks.js';
 import type { LeaseOptions, Lock, LockedCode, LockedStore, Store, WriteOptions } from './store.js';

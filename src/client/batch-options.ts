@@ -7,10 +7,8 @@
  * independently.
  */
 
-import type { ReadCall } from '../api/call-options.js';
-import type { WriteName } from '../api/store.js';
-import type { CheckedCall, Reserve } from '../api/call-options.js';
-import type { Consistency } from '../api/store.js';
+import type { CheckedCall, ReadCall, Reserve } from '../api/call-options.js';
+import type { Consistency, WriteName } from '../api/store.js';
 import { stopped } from '../api/store-errors.js';
 import type { BatchOptions } from './batches/batch.js';
 import type { Batcher } from './batches/batcher.js';

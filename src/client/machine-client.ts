@@ -6,7 +6,6 @@
 
 import { isOnceKey, type WriteCall } from '../api/call-options.js';
 import { codecs } from '../api/codec.js';
-import type { CommitCall } from './batch-options.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import { rejectSoon } from '../api/store-errors.js';
 import { IdempotentCall } from '../api/writes/once.js';
@@ -14,6 +13,7 @@ import { RaftError } from '../base/errors.js';
 import { describe, nameAdvice, optionError } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
+import type { CommitCall } from './batch-options.js';
 import type { BatchOptions, CommandResponse } from './batches/batch.js';
 import { submitResultOf } from './batches/machine-results.js';
 import type { MachineClient } from './client.js';

@@ -4,7 +4,7 @@
  * creates a machine's client on first use (`machine-client.ts`) and keeps it for later calls.
  */
 
-import type { MethodOptions } from '../api/call-options.js';
+import type { MethodOptions } from '../api/method-options.js';
 import { checkOption } from '../base/options/options.js';
 import type { BatchOptionsResolver } from './batch-options.js';
 import type { MachineClient } from './client.js';

@@ -8,14 +8,15 @@
  * each of its keys, and any earlier turn whose range it overlaps. It starts when all of those have
  * been released and a concurrency slot is free.
  */
-import { RaftError } from '../base/errors.js';
-import { CallDeadline } from '../base/time/call-deadline.js';
-import type { Clock } from '../base/time/clock.js';
-import { bufferOf } from '../protocol/bytes.js';
+
 import { type CheckedCall, remainderOf } from '../api/call-options.js';
 import { type OutstandingBytes, overloaded } from '../api/client-limits.js';
 import type { KeySpan } from '../api/operation.js';
 import { failureOf } from '../api/write-outcome.js';
+import { RaftError } from '../base/errors.js';
+import { CallDeadline } from '../base/time/call-deadline.js';
+import type { Clock } from '../base/time/clock.js';
+import { bufferOf } from '../protocol/bytes.js';
 import type { EtcdLimits } from './limits.js';
 
 export interface CallQueueParts {

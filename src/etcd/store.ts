@@ -28,26 +28,21 @@ import {
   isGuarded,
   type ReadCall,
 } from '../api/call-options.js';
-import { CallQueue } from './call-queue.js';
-import type { CalledWrite, Outcome } from '../api/writes/write.js';
-import type { CommitResult, PlanCall } from './plans/plan-engine.js';
-import { WritePlanner } from './plans/planner.js';
 import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
 import { codecs } from '../api/codec.js';
 import { keyBytes, watchedSpanOf } from '../api/key-range.js';
 import { lateWritesOf } from '../api/late-writes.js';
-import type {
-  Page,
-  PageQuery,
-  StoreOperation,
-} from '../api/operation.js';
+import type { Page, PageQuery, StoreOperation } from '../api/operation.js';
 import type * as api from '../api/store.js';
 import type { Watch as Changes, Key, KeyRange, Value } from '../api/store.js';
 import { compacted, futureRevision, stopped } from '../api/store-errors.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
+import type { CalledWrite } from '../api/writes/called-write.js';
+import type { Outcome } from '../api/writes/write.js';
 import { checkOption, integer } from '../base/options/options.js';
 import { sleep } from '../base/time/clock.js';
+import { CallQueue } from './call-queue.js';
 import { stubClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
 import { changeOf, type EntryDecoding } from './entry.js';
@@ -66,6 +61,8 @@ import {
   type ResolvedEtcdOptions,
   resolveEtcdOptions,
 } from './options.js';
+import type { CommitResult, PlanCall } from './plans/plan-engine.js';
+import { WritePlanner } from './plans/planner.js';
 import { PageReader } from './reads/page-reader.js';
 import { rejectPeek, storeLimitsOf } from './store-limits.js';
 import { failedWatch, oldestRevision, Watch } from './watches/watch.js';
@@ -324,10 +321,7 @@ export class EtcdStore extends StoreMethods {
     return this.#planner.write(write);
   }
 
-  async #commit(
-    operations: readonly StoreOperation[],
-    call: PlanCall,
-  ): Promise<CommitResult> {
+  async #commit(operations: readonly StoreOperation[], call: PlanCall): Promise<CommitResult> {
     if (operations.length === 0) {
       const { key } = this.#space.emptySpan;
       const { header } = await this.#connection.call('range', { key }, call);

@@ -1,9 +1,9 @@
 /** Tests how many calls the etcd store's queue starts at once under a memory budget. */
 import test from 'ava';
 import { BudgetShare } from '../../src/api/call-budget.js';
-import { CallQueue } from '../../src/etcd/call-queue.js';
 import { OutstandingBytes } from '../../src/api/client-limits.js';
 import { systemClock } from '../../src/base/time/clock.js';
+import { CallQueue } from '../../src/etcd/call-queue.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
 
 /** How many of 1,000 calls begin at once. All of them end. */

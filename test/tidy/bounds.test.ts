@@ -1,8 +1,9 @@
 /** Each internal bound is a parameter that seeds make tiny, or is listed as fixed (`bounds.ts`). */
-import { etcdLimits } from '../../src/etcd/limits.js';
+
 import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { clientBounds } from '../../src/client/bounds.js';
+import { etcdLimits } from '../../src/etcd/limits.js';
 import { cacheLimits } from '../../src/features/cache/limits.js';
 import { queueLimits } from '../../src/features/queue/limits.js';
 import { simBounds } from '../../src/lab/sim/bounds.js';

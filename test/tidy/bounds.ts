@@ -93,7 +93,7 @@ export const fixed = {
   ],
   'It only chooses the faster of two ways, or when a buffer is freed.': [
     'api/atomic smallBytesMax',
-    'api/call-options knownMax',
+    'api/method-options knownMax',
     'api/nesting sparesMax',
     'features/cache/format/payload jsonLevelsMax',
     'client/batches/batch-queue emptyMax',

@@ -3,7 +3,8 @@
 import { askOptions } from '../../../src/actor/messages/messenger.js';
 import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
 import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
-import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
+import { methodOptions } from '../../../src/api/method-options.js';
+import { idempotencyKey, writeName } from '../../../src/api/option-fields.js';
 import type { Option } from '../../../src/base/options/options.js';
 import { onceOptions } from '../../../src/base/runtime/events.js';
 import { waitOptions } from '../../../src/base/time/waiting.js';

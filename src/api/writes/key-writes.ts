@@ -7,18 +7,20 @@
  */
 import { anyList, checkOption, describe, optionError } from '../../base/options/options.js';
 import { incrementAmount } from '../atomic.js';
-import { isOnceKey, timeToLive, type WriteCall } from '../call-options.js';
+import { isOnceKey, type WriteCall } from '../call-options.js';
+import type { Common } from '../client-state.js';
 import { checkValue } from '../codec.js';
 import { deletedSpanOf, isRange, keyBytes, spanOfKey } from '../key-range.js';
 import type { StoreOperation } from '../operation.js';
-import type { Common } from '../client-state.js';
+import { timeToLive } from '../option-fields.js';
 import { lastValues } from '../set-many-entries.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
+import type { CalledWrite } from './called-write.js';
 import { moveIn } from './move.js';
 import { IdempotentCall } from './once.js';
-import { type CalledWrite, checkOf, type Outcome, setOf, type WriteMethod } from './write.js';
+import { checkOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
 export interface WriteEngine extends Common {
   /** See `StoreMethods.write`. */

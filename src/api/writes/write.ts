@@ -3,13 +3,11 @@
  * `Write` is a list of guards (preconditions) and operations, and an `Outcome` is its result.
  * `key-writes.ts` creates writes from the methods' arguments, and the engine's `write` applies them.
  */
-import type { Expiry, WriteCall } from '../call-options.js';
+import type { Expiry } from '../call-options.js';
 import { anyKey, isOneKey, spanOf } from '../key-range.js';
 import type { KeySpan, Move, StoreOperation } from '../operation.js';
 import type { StoreEntry, WriteResult } from '../store.js';
-import { lockNotHeld } from '../store-errors.js';
 import { bytesOfWrite } from '../write-limits.js';
-import type { IdempotentCall } from './once.js';
 
 /** The method that made a write. Idempotency records (`once`) store these names. */
 export type WriteMethod =
@@ -27,18 +25,6 @@ export interface Write {
   readonly method: WriteMethod;
   /** The guards and operations, excluding the guards for the call's `lock` option. */
   readonly operations: readonly StoreOperation[];
-}
-
-/** A write together with the options of its call. */
-export interface CalledWrite extends Write {
-  readonly call: WriteCall;
-  /** The idempotency state of the call, if `once` is an idempotency key. */
-  readonly use: IdempotentCall | undefined;
-  /**
-   * Whether this is a transaction's commit, which can do without the current values if a check
-   * fails. Default false.
-   */
-  readonly isOfTransaction?: boolean | undefined;
 }
 
 /** The result of a write, as plain data that an idempotency record can store. */
@@ -77,15 +63,6 @@ export function recordsFailure(method: WriteMethod): boolean {
 export function setOf(key: Uint8Array, value: Uint8Array, expiry: Expiry): StoreOperation {
   const { ttlMs, leaseId, keepTtl } = expiry;
   return { kind: 'set', key, value, ttlMs, leaseId, keepTtl };
-}
-
-/**
- * Returns the guards for the call's `lock` option. Throws if a lock is already known to be lost.
- */
-export function fencesOf({ lock: locks = [] }: WriteCall): StoreOperation[] {
-  const lost = locks.find(({ signal }) => signal.aborted);
-  if (lost) throw lockNotHeld(lost.name);
-  return locks.map((lock) => ({ kind: 'lock', lock }));
 }
 
 /** Returns a guard that the key has `revision` (0: does not exist), or none for `undefined`. */

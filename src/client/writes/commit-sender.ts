@@ -14,11 +14,9 @@ import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.
 import { codecs } from '../../api/codec.js';
 import { isOneKey } from '../../api/key-range.js';
 import type { StoreOperation } from '../../api/operation.js';
-import type { CommitCall } from '../batch-options.js';
+import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
 import {
-  type CalledWrite,
-  fencesOf,
   isDeletion,
   type Outcome,
   recordsFailure,
@@ -29,6 +27,7 @@ import { anyRevision, batchHeaderBytes, op } from '../../protocol/command.js';
 import { codecNames, onceFlags } from '../../protocol/once-record.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import { EncodedValue } from '../../protocol/value.js';
+import type { CommitCall } from '../batch-options.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { CommandEncoder } from '../command-encoder.js';
 import type { ClientCore } from '../core.js';
@@ -175,7 +174,10 @@ export class CommitSender {
       case 'delete':
         return writer.addSpan(op.deleteSpan, one.span);
       case 'increment':
-        return writer.add(op.increment, one.key, this.#encoder.number(one.by),
+        return writer.add(
+          op.increment,
+          one.key,
+          this.#encoder.number(one.by),
           ttlArguments(one.ttlMs),
         );
       case 'move':

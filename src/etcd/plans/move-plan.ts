@@ -8,17 +8,19 @@
  *                 ^                                     │
  *                 └─────────────────────────────────────┘
  */
-import { optionError } from '../../base/options/options.js';
-import { moveBytesMax } from '../../protocol/prefix.js';
+
 import { remainderOf, type WriteCall } from '../../api/call-options.js';
 import { Contender } from '../../api/contention.js';
 import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../../api/key-range.js';
 import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../../api/operation.js';
 import type { StoreEntry } from '../../api/store.js';
 import { bytesOfWrite } from '../../api/write-limits.js';
-import type { HeadReader } from './head-reader.js';
+import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
 import { movedValue } from '../../api/writes/move.js';
-import { type CalledWrite, checkOf, fencesOf, type Outcome, setOf } from '../../api/writes/write.js';
+import { checkOf, type Outcome, setOf } from '../../api/writes/write.js';
+import { optionError } from '../../base/options/options.js';
+import { moveBytesMax } from '../../protocol/prefix.js';
+import type { HeadReader } from './head-reader.js';
 import { type PlanEngine, readLatest } from './plan-engine.js';
 
 export interface MoveEngine extends PlanEngine {
@@ -189,7 +191,9 @@ class MovePlan {
   /** Reads the head of the range. */
   #read(wanted: Partial<PageQuery>): Promise<Page> {
     const engine = this.#engine;
-    return engine.heads.read(this.#move.from, wanted, (query) => readLatest(engine, query, this.#left()));
+    return engine.heads.read(this.#move.from, wanted, (query) =>
+      readLatest(engine, query, this.#left()),
+    );
   }
 }
 

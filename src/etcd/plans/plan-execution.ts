@@ -17,10 +17,23 @@ import type { KeySpan, Page, RawEntry, StoreOperation } from '../../api/operatio
 import { oneEntry } from '../../api/pages.js';
 import type { StoreEntry } from '../../api/store.js';
 import { failureOf, outcomeClaimedBy } from '../../api/write-outcome.js';
+import { type CalledWrite, fencesOf } from '../../api/writes/called-write.js';
 import type { IdempotentCall } from '../../api/writes/once.js';
-import { type CalledWrite, checkOf, type Effect, fencesOf, isDeletion, type Outcome, recordsFailure, setOf } from '../../api/writes/write.js';
+import {
+  checkOf,
+  type Effect,
+  isDeletion,
+  type Outcome,
+  recordsFailure,
+  setOf,
+} from '../../api/writes/write.js';
 import { isRaftError } from '../../base/errors.js';
-import { leavesKeyFree, type RecordedResult, recordIn, storedRecord } from '../../protocol/once-record.js';
+import {
+  leavesKeyFree,
+  type RecordedResult,
+  recordIn,
+  storedRecord,
+} from '../../protocol/once-record.js';
 import { type Plan, planOf, type Step } from './plan.js';
 import { type CommitResult, type PlanEngine, readLatest } from './plan-engine.js';
 

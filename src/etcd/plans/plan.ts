@@ -15,7 +15,8 @@ import { isOneKey, keyText } from '../../api/key-range.js';
 import type { KeySpan, RawEntry, StoreOperation } from '../../api/operation.js';
 import { notANumber } from '../../api/store-errors.js';
 import { decodeAt } from '../../api/stored-value.js';
-import { type CalledWrite, type Effect, isDeletion } from '../../api/writes/write.js';
+import type { CalledWrite } from '../../api/writes/called-write.js';
+import { type Effect, isDeletion } from '../../api/writes/write.js';
 import { exactSumOf } from '../../protocol/number.js';
 import type { OperationOf } from '../connection/transaction-parts.js';
 import { areEqual } from '../writes/conditions.js';
@@ -86,7 +87,8 @@ function deletionPlan(operations: readonly StoreOperation[]): Plan {
   const stepOf = (deleted: number): Step => ({ operations, effect: { succeeded: true, deleted } });
   const [first] = operations;
   // A revision check already determines whether its key exists.
-  if (first?.kind === 'check') return { reads: [], decide: () => stepOf(Math.min(first.revision, 1)) };
+  if (first?.kind === 'check')
+    return { reads: [], decide: () => stepOf(Math.min(first.revision, 1)) };
   if (first?.kind === 'delete' && !isOneKey(first.span)) {
     return { reads: [], range: first.span, decide: () => stepOf(0) };
   }

@@ -7,8 +7,10 @@
  *
  * Every write first waits for this client's earlier writes to the same keys (`../call-queue.ts`).
  */
+
+import type { CalledWrite } from '../../api/writes/called-write.js';
 import { moveIn } from '../../api/writes/move.js';
-import { type CalledWrite, footprintOf, type Outcome } from '../../api/writes/write.js';
+import { footprintOf, type Outcome } from '../../api/writes/write.js';
 import { CallQueue } from '../call-queue.js';
 import { HeadReader } from './head-reader.js';
 import { executeMove, type MoveEngine } from './move-plan.js';
@@ -31,7 +33,9 @@ export class WritePlanner {
     const move = moveIn(write.operations);
     const queued = { ...footprintOf(write), call: write.call, closing: engine.closing };
     return this.order.run(queued, (call) =>
-      move ? executeMove(engine, { ...write, call }, move) : executeWrite(engine, { ...write, call }),
+      move
+        ? executeMove(engine, { ...write, call }, move)
+        : executeWrite(engine, { ...write, call }),
     );
   }
 }

@@ -12,7 +12,6 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText } from '../../api/key-range.js';
-import type { PlanCall } from '../plans/plan-engine.js';
 import type { Lock, StoreEntry } from '../../api/store.js';
 import { lockNotHeld, notANumber } from '../../api/store-errors.js';
 import {
@@ -31,6 +30,7 @@ import { nameOf } from '../key-space.js';
 import { Expiry } from '../leases/expiry.js';
 import { keyOfLock } from '../locks/held-lock.js';
 import { type KeyValue, partsOf, type RangeReader } from '../locks/lock-keys.js';
+import type { PlanCall } from '../plans/plan-engine.js';
 import { type WriteAttempts, withAttempts } from './attempts.js';
 import { allows, Conditions, type Found } from './conditions.js';
 import { type CounterParts, Counters } from './counters.js';

@@ -278,8 +278,8 @@ export class HostSearch {
 function withoutGateway(folder: SocketFolder): RaftError {
   const directory = dirname(folder.path);
   const message =
-    `${directory} is in use by a process that does not accept connections. That process is ` +
-    'still opening or closing the store, or has no socket. Try again later, or stop it.';
+    `${directory} is in use by a process that does not accept connections. That process is either ` +
+    'still opening the store or running an older balsa release. Try again later, or stop it.';
   return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
 }
 

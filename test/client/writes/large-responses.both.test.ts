@@ -162,24 +162,24 @@ test('settle() learns the outcome of a write, also before and after deferrals @s
 });
 
 test('moves with serial numbers cannot be deferred, so the client sends few at a time', async (t) => {
-    await using cluster = await ready();
-    const once = (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } });
-    cluster.reaction = (request) => (isRegistration(request) ? 'answer' : 'hold');
+  await using cluster = await ready();
+  const once = (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } });
+  cluster.reaction = (request) => (isRegistration(request) ? 'answer' : 'hold');
 
-    const moves = Array.from({ length: 100 }, (_, at) =>
-      cluster.client.atomic().move({ prefix: 'a/', limit: 1 }, 'b/').commit(once(at)),
-    );
-    await cluster.settle();
-    const commands = cluster.requests.filter((one) => !isRegistration(one)).map(serialsOf);
-    cluster.reaction = () => 'answer';
-    cluster.node('n1').release();
-    await cluster.settle();
+  const moves = Array.from({ length: 100 }, (_, at) =>
+    cluster.client.atomic().move({ prefix: 'a/', limit: 1 }, 'b/').commit(once(at)),
+  );
+  await cluster.settle();
+  const commands = cluster.requests.filter((one) => !isRegistration(one)).map(serialsOf);
+  cluster.reaction = () => 'answer';
+  cluster.node('n1').release();
+  await cluster.settle();
 
-    t.is(
-      commands.reduce((sum, { count }) => sum + count / 2, 0),
-      32,
-    );
-    t.true((await Promise.all(moves)).every(({ succeeded }) => succeeded));
+  t.is(
+    commands.reduce((sum, { count }) => sum + count / 2, 0),
+    32,
+  );
+  t.true((await Promise.all(moves)).every(({ succeeded }) => succeeded));
 });
 
 test('a write that times out while it is deferred was not done, and the next one is', async (t) => {

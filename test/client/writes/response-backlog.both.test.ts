@@ -6,8 +6,6 @@ import { SimClient } from '../../../src/lab/sim/client.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import { seedsOf } from '../../support/seeds.js';
 import { sized, test } from '../../support/soak.js';
-import { isRegistration, ready, writes } from '../conversation.js';
-import { serialsOf } from '../fake-cluster.js';
 import { usualOptions } from '../simulated.js';
 
 const long = 'x'.repeat(2_000);

@@ -1,6 +1,6 @@
 /** The quick check of the options of `set`, against the table that defines them. */
 import test from 'ava';
-import { methodOptions } from '../../../src/api/call-options.js';
+import { methodOptions } from '../../../src/api/method-options.js';
 import { checkOption, group, type Option } from '../../../src/base/options/options.js';
 
 const { set } = methodOptions({ requestTimeoutMs: 5_000, hasSessions: true });

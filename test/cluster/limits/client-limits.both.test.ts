@@ -155,3 +155,18 @@ soak('a burst of gets completes, even above outstandingMax and right before a cl
 
   t.deepEqual(new Set(await burst), new Set([1]));
 });
+
+test.serial('every write counts toward outstandingMax, also in a burst to one key', async (t) => {
+  await using cluster = await createCluster({ size: 1, threads: 0, outstandingMax: 16 });
+  const bursts = [
+    () => cluster.set('k', 1),
+    () => cluster.expire('k', 600_000),
+    (at: number) => cluster.increment('k', 1, { once: `${at}` }),
+  ];
+
+  for (const write of bursts) {
+    const results = await Promise.allSettled(Array.from({ length: 100 }, (_, at) => write(at)));
+    const codes = results.flatMap(({ reason }) => reason?.code ?? []);
+    t.deepEqual(codes, Array(84).fill('RAFT_OVERLOADED'), `${write}`);
+  }
+});

@@ -135,7 +135,10 @@ test('a client of 0.5.0 or earlier is told to upgrade, and one of 0.6.0 or 0.7.0
   for (const newestProtocol of [undefined, 2, 3]) {
     const { notices } = await greet(t, machine, { protocol: 1, newestProtocol });
     t.like(notices, [{ kind: 'refused', error: { code: 'RAFT_WRONG_SERVER' } }]);
-    t.regex(notices[0].error.message, /runs balsa 0\.5\.0 or earlier.* Upgrade balsa in this process/);
+    t.regex(
+      notices[0].error.message,
+      /runs balsa 0\.5\.0 or earlier.* Upgrade balsa in this process/,
+    );
   }
   const { notices } = await greet(t, machine, { protocol: 1, newestProtocol: 4 });
   t.like(notices, [{ kind: 'welcome', protocol: 4 }]);

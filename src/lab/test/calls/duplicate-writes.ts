@@ -3,7 +3,8 @@
  * option) had already been used, so that the failure report can say so. The store signals this
  * through the `onRepeat` callback, which this file adds to the call's options.
  */
-import { idempotencyKey, writeOptionNames } from '../../../api/call-options.js';
+import { writeOptionNames } from '../../../api/method-options.js';
+import { idempotencyKey } from '../../../api/option-fields.js';
 import { copyFields, isRecord } from '../../../base/options/fields.js';
 import { checkOption } from '../../../base/options/options.js';
 import type { Step } from './call.js';

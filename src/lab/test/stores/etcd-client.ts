@@ -14,9 +14,8 @@ import type * as api from '../../../api/store.js';
 import type { Key, Value } from '../../../api/store.js';
 import { orRejected } from '../../../api/store-errors.js';
 import { bytesOfWrite } from '../../../api/write-limits.js';
-import { type CalledWrite, checkOf, footprintOf, type Outcome } from '../../../api/writes/write.js';
-import type { CommitResult, PlanCall } from '../../../etcd/plans/plan-engine.js';
-import { WritePlanner } from '../../../etcd/plans/planner.js';
+import type { CalledWrite } from '../../../api/writes/called-write.js';
+import { checkOf, footprintOf, type Outcome } from '../../../api/writes/write.js';
 import { anyList, checkOption } from '../../../base/options/options.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
 import type { ClientSetup } from '../../../client/setup.js';
@@ -25,6 +24,8 @@ import type { OperationOf } from '../../../etcd/connection/transaction-parts.js'
 import { KeySpace } from '../../../etcd/key-space.js';
 import { etcdLimits } from '../../../etcd/limits.js';
 import { lockNameBytes } from '../../../etcd/locks/locks.js';
+import type { CommitResult, PlanCall } from '../../../etcd/plans/plan-engine.js';
+import { WritePlanner } from '../../../etcd/plans/planner.js';
 import { rejectPeek, storeLimitsOf } from '../../../etcd/store-limits.js';
 import { checkComparisons } from '../../../etcd/writes/range-guards.js';
 import { checkRequest, type GuardedRange } from './etcd-request.js';
@@ -131,10 +132,7 @@ export class EtcdLikeClient extends EmbeddedClient {
     return await this.readPage(query, left());
   }
 
-  async #commit(
-    operations: readonly StoreOperation[],
-    call: PlanCall,
-  ): Promise<CommitResult> {
+  async #commit(operations: readonly StoreOperation[], call: PlanCall): Promise<CommitResult> {
     const { operationsMax } = this.common;
     const guards = operations.filter((one) => one.kind === 'range');
     for (const { count } of guards) checkComparisons(count + guards.length, operationsMax);

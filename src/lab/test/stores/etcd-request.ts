@@ -3,7 +3,6 @@
  * engine's own code builds the request, and turns the server's refusal into the error.
  */
 import type { StoreOperation } from '../../../api/operation.js';
-import { requestBytesMax } from '../../../etcd/plans/move-plan.js';
 import {
   type EtcdTransaction,
   type OperationOf,
@@ -16,6 +15,7 @@ import { classifyFailure } from '../../../etcd/failure.js';
 import type { KeySpace } from '../../../etcd/key-space.js';
 import { HeldLock } from '../../../etcd/locks/held-lock.js';
 import type { KeyValue } from '../../../etcd/locks/lock-keys.js';
+import { requestBytesMax } from '../../../etcd/plans/move-plan.js';
 import type { Outgoing } from '../../../etcd/protobuf/messages.js';
 import { encode } from '../../../etcd/protobuf/wire.js';
 import { Conditions } from '../../../etcd/writes/conditions.js';

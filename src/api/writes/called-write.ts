@@ -1,0 +1,26 @@
+/** What an engine's `write` method receives: a `Write`, and the options of the call that made it. */
+import type { WriteCall } from '../call-options.js';
+import type { StoreOperation } from '../operation.js';
+import { lockNotHeld } from '../store-errors.js';
+import type { IdempotentCall } from './once.js';
+import type { Write } from './write.js';
+
+export interface CalledWrite extends Write {
+  readonly call: WriteCall;
+  /** The idempotency state of the call, if `once` is an idempotency key. */
+  readonly use: IdempotentCall | undefined;
+  /**
+   * Whether this is a transaction's commit, which can do without the current values if a check
+   * fails. Default false.
+   */
+  readonly isOfTransaction?: boolean | undefined;
+}
+
+/**
+ * Returns the guards for the call's `lock` option. Throws if a lock is already known to be lost.
+ */
+export function fencesOf({ lock: locks = [] }: WriteCall): StoreOperation[] {
+  const lost = locks.find(({ signal }) => signal.aborted);
+  if (lost) throw lockNotHeld(lost.name);
+  return locks.map((lock) => ({ kind: 'lock', lock }));
+}
