@@ -19,7 +19,7 @@ import type { Write } from './transaction-writes.js';
 interface JoinedRun {
   readonly reads: ReadonlyMap<string, Observation>;
   readonly writes: ReadonlyMap<string, Write>;
-  isOutdated: boolean;
+  readonly reader: { isOutdated: boolean };
   addRead(key: string, observation: Observation, options: { isOptional: boolean }): void;
 }
 
@@ -117,11 +117,11 @@ export class JoinedReads {
       if (own && (own.revision > revision || (!own.value && own.seenAt > revision))) {
         // The key may have changed between the read through the store and the one through `tx`.
         const earlier = await this.#observe(key, revision);
-        if (earlier?.revision !== own.revision) run.isOutdated = true;
+        if (earlier?.revision !== own.revision) run.reader.isOutdated = true;
       } else if (own === undefined) {
         const observation = await this.#observe(key, revision);
         if (observation) run.addRead(key, observation, { isOptional: !this.has(key) });
-        else run.isOutdated = true;
+        else run.reader.isOutdated = true;
       }
     };
     const presumed = Array.from(this.#presumed ?? [], (key) => [key, this.#startRevision] as const);

@@ -1,3 +1,11 @@
+/**
+ * Validates the options of the `Store` methods and fills in their defaults, in the same way for
+ * both engines (balsa's own cluster and etcd).
+ *
+ * `methodOptions` returns one validator for each kind of call. A validator turns a public option
+ * type from `store-options.ts` into one of the internal types in `call-options.ts`.
+ */
+
 import {
   abortSignal,
   checkOption,

@@ -1,3 +1,8 @@
+/**
+ * The validators of the individual options of the `Store` methods, such as `once` and `lock`.
+ * `method-options.ts` combines them into one validator for each kind of call.
+ */
+
 import {
   callback,
   checkOption,

@@ -1,41 +1,29 @@
 /**
  * The `tx` object that a transaction's callback receives. A `TransactionRun` is one run (attempt)
  * of the callback: it records what was read and buffers the writes. `transaction.ts` then commits
- * them, or starts another run after a conflict. `run-engine.ts` defines what a run needs from its
- * store.
- *
- * All reads of a run must be consistent with one revision, but that revision is not chosen in
- * advance. Each value that is read (an `Observation`) is known to be valid over an interval of
- * revisions, and the run keeps the intersection of these intervals:
- *
- *     ann        |--------------------|
- *     bob   |-------------|
- *     run        |--------|            the next key is read at the end of this interval
- *
- * This lets a run use values that the client already has, from a failed commit or from another
- * transaction (`key-locks.ts`), if their intervals overlap its own. It is not known how long a
- * range has been unchanged, so a range read narrows the interval to a single revision.
+ * them, or starts another run after a conflict. `run-reader.ts` keeps the reads consistent, and
+ * `run-engine.ts` defines what a run needs from its store.
  */
 
 import { isRaftError, type RaftError } from '../base/errors.js';
 import { anyList, checkOption, optionError, rejectExtraOptions } from '../base/options/options.js';
 import { incrementAmount } from './atomic.js';
-import type { CheckedCall, ReadCall } from './call-options.js';
+import type { CheckedCall } from './call-options.js';
 import { checkValue } from './codec.js';
 import { JoinedReads } from './joined-reads.js';
 import type { KeyLocker, Observation } from './key-locks.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery } from './operation.js';
 import { optionalRead, optionalWrite } from './optional-access.js';
-import { type Hold, pagesOf, type ReadPage } from './pages.js';
+import { pagesOf, type ReadPage } from './pages.js';
 import {
-  fetchKey,
   observeLatest,
   type RunEngine,
   type RunHints,
   type RunOwner,
   tooMany,
 } from './run-engine.js';
+import { RunReader } from './run-reader.js';
 import type {
   ExpiryOptions,
   IncrementOptions,
@@ -69,16 +57,9 @@ export class TransactionRun implements Transaction {
   /** The queue and the cache find this on `tx` (`features/shared/transactions.ts`). */
   readonly work: PendingWork = new PendingWork();
   readonly joined: JoinedReads;
+  readonly reader: RunReader;
   /** The keys that were set with `optionalWrite`. */
   optionalWrites: Map<string, Write> | undefined;
-  /**
-   * Whether all reads are known to be fresh, because they came from the store after the transaction
-   * started. False if a value was inherited through a key lock, so that even a read-only run must
-   * be validated.
-   */
-  areReadsFresh = true;
-  /** Whether a read failed because the run's revision has been compacted. */
-  isOutdated = false;
   /** Set when a write exceeds a limit. Nothing may then commit, even if the callback catches it. */
   limitError: RaftError | undefined;
   /** Whether `resolveTtls` must be called before the commit. */
@@ -87,26 +68,17 @@ export class TransactionRun implements Transaction {
   #bytes = 0;
   /** The keys that were read only with `optionalRead`. */
   #optional: Set<string> | undefined;
-  /** Keeps the run's revision from being compacted before its later reads. */
-  #hold: Hold | undefined;
   readonly #engine: RunEngine;
   readonly #call: CheckedCall;
   readonly #locker: KeyLocker;
-  readonly #beganMs: number;
-  readonly #hints: RunHints;
-  /** The interval of revisions, from `#from` through `#to`, at which all reads so far are valid. */
-  #from: number;
-  #to = Number.POSITIVE_INFINITY;
 
   constructor(owner: RunOwner, hints: RunHints) {
-    const { engine, call, locker, beganMs } = owner;
+    const { engine, call, locker } = owner;
+    this.reader = new RunReader(owner, hints);
     this.joined = new JoinedReads(this, owner);
-    this.#beganMs = beganMs;
     this.#engine = engine;
     this.#call = call;
     this.#locker = locker;
-    this.#hints = hints;
-    this.#from = hints.from;
     // The callback may destructure `tx`. Getters could bind on demand, but spies need plain
     // properties. Closures are several times cheaper to create than the results of `bind`.
     const methods = TransactionRun.prototype;
@@ -137,7 +109,7 @@ export class TransactionRun implements Transaction {
         this.#optional.add(name);
       }
       const { readBudget } = this.#engine;
-      if (needsStore(written)) this.#hold ??= this.#engine.hold(0);
+      if (needsStore(written)) this.reader.hold();
       this.work.markLoads();
       return this.work.read(
         readBudget?.isSpent()
@@ -152,7 +124,7 @@ export class TransactionRun implements Transaction {
   /** `written` is what the run had written to the key when `get` was called. */
   #get<T>(name: string, written: Write | undefined): Promise<T | undefined> | T | undefined {
     if (needsStore(written) && !this.reads.has(name)) {
-      const observation = this.#observeSync(name);
+      const observation = this.reader.observeSync(name);
       if (observation === undefined) return this.#getLater(name, written);
       this.reads.set(name, observation);
     }
@@ -161,7 +133,7 @@ export class TransactionRun implements Transaction {
 
   async #getLater<T>(name: string, written: Write | undefined): Promise<T | undefined> {
     const { readBudget } = this.#engine;
-    const observation = await this.#observe(name);
+    const observation = await this.reader.observe(name);
     // A concurrent `get` of the same key may have finished first.
     if (!this.reads.has(name)) this.reads.set(name, observation);
     // All transactions that waited for this key may resume together, so check the budget again.
@@ -173,20 +145,9 @@ export class TransactionRun implements Transaction {
     return this.#decode(name, valueAfter(written, this.reads.get(name)?.value, this.#engine.codec));
   }
 
-  /**
-   * Reads the transaction's idempotency record (`once`), before any other key. A missing record
-   * does not narrow the run's revision interval, which would be stale after any wait for a key
-   * lock. The commit checks that the record is still missing.
-   */
-  async getRecord(key: Uint8Array): Promise<Value | undefined> {
-    const from = this.#from;
-    const to = this.#to;
-    const record = await this.get(key);
-    if (record !== undefined || this.#hints.trustsOnlyStore) return record;
-    this.#from = from;
-    this.#to = to;
-    this.areReadsFresh = false;
-    return undefined;
+  /** Reads the transaction's idempotency record (`once`), before any other key. */
+  getRecord(key: Uint8Array): Promise<Value | undefined> {
+    return this.reader.readRecord(() => this.get(key));
   }
 
   async getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> {
@@ -276,8 +237,8 @@ export class TransactionRun implements Transaction {
   async resolveTtls(): Promise<void> {
     for (const [name, write] of this.writes) {
       if (write.kind !== 'set' || !write.keepTtl || write.ttlMs === undefined) continue;
-      this.#hold ??= this.#engine.hold(0);
-      const observation = this.reads.get(name) ?? (await this.#observe(name));
+      this.reader.hold();
+      const observation = this.reads.get(name) ?? (await this.reader.observe(name));
       this.#checkOpen();
       this.reads.set(name, observation);
       const expiry = observation.value ? { ttlMs: undefined } : { keepTtl: false };
@@ -326,7 +287,7 @@ export class TransactionRun implements Transaction {
   end(): void {
     if (!this.work.isFinished) this.#engine.outside.end();
     this.work.isFinished = true;
-    this.#hold?.[Symbol.dispose]();
+    this.reader.release();
   }
 
   /** Stops counting the writes as outstanding. If they are sent, the engine counts them itself. */
@@ -354,11 +315,6 @@ export class TransactionRun implements Transaction {
       if (isRaftError(error) && limitCodes.includes(error.code)) this.limitError = error;
       throw error;
     }
-  }
-
-  /** The revision for the next read, or 0 for the latest. */
-  get #revision(): number {
-    return Number.isFinite(this.#to) ? this.#to : 0;
   }
 
   #checkOpen(): void {
@@ -392,19 +348,19 @@ export class TransactionRun implements Transaction {
   async *#pages(read: RangeRead, what: PageQuery['what']): AsyncGenerator<Page> {
     const { span, reverse } = read.query;
     if (isEmptySpan(span)) return;
-    this.#hold ??= this.#engine.hold(0);
+    this.reader.hold();
     await this.work.read(this.#locker.take(lockOfRange(span)));
     const readPage: ReadPage = (query, call) =>
-      this.work.read(this.#readPage({ ...query, isRaw: true }, call));
+      this.work.read(this.reader.readPage({ ...query, isRaw: true }, call));
     const order = { consistency: 'linearizable', limit: read.storedMax, reverse } as const;
     for (let agrees = false; !agrees; ) {
       this.#checkOpen();
-      const call = { ...this.#call, ...order, revision: this.#revision };
+      const call = { ...this.#call, ...order, revision: this.reader.revision };
       const pages = pagesOf({ readPage, bounds: this.#engine.bounds }, span, call, what);
       for await (const page of pages) {
         // Only the first page can fall outside the interval, if a concurrent read has narrowed it
         // in the meantime. In that case, start again.
-        agrees = this.#narrowTo({ since: page.revision, seenAt: page.revision });
+        agrees = this.reader.narrowTo({ since: page.revision, seenAt: page.revision });
         if (!agrees) break;
         yield page;
       }
@@ -424,56 +380,6 @@ export class TransactionRun implements Transaction {
     this.#engine.readBudget?.countBytes(value?.length ?? 0);
     // Decode on every read, so that each caller gets its own copy and may modify it.
     return value && (decodeAt(this.#engine.codec, value, name) as T);
-  }
-
-  /** The fast path for a read: the key is not locked, and the engine can read it synchronously. */
-  #observeSync(name: string): Observation | undefined {
-    if (this.#hints.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
-    const observation = this.#engine.observe(name, this.#revision, this.#call);
-    return observation && this.#narrowTo(observation) ? observation : undefined;
-  }
-
-  /**
-   * The slow path for a read. Waits for the key lock, and then uses an inherited observation if it
-   * fits the run's interval, or else reads from the store.
-   */
-  async #observe(name: string): Promise<Observation> {
-    const inherited = await this.#locker.take(name);
-    const known = this.#hints.observations.get(name);
-    if (known && known.seenAt >= (inherited?.seenAt ?? 0) && this.#narrowTo(known)) return known;
-    if (inherited && !this.#hints.trustsOnlyStore && this.#narrowTo(inherited)) {
-      this.areReadsFresh = false;
-      return inherited;
-    }
-    for (;;) {
-      const revision = this.#revision;
-      const seen = this.#engine.observe(name, revision, this.#call);
-      const observation = seen ?? (await this.#fetch(keyBytes(name, this.#engine), revision));
-      // If a concurrent read has narrowed the interval, this result may be too new. Then read
-      // again.
-      if (this.#narrowTo(observation)) return observation;
-    }
-  }
-
-  /** If an observation overlaps the run's interval, narrows the interval and returns true. */
-  #narrowTo({ since, seenAt }: Pick<Observation, 'since' | 'seenAt'>): boolean {
-    if (since > this.#to || seenAt < this.#from) return false;
-    this.#from = Math.max(this.#from, since);
-    this.#to = Math.min(this.#to, seenAt);
-    return true;
-  }
-
-  async #fetch(key: Uint8Array, revision: number): Promise<Observation> {
-    return await fetchKey((query, call) => this.#readPage(query, call), key, revision, this.#call);
-  }
-
-  async #readPage(query: PageQuery, call: ReadCall): Promise<Page> {
-    try {
-      return await this.#engine.readPage(query, { ...call, beganMs: this.#beganMs } as ReadCall);
-    } catch (error) {
-      if (isRaftError(error, 'RAFT_COMPACTED')) this.isOutdated = true;
-      throw error;
-    }
   }
 }
 

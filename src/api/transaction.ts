@@ -10,8 +10,8 @@
  *                         └── with the current values ────┘
  *
  * Two mechanisms reduce conflicts, and neither is needed for correctness. In-memory key locks order
- * the transactions of one client (`key-locks.ts`), and backoff makes different clients take turns
- * (`contention.ts`).
+ * the transactions of one client (`transaction-locks.ts`), and backoff makes different clients take
+ * turns (`contention.ts`).
  */
 
 import { bugError, isRaftError, type RaftError } from '../base/errors.js';
@@ -22,7 +22,7 @@ import type { CheckedTransaction, WriteCall } from './call-options.js';
 import { Contender, type Contention } from './contention.js';
 import type { Deadlines } from './deadlines.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
-import { anyKey, keyBytes } from './key-range.js';
+import { keyBytes } from './key-range.js';
 import type { Runner } from './nesting.js';
 import type { StoreOperation } from './operation.js';
 import {
@@ -34,10 +34,10 @@ import {
 } from './run-engine.js';
 import type { Transaction, TransactionOptions } from './store.js';
 import { rejectSoon } from './store-errors.js';
-import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
+import { missingLocks, newerIn, newerThan, publishWrites } from './transaction-locks.js';
+import { guardsOf, type RangeGuard } from './transaction-range.js';
 import { TransactionRun } from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
-import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, isRejectedForSize, outcomeClaimedBy, settledBy } from './write-outcome.js';
 import { IdempotentCall } from './writes/once.js';
 import type { Outcome } from './writes/write.js';
@@ -251,8 +251,8 @@ class TransactionLoop<T> implements RunOwner {
   #finish(run: TransactionRun): Step {
     // An observation inherited through a key lock may have pinned the run to the compacted
     // revision, so the next run trusts only the store.
-    if (run.isOutdated) return storeOnly;
-    const lacking = this.#missingLocks(run);
+    if (run.reader.isOutdated) return storeOnly;
+    const lacking = missingLocks(this.locker, run);
     return lacking.length > 0 ? this.#lockFirst(run, lacking) : this.#evaluateRun(run);
   }
 
@@ -271,17 +271,18 @@ class TransactionLoop<T> implements RunOwner {
     // A read-only run is serialized at the revision that it read, so it needs no range guards.
     let guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : noGuards;
     if (writes.size > 0 && run.joined.guards) guards = [...guards, ...run.joined.guards];
-    const newer = this.#newerIn(guards);
+    const newer = newerIn(this.locker, guards);
     if (newer.length > 0) this.#progress.conflicted(undefined);
     for (const [key, observation] of reads) {
-      const latest = this.#newerThan(key, observation);
+      const latest = newerThan(this.locker, key, observation);
       if (latest === undefined) continue;
       newer.push(latest);
       this.#progress.conflicted(key);
     }
     if (newer.length > 0) return { ...noHints, from: latestOf(newer) };
-    if (writes.size === 0 && run.areReadsFresh && this.call.lock === undefined) return undefined;
-    if (writes.size === 0 && !run.areReadsFresh && ranges.length > 0) return storeOnly;
+    if (writes.size === 0 && run.reader.areReadsFresh && this.call.lock === undefined)
+      return undefined;
+    if (writes.size === 0 && !run.reader.areReadsFresh && ranges.length > 0) return storeOnly;
     if (reads.size + guards.length > this.engine.operationsMax) run.dropOptionalReads();
     if (reads.size > this.engine.operationsMax && writes.size === 0) return storeOnly;
     return this.#commitWithBackoff(run, guards);
@@ -318,56 +319,6 @@ class TransactionLoop<T> implements RunOwner {
     if (!(await this.#contender.wait(key, revision, poll))) return undefined;
     this.locker.publish(key, seen);
     return { observations: new Map([[key, seen]]), from: seen.since, trustsOnlyStore: false };
-  }
-
-  /**
-   * Publishes the run's reads, and releases the key locks for what it only read. Returns the locks
-   * that it must still acquire for its writes.
-   */
-  #missingLocks({ reads, ranges, writes }: TransactionRun): string[] {
-    const locker = this.locker;
-    for (const [key, observation] of reads) {
-      locker.publish(key, observation);
-      if (!writes.has(key)) locker.share(key);
-    }
-    const lacking: string[] = [];
-    for (const [key, { kind }] of writes) {
-      if (!locker.holds(key) && (kind !== 'increment' || reads.has(key))) lacking.push(key);
-    }
-    if (lacking.length > 1) lacking.sort();
-    if (ranges.length === 0) return lacking;
-    const written = Array.from(writes.values(), keyOfWrite);
-    const ofRanges: string[] = [];
-    for (const lock of new Set(ranges.map(({ query }) => lockOfRange(query.span)))) {
-      if (!written.some((key) => isUnder(lock, key))) locker.share(lock);
-      else if (!locker.holds(lock)) ofRanges.push(lock);
-    }
-    return [...ofRanges.sort(), ...lacking];
-  }
-
-  /**
-   * Returns the keys that this client's preceding transactions set in these ranges after the ranges
-   * were read.
-   */
-  #newerIn(guards: readonly RangeGuard[]): Observation[] {
-    const newer: Observation[] = [];
-    const [first] = guards;
-    if (first === undefined) return newer;
-    for (const [name, observation] of this.locker.observations) {
-      if (observation.revision <= first.revision) continue;
-      const key = keyBytes(name, anyKey);
-      if (guards.some(({ span }) => isIn(span, key))) newer.push(observation);
-    }
-    return newer;
-  }
-
-  /**
-   * Returns a newer state of the key that another transaction of this client has read or written,
-   * if any.
-   */
-  #newerThan(key: string, { revision, seenAt }: Observation): Observation | undefined {
-    const latest = this.locker.latest(key);
-    return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
   }
 
   #commit(run: TransactionRun, guards: readonly RangeGuard[]): Promise<RunHints | undefined> {
@@ -421,21 +372,9 @@ class TransactionLoop<T> implements RunOwner {
     );
   }
 
-  /**
-   * Handles a successful commit, by publishing the new values to this client's waiting
-   * transactions.
-   */
-  #handleSuccess({ reads, writes }: TransactionRun, { revision }: Outcome): undefined {
-    const changed: string[] = [];
-    for (const [key, write] of writes) {
-      const read = reads.get(key);
-      if (read) changed.push(key);
-      // The key was not read, so only the store knows the result of the increment.
-      else if (write.kind === 'increment') continue;
-      const value = valueAfter(write, read?.value, this.engine.codec);
-      this.locker.publish(key, observationOf(value, value ? revision : 0, revision));
-    }
-    this.#contender.won(changed);
+  /** Handles a successful commit. */
+  #handleSuccess(run: TransactionRun, { revision }: Outcome): undefined {
+    this.#contender.won(publishWrites(this.locker, run, revision, this.engine.codec));
   }
 
   /** Handles a commit whose guards failed, and returns what the next run inherits. */

@@ -19,7 +19,7 @@ import type { Client } from '../../client/client.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientSetup } from '../../client/setup.js';
 import type { NodeId } from '../../raft/index.js';
-import type { PeerView } from '../../sharing/peer/peer.js';
+import type { PeerView } from '../../sharing/peer/peer-options.js';
 import {
   type ChangeOrder,
   changeMembers,

@@ -13,7 +13,7 @@
  * - `LivenessSocket` is the liveness socket, which keeps the peer's leases alive across host
  *   failovers.
  * - `GatewayCalls` makes calls to the gateway itself.
- * - `Healer` restarts failed nodes while this peer is the host.
+ * - `LocalCluster` connects the client to the nodes while this peer is the host.
  */
 
 import type { CodecName } from '../../api/codec.js';
@@ -25,74 +25,30 @@ import { ExponentialBackoff } from '../../base/time/backoff.js';
 import { type Clock, sleep, wallClockMs } from '../../base/time/clock.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { lostHostPrefix } from '../../client/failure.js';
-import type { ClientOptions } from '../../client/options.js';
 import {
   allocateFailures,
   FailureBoard,
   type NodeFailure,
 } from '../../client/routing/failure-board.js';
-import type { ClientSetup } from '../../client/setup.js';
 import { slotsMax } from '../../state-machine/memory/published.js';
 import { StoreReader } from '../../state-machine/reader.js';
 import { type SharedEvent, sharedEventKinds } from '../../status/shared-event.js';
-import {
-  formatOfHost,
-  type GatewayNotice,
-  type Hello,
-  oldestProtocol,
-  protocolVersion,
-  type Settings,
-  type Welcome,
-} from '../socket/notices.js';
-import { amendHosts, type HostRun, type ProcessRun } from '../socket/presence.js';
+import { formatOfHost, type GatewayNotice, type Hello, type Welcome } from '../socket/notices.js';
+import { amendHosts, type HostRun } from '../socket/presence.js';
 import { GatewayCalls } from './gateway-calls.js';
-import { Healer } from './healer.js';
 import type { HostConnection } from './host-connection.js';
-import { type Found, HostSearch, type SearchPlan } from './host-search.js';
-import type { Hosted } from './hosted.js';
+import { type Found, HostSearch } from './host-search.js';
 import { reclaimFolder } from './leftovers.js';
 import { type LivenessSocket, openLivenessSocket } from './liveness-socket.js';
+import { LocalCluster } from './local-cluster.js';
+import {
+  helloOf,
+  limitsOf,
+  type PeerOptions,
+  type PeerPlan,
+  type PeerView,
+} from './peer-options.js';
 import { RoamingActor } from './roaming-actor.js';
-
-export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
-  /**
-   * Whether this is an operator, such as a CLI command. An operator may also join a cluster that is
-   * not shared, and does not restart failed nodes.
-   */
-  readonly isOperator: boolean;
-  /** Describes this process to operators. */
-  readonly process?: ProcessRun;
-  /**
-   * The settings that the first host must have. Later hosts must also have the first host's initial
-   * members and codec.
-   */
-  readonly settings: Partial<Settings>;
-  /**
-   * Called if the first host is another process. Rejects if this process would not be able to take
-   * over from that host.
-   */
-  readonly checkFit?: (welcome: Welcome) => Promise<void>;
-  /**
-   * The client's own limits. `codec` is the codec used to read values. Default: the store's codec.
-   */
-  readonly options: ClientOptions;
-  readonly budget?: ClientSetup['budget'];
-  readonly bounds?: ClientSetup['bounds'];
-  /** Creates the client from `setup`, adding the clocks. */
-  readonly createStore: (setup: ClientSetup, peer: PeerView) => Store;
-  readonly requestTimeoutMs: number;
-  readonly startTimeoutMs: number;
-  /**
-   * After losing its host, how long this peer waits before opening the directory itself, so that
-   * other processes get the first chance.
-   */
-  readonly graceMs: number;
-}
-
-/** The parts of a peer that its store may expose. */
-export type PeerView = Pick<Peer<EmbeddedClient>, 'calls' | 'events' | 'hostPid' | 'isHost'>;
-
-type PeerPlan<Store> = PeerOptions<Store> & SearchPlan;
 
 /**
  * The minimum time that a host gets to complete the handshake, however short the call timeout is.
@@ -110,7 +66,7 @@ const withoutHostMs = 30_000;
  */
 const steppedDownMs = 500;
 
-export class Peer<Store extends EmbeddedClient> {
+export class Peer<Store extends EmbeddedClient> implements PeerView {
   readonly store: Store;
   /** The codec of the stored values. */
   readonly codec: CodecName;
@@ -130,13 +86,10 @@ export class Peer<Store extends EmbeddedClient> {
   #hello: Hello;
   readonly #actor: RoamingActor;
   readonly #failures: FailureBoard;
-  readonly #reader: StoreReader;
   readonly #closing = new AbortController();
   readonly #exit: Disposable;
-  #keptForNodes: Disposable | undefined;
+  readonly #local: LocalCluster;
   #connection: HostConnection | undefined;
-  #guest: { close(): Promise<void> } | undefined;
-  #healer: Healer | undefined;
   /**
    * The data format version of the latest host. It never decreases, because an earlier release
    * cannot open the data of a later one.
@@ -156,7 +109,7 @@ export class Peer<Store extends EmbeddedClient> {
     this.#clock = system.clock;
     this.#steady = system.clock.steady ?? system.clock;
     this.calls = new GatewayCalls(system.clock);
-    this.#reader = new StoreReader([], this.#steady, undefined, plan.bounds);
+    const reader = new StoreReader([], this.#steady, undefined, plan.bounds);
     const { clusterId, settings, state } = welcome;
     const { nodes, codec, machines } = settings;
     const { owner } = livenessSocket;
@@ -179,6 +132,15 @@ export class Peer<Store extends EmbeddedClient> {
     );
     actor.onNotice = (notice) => this.#handleNotice(notice);
     this.#actor = actor;
+    this.#local = new LocalCluster({
+      actor,
+      reader,
+      clock: this.#clock,
+      keepAlive: livenessSocket.keepAlive,
+      turn: this.#turn,
+      peerDown: () => this.store.peerDown(),
+      stepDown: plan.isOperator ? undefined : (reason) => this.#stepDown(reason),
+    });
     const { members } = actor;
     const failures = new FailureBoard(allocateFailures(slotsMax), members);
     this.#failures = failures;
@@ -190,7 +152,7 @@ export class Peer<Store extends EmbeddedClient> {
     const peer = {
       owner,
       directory,
-      reader: this.#reader,
+      reader,
       findRevision,
       hasHost,
       hostFormat,
@@ -263,7 +225,7 @@ export class Peer<Store extends EmbeddedClient> {
    * Closes the cluster if it runs in this process. The peer continues as a client of the next host.
    */
   #yield(): void {
-    if (this.#guest === undefined) return;
+    if (!this.#local.isAttached) return;
     this.#yielding ??= this.#closeLocalCluster().catch(() => undefined);
   }
 
@@ -327,7 +289,7 @@ export class Peer<Store extends EmbeddedClient> {
 
   async #attach({ connection, welcome }: Found): Promise<void> {
     const { hosted } = this.#search;
-    if (hosted !== undefined && this.#guest === undefined) await this.#attachLocalCluster(hosted);
+    if (hosted !== undefined && !this.#local.isAttached) await this.#local.attach(hosted);
     this.#connection = connection;
     const kept = this.#livenessSocket.keepAlive.add(connection);
     void connection.closed.then(() => kept[Symbol.dispose]());
@@ -354,39 +316,18 @@ export class Peer<Store extends EmbeddedClient> {
     this.store.peerDown();
   }
 
-  /**
-   * Switches the client to the cluster in this process, so that it uses the nodes' ring buffers and
-   * reads their memory directly.
-   */
-  async #attachLocalCluster(hosted: Hosted): Promise<void> {
-    this.#guest = await hosted.enter({
-      begin: (context, stores) => {
-        this.#actor.setLocalCluster({ context, members: hosted.members });
-        this.#reader.open(stores);
-      },
-      turn: this.#turn,
-      peerDown: () => this.store.peerDown(),
-    });
-    this.#keptForNodes = hosted.keepAlive && this.#livenessSocket.keepAlive.add(hosted.keepAlive);
-    if (this.#plan.isOperator) return;
-    this.#healer = new Healer(hosted, this.#clock, (reason) => {
-      this.#emitFailure('host-stepped-down', reason);
-      this.#recordHostFacts({ hasSteppedDown: true });
-      this.#yield();
-    });
+  /** Gives up the store, because the nodes in this process have failed. */
+  #stepDown(reason: { readonly code?: string; readonly message: string }): void {
+    this.#emitFailure('host-stepped-down', reason);
+    this.#recordHostFacts({ hasSteppedDown: true });
+    this.#yield();
   }
 
   /** Detaches the client from the cluster in this process, if any, and closes that cluster. */
   async #closeLocalCluster(): Promise<void> {
-    const guest = this.#guest;
-    this.#guest = undefined;
-    this.#healer?.[Symbol.dispose]();
-    this.#keptForNodes?.[Symbol.dispose]();
-    this.#reader.close();
     this.#connection?.close();
-    this.#actor.setLocalCluster();
     try {
-      await guest?.close();
+      await this.#local.detach();
     } finally {
       await this.#search.release();
     }
@@ -468,22 +409,4 @@ export class Peer<Store extends EmbeddedClient> {
       this.events.close(stopped('rejected'));
     }
   }
-}
-
-function helloOf(
-  { isOperator, settings, process }: PeerPlan<unknown>,
-  { owner }: LivenessSocket,
-): Hello {
-  const versions = { protocol: oldestProtocol, newestProtocol: protocolVersion };
-  return { kind: 'hello', ...versions, owner, isOperator, settings, process };
-}
-
-function limitsOf({
-  codec,
-  entryBytesMax,
-  valueBytesMax,
-  outstandingMax,
-}: Settings): ClientOptions {
-  const window = { outstandingMax, serialWindowMax: outstandingMax };
-  return { codec, batchBytesMax: entryBytesMax, valueBytesMax, ...window };
 }

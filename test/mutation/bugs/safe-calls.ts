@@ -50,11 +50,11 @@ export const safeCalls: readonly Mutant[] = [
     scenario: forgotten,
     edits: [
       sender(
-        '    commit(write) {',
-        `commit(write) {
+        '    send(write) {',
+        `send(write) {
           return this.#once(write).catch((error) => {
             if (!this.#core.engine.retry || error?.code !== 'RAFT_SESSION_EXPIRED') throw error;
-            return this.commit(write);
+            return this.send(write);
           });
         }
         #once(write) {`,

@@ -116,9 +116,9 @@ export const store: readonly Mutant[] = [
       },
       // Otherwise a transaction notices it, and reads again for ever.
       {
-        file: 'api/transaction-run.js',
-        find: 'if (this.#narrowTo(observation))',
-        replace: 'if (this.#narrowTo(observation) || seen)',
+        file: 'api/run-reader.js',
+        find: 'if (this.narrowTo(observation))',
+        replace: 'if (this.narrowTo(observation) || seen)',
       },
     ],
   },

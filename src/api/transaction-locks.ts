@@ -1,0 +1,89 @@
+/**
+ * How a finished run of a transaction uses its client's in-memory key locks (`key-locks.ts`). The
+ * run locks the keys that it writes, publishes the values that it has seen to the waiting
+ * transactions, and learns from theirs whether its commit is certain to fail.
+ */
+import type { Codec } from './codec.js';
+import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
+import { anyKey, keyBytes } from './key-range.js';
+import { isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
+import type { TransactionRun } from './transaction-run.js';
+import { keyOfWrite, valueAfter } from './transaction-writes.js';
+
+/**
+ * Publishes the run's reads, and releases the key locks for what it only read. Returns the locks
+ * that it must still acquire for its writes.
+ */
+export function missingLocks(
+  locker: KeyLocker,
+  { reads, ranges, writes }: TransactionRun,
+): string[] {
+  for (const [key, observation] of reads) {
+    locker.publish(key, observation);
+    if (!writes.has(key)) locker.share(key);
+  }
+  const lacking: string[] = [];
+  for (const [key, { kind }] of writes) {
+    if (!locker.holds(key) && (kind !== 'increment' || reads.has(key))) lacking.push(key);
+  }
+  if (lacking.length > 1) lacking.sort();
+  if (ranges.length === 0) return lacking;
+  const written = Array.from(writes.values(), keyOfWrite);
+  const ofRanges: string[] = [];
+  for (const lock of new Set(ranges.map(({ query }) => lockOfRange(query.span)))) {
+    if (!written.some((key) => isUnder(lock, key))) locker.share(lock);
+    else if (!locker.holds(lock)) ofRanges.push(lock);
+  }
+  return [...ofRanges.sort(), ...lacking];
+}
+
+/**
+ * Returns the keys that this client's preceding transactions set in these ranges after the ranges
+ * were read.
+ */
+export function newerIn(locker: KeyLocker, guards: readonly RangeGuard[]): Observation[] {
+  const newer: Observation[] = [];
+  const [first] = guards;
+  if (first === undefined) return newer;
+  for (const [name, observation] of locker.observations) {
+    if (observation.revision <= first.revision) continue;
+    const key = keyBytes(name, anyKey);
+    if (guards.some(({ span }) => isIn(span, key))) newer.push(observation);
+  }
+  return newer;
+}
+
+/**
+ * Returns a newer state of the key that another transaction of this client has read or written,
+ * if any.
+ */
+export function newerThan(
+  locker: KeyLocker,
+  key: string,
+  { revision, seenAt }: Observation,
+): Observation | undefined {
+  const latest = locker.latest(key);
+  return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
+}
+
+/**
+ * Publishes the values that a run has committed at `revision`. Returns the keys that it both read
+ * and wrote.
+ */
+export function publishWrites(
+  locker: KeyLocker,
+  { reads, writes }: TransactionRun,
+  revision: number,
+  codec: Codec,
+): string[] {
+  const changed: string[] = [];
+  for (const [key, write] of writes) {
+    const read = reads.get(key);
+    if (read) changed.push(key);
+    // The key was not read, so only the store knows the result of the increment.
+    else if (write.kind === 'increment') continue;
+    const value = valueAfter(write, read?.value, codec);
+    locker.publish(key, observationOf(value, value ? revision : 0, revision));
+  }
+  return changed;
+}
