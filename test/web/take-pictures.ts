@@ -41,7 +41,8 @@ for (const { name, ...look } of pictures) {
   await run(page, 'set seats/20 Pat');
   await page.evaluate('scrollTo(0, 0)');
   // The entry is on its way to the followers.
-  await page.waitForTimeout(0.7 * hopMs);
+  await page.locator('#write-steps').getByText('replicated to 1 of').waitFor();
+  await page.waitForTimeout(0.3 * hopMs);
   await page.screenshot({ path: `${directory}/${name}.png` });
   await page.close();
 }

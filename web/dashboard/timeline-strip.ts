@@ -91,11 +91,14 @@ function drawFaults(
     useColour('band-ink');
     pen.fillRect(left, faultTop, 1.5, faultHeight);
   }
-  for (const [number, { text, from, to }] of faults.entries()) {
-    // A label ends where the next fault begins, whose mark would cross it.
-    const right = xOf(Math.min(to, faults[number + 1]?.from ?? to));
-    const x = xOf(from) + 6;
-    if (right - x >= 30) write(text, { x, y: faultTop + 7.5, space: right - x - 4, size: 10 });
+  let free = 0;
+  for (const { text, from, to } of faults) {
+    if (xOf(to) - xOf(from) < 36) continue;
+    // A label begins after the marks of any faults that start right after its own.
+    const near = faults.findLast((other) => xOf(other.from) < xOf(from) + 30)?.from ?? from;
+    const [x, right] = [xOf(near) + 6, xOf(to)];
+    if (right - x < 30 || x < free) continue;
+    free = x + 8 + write(text, { x, y: faultTop + 7.5, space: right - x - 4, size: 10 });
   }
 }
 

@@ -29,10 +29,12 @@ test('no rejected command names a method or an argument', async (t) => {
     { order: 'promote', node: 'n1' },
     { order: 'promote', node: 'n2' },
     { order: 'remove', node: 'n1' },
+    { order: 'call', line: 'increment x many' },
   ]) {
     const { isDone, text } = await controls.execute(order);
     t.false(isDone, text);
     t.notRegex(text, methodCall);
+    t.notRegex(text, /NaN/);
   }
 });
 
