@@ -247,8 +247,12 @@ function lower(one: Uint8Array | undefined, other: Uint8Array | undefined): Uint
 
 /** Returns the next possible key: the same bytes followed by a zero byte. */
 function after(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
+  // V8 allocates a `Uint8Array` of more than 64 bytes outside its heap, which is slow. Node.js takes
+  // a buffer from a pool instead.
+  const { length } = key;
+  const next = length < 64 ? new Uint8Array(length + 1) : Buffer.allocUnsafe(length + 1);
   next.set(key);
+  next[length] = 0;
   return next;
 }
 

@@ -22,7 +22,7 @@ import { CommitCapacity, noReserve } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints, raiseHintsWithin } from './groups/hints.js';
 import type { JobStore } from './job-store.js';
-import { candidatePathsOf, generatedId, groupSuffixOf, rankOf, successorPath } from './keys.js';
+import { candidatePathsOf, generatedId, RankSequence, successorPath } from './keys.js';
 import type { JobRecord, SizedBody } from './records.js';
 import type { AddResult } from './types/index.js';
 import { initialStateOf, JobWriter } from './writer.js';
@@ -64,8 +64,7 @@ const callOverheadBytes = 1_000;
 
 export class Adder {
   readonly #jobStore: JobStore;
-  readonly #token = newToken();
-  #serial = 0;
+  readonly #ranks = new RankSequence(newToken());
   readonly #waiting = new Set<PendingChunk>();
   /** The commit in flight, if any. */
   #committing: Promise<AtomicResult> | undefined;
@@ -76,7 +75,6 @@ export class Adder {
   #startedReads = 0;
   /** The `staleReads` of the most recent call. */
   #lastStaleReads = 0;
-  #lastGroup = { group: '', suffix: '' };
 
   constructor(jobStore: JobStore) {
     this.#jobStore = jobStore;
@@ -85,28 +83,36 @@ export class Adder {
   /**
    * Adds jobs in order, and resolves to one result per job. A job may have a user-supplied id only
    * if it is the only job of the call. Rejects with `RAFT_OVERLOADED` if too many bytes are already
-   * waiting for a commit.
+   * waiting for a commit. The method may throw instead of rejecting: it is not `async`, because the
+   * extra promises would slow down every `add`.
    */
-  async add(
-    jobs: readonly NewJob[],
-    tx: Transaction | undefined,
-    call: Call,
-  ): Promise<AddResult[]> {
+  add(jobs: readonly NewJob[], tx: Transaction | undefined, call: Call): Promise<AddResult[]> {
+    if (tx) return this.#addWithin(tx, jobs, call);
     const id = jobs[0]?.fields.id;
-    if (tx) return await this.#addWithin(tx, jobs, call);
     // The commit detects duplicates by the key `id/ID`, but a job with a generated id may not have
     // that key. An id that looks generated therefore needs an explicit lookup.
-    if (id !== undefined && candidatePathsOf(id).length > 0) {
-      if (await this.#jobStore.boundTo(call).find(id)) return [{ id, added: false }];
-    }
+    const looksGenerated = id !== undefined && candidatePathsOf(id).length > 0;
+    return looksGenerated ? this.#addUnlessFound(id, jobs, call) : this.#enqueue(jobs, call);
+  }
+
+  async #addUnlessFound(id: string, jobs: readonly NewJob[], call: Call): Promise<AddResult[]> {
+    if (await this.#jobStore.boundTo(call).find(id)) return [{ id, added: false }];
+    return await this.#enqueue(jobs, call);
+  }
+
+  /** Queues the jobs for the next commits. */
+  #enqueue(jobs: readonly NewJob[], call: Call): Promise<AddResult[]> {
     call.signal?.throwIfAborted();
     const { waitingBytesMax } = this.#jobStore.limits;
     if (this.#waitingBytes > waitingBytesMax) throw overloaded(waitingBytesMax);
-    const chunks = Array.from(this.#chunksOf(jobs), (chunk) =>
-      call.track(this.#send(chunk, call.signal)),
+    if (jobs.length === 1) {
+      const job = jobs[0] as NewJob;
+      const chunk = { jobs, operations: keyCountOf(job), bytes: job.bytes + jobOverheadBytes };
+      return call.track(this.#send(chunk, call.signal));
+    }
+    return joinResults(
+      Array.from(this.#chunksOf(jobs), (chunk) => call.track(this.#send(chunk, call.signal))),
     );
-    // Return the promise without `await`, so that a burst of calls keeps no async frames alive.
-    return jobs.length === 1 ? (chunks[0] as Promise<AddResult[]>) : joinResults(chunks);
   }
 
   /**
@@ -118,12 +124,12 @@ export class Adder {
    */
   write(writer: JobWriter, job: NewJob, position: number, replaces?: string): string {
     const { body, fields, priority, isDelayed } = job;
-    const rank =
-      rankOf(priority, position, this.#serial++, this.#token) + this.#suffixOf(body.group);
+    const rank = this.#ranks.next(priority, position, body.group);
     const id = fields.id ?? generatedId(rank, fields.dueAt);
     // A job with `keepMs` always stores its id, which gives it the key `id/ID`. That way
     // `queue.result` has a single key to watch.
-    const record = body.keepMs ? { ...body, ...fields, id } : { ...body, ...fields };
+    // Spreading the objects would be several times slower than `Object.assign`.
+    const record = Object.assign({}, body, fields, body.keepMs ? { id } : undefined);
     if (replaces)
       writer.add(rank, { state: 'blocked', record: { ...record, replaces }, isSuccessor: true });
     else writer.add(rank, { state: isDelayed ? 'delayed' : initialStateOf(rank), record });
@@ -153,12 +159,6 @@ export class Adder {
     const priority = jobs.filter(needsHint).reduce((top, job) => Math.max(top, job.priority), 0);
     if (tx) await raiseHintsWithin(tx, this.#jobStore, { priority });
     else await raiseHints(this.#jobStore, { priority }, noReserve);
-  }
-
-  #suffixOf(group: string | undefined): string {
-    if (group === undefined) return '';
-    if (group !== this.#lastGroup.group) this.#lastGroup = { group, suffix: groupSuffixOf(group) };
-    return this.#lastGroup.suffix;
   }
 
   /**
@@ -191,7 +191,7 @@ export class Adder {
       const capacity = new CommitCapacity(this.#jobStore);
       let [end, operations, bytes] = [start, 0, 0];
       for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {
-        const keys = job.fields.id === undefined && !job.body.keepMs ? 1 : 2;
+        const keys = keyCountOf(job);
         if (!capacity.take(keys, job.bytes + jobOverheadBytes)) break;
         operations += keys;
         bytes += job.bytes + jobOverheadBytes;
@@ -324,6 +324,11 @@ export class Adder {
       return false;
     });
   }
+}
+
+/** How many keys a new job has: its own, and `id/ID` if it stores its id. */
+function keyCountOf({ fields, body }: NewJob): number {
+  return fields.id === undefined && !body.keepMs ? 1 : 2;
 }
 
 /** Whether the priority hint may have to be raised for this job. */

@@ -45,6 +45,30 @@ const allCounters = { prefix: 'meta/', lt: 'meta/f' } as const;
 const mergeOperations = 16;
 
 /**
+ * The names of each state's counters. Every job's state change looks its counters up in a map,
+ * which is much faster for a constant than for a newly built string.
+ */
+const counterNames = {
+  waiting: namesOf('waiting'),
+  blocked: namesOf('blocked'),
+  delayed: namesOf('delayed'),
+  failed: namesOf('failed'),
+};
+
+function namesOf(state: CountedState): Record<'entered' | 'completed' | 'deducted', string> {
+  return {
+    entered: `entered/${state}`,
+    completed: `completed/${state}`,
+    deducted: `deducted/${state}`,
+  };
+}
+
+/** Returns the name (`DIRECTION/STATE`) of the counter for a job that enters `state`. */
+export function arrivalCounterOf(state: CountedState): string {
+  return counterNames[state].entered;
+}
+
+/**
  * Returns the name (`DIRECTION/STATE`) of the counter for a job that leaves `state`.
  *
  * The direction `departed` is used only for failed jobs, so any other `departed` counter shows that
@@ -52,7 +76,7 @@ const mergeOperations = 16;
  */
 export function departureCounterOf(state: CountedState, isCompleted = false): string {
   if (state === 'failed') return 'departed/failed';
-  return `${isCompleted ? 'completed' : 'deducted'}/${state}`;
+  return isCompleted ? counterNames[state].completed : counterNames[state].deducted;
 }
 
 export class Counters {

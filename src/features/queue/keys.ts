@@ -102,12 +102,30 @@ export function startsCopyKeyOf(name: string): string {
 }
 
 /**
- * Builds a job's rank. `position` is the number of jobs that had entered the queue before. `serial`
- * orders the jobs that one queue handle writes, and that handle's random `token` makes the rank
- * unique.
+ * Builds the ranks of the jobs that one queue handle writes. A rank consists of the priority, the
+ * position, a serial number that orders the handle's jobs, and the handle's random `token`, which
+ * makes the rank unique. Consecutive jobs usually differ only in the serial number, so the other
+ * parts are cached.
  */
-export function rankOf(priority: number, position: number, serial: number, token: string): string {
-  return `${priorityPart(priority)}-${sortable(position)}-${sortable(serial)}-${token}`;
+export class RankSequence {
+  readonly #token: string;
+  #serial = 0;
+  #head = { priority: 0, position: Number.NaN, text: '' };
+  #tail = { group: '', text: '' };
+
+  constructor(token: string) {
+    this.#token = token;
+  }
+
+  /** `position` is the number of jobs that had entered the queue before. */
+  next(priority: number, position: number, group: string | undefined): string {
+    if (priority !== this.#head.priority || position !== this.#head.position)
+      this.#head = { priority, position, text: `${priorityPart(priority)}-${sortable(position)}-` };
+    const rank = `${this.#head.text}${sortable(this.#serial++)}-${this.#token}`;
+    if (group === undefined) return rank;
+    if (group !== this.#tail.group) this.#tail = { group, text: groupSuffixOf(group) };
+    return rank + this.#tail.text;
+  }
 }
 
 /**

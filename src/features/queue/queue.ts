@@ -14,6 +14,7 @@
 import type { Call } from '../../api/bounds/bounded-call.js';
 import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.js';
 import type { Value } from '../../api/store.js';
+import { orRejected } from '../../api/store-errors.js';
 import { isRaftError, RaftError } from '../../base/errors.js';
 import {
   anyList,
@@ -57,6 +58,9 @@ const optionsOf = {
   page: group(tables.pageOptions, {}),
 };
 
+/** The options of an `add` without any, which are validated only once. */
+const defaultAddOptions = checkOption(optionsOf.add, '', {});
+
 /**
  * Waiting for a result takes as long as the job does, so the queue's default timeout does not
  * apply.
@@ -81,10 +85,11 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
   }
 
   add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
-    return withinTransaction(options, () => this.#addOne(data, options, extra));
+    return withinTransaction(options, () => orRejected(() => this.#addOne(data, options, extra)));
   }
 
-  async #addOne(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
+  /** Not `async`, because the extra promises would slow down every call. */
+  #addOne(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
     // Other queue libraries use `add(name, data, options)`. Reject such a call, so that its options
     // are not silently ignored.
     if (extra !== undefined) {
@@ -94,13 +99,16 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
           'jobs do not have names.',
       );
     }
-    const call = checkOption(optionsOf.add, '', options);
-    const { id, replace, tx } = call;
-    if (!replace) {
-      const adding = this.#add(this.#newJobs([data], call, id), call);
-      // `then` keeps no async frame alive in a burst of calls, but ends Bun's stack traces.
-      return mayBeInCallback(this.#jobStore.traits) ? first(await adding) : adding.then(first);
-    }
+    const call =
+      options === undefined ? defaultAddOptions : checkOption(optionsOf.add, '', options);
+    if (call.replace) return this.#replace(data, call);
+    const adding = this.#add(this.#newJobs([data], call, call.id), call);
+    // `then` keeps no async frame alive in a burst of calls, but ends Bun's stack traces.
+    return mayBeInCallback(this.#jobStore.traits) ? awaitFirst(adding) : adding.then(first);
+  }
+
+  async #replace(data: T, call: tables.CheckedAdd): Promise<api.AddResult> {
+    const { id, tx } = call;
     if (id === undefined) {
       throw optionError(
         'id',
@@ -294,12 +302,11 @@ export class StoreQueue<T, R> implements api.Queue<T, R> {
 
   #newJobs(list: readonly T[], call: tables.CheckedAddMany, id?: string): NewJob[] {
     const { priority, delayMs } = call;
-    const [addedAt, isDelayed] = [nowMs(), delayMs > 0];
-    const fields = {
-      addedAt,
-      ...(id !== undefined && { id }),
-      ...(isDelayed && { dueAt: addedAt + delayMs }),
-    };
+    const addedAt = nowMs();
+    const isDelayed = delayMs > 0;
+    const fields: { addedAt: number; id?: string; dueAt?: number } = { addedAt };
+    if (id !== undefined) fields.id = id;
+    if (isDelayed) fields.dueAt = addedAt + delayMs;
     return list.map((data, at) => {
       try {
         const { body, bytes } = this.#jobStore.records.bodyOf(data, call);
@@ -335,6 +342,10 @@ async function isRunning(jobStore: JobStore, job?: StoredJob): Promise<boolean> 
 
 function callLimitsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): CallLimitOptions {
   return { timeoutMs: callTimeoutMs, signal };
+}
+
+async function awaitFirst(results: Promise<api.AddResult[]>): Promise<api.AddResult> {
+  return first(await results);
 }
 
 function first(results: readonly api.AddResult[]): api.AddResult {

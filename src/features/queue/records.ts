@@ -135,18 +135,17 @@ export class RecordCodec {
    */
   bodyOf(data: Value, job: CheckedJob, recordBytesMax: number = this.bytesMax): SizedBody {
     const { attemptsMax, backoffMs, timeoutMs, keepMs, group } = job;
-    const options = {
-      attemptsMax,
-      backoffMs,
-      ...(timeoutMs !== undefined && { timeoutMs }),
-      ...(keepMs && { keepMs }),
-      ...(group !== undefined && { group }),
-    };
     const groupBytes = group === undefined ? 0 : jsonToBytes(group).length;
-    if (data === undefined) return { body: options, bytes: groupBytes };
     const bytesMax = Math.floor(recordBytesMax - Math.min(recordOverheadBytes, recordBytesMax / 4));
-    const { packed, bytes } = this.pack('data', data, bytesMax - groupBytes);
-    return { body: { data: packed, ...options }, bytes: bytes + groupBytes };
+    const copy = data === undefined ? undefined : this.pack('data', data, bytesMax - groupBytes);
+    // The fields are assigned, because spreading them would cost more than the rest of this method.
+    const body: { -readonly [K in keyof JobBody]: JobBody[K] } = copy
+      ? { data: copy.packed, attemptsMax, backoffMs }
+      : { attemptsMax, backoffMs };
+    if (timeoutMs !== undefined) body.timeoutMs = timeoutMs;
+    if (keepMs) body.keepMs = keepMs;
+    if (group !== undefined) body.group = group;
+    return { body, bytes: (copy?.bytes ?? 0) + groupBytes };
   }
 
   /**

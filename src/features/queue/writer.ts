@@ -15,7 +15,7 @@
 
 import type { ExpiryOptions, Transaction, Value } from '../../api/store.js';
 import { nowMs } from '../shared/ambient.js';
-import { type CountedState, departureCounterOf } from './counters.js';
+import { arrivalCounterOf, type CountedState, departureCounterOf } from './counters.js';
 import type { JobStore, StoredJob } from './job-store.js';
 import {
   blockedPathOf,
@@ -222,7 +222,7 @@ export class JobWriter {
       this.#sharedWrites.set(`id/${record.id}`, { value: path, ...expiry });
     }
     if (state === 'blocked' && !to.isSuccessor) this.#groups.add(groupIn(rank) as string);
-    if (state !== 'completed') this.#count(`entered/${state}`);
+    if (state !== 'completed') this.#count(arrivalCounterOf(state));
     return this.#jobStore.prefix + path;
   }
 

@@ -22,7 +22,7 @@ const bugs: readonly Mutant[] = [
     id: 'job-outside-transaction',
     title: 'a job that is added within a transaction is committed separately from that transaction',
     seen: 'any queue that is stored separately from the data (dual write)',
-    edits: [editOf('adder')('return await this.#addWithin(tx, jobs, call);', ';')],
+    edits: [editOf('adder')('return this.#addWithin(tx, jobs, call);', ';')],
   },
   {
     id: 'claim-not-fenced',
