@@ -205,8 +205,14 @@ export interface JobLocation {
 
 /** Parses a job's path, which is its key without the queue's prefix. */
 export function locationOf(path: string): JobLocation {
-  const parts = path.split('/');
-  return { state: parts[0] as StoredState, section: parts[1] ?? '', rank: parts.at(-1) ?? '' };
+  // `split` would be simpler, but is slow enough to matter for every claimed job.
+  const first = path.indexOf('/');
+  const second = path.indexOf('/', first + 1);
+  return {
+    state: path.slice(0, first) as StoredState,
+    section: path.slice(first + 1, second < 0 ? undefined : second),
+    rank: path.slice(path.lastIndexOf('/') + 1),
+  };
 }
 
 /** The time in the key of a delayed, failed or completed job, in ms since 1970. */

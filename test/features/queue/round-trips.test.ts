@@ -29,6 +29,20 @@ test('from add to the handler, a job takes one read and two commits', (t) =>
     t.deepEqual(spy.calls, ['entries', 'atomic', 'atomic', 'run', 'atomic']);
   }));
 
+test('a job with keepMs takes no more reads or commits under an ample activeMax', (t) =>
+  virtually(async ({ store, queue }) => {
+    await queue.setLimits({ activeMax: 8 });
+    const spy = noting(store);
+    spy.queue.work(() => void spy.calls.push('run'));
+    await sleep(1_000);
+    spy.calls = [];
+
+    await spy.queue.add('job', { keepMs: 60_000 });
+    await sleep(1_000);
+
+    t.deepEqual(spy.calls, ['entries', 'atomic', 'atomic', 'run', 'atomic']);
+  }));
+
 test('a busy worker makes one commit for all its slots, and reads nothing', (t) =>
   virtually(async ({ store, queue }) => {
     const spy = noting(store);
