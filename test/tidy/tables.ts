@@ -170,6 +170,7 @@ export const importTable: ImportTable = {
     'api/bounds/call-limit',
     'api/late-writes',
     'api/nesting',
+    'api/optional-access',
     'api/write-outcome',
     'features/shared',
     'protocol/bytes',
