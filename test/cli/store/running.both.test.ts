@@ -140,7 +140,7 @@ for (const [codec, value, json] of [
   ['json', { a: 1 }, '{"a":1}'],
   [
     'bytes',
-    new TextEncoder().encode('{"a":1}\n'),
+    Buffer.from('{"a":1}\n'),
     '{"$balsa":"Uint8Array","value":"eyJhIjoxfQo="}',
   ],
 ] as const) {
