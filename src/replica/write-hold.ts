@@ -23,7 +23,7 @@ import type { Proposals } from './proposals.js';
 /** Writes are never held after a shorter sync, because timers cannot end so short a wait in time. */
 const slowSyncMs = 2;
 /** A hold begins if the acknowledgement is expected within this fraction of a sync. */
-const expectedFractionMax = 0.45;
+const worthwhileFraction = 0.45;
 /**
  * Writes are held only if some were waiting at the end of this many syncs in a row. Two callers
  * that take turns don't reach that. Each one's next write would wait for the other's held write,
@@ -130,7 +130,7 @@ export class WriteHold {
     if (oldest === undefined || this.#busySyncs < busySyncsMin) return;
     // An acknowledgement that is long overdue may not come at all.
     const offsetMs = Math.abs(oldest.sentMs + this.#commitMs - nowMs);
-    if (offsetMs >= expectedFractionMax * this.#syncMs) return;
+    if (offsetMs >= worthwhileFraction * this.#syncMs) return;
     this.#hold = { index: oldest.index, untilMs: nowMs + this.#syncMs };
   }
 }
