@@ -18,6 +18,7 @@ import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../proto
 import type { Machine } from '../protocol/custom-machine.js';
 import { requireSynchronous } from '../protocol/synchronous.js';
 import type { Entry } from '../raft/index.js';
+import type { Format1Log } from '../storage/descriptions.js';
 import { batchesOf, type Format1Batch, format1Flag, format1Op } from './format-1-batch.js';
 import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.js';
 import {
@@ -27,7 +28,6 @@ import {
   type SnapshotSource,
 } from './format-1-snapshot.js';
 import { convertedSnapshot } from './format-2-snapshot.js';
-import type { Format1Log } from './identity.js';
 
 type Position = Pick<Entry, 'index' | 'term'>;
 

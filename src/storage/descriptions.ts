@@ -1,10 +1,9 @@
 /**
  * Types for the JSON metadata that balsa stores on disk: the `Identity` of a node's data directory
  * (`identity.json`), and the description inside a backup file. A *data format* is a numbered
- * version of balsa's on-disk layout (`format.ts`). The readers for older data formats in `old-formats/`
- * produce values that fit these types.
+ * version of balsa's on-disk layout (`format.ts`). Metadata in an older format is converted to
+ * these types when it is read.
  */
-import type { Format1Log } from '../old-formats/identity.js';
 
 /**
  * The contents of `identity.json`, which binds a data directory to one node of one cluster.
@@ -53,6 +52,20 @@ export interface Identity {
   readonly supersedes?: readonly string[];
   /** Present while the log contains commands in data format 1. No node may run on such a log. */
   readonly format1Log?: Format1Log;
+}
+
+/** Describes a log that contains commands in format 1. */
+export interface Format1Log {
+  /** Whether the commands are for the key-value store, as opposed to a custom state machine. */
+  readonly isStore: boolean;
+  /** Whether the log also contains commands in format 2. */
+  readonly isMixed: boolean;
+}
+
+/** The directory of a node, and its identity. */
+export interface KnownDirectory {
+  readonly directory: string;
+  readonly identity: Identity;
 }
 
 /** The fields of the identity that a node writes each time it starts. */

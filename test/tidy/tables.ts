@@ -34,9 +34,7 @@ export const importTable: ImportTable = {
   raft: [],
   actor: ['base/errors', 'base/memory', 'base/options', 'base/runtime', 'base/time'],
   network: ['raft (types)', 'raft/quorum', 'actor', ...leaves],
-  // It converts bytes to bytes, so it knows nothing of the modules that call it.
-  'old-formats': ['raft (types)', 'protocol', ...leaves],
-  storage: ['raft (types)', 'old-formats', ...leaves],
+  storage: ['raft (types)', ...leaves],
   protocol: ['raft (types)', ...leaves],
   'state-machine': ['raft (types)', 'raft/quorum', 'protocol', ...leaves],
   api: ['raft (types)', 'protocol', ...leaves],
@@ -85,6 +83,8 @@ export const importTable: ImportTable = {
     'sharing/socket',
     ...leaves,
   ],
+  // Only `cluster` imports it, to upgrade a directory and to export or restore a backup.
+  'old-formats': ['raft (types)', 'storage (types)', 'protocol', ...leaves],
   cluster: [
     'status',
     'sharing/peer',

@@ -178,16 +178,13 @@ test('no module may import the command line, and raft and the leaf modules may i
   for (const module of ['raft', 'base/errors', 'base/prng']) t.deepEqual(importTable[module], []);
 });
 
-test('no module that old-formats may import may import it back, not even for types', (t) => {
-  const reached = new Set(importTable['old-formats']);
-  for (const name of reached) {
-    for (const next of importTable[name.replace(' (types)', '')] ?? []) reached.add(next);
-  }
+test('in src/, only cluster/ imports old-formats/, including for types', (t) => {
+  const importers = files
+    .filter(({ path }) => path.startsWith('src/') && !path.startsWith('src/old-formats/'))
+    .filter((file) => importsOf(file).some(({ specifier }) => specifier.includes('/old-formats/')))
+    .map(({ path }) => path.split('/')[1]);
 
-  t.deepEqual(
-    [...reached].filter((name) => /^(?:old-formats|storage|state-machine|client)\b/.test(name)),
-    [],
-  );
+  t.deepEqual([...new Set(importers)], ['cluster']);
 });
 
 test('clocks, chance and waiting are found in code, not in words about them', (t) => {

@@ -22,6 +22,7 @@ import {
   openBackup,
   replaceWithBackup,
 } from '../../cluster/backups/restore.js';
+import { exportStoredSnapshot } from '../../cluster/backups/stored-export.js';
 import { inSteps } from '../../cluster/directories/in-steps.js';
 import type { Layout } from '../../cluster/directories/layout.js';
 import { assertUnchanged, surveyAt } from '../../cluster/directories/lookup.js';
@@ -38,7 +39,7 @@ import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
 import { hasDataError } from '../../storage/directory/restore.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { exportStoredSnapshot, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
+import { pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { flagsFor, machineFlags, modulesFor } from '../machine-flags.js';

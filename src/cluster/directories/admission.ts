@@ -17,7 +17,7 @@
 
 import { RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
-import type { Identity, StoredCodec } from '../../storage/descriptions.js';
+import type { Identity, KnownDirectory, StoredCodec } from '../../storage/descriptions.js';
 import {
   checkCodec,
   checkMachines,
@@ -29,7 +29,6 @@ import { discardStaged } from '../../storage/directory/replacement.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { sharedFormat } from '../../storage/format.js';
 import type { FileStorageOptions } from '../../storage/index.js';
-import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { storageFailure, withRepairAdvice } from '../../storage/storage-error.js';
 import { bootstrap, untilDurable } from './bootstrap.js';
 import {

@@ -12,7 +12,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { tryOrUndefined } from '../../base/errors.js';
 import { checkOption, optionError, text } from '../../base/options/options.js';
 import type { NodeId } from '../../raft/index.js';
-import type { Identity } from '../../storage/descriptions.js';
+import type { Identity, KnownDirectory } from '../../storage/descriptions.js';
 import {
   directoryIdOf,
   identityPath,
@@ -29,7 +29,6 @@ import { isNonDirectory, isSameDirectory } from '../../storage/directory/path-ch
 import { ballastName } from '../../storage/disk-space.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
-import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { checkDirectoryName } from '../data-dir-names.js';
 import { checkFolderName } from '../options.js';
 import { type Directories, homeOf, isSignpostName, type Layout } from './layout.js';

@@ -10,10 +10,11 @@ import { type CodecName, codecs } from '../../api/codec.js';
 import { tryOrUndefined } from '../../base/errors.js';
 import { BatchReader } from '../../protocol/batch-reader.js';
 import { op } from '../../protocol/command.js';
+import type { KnownDirectory } from '../../storage/descriptions.js';
 import { nodesOfMainCluster } from '../../storage/directory/identity.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { readContents } from '../../storage/node-contents.js';
-import { BackupReader, type KnownDirectory } from '../../storage/snapshot/backup-file.js';
+import { BackupReader } from '../../storage/snapshot/backup-file.js';
 import type { ResolvedOptions } from '../options.js';
 
 /** How many values are decoded as a test before a codec is recorded for data that has none. */

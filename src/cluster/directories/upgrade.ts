@@ -19,7 +19,7 @@
 import { type ConversionOptions, convertFormat1 } from '../../old-formats/format-1-log.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { majorityOf } from '../../raft/quorum.js';
-import type { Identity } from '../../storage/descriptions.js';
+import type { Identity, KnownDirectory } from '../../storage/descriptions.js';
 import { checkMachines, writeIdentity } from '../../storage/directory/identity.js';
 import {
   commit,
@@ -31,7 +31,6 @@ import {
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { mostUpToDate, type NodeContents, readContents } from '../../storage/node-contents.js';
-import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { storageFailure, withRepairAdvice } from '../../storage/storage-error.js';
 import type { Directories } from './layout.js';
 import { type Finding, findingIn, surveyOf } from './survey.js';

@@ -14,7 +14,6 @@
 import { join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
 import { crc32 } from '../../base/runtime/builtins.js';
-import { format3IdentityOf, oldIdentityOf } from '../../old-formats/identity.js';
 import type { Identity, MachineNames, RecordedStart, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import {
@@ -28,6 +27,7 @@ import {
 import { attempt, divergedError } from '../storage-error.js';
 import { corruptionError } from '../wal/wal-segment.js';
 import { checksumOf, readJsonObject, writeChecked } from './checked-json.js';
+import { format3IdentityOf, oldIdentityOf } from './old-identity.js';
 
 /**
  * The 32-bit id stamped on a node's log and snapshot files, to tell them from those of other nodes.

@@ -19,8 +19,8 @@
 import { join } from 'node:path';
 import { crc32 } from '../../base/runtime/builtins.js';
 import type { Disk, FileKind, ProcessIdentity, System } from '../../base/system/system.js';
-import { readFormat1Lock } from '../../old-formats/format-1-lock.js';
 import { readMark, readMarkedName, textOfMark } from '../directory/process-mark.js';
+import { readFormat1Lock } from './format-1-lock.js';
 
 /** A directory and its disk, as one process sees them. */
 export interface ClaimSite {

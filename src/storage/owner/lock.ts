@@ -13,11 +13,6 @@ import { platform } from '../../base/runtime/platform.js';
 import { nodeSystem } from '../../base/system/node-system.js';
 import type { System } from '../../base/system/system.js';
 import {
-  type Format1Lock,
-  readFormat1Lock,
-  takeFormat1Lock,
-} from '../../old-formats/format-1-lock.js';
-import {
   type Claim,
   type ClaimSite,
   claimSiteOf,
@@ -25,6 +20,7 @@ import {
   removeClaim,
   straysIn,
 } from './claim.js';
+import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from './format-1-lock.js';
 import { evaluateClaim, probeSocket } from './liveness.js';
 import { type OwnClaim, publishClaim } from './own-claim.js';
 

@@ -12,12 +12,12 @@
  */
 import { join } from 'node:path';
 import { codeOf, type ProcessIdentity, type System } from '../../base/system/system.js';
-import { readFormat1Lock, takeFormat1Lock } from '../../old-formats/format-1-lock.js';
 import { draftNames } from '../disk-space.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { listSegments, segmentPath, spareSegmentName } from '../wal/wal-segment.js';
 import { type Claim, type ClaimSite, claimSiteOf, removeClaim } from './claim.js';
 import { Fence } from './fence.js';
+import { readFormat1Lock, takeFormat1Lock } from './format-1-lock.js';
 import { lockedError, rivalsIn } from './lock.js';
 import { publishClaim } from './own-claim.js';
 

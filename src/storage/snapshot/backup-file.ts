@@ -1,5 +1,5 @@
 /**
- * Reads and writes backup files, and exports a backup from a cluster's data directories.
+ * Reads and writes backup files.
  *
  * A backup is a snapshot that can be used outside its cluster. It is a single file in the
  * checksummed format of `piece-file.ts`, whose metadata is a JSON description (state machines and
@@ -8,18 +8,14 @@
  */
 import { dirname, join } from 'node:path';
 import { RaftError } from '../../base/errors.js';
-import { descriptionOfAnyFormat } from '../../old-formats/export-description.js';
-import { readableSnapshot } from '../../old-formats/format-2-snapshot.js';
-import type { BackupDescription, Identity } from '../descriptions.js';
-import { directoryIdOf } from '../directory/identity.js';
+import type { BackupDescription } from '../descriptions.js';
 import { markedName, removeLeftovers } from '../directory/process-mark.js';
-import { type FileSystem, nodeFileSystem, readOnlyFileSystem } from '../file-system/file-system.js';
+import type { FileSystem } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
 import type { SnapshotName } from '../storage.js';
-import { attempt, storageFailure } from '../storage-error.js';
+import { attempt } from '../storage-error.js';
 import { corruptionError } from '../wal/wal-segment.js';
 import { type FilePaths, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
-import { listSnapshots, SnapshotFileReader } from './snapshot-files.js';
 
 /** The state in a backup of any data format, in the form in which a node reads it. */
 export interface BackupState {
@@ -68,8 +64,23 @@ export class BackupReader extends PieceReader {
 
   constructor(fs: FileSystem, path: string) {
     super(fs, path, { magic, require: requireBackup });
-    this.description = descriptionOfAnyFormat(JSON.parse(this.head.metadata.toString()));
+    this.description = descriptionIn(this.head.metadata);
   }
+}
+
+/**
+ * The description in data format 1. The backup holds either the key-value store or one unnamed
+ * custom state machine, and there is only one codec.
+ */
+interface Format1Description {
+  readonly machine: 'store' | 'own';
+}
+
+/** Formats 1 and 2 both label their files as version 1, so the fields tell them apart. */
+function descriptionIn(metadata: Buffer): BackupDescription {
+  const description: BackupDescription | Format1Description = JSON.parse(metadata.toString());
+  if (!('machine' in description)) return description;
+  return { machines: description.machine === 'own' ? { '': '' } : {}, codec: 'balsa' };
 }
 
 function requireBackup(head: FoundHead | undefined, path: string): FoundHead {
@@ -95,73 +106,4 @@ function requireBackup(head: FoundHead | undefined, path: string): FoundHead {
   }
   if (!head.isSound) throw corruptionError(path, 0, 'the header is damaged');
   return head;
-}
-
-/** The directory of a node, and its identity. */
-export interface KnownDirectory {
-  readonly directory: string;
-  readonly identity: Identity;
-}
-
-/** A snapshot and the directory of the node that has it. */
-interface Found extends KnownDirectory {
-  readonly name: SnapshotName;
-}
-
-/**
- * Copies the newest undamaged snapshot from a cluster's directories into a backup file, and returns
- * its index, term and size. The cluster may keep running. The backup contains everything committed
- * up to that index and nothing later. `check` is called with the index before the copy starts, and
- * may throw to prevent it.
- *
- * Throws `RAFT_INVALID_OPTION` if no snapshot exists yet, the newest snapshot's error if all are
- * damaged, and `RAFT_STORAGE_FAILED` for I/O errors.
- */
-export function exportStoredSnapshot(
-  nodes: readonly KnownDirectory[],
-  paths: FilePaths,
-  check: (index: number) => void,
-): SnapshotName & { readonly byteLength: number } {
-  const found = nodes
-    .flatMap((node) => {
-      const names = listSnapshots(readOnlyFileSystem, node.directory);
-      return names.map((name): Found => ({ ...node, name }));
-    })
-    .sort((a, b) => b.name.index - a.name.index);
-  let damage: unknown;
-  for (const each of found) {
-    check(each.name.index);
-    try {
-      return { ...each.name, byteLength: copy(each, paths) };
-    } catch (error) {
-      if (!(error instanceof RaftError) || error.code !== 'RAFT_STORAGE_CORRUPT') throw error;
-      damage ??= error;
-    }
-  }
-  if (damage !== undefined) throw damage;
-  const places = nodes.map(({ directory }) => directory).join(', ');
-  throw new RaftError(
-    'RAFT_INVALID_OPTION',
-    `There is no snapshot to export from ${places}: no node has written one yet, so all data ` +
-      'is still in the log.',
-    { details: { option: 'dataDir' } },
-  );
-}
-
-function copy({ directory, identity, name }: Found, paths: FilePaths): number {
-  let writer: BackupWriter | undefined;
-  try {
-    const directoryId = directoryIdOf(identity.clusterId, identity.nodeId);
-    using reader = new SnapshotFileReader(readOnlyFileSystem, { directory, directoryId }, name);
-    writer = new BackupWriter(nodeFileSystem, paths, name, {
-      machines: identity.machines ?? {},
-      codec: identity.codec,
-    });
-    for (const bytes of readableSnapshot(reader).parts()) writer.write(bytes);
-    writer.finish();
-    return writer.byteLength;
-  } catch (error) {
-    writer?.abandon();
-    throw storageFailure(error, 'exporting a snapshot', paths.path);
-  }
 }

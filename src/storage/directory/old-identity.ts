@@ -8,34 +8,8 @@
  *     format 2   has `checksum` and `machines`
  *     mixed      the format 1 release opened a format 2 directory and added `machine`
  */
+import type { Identity, MachineNames } from '../descriptions.js';
 
-/** An identity of format 1 or 2. `Identity` in `storage/descriptions.ts` describes the fields. */
-export interface OldIdentity {
-  readonly format: number;
-  readonly clusterId: string;
-  readonly nodeId: string;
-  readonly nodes: readonly string[];
-  readonly state: 'founding' | 'restoring' | 'founded';
-  readonly machines?: MachineNames;
-  readonly codec?: 'balsa' | 'json' | 'bytes';
-  readonly format1Log?: Format1Log;
-}
-
-/** Describes a log that contains commands in format 1. */
-export interface Format1Log {
-  /** Whether the commands are for the key-value store, as opposed to a custom state machine. */
-  readonly isStore: boolean;
-  /** Whether the log also contains commands in format 2. */
-  readonly isMixed: boolean;
-}
-
-/** The fields of a format 3 identity from which its initial limits follow. */
-interface Format3Identity {
-  readonly limits?: Readonly<Record<string, number>> | undefined;
-  readonly format1Log?: Format1Log;
-}
-
-type MachineNames = Readonly<Record<string, string>>;
 type Members = Readonly<Record<string, unknown>>;
 
 const store = 'the key-value store';
@@ -48,7 +22,7 @@ const namePrefix = 'the state machine ';
 export function oldIdentityOf(
   { checksum, ...members }: Members,
   checksumOf: (members: object) => string,
-): OldIdentity | undefined {
+): Identity | undefined {
   const { machine, ...rest } = members;
   if (machine !== undefined && typeof machine !== 'string') return undefined;
   const isStore = machine === undefined || machine === store;
@@ -57,7 +31,7 @@ export function oldIdentityOf(
     if (!isFormat1(rest)) return undefined;
     return { ...rest, machines: own, codec: 'balsa', format1Log: { isStore, isMixed: false } };
   }
-  const identity = { ...rest, format: 2 } as unknown as OldIdentity;
+  const identity = { ...rest, format: 2 } as unknown as Identity;
   if (checksum === checksumOf(members)) return identity;
   // The checksum may predate changes by the format 1 release. Besides adding `machine`, that
   // release completes an interrupted bootstrap, which changes `state`.
@@ -71,7 +45,7 @@ export function oldIdentityOf(
  * Adds `initialLimits` to an identity from format 3 or earlier. Format 3 applied its log with the
  * limits from the most recent start, and used the defaults below.
  */
-export function format3IdentityOf<T extends Format3Identity>(identity: T): T {
+export function format3IdentityOf(identity: Identity): Identity {
   const { limits = {} } = identity;
   const { sessionsMax = 10_000, outstandingMax = 65_536, sessionTtlMs = 86_400_000 } = limits;
   const initialLimits = { sessionsMax, serialWindowMax: outstandingMax, sessionTtlMs };
@@ -86,7 +60,7 @@ function nameIn(sentence: string): string {
  * Whether the fields are exactly those of format 1. Any other field indicates a later identity that
  * has lost its checksum.
  */
-function isFormat1(members: Members): members is Members & OldIdentity {
+function isFormat1(members: Members): members is Members & Identity {
   const { format, clusterId, nodeId, nodes, state, ...others } = members;
   return (
     format === 1 &&
