@@ -5,7 +5,7 @@
  * There are three such cases: the election timeout is too short for the delay or loss, heartbeats
  * use most of the bandwidth, or writes would queue for too long. Each error suggests flags that fix
  * it. A long queue, and a round trip just below the election timeout, are rejected only in virtual
- * time. Release 0.6.0 accepted them on real threads, where they often give useful results.
+ * time, because on real threads they often give useful results.
  */
 import { count, ms } from '../../src/base/format/figures.js';
 import { optionError } from '../../src/base/options/options.js';

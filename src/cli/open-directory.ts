@@ -78,8 +78,7 @@ const pollIntervalMs = 200;
  * process is running the cluster.
  *
  * Rejects as `openAsOperator` does: with `RAFT_STORAGE_LOCKED` if a process holds the directory but
- * does not offer a socket in time, as is the case for an earlier release, and with `RAFT_TIMEOUT`
- * if that process is frozen.
+ * does not offer a socket in time, and with `RAFT_TIMEOUT` if that process is frozen.
  */
 export function openDirectory(
   dataDir: string,

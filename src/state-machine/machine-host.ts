@@ -90,7 +90,7 @@ export class MachineHost {
     this.#machine = machine;
     this.name = name;
     this.isPlaceholder = isPlaceholder;
-    // A state machine written for an earlier release may use these properties for something else.
+    // A state machine may use these properties for something else, so ignore other types.
     this.version = ['string', 'number'].includes(typeof version) ? String(version) : '';
     const others = Array.isArray(replays) ? replays.map(String) : [];
     this.#replays = others.filter((other) => other !== this.version);

@@ -41,7 +41,7 @@ const typed = `
   const again: boolean = ({} as RaftError).retryable;
 `;
 
-/** It has the members of 0.2.0, with the types of that release. */
+/** An application's own implementation of `BasicStore`, which the adapters must accept. */
 const own = `
   import type * as b from 'balsa';
   import { KeyvStore } from 'balsa/keyv';
@@ -93,7 +93,7 @@ const ambient = `
   declare const createCluster: typeof import('balsa').createCluster;
 `;
 
-test('the examples in TypeScript, typed values and a store of 0.2.0 compile under strict', async (t) => {
+test('the examples in TypeScript, typed values and a custom BasicStore compile under strict', async (t) => {
   const examples = pages
     .filter(({ path }) => !path.startsWith('docs/reference/'))
     .flatMap((page) => {

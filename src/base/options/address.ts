@@ -10,8 +10,8 @@ const forms = [
   /^\s*(?:(?:localhost|undefined|null)\s*)?$/i,
 ];
 /**
- * Matches short addresses such as `::1` or `h:2379`. Release 0.3.0 treated these as directory
- * names, so such a string is still a path if it exists on disk.
+ * Matches short addresses such as `::1` or `h:2379`. Release 0.3.0 may have stored data in a
+ * directory of that name, so such a string is a path if it exists on disk.
  */
 const shortHost = /^\s*[\w.,@:-]*:\d+\s*$/;
 

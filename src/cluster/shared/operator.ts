@@ -225,8 +225,7 @@ export function checkUpgrade(
   { format, hasMachines }: StoredCluster,
   { mayUpgrade = false }: OperatorOptions,
 ): void {
-  // These formats stay usable without `--upgrade`, for compatibility with existing scripts that
-  // write to them.
+  // From `sharedFormat` on, a command upgrades the directory just as the application would.
   if (format >= sharedFormat) return;
   if (hasMachines) {
     const message =

@@ -144,8 +144,7 @@ function applyAndRecord(
   }
   contents.records.revision += 1;
   contents.copiedBytes += bytes.length;
-  // Applications written for earlier releases raise `sessionTtlMs` to keep the idempotency keys of
-  // their commands for longer.
+  // By default, the key is kept for a day, or for `sessionTtlMs` if that is longer.
   const ttlMs = batch.argument(0) || Math.max(dayMs, state.settings.sessionTtlMs);
   storeRecord(contents, batch, time, recordOfSuccess(batch, [index, code, bytes]), ttlMs);
   response.push(code === outcome.failed ? outcome.recorded : outcome.ok);
