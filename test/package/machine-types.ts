@@ -102,7 +102,7 @@ export const machinePrograms: Record<string, string> = {
     const forward = <M extends b.Machine>(client: b.TypedMachineClient<M>) =>
       client.submit(1 as never, { once: 'k' });
   `,
-  /** It compiles with release 0.5.0, too. */
+  /** Uses state machines without type arguments. */
   'untyped-machine.ts': `
     import type * as b from 'balsa';
     declare const cluster: b.Cluster, own: b.MachineClient;

@@ -12,7 +12,7 @@ const usual = { stateMachine, size: 1, threads: 0, requestTimeoutMs: 60_000 };
 const open = (options = {}) => createCluster({ ...usual, ...options });
 const numberOf = ({ result }): number => Number(result);
 const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
-/** As a client of release 0.5.0 sends a key. */
+/** The form in which the stored logs of 0.5.0 and earlier contain an idempotency key. */
 const asOldClient = (key: string) => ({ once: { session: `once/${key}`, serial: 1 } });
 
 test('keyed commands keep their order, and each state machine has its own keys', async (t) => {
