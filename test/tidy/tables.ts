@@ -188,6 +188,7 @@ export const importTable: ImportTable = {
     'features/shared',
     'api/bounds/call-limit',
     'api/optional-access',
+    'api/store-errors',
     'api/write-limits',
     'api/write-outcome',
     'protocol/bytes',
