@@ -5,7 +5,8 @@
  *     examples/  the examples, because Node.js runs no TypeScript in node_modules
  *
  * The thread of a node and a page must work without any other file. So they contain the packages
- * that they use, and their licences. All other code imports the dependencies in package.json.
+ * that they use, and their licences. All other code imports the dependencies in package.json,
+ * except for `alwaysBundled`.
  */
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { bundle, bundled, common, commonJs, published } from './bundle.js';
@@ -45,6 +46,12 @@ const smallPrograms = [
   'workers/job',
   'workers/mailbox-peer',
 ];
+
+/**
+ * The main file of jsonc-parser is a UMD module that hides its `require` calls from bundlers, so an
+ * application that esbuild has bundled would fail to start. Node.js cannot load its ES modules.
+ */
+const alwaysBundled = ['jsonc-parser'];
 
 const adapter = 'comlink/dist/esm/node-adapter.mjs';
 
@@ -86,7 +93,9 @@ async function buildEmbedded() {
 /** @param {ReturnType<typeof embed>} embedded */
 async function buildLibrary(embedded) {
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
-  const packages = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  const packages = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }).filter(
+    (name) => !alwaysBundled.includes(name),
+  );
   const external = [manifest.name, ...packages, ...Object.keys(manifest.imports)];
   const library = { ...published, outdir: 'lib', external };
   // Chunks lie in src/, too: `src/built-file.ts` counts on it.
@@ -109,6 +118,8 @@ async function buildLibrary(embedded) {
     ...shared,
     entryPoints: withCluster,
     alias: comlink.commonJs,
+    // The second step bundles these, because only that step adds the licences.
+    external: [...external, ...alwaysBundled],
   });
   const builds = [
     { ...modules, ...shared, entryPoints },

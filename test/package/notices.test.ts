@@ -60,11 +60,11 @@ test('a script shows the licences of the threads and pages that it embeds', (t) 
   t.deepEqual([...shown].sort(), ['comlink.cjs', 'comlink.js', 'uplot.cjs', 'uplot.js']);
 });
 
-test('only the threads of nodes and gateway, and the pages, contain other packages', (t) => {
+test('outside the threads and the pages, the only bundled package is jsonc-parser', (t) => {
   const others = scripts.filter((path) => !/^workers\/(?:replica|gateway)-/.test(path));
 
   t.true(others.includes('src/index.cjs'));
-  for (const script of others) t.deepEqual(packagesIn(script), [], script);
+  t.deepEqual([...new Set(others.flatMap(packagesIn))], ['jsonc-parser']);
 });
 
 test('a page that users save has the licences of what it embeds', (t) => {

@@ -5,8 +5,7 @@
  * The methods that report a problem also record the current script line as a `Mistake`, so that the
  * caller can fail a run that the original would let pass.
  */
-// biome-ignore lint/correctness/noUndeclaredDependencies: the build bundles this package.
-import styles from 'ansi-styles';
+import pc from 'picocolors';
 import type { Clock } from '../../base/time/clock.js';
 import { type Mistake, mistakesMax } from './mistake.js';
 
@@ -88,7 +87,8 @@ export class Printer {
 
   /** Prints a node's response, or a warning about one, on standard output. */
   response(colour: Colour, text: string): void {
-    this.line(painted(this.#options.stdout, styles.bold.open + styles[colour].open, text));
+    const styles = stylesFor(this.#options.stdout);
+    this.line(styles.bold(styles[colour](text)));
   }
 
   /** Prints `ERROR: TEXT` on standard error, and records a mistake. */
@@ -139,11 +139,13 @@ export class Printer {
   }
 
   #printToStderr(colour: Colour, text: string): void {
-    this.trace(painted(this.#options.stderr, styles[colour].open, text));
+    this.trace(stylesFor(this.#options.stderr)[colour](text));
   }
 }
 
-/** Like the original, ends the text with a full reset instead of closing each style. */
-function painted(output: ChiOutput, codes: string, text: string): string {
-  return output.isTTY === true ? `${codes}${text}${styles.reset.open}` : text;
+const coloured = pc.createColors(true);
+const plain = pc.createColors(false);
+
+function stylesFor(output: ChiOutput): typeof plain {
+  return output.isTTY === true ? coloured : plain;
 }

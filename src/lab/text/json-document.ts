@@ -5,7 +5,6 @@
  * Unlike `JSON.parse`, it reports the line of a syntax error, names common mistakes (trailing
  * commas, comments, curly quotes), and rejects duplicate keys.
  */
-// biome-ignore lint/correctness/noUndeclaredDependencies: the build bundles this package.
 import { printParseErrorCode, visit } from 'jsonc-parser';
 import { TextError } from './line-reader.js';
 import { lookalikeIn } from './typography.js';

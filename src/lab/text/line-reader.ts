@@ -1,17 +1,13 @@
 /**
- * Decodes text files that users supply, such as histories, scripts, expected output and
- * configuration files, and splits them into lines. The testing tools and the command line read all
- * such files through `LineReader`, `decodeText` or `linesOf`.
+ * Splits the text files that users supply, such as histories, scripts, expected output and
+ * configuration files, into lines. The testing tools and the command line read all such files
+ * through `LineReader`, `decodeText` or `linesOf`.
  *
- * A file is UTF-8, unless its byte order mark says that it is UTF-16, as in the WHATWG Encoding
- * Standard's "decode" algorithm. Lines may end in LF, CRLF or CR. Invalid input is an error and
- * never becomes a replacement character (U+FFFD), because that would make different values compare
- * equal.
- *
- * The other files in this directory help to parse the decoded text and to explain mistakes in it.
+ * Lines may end in LF, CRLF or CR, and `file-decoder.ts` determines the encoding. The other files in
+ * this directory help to parse the lines and to explain mistakes in them.
  */
-// biome-ignore lint/correctness/noUndeclaredDependencies: the build bundles this package.
-import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
+import type { TextDecoder } from 'node:util';
+import { decoderFor } from './file-decoder.js';
 
 /** An error at a specific line of a text. The caller adds an error code and the file name. */
 export class TextError extends Error {
@@ -30,17 +26,15 @@ export class TextError extends Error {
 /** The maximum line length, so that a file without line breaks cannot exhaust memory. */
 const lineLengthMax = 2 ** 26;
 
+/** How much is decoded at a time. A chunk may be a whole file that is too long for one string. */
+const pieceBytes = 64 * 1024;
+
 const advice = 'Save the file as UTF-8.';
 
-/**
- * A streaming decoder. Feed it chunks with `add` and then call `end`. It calls `onLine` for each
- * line.
- */
+/** Calls `onLine` for each line of a stream of bytes. Feed it chunks with `add`, then call `end`. */
 export class LineReader {
   readonly #onLine: (text: string, line: number) => void;
-  /** The start of the file, held back until it is long enough to be a UTF-16 byte order mark. */
-  #head: Uint8Array = new Uint8Array();
-  #decoders: Decoders | undefined;
+  #decoder: TextDecoder | undefined;
   #line = 1;
   /** The current, incomplete line. */
   #rest = '';
@@ -54,39 +48,34 @@ export class LineReader {
    * Decodes a chunk and emits the lines that it completes. Throws a `TextError` for invalid input.
    */
   add(chunk: Uint8Array): void {
-    if (this.#decoders !== undefined) {
-      this.#decode(chunk, { stream: true });
-      return;
+    for (let at = 0; at < chunk.length; at += pieceBytes) {
+      this.#splitLines(this.#decode(chunk.subarray(at, at + pieceBytes)));
     }
-    this.#head = Buffer.concat([this.#head, chunk]);
-    if (this.#head.length >= 2) this.#decode(this.#head, { stream: true });
   }
 
   /** Emits the last line, which is empty if the text ends with a line break. */
   end(): void {
-    this.#decode(this.#decoders ? new Uint8Array() : this.#head, { stream: false });
-    // Some DOS and Windows tools mark the end of a file with Ctrl-Z.
-    if (this.#rest.endsWith('\x1a')) this.#rest = this.#rest.slice(0, -1);
+    try {
+      this.#decoder?.decode();
+    } catch {
+      throw this.#error(
+        'ends in the middle of a character. If the file is not truncated, save it as UTF-8.',
+      );
+    }
     this.#emitLine();
   }
 
-  #decode(bytes: Uint8Array, options: { readonly stream: boolean }): void {
-    this.#decoders ??= decodersFor(bytes);
-    const { strict, lenient } = this.#decoders;
-    const text = lenient.decode(bytes, options);
+  #decode(piece: Uint8Array): string {
+    this.#decoder ??= decoderFor(piece);
     try {
-      strict.decode(bytes, options);
+      return this.#decoder.decode(piece, { stream: true });
     } catch {
-      this.#splitLines(text.slice(0, text.indexOf('\ufffd')));
-      const invalid = `is not valid ${strict.encoding.toUpperCase()}`;
+      // The decoder does not say where in the piece the invalid bytes are.
       throw this.#error(
-        options.stream
-          ? `${invalid}. The file may be binary or in a code page such as Windows-1252. ${advice}`
-          : `${invalid}: it ends in the middle of a character. If the file is not truncated, ` +
-              'save it as UTF-8.',
+        `or a later line is not valid ${this.#decoder.encoding.toUpperCase()}. The file may be ` +
+          `binary or in a code page such as Windows-1252. ${advice}`,
       );
     }
-    this.#splitLines(text);
   }
 
   #splitLines(text: string): void {
@@ -122,17 +111,6 @@ export class LineReader {
   #error(problem: string): TextError {
     return new TextError(this.#line, problem);
   }
-}
-
-/**
- * Two decoders that read the same bytes. The strict one tells whether they are valid. The lenient
- * one marks invalid bytes with U+FFFD, which gives an error its line number.
- */
-type Decoders = Readonly<Record<'strict' | 'lenient', InstanceType<typeof TextDecoder>>>;
-
-function decodersFor(head: Uint8Array): Decoders {
-  const encoding = getBOMEncoding(head) ?? 'utf-8';
-  return { strict: new TextDecoder(encoding, { fatal: true }), lenient: new TextDecoder(encoding) };
 }
 
 /**

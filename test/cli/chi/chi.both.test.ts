@@ -168,8 +168,8 @@ soak(
       ['empty.chi', 'is empty'],
       [
         'binary.chi',
-        'cannot be read: Line 1 is not valid UTF-8. The file may be binary or in a code page ' +
-          'such as Windows-1252. Save the file as UTF-8.',
+        'cannot be read: Line 1 or a later line is not valid UTF-8. The file may be binary or ' +
+          'in a code page such as Windows-1252. Save the file as UTF-8.',
       ],
     ]) {
       const ended = await tool(['--run', `${script}`], options);

@@ -87,7 +87,7 @@ soak('a response appears in its colour above the input being typed (§5)', async
   await person.sees(prompt);
   person.type('set -n a -k x -v 1\rget -n');
 
-  await person.sees('\u001b[1m\u001b[32mSET id=1 OK: x = 1\u001b[0m\r\n');
+  await person.sees('\u001b[1m\u001b[32mSET id=1 OK: x = 1\u001b[39m\u001b[22m\r\n');
   await person.sees('> get -n');
   person.type(' a -k x --wait\r');
   await person.sees('GET id=2 OK: x = 1');

@@ -212,7 +212,7 @@ test('bytes that are not valid text are rejected', async (t) => {
 
   await t.throwsAsync(() => read(bytes), {
     code: 'RAFT_INVALID_HISTORY',
-    message: /^Line 2 is not valid UTF-8\. .* Save the file as UTF-8/,
+    message: /^Line \d or a later line is not valid UTF-8\. .* Save the file as UTF-8/,
   });
 });
 

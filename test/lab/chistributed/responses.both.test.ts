@@ -173,9 +173,9 @@ test('responses are coloured only on a terminal (§5)', async (t) => {
   t.is(
     onTerminal.stdout,
     [
-      '\u001b[1m\u001b[32mSET id=1 OK: A = 1\u001b[0m',
-      '\u001b[1m\u001b[31mERROR: GET id=2 failed (k=B): No such key: B\u001b[0m',
-      '\u001b[1m\u001b[33mWARNING: Received unexpected GET response id=9\u001b[0m',
+      '\u001b[1m\u001b[32mSET id=1 OK: A = 1\u001b[39m\u001b[22m',
+      '\u001b[1m\u001b[31mERROR: GET id=2 failed (k=B): No such key: B\u001b[39m\u001b[22m',
+      '\u001b[1m\u001b[33mWARNING: Received unexpected GET response id=9\u001b[39m\u001b[22m',
       '*** Unknown syntax: nope ',
       '',
     ].join('\n'),

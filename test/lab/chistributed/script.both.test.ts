@@ -31,8 +31,8 @@ const binary =
   'cannot be read: Line 1 contains a zero byte, so the file is binary, UTF-32, or UTF-16 without ' +
   'a byte order mark. Save the file as UTF-8.';
 const notUtf8 =
-  'cannot be read: Line 1 is not valid UTF-8. The file may be binary or in a code page such as ' +
-  'Windows-1252. Save the file as UTF-8.';
+  'cannot be read: Line 1 or a later line is not valid UTF-8. The file may be binary or in a ' +
+  'code page such as Windows-1252. Save the file as UTF-8.';
 
 /** What is wrong, what stands in the file, what is said about it. */
 const unusable: readonly (readonly [string, string | Uint8Array, string])[] = [

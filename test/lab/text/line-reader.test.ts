@@ -30,6 +30,29 @@ test('a file that is shorter than a byte order mark is read as UTF-8', (t) => {
   for (const short of ['', 'a', '\n']) t.is(decodeText(Buffer.from(short)), short);
 });
 
+test('an empty first chunk does not hide the byte order mark', (t) => {
+  const lines: string[] = [];
+  const reader = new LineReader((line) => lines.push(line));
+  reader.add(new Uint8Array());
+  reader.add(Buffer.from('\ufeffa', 'utf16le').swap16());
+  reader.end();
+
+  t.deepEqual(lines, ['a']);
+});
+
+test('a file in Windows-1252 that starts with half of a byte order mark is rejected', (t) => {
+  t.throws(() => decodeText(Buffer.from('þú', 'latin1')), { message: /not valid UTF-8/ });
+});
+
+test('invalid bytes at the end of one large chunk are located within 64 KiB', (t) => {
+  // Each line has 1 KiB.
+  const bytes = Buffer.from(`${`${'a'.repeat(1023)}\n`.repeat(1000)}\xe9\n`, 'latin1');
+
+  const { line } = t.throws(() => decodeText(bytes), { instanceOf: TextError });
+
+  t.true(line > 1001 - 64 && line <= 1001);
+});
+
 test('files that were joined lose all their byte order marks', (t) => {
   t.is(decodeText(Buffer.from('\ufeffa\n\ufeffb')), 'a\nb');
 });
@@ -44,8 +67,8 @@ const unreadable: readonly (readonly [what: string, bytes: Buffer, line: number,
     ['UTF-16 without a byte order mark', Buffer.from('a\nb', 'utf16le'), 1, zeroByte],
     ['UTF-16 added to UTF-8', Buffer.from('a\nb\0\n\0'), 2, zeroByte],
     ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 1, zeroByte],
-    ['half a UTF-8 character', latin1('a\n\xe2\x82'), 2, /UTF-8: it ends in the middle/],
-    ['half a code unit', Buffer.from([0xff, 0xfe, 0x61]), 1, /UTF-16LE: it ends in the middle/],
+    ['half a UTF-8 character', latin1('a\n\xe2\x82'), 2, /ends in the middle/],
+    ['half a code unit', Buffer.from([0xff, 0xfe, 0x61]), 1, /ends in the middle/],
     ['half a surrogate pair', Buffer.from('\ufeff\n\ud83d', 'utf16le'), 2, /ends in the middle/],
     ['an unpaired surrogate', Buffer.from('\ufeff\n\udc00\n', 'utf16le'), 2, /not valid UTF-16LE/],
   ];
@@ -53,7 +76,10 @@ const unreadable: readonly (readonly [what: string, bytes: Buffer, line: number,
 for (const [what, bytes, line, message] of unreadable) {
   test(`a file with ${what} is rejected with the line and the cause`, (t) => {
     for (let size = 1; size <= bytes.length; size += 1) {
-      t.is(t.throws(() => linesIn(bytes, size), { instanceOf: TextError, message }).line, line);
+      const error = t.throws(() => linesIn(bytes, size), { instanceOf: TextError, message });
+      // Invalid bytes are located only as precisely as the chunk that contains them.
+      if (size > 1 && error.problem.startsWith('or a later line')) t.true(error.line <= line);
+      else t.is(error.line, line);
     }
   });
 }

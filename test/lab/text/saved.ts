@@ -8,5 +8,4 @@ export const savings: Readonly<Record<string, (text: string) => Buffer>> = {
   'a byte order mark': (text) => Buffer.from(`\ufeff${text}`),
   'UTF-16': (text) => Buffer.from(`\ufeff${withReturns(text)}`, 'utf16le'),
   'big-endian UTF-16': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-  'Ctrl-Z at the end': (text) => Buffer.from(`${text}\x1a`),
 };
