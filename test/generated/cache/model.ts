@@ -187,15 +187,15 @@ class Model {
 
   /** The tags that a load must have taken over from the valid entry that it replaced. */
   #inheritedTagsOf(load: Source): readonly string[] {
-    const { clients, crowdedMs, valueBytesMax } = this.#facts;
+    const { crowdedMs, valueBytesMax } = this.#facts;
     const known = this.#inheritedTags.get(load);
     if (known) return known;
-    // Earlier releases inherit no tags, and a load drops those that do not fit.
+    // A load drops the tags that do not fit.
     const tags = this.#sources.possibleTagsOf(load);
     const { call } = load.made;
     const withAllTags = { ...load.made, call: { ...call, options: { tags } } };
     const hasSpace = load.endMs < crowdedMs && valueBytesMax > 100_000 && tags.length <= 128;
-    if (!load.isLoad || clients.knows || !hasSpace || !this.#fits(withAllTags)) return [];
+    if (!load.isLoad || !hasSpace || !this.#fits(withAllTags)) return [];
     const isReplaced = (source: Source) =>
       source.made.outcome?.endMs < beginOf(load.made) &&
       this.#holds(source, load.made, load.beginMs, { ignoresOwnTags: true });

@@ -372,10 +372,10 @@ class CacheProgram implements Program {
   #mayEvict(): boolean {
     const { clients, history } = this.#run;
     const limits = [...this.#handles.values()].map(({ bytesMax }) => bytesMax);
-    // 0.6.0 evicts too early. A full store lowers the limit.
+    // A full store lowers the limit.
     const isStoreTight =
       this.#filledMs < Infinity || 2 * Math.max(...limits) > clients.storeBytesMax;
-    if (clients.isMixed || isStoreTight) return true;
+    if (isStoreTight) return true;
     const limit = Math.min(...limits);
     const entryBytes = Math.max(...history.calls.filter(isWrite).map(costOf));
     const writeBytes = Math.max(
