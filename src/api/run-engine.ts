@@ -7,6 +7,7 @@
 
 import type { RaftError } from '../base/errors.js';
 import { optionError } from '../base/options/options.js';
+import type { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
 import type { Clock } from '../base/time/clock.js';
 import type { CheckedCall } from './call-options.js';
 import type { EngineLimits } from './engine-limits.js';
@@ -30,6 +31,8 @@ export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly readPage: ReadPage;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly outside: OutsideCalls;
+  /** A delay of `quietMicrotasks` (`transaction-work.ts`), which concurrent runs share. */
+  readonly quietPeriod: MicrotaskDelay;
   /** Reads a key synchronously, if the engine can. Revision 0 means the latest. */
   readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
 }

@@ -55,7 +55,7 @@ export class TransactionRun implements Transaction {
   readonly ranges: RangeRead[] = [];
   readonly writes: Map<string, Write> = new Map();
   /** The queue and the cache find this on `tx` (`features/shared/transactions.ts`). */
-  readonly work: PendingWork = new PendingWork();
+  readonly work: PendingWork;
   readonly joined: JoinedReads;
   readonly reader: RunReader;
   /** The keys that were set with `optionalWrite`. */
@@ -74,6 +74,7 @@ export class TransactionRun implements Transaction {
 
   constructor(owner: RunOwner, hints: RunHints) {
     const { engine, call, locker } = owner;
+    this.work = new PendingWork(engine.quietPeriod);
     this.reader = new RunReader(owner, hints);
     this.joined = new JoinedReads(this, owner);
     this.#engine = engine;

@@ -3,13 +3,14 @@
  * for those that the callback did not await. These are reads through `tx`, as in
  * `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and calls that take `{ tx }`.
  */
+import type { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
 import { awaiting, enclosing, thread } from './nesting.js';
 
 /**
  * How many microtasks must pass without a call on `tx` before the run is complete. The result of a
  * read takes one to three microtasks to pass through each async function that returns it.
  */
-const quietMicrotasks = 16;
+export const quietMicrotasks = 16;
 
 /** How many of a run's reads are traced in search of a cache's `load` function. */
 const loadTraces = 16;
@@ -33,6 +34,11 @@ export class PendingWork {
   #loadTraces = loadTraces;
   #onOutcome: ((isCommitted: boolean) => void)[] | undefined;
   #isCommitted: boolean | undefined;
+  readonly #quietPeriod: MicrotaskDelay;
+
+  constructor(quietPeriod: MicrotaskDelay) {
+    this.#quietPeriod = quietPeriod;
+  }
 
   /**
    * Called when the callback has returned. `settle` would double the cost of a _lookup_, a callback
@@ -109,7 +115,7 @@ export class PendingWork {
     for (let seen = -1; seen !== this.calls || this.#pending > 0; ) {
       if (this.#pending > 0) await new Promise<void>((resolve) => (this.#wake = resolve));
       seen = this.calls;
-      for (let left = quietMicrotasks; left > 0; left -= 1) await undefined;
+      await this.#quietPeriod.wait();
     }
     if (this.#failure) throw this.#failure.reason;
   }
