@@ -1,8 +1,9 @@
 /**
  * Internal markers with which a feature tells the store that part of a call is optional. The job
  * queue uses them for its own keys inside an application's transaction, so that those keys never
- * push the transaction over its size limits. The cache uses one to skip values in a range read.
+ * push the transaction over its size limits. The cache uses two to make its scans cheaper.
  */
+import type { StoreEntry } from './store.js';
 
 /**
  * Pass this as the second argument of `tx.get` to make the read optional. The commit checks the key
@@ -25,3 +26,14 @@ export const optionalWrite: unique symbol = Symbol.for('balsa.optional-write');
  * a wrapper drops the argument, the entries have their values as usual.
  */
 export const withoutValues: unique symbol = Symbol.for('balsa.without-values');
+
+/**
+ * The result of `store.entries` has a method under this key that yields the same entries page by
+ * page, which saves several promises for each. Use one of the two, not both. A wrapper's result may
+ * lack the method.
+ */
+export const byPage: unique symbol = Symbol.for('balsa.by-page');
+
+export interface PagedEntries extends AsyncIterableIterator<StoreEntry> {
+  [byPage]?: () => AsyncIterable<{ readonly entries: readonly StoreEntry[] }>;
+}

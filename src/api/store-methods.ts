@@ -29,7 +29,7 @@ import { Deadlines } from './deadlines.js';
 import type { Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
-import { withoutValues } from './optional-access.js';
+import { byPage, type PagedEntries, withoutValues } from './optional-access.js';
 import { type Hold, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type * as api from './store.js';
 import type {
@@ -201,7 +201,10 @@ export abstract class StoreMethods implements Store {
     marker?: unknown,
   ): AsyncIterableIterator<api.StoreEntry<T>> {
     const what = marker === withoutValues ? 'keys' : 'entries';
-    return entriesIn<T>(deferError(() => this.#pages(range, options, what)));
+    const pages = deferError(() => this.#pages(range, options, what));
+    const entries = entriesIn<T>(pages);
+    (entries as PagedEntries)[byPage] = pages;
+    return entries;
   }
 
   keys(range?: api.ReadRange, options?: api.RangeOptions): AsyncIterableIterator<string> {

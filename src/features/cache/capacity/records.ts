@@ -3,7 +3,7 @@
  * of large values and access reports. Eviction and `stats` use these functions. Measuring a cache
  * requires reading its values, because the store does not report the size of a key.
  */
-import { withoutValues } from '../../../api/optional-access.js';
+import { byPage, type PagedEntries, withoutValues } from '../../../api/optional-access.js';
 import type { ReadRange, Store, StoreEntry } from '../../../api/store.js';
 import { isRaftError } from '../../../base/errors.js';
 import type { StoredRecord } from '../format/record.js';
@@ -63,7 +63,7 @@ export function scannedOf(space: CacheSpace, { key, value, revision }: StoreEntr
 }
 
 interface PageSource<T> {
-  readonly read: (range: ReadRange) => AsyncIterable<StoreEntry>;
+  readonly read: (range: ReadRange) => PagedEntries;
   readonly itemOf: (entry: StoreEntry) => T;
 }
 
@@ -76,15 +76,18 @@ async function* pagesFrom<T extends RecordRef>(
   for (let gt = prefix + from; ; ) {
     try {
       // `prefix` is included because `simulate` uses it to recognize the cache's calls.
-      for await (const entry of read({ prefix, gt, lt: prefix + to })) {
-        gt = entry.key;
-        if (gt[prefix.length] === state[prefix.length]) continue;
-        const item = itemOf(entry);
-        page.push(item);
-        bytesOfPage += item.bytes;
-        if (page.length < limits.pageRecords && bytesOfPage < pageBytes) continue;
-        yield page;
-        [page, bytesOfPage] = [[], 0];
+      const found = read({ prefix, gt, lt: prefix + to });
+      for await (const { entries } of found[byPage]?.() ?? oneByOne(found)) {
+        for (const entry of entries) {
+          gt = entry.key;
+          if (gt[prefix.length] === state[prefix.length]) continue;
+          const item = itemOf(entry);
+          page.push(item);
+          bytesOfPage += item.bytes;
+          if (page.length < limits.pageRecords && bytesOfPage < pageBytes) continue;
+          yield page;
+          [page, bytesOfPage] = [[], 0];
+        }
       }
       if (page.length > 0) yield page;
       return;
@@ -92,6 +95,10 @@ async function* pagesFrom<T extends RecordRef>(
       if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
     }
   }
+}
+
+async function* oneByOne(found: PagedEntries): AsyncGenerator<{ entries: StoreEntry[] }> {
+  for await (const entry of found) yield { entries: [entry] };
 }
 
 /**
