@@ -2,7 +2,6 @@
  * The settings that an engine passes to `StoreMethods`, and the state that is built from them. All
  * handles of one client share that state.
  */
-import { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
 import type { Clock } from '../base/time/clock.js';
 import { Contention } from './contention.js';
 import { type EngineLimits, engineLimits } from './engine-limits.js';
@@ -13,7 +12,7 @@ import { OutsideCalls } from './outside-calls.js';
 import type { ReadBudget } from './read-budget.js';
 import type { StoreInfo } from './store.js';
 import { newInfo } from './store-info.js';
-import { quietMicrotasks } from './transaction-work.js';
+import { WorkDelays } from './transaction-work.js';
 import type { WriteLimits } from './write-limits.js';
 
 /** The settings and capabilities that an engine passes to `StoreMethods`. */
@@ -47,7 +46,7 @@ export interface Common extends EngineOptions {
   readonly options: MethodOptions;
   readonly keyLocks: KeyLocks;
   readonly contention: Contention;
-  readonly quietPeriod: MicrotaskDelay;
+  readonly workDelays: WorkDelays;
   readonly outside: OutsideCalls;
   readonly nestedLocks: NestedLocks;
 }
@@ -75,7 +74,7 @@ export function commonOf(engine: EngineOptions, knownRevision: () => number): Co
     options: methodOptions(engine),
     keyLocks,
     contention: new Contention(engine.clock, engine.bounds),
-    quietPeriod: new MicrotaskDelay(quietMicrotasks),
+    workDelays: new WorkDelays(),
     outside,
     nestedLocks: new NestedLocks(engine.storeId, limitClock, outside),
   };

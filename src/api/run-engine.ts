@@ -7,7 +7,6 @@
 
 import type { RaftError } from '../base/errors.js';
 import { optionError } from '../base/options/options.js';
-import type { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
 import type { Clock } from '../base/time/clock.js';
 import type { CheckedCall } from './call-options.js';
 import type { EngineLimits } from './engine-limits.js';
@@ -19,6 +18,7 @@ import type { OutsideCalls } from './outside-calls.js';
 import { type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
 import type { Key, StoreInfo } from './store.js';
+import type { WorkDelays } from './transaction-work.js';
 import type { WriteLimits } from './write-limits.js';
 
 /** What a run needs from its store. */
@@ -31,8 +31,7 @@ export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly readPage: ReadPage;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly outside: OutsideCalls;
-  /** A delay of `quietMicrotasks` (`transaction-work.ts`), which concurrent runs share. */
-  readonly quietPeriod: MicrotaskDelay;
+  readonly workDelays: WorkDelays;
   /** Reads a key synchronously, if the engine can. Revision 0 means the latest. */
   readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
 }

@@ -74,7 +74,7 @@ export class TransactionRun implements Transaction {
 
   constructor(owner: RunOwner, hints: RunHints) {
     const { engine, call, locker } = owner;
-    this.work = new PendingWork(engine.quietPeriod);
+    this.work = new PendingWork(engine.workDelays);
     this.reader = new RunReader(owner, hints);
     this.joined = new JoinedReads(this, owner);
     this.#engine = engine;

@@ -3,17 +3,27 @@
  * for those that the callback did not await. These are reads through `tx`, as in
  * `keys.forEach(async (key) => tx.set(key, await tx.get(key)))`, and calls that take `{ tx }`.
  */
-import type { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
+import { MicrotaskDelay } from '../base/runtime/microtask-delay.js';
+import { isThenable } from '../base/runtime/promises.js';
 import { awaiting, enclosing, thread } from './nesting.js';
 
 /**
  * How many microtasks must pass without a call on `tx` before the run is complete. The result of a
  * read takes one to three microtasks to pass through each async function that returns it.
  */
-export const quietMicrotasks = 16;
+const quietMicrotasks = 16;
+
+/** How many microtasks it takes the retry loop to learn that the callback has returned. */
+const returnMicrotasks = 2;
 
 /** How many of a run's reads are traced in search of a cache's `load` function. */
 const loadTraces = 16;
+
+/** The waits that the concurrent runs of one client share. */
+export class WorkDelays {
+  readonly afterRead: MicrotaskDelay = new MicrotaskDelay(returnMicrotasks);
+  readonly quietPeriod: MicrotaskDelay = new MicrotaskDelay(quietMicrotasks);
+}
 
 export class PendingWork {
   /** Counts the uses of `tx`. */
@@ -34,10 +44,10 @@ export class PendingWork {
   #loadTraces = loadTraces;
   #onOutcome: ((isCommitted: boolean) => void)[] | undefined;
   #isCommitted: boolean | undefined;
-  readonly #quietPeriod: MicrotaskDelay;
+  readonly #delays: WorkDelays;
 
-  constructor(quietPeriod: MicrotaskDelay) {
-    this.#quietPeriod = quietPeriod;
+  constructor(delays: WorkDelays) {
+    this.#delays = delays;
   }
 
   /**
@@ -68,9 +78,8 @@ export class PendingWork {
   async read<T>(reading: Promise<T> | T): Promise<T> {
     this.#begin();
     try {
-      const result = await reading;
-      await undefined;
-      await undefined;
+      const result = isThenable(reading) ? await reading : reading;
+      await this.#delays.afterRead.wait();
       return result;
     } catch (reason) {
       if (this.#isSettling) this.#failure ??= { reason };
@@ -115,7 +124,7 @@ export class PendingWork {
     for (let seen = -1; seen !== this.calls || this.#pending > 0; ) {
       if (this.#pending > 0) await new Promise<void>((resolve) => (this.#wake = resolve));
       seen = this.calls;
-      await this.#quietPeriod.wait();
+      await this.#delays.quietPeriod.wait();
     }
     if (this.#failure) throw this.#failure.reason;
   }

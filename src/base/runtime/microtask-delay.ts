@@ -2,9 +2,8 @@
  * Waits for a number of microtasks on behalf of many callers at once.
  *
  * A loop of `await undefined` allocates a promise and two closures in each step. Callers that begin
- * to wait before the loop's first step has run share that loop. Microtasks run in FIFO order, so
- * each further step of the shared loop runs after the preceding step of a caller's own loop would
- * have. Nobody therefore resumes earlier than with a loop of their own.
+ * to wait before the loop's first step has run therefore share that loop. Microtasks run in FIFO
+ * order, so its steps alternate with the steps of every caller's own work.
  */
 export class MicrotaskDelay {
   readonly #microtasks: number;
@@ -15,7 +14,10 @@ export class MicrotaskDelay {
     this.#microtasks = microtasks;
   }
 
-  /** Awaiting the result takes at least as long as that many `await undefined` in a row. */
+  /**
+   * Code that awaits the result resumes after every chain of `microtasks` microtasks that is already
+   * queued, or that the current microtask goes on to queue.
+   */
   wait(): Promise<void> {
     this.#joinable ??= this.#loop();
     return this.#joinable;
