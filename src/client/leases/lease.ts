@@ -15,12 +15,6 @@ interface HoldingParts {
   readonly onEnd: () => void;
 }
 
-/**
- * The abort reason of every lease and lock that its holder has closed. It is the usual `AbortError`,
- * but is shared because capturing a stack trace for each would cost as much as the release.
- */
-let closedReason: unknown;
-
 /** The lifecycle that leases and locks share: held by a thread until it is closed or lost. */
 export class Holding {
   readonly release: HoldingParts['release'];
@@ -60,8 +54,7 @@ export class Holding {
     if (this.#hasFailed) this.#closing = this.#releaseAtNodes();
     // The signal is aborted first, so the current holder is notified before the next holder can
     // start.
-    closedReason ??= AbortSignal.abort().reason;
-    return this.#end(() => this.#releaseAtNodes(), closedReason);
+    return this.#end(() => this.#releaseAtNodes());
   }
 
   async #releaseAtNodes(): Promise<void> {
@@ -79,12 +72,12 @@ export class Holding {
     void this.#end(() => Promise.resolve());
   }
 
-  #end(atNodes: () => Promise<void>, reason?: unknown): Promise<void> {
+  #end(atNodes: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     // Release in a microtask, so that the write is sent only after the signal's listeners have run.
     this.#closing = inMicrotask(atNodes);
     this.#onEnd();
-    this.#controller?.abort(reason);
+    this.#controller?.abort();
     return this.#closing;
   }
 }

@@ -20,6 +20,16 @@ async function queueUp(store: Store, name: string): Promise<{ readonly lock: Pro
 }
 
 export function testLocks(fact: Fact): void {
+  // A shared error would carry one caller's annotations to the next, and its stack trace would keep
+  // the first caller's data in memory.
+  fact("each released lock's signal has an abort reason of its own", async (t, { store }) => {
+    const first = await store.withLock('l', (_, signal) => signal);
+    const second = await store.withLock('l', (_, signal) => signal);
+
+    t.is(first.reason.name, 'AbortError');
+    t.not(first.reason, second.reason);
+  });
+
   fact('a lock has one holder at a time, and its token rises', async (t, { store, open }) => {
     const clients = [store, await open()];
     const tokens: number[] = [];

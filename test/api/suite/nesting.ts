@@ -245,6 +245,28 @@ function testPendingReads(fact: Fact): void {
 
     t.is(await store.get('n'), 4);
   });
+
+  fact('concurrent commits each wait for their own unawaited reads', async (t, { store }) => {
+    const keys = Array.from({ length: 24 }, (_, at) => `key/${at}`);
+    const pause = async (microtasks: number) => {
+      for (let left = microtasks; left > 0; left -= 1) await undefined;
+    };
+    const write = async (tx, key: string) => {
+      await tx.get(key);
+      await pause(12);
+      tx.set(key, true);
+    };
+
+    // The transactions begin in pairs, one microtask apart.
+    await Promise.all(
+      keys.map(async (key, at) => {
+        await pause(at >> 1);
+        await store.transaction((tx) => void write(tx, key));
+      }),
+    );
+
+    t.is(await store.count({ prefix: 'key/' }), keys.length);
+  });
 }
 
 function testLocks(fact: Fact): void {

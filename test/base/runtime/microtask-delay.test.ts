@@ -1,0 +1,37 @@
+/** Tests that callers who share a `MicrotaskDelay` never resume before their own queued work. */
+import test from 'ava';
+import { MicrotaskDelay } from '../../../src/base/runtime/microtask-delay.js';
+
+async function afterMicrotasks<T>(count: number, code: () => T): Promise<T> {
+  for (let left = count; left > 0; left -= 1) await undefined;
+  return code();
+}
+
+for (const microtasks of [1, 2, 16]) {
+  test(`every caller outlasts its own chains of ${microtasks} microtasks, whenever it arrives`, async (t) => {
+    const delay = new MicrotaskDelay(microtasks);
+    const caller = async (): Promise<number> => {
+      let finished = 0;
+      void afterMicrotasks(microtasks, () => (finished += 1));
+      const waiting = delay.wait();
+      void afterMicrotasks(microtasks, () => (finished += 1));
+      await waiting;
+      return finished;
+    };
+    // Three callers arrive in each of 20 consecutive rounds of microtasks.
+    const arrivals = Array.from({ length: 60 }, (_, at) => at % 20);
+
+    const results = await Promise.all(arrivals.map((round) => afterMicrotasks(round, caller)));
+
+    t.deepEqual(new Set(results), new Set([2]));
+  });
+}
+
+test('callers share a wait only until its first step has run', async (t) => {
+  const delay = new MicrotaskDelay(16);
+  const first = delay.wait();
+
+  t.is(delay.wait(), first);
+  await undefined;
+  t.not(delay.wait(), first);
+});
