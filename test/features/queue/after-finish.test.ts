@@ -111,3 +111,34 @@ for (const [kind, options] of Object.entries({ plain: {}, kept: { keepMs: 600_00
     t.deepEqual([result, ...rest], ['of finish', 'close']);
   });
 }
+
+test('closing the store aborts a finished handler that a worker without a lease is waiting for', async (t) => {
+  const store = await openStore({ threads: 0 });
+  t.teardown(() => store.close());
+  const queue = openQueue(store, 'q');
+  let [signal, closing, isClosed] = [undefined as AbortSignal, undefined as Promise<void>, false];
+  await queue.add('job');
+  const worker = queue.work(async (job) => {
+    await job.finish(() => {});
+    signal = job.signal;
+    await once(signal, 'abort');
+  });
+  t.teardown(() => worker.close({ timeoutMs: 1 }));
+  // The first error is the loss of the lease, so the worker starts to close without one.
+  worker.on('error', () => {
+    closing ??= worker.close();
+  });
+  worker.on('close', () => {
+    isClosed = true;
+  });
+  await until(() => signal !== undefined);
+  // `clear` deletes the worker's key, which makes the worker give up its lease.
+  await queue.clear();
+  await until(() => closing !== undefined);
+  t.false(signal.aborted);
+
+  await store.close();
+  await until(() => isClosed);
+
+  t.is(signal.reason?.code, 'RAFT_STOPPED');
+});

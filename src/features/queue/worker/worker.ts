@@ -60,6 +60,9 @@ export interface WorkerParts {
 /** How long a stopping worker waits for its last writes. */
 const graceMs = 1_000;
 
+/** How often a closing worker without a lease checks whether its store has been closed. */
+const storeCheckMs = 250;
+
 export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   readonly #parts: WorkerParts;
   /** Aborted by `close`, or because the store is closed. */
@@ -126,13 +129,34 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       if (this.#presence) await waitBriefly(this.#presence.close());
       await retries.pause(signal);
     }
-    if (this.#slots.taken > 0 && !this.#hasInterrupted) {
-      // These handlers called `finish`, and are still running after the last lease was lost.
-      const emptied = this.#slots.whenEmpty();
-      await Promise.race([emptied, aborted(this.#stopWaiting.signal)]);
-      await this.#interrupt(emptied);
-    }
+    if (this.#slots.taken > 0 && !this.#hasInterrupted) await this.#waitForFinishedHandlers();
     this.#listeners.emit('close');
+  }
+
+  /** Waits for the handlers that called `finish`, and still run after the last lease was lost. */
+  async #waitForFinishedHandlers(): Promise<void> {
+    const emptied = this.#slots.whenEmpty();
+    const waited = new AbortController();
+    void this.#stopWhenStoreCloses(waited.signal);
+    await Promise.race([emptied, aborted(this.#stopWaiting.signal)]);
+    waited.abort();
+    await this.#interrupt(emptied);
+  }
+
+  /** Polls the store until `signal` aborts, because no lease is left that would end with it. */
+  async #stopWhenStoreCloses(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && !this.#storeClosed) {
+      const error = await this.#closedStoreError();
+      if (error && !signal.aborted) this.#handleStoreError(error);
+      await pause(storeCheckMs, signal);
+    }
+  }
+
+  /** Makes a call, which a closed store rejects immediately, and resolves to that error, if any. */
+  async #closedStoreError(): Promise<unknown> {
+    const { store, prefix } = this.#parts.jobStore;
+    const result = await store.has(prefix, { timeoutMs: 50 }).catch((error) => error);
+    return isRaftError(result, 'RAFT_STOPPED') ? result : undefined;
   }
 
   /** Runs jobs under one lease. Returns when the worker is closed or loses the lease. */
@@ -159,12 +183,8 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     if (presence.signal.aborted) {
       const { reason } = presence.signal;
       const written = claimLoop.abandon(reason).catch(() => {});
-      // Closing the store also ends the lease. To tell the two apart, make a call, which a closed
-      // store rejects immediately.
-      const probeResult = await jobStore.store
-        .has(presence.key, { timeoutMs: 50 })
-        .catch((error) => error);
-      this.#handleStoreError(isRaftError(probeResult, 'RAFT_STOPPED') ? probeResult : reason);
+      // Closing the store also ends the lease, so the two have to be told apart.
+      this.#handleStoreError((await this.#closedStoreError()) ?? reason);
       await waitBriefly(written);
     } else if (this.#stopWaiting.signal.aborted) await this.#interrupt(drained);
   }
