@@ -85,7 +85,9 @@ export class HostConnection {
       this.onActivity = () =>
         this.#guarded(() => {
           if (!this.#reader.peek()) return;
-          const notice = this.#reader.kind === noticeKind ? this.#notice() : undefined;
+          const isNotice = this.#reader.kind === noticeKind;
+          const notice = isNotice ? readNotice<GatewayNotice>(this.#reader) : undefined;
+          if (notice?.kind === 'refused') throw explainRefusal(unpackError(notice.error), hello);
           if (notice?.kind !== 'welcome')
             throw protocolError('an unexpected response to the handshake');
           checkAgreement(notice, hello);
@@ -143,9 +145,8 @@ export class HostConnection {
 
   #notice(): GatewayNotice {
     const notice = readNotice<GatewayNotice>(this.#reader);
-    if (notice.kind !== 'refused') return notice;
-    const refusal = unpackError(notice.error);
-    throw this.#isWelcomed ? refusal : explainRefusal(refusal);
+    if (notice.kind === 'refused') throw unpackError(notice.error);
+    return notice;
   }
 
   #guarded(read: () => void): void {

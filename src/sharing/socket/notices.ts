@@ -228,12 +228,15 @@ export function checkAgreement(
  * Returns the error to report when a gateway has refused this process's hello. A host that is too
  * old refuses it without `details.protocol`, and its message does not say how to upgrade.
  */
-export function explainRefusal(refusal: Error): Error {
+export function explainRefusal(refusal: Error, { isOperator }: Hello): Error {
   if (!isRaftError(refusal, 'RAFT_WRONG_SERVER') || 'protocol' in refusal.details) return refusal;
+  const advice = isOperator
+    ? "Use the balsa command of that process's release."
+    : 'Stop all processes that use the store before you start this release, or upgrade them to ' +
+      '0.7.0 first.';
   const message =
     'The process that hosts the store runs balsa 0.5.0 or earlier, which is too old for this ' +
-    'process. Stop all processes that use the store before you start this release, or upgrade ' +
-    'them to 0.7.0 first.';
+    `release. ${advice}`;
   return new RaftError('RAFT_WRONG_SERVER', message, { cause: refusal });
 }
 

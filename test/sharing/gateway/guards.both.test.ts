@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { packError, RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
+import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { BatchWriter } from '../../../src/protocol/batch-writer.js';
 import { op } from '../../../src/protocol/command.js';
 import { clientFrame, readHeaderBytes } from '../../../src/protocol/frames.js';
@@ -144,17 +145,25 @@ test('a client of 0.5.0 or earlier is told to upgrade, and one of 0.6.0 or 0.7.0
   t.like(notices, [{ kind: 'welcome', protocol: 4 }]);
 });
 
-test('a client that a host of 0.5.0 or earlier refuses is told how to upgrade', async (t) => {
+test('an application or a command that a host of 0.5.0 or earlier refuses is told what to do', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await (await machine.open()).close();
   const folder = new SocketFolder([join(machine.dataDir, '.sockets')]);
+  const application = () => machine.open();
+  const command = () => openAsOperator(machine.dataDir);
   const hosts = [
-    [3, {}, /runs balsa 0\.5\.0 or earlier.* Stop all processes .* 0\.7\.0 first/],
+    [application, 3, {}, /runs balsa 0\.5\.0 or earlier.* Stop all processes .* 0\.7\.0 first/],
+    [command, 3, {}, /runs balsa 0\.5\.0 or earlier.* Use the balsa command of that process/],
     // A host that is too new explains the problem itself.
-    [protocolVersion + 1, { protocol: protocolVersion + 1 }, /^The host's own message$/],
+    [
+      application,
+      protocolVersion + 1,
+      { protocol: protocolVersion + 1 },
+      /^The host's own message$/,
+    ],
   ] as const;
 
-  for (const [protocol, details, message] of hosts) {
+  for (const [open, protocol, details, message] of hosts) {
     using _ = await folder.listen('host', (socket) => {
       const [reader, writer] = [new FrameReader(2 ** 25), new FrameWriter(socket, () => {})];
       socket.on('error', () => {});
@@ -168,7 +177,7 @@ test('a client that a host of 0.5.0 or earlier refuses is told how to upgrade', 
         writer.flush();
       });
     });
-    await t.throwsAsync(machine.open(), { code: 'RAFT_WRONG_SERVER', message });
+    await t.throwsAsync(open(), { code: 'RAFT_WRONG_SERVER', message });
   }
 });
 
