@@ -78,9 +78,8 @@ class PlanExecution {
       try {
         step = decide(found);
       } catch (error) {
-        // Confirm the error with a commit that has only guards. It may be caused by a value that an
-        // earlier write is about to replace, or that was written after the first call with this
-        // `once` key.
+        // Commit the guards before throwing. A lost lock takes precedence over this error, and so
+        // does the recorded result of an earlier call with the same `once` key.
         const end = await this.#try({ operations: [], effect: { succeeded: false } }, found, error);
         if (end) return end;
         continue;

@@ -69,7 +69,8 @@ export const responseLimits: ResponseLimits = {
 };
 
 /**
- * Only a client of an earlier release, whose batches cannot be deferred, can cache more than this.
+ * Only a session whose batches cannot be deferred can cache more than this. An anonymous one occurs
+ * only when replaying what a client of 0.4.0 or earlier wrote.
  */
 const deferredBytesMax = 64 << 20;
 

@@ -72,6 +72,41 @@ const otherCalls: Record<string, [outcome: unknown, (store) => unknown]> = {
       return (await store.atomic().move({ prefix: 'k', limit: 100 }, 'to/').commit()).moved.length;
     },
   ],
+  'unawaited small and large writes to one key': [
+    'true,true,true,true,last',
+    async (store) => {
+      const results = await Promise.all([
+        store.set('k', 'small'),
+        store.cas('k', 'small', bytes(1)),
+        store.cas('k', bytes(1), 'small again'),
+        store.cas('k', 'small again', 'last'),
+      ]);
+      return [...results.map(({ succeeded }) => succeeded), await store.get('k')].join();
+    },
+  ],
+  'a large cas behind an unawaited small write': [
+    false,
+    async (store) => {
+      await store.set('k', bytes(1));
+      const [, swap] = await Promise.all([store.set('k', 1), store.cas('k', bytes(1), 2)]);
+      return swap.succeeded;
+    },
+  ],
+  'a move between unawaited writes to its keys': [
+    'k1=after,to/1=before',
+    async (store) => {
+      await Promise.all([
+        store.set('k0', 'deleted'),
+        store.set('k1', 'before'),
+        store.delete('k0'),
+        store.atomic().move({ prefix: 'k', limit: 10 }, 'to/').commit(),
+        store.set('k1', 'after'),
+      ]);
+      const entries: string[] = [];
+      for await (const { key, value } of store.entries()) entries.push(`${key}=${value}`);
+      return entries.join();
+    },
+  ],
   'set of the empty key': ['RAFT_INVALID_OPTION', (store) => store.set('', 1)],
   'get of the empty key': ['RAFT_INVALID_OPTION', (store) => store.get('')],
   'getMany of the empty key': ['RAFT_INVALID_OPTION', (store) => store.getMany(['a', ''])],
