@@ -35,8 +35,8 @@ const keyLengthMax = 40;
 const batchesMax = 1_000;
 /** For a batch with more commands than this, the count is taken from its header. */
 const shortBatchMax = 16;
-/** A search for a key ends after this many entries and commands, so that it does not stall the node. */
-const searchedMax = 10_000;
+/** A search for a batch ends after this many batches, so that it does not stall the node. */
+const searchedMax = 100_000;
 
 /** Summarizes up to `entriesMax` entries from the end of the log. Trimmed entries are left out. */
 export function tailOf(log: StoredLog, entriesMax: number): LogTail {
@@ -50,25 +50,23 @@ export function tailOf(log: StoredLog, entriesMax: number): LogTail {
 }
 
 /**
- * Returns the newest entry that has a command for `key`, or `undefined` if none of the last
- * `searchedMax` entries and commands has one.
+ * Returns the first entry after `afterIndex` that contains a client's batch. A batch that was resent
+ * may be in several entries, and only the first one is applied.
  */
-export function newestEntryWith(
+export function entryOfBatch(
   log: StoredLog,
-  key: string,
+  { clientId, firstSerial, afterIndex }: Record<'clientId' | 'firstSerial' | 'afterIndex', number>,
 ): { readonly index: number; readonly term: number } | undefined {
   const reader = new BatchReader();
+  const first = Math.max(log.firstIndex, afterIndex + 1);
   let left = searchedMax;
-  for (let index = log.lastIndex; index >= log.firstIndex && left > 0; index -= 1) {
+  for (let index = first; index <= log.lastIndex && left > 0; index += 1) {
     const payload = log.payload(index);
-    left -= 1;
     if (payload.start === payload.end || isConfiguration(payload)) continue;
-    reader.reset(payload);
-    while (left > 0 && reader.nextBatch()) {
-      for (; left > 0 && reader.nextCommand(); left -= 1) {
-        if (reader.keyEnd === reader.keyStart || reader.key() !== key) continue;
-        return { index, term: log.termAt(index) ?? 0 };
-      }
+    for (reader.reset(payload); reader.nextBatch(); left -= 1) {
+      // An empty batch only confirms responses, and has the serial number of the next write.
+      if (reader.count === 0 || reader.clientId !== clientId) continue;
+      if (reader.firstSerial === firstSerial) return { index, term: log.termAt(index) ?? 0 };
     }
   }
   return undefined;

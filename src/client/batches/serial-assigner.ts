@@ -11,6 +11,7 @@
 
 import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
 import { deliveryOf, type SenderParts, type SenderReport } from './sender-parts.js';
+import { reportSerial } from './serial-watch.js';
 import type { Transmitter } from './transmitter.js';
 
 export class SerialAssigner {
@@ -66,6 +67,9 @@ export class SerialAssigner {
     route.expired = undefined;
     delivery.session = session;
     delivery.firstSerial = session.assignSerials(batch);
+    const { signal } = batch.options;
+    if (signal)
+      reportSerial(signal, { clientId: session.clientId, firstSerial: delivery.firstSerial });
     return true;
   }
 

@@ -4,11 +4,12 @@
  *
  * The recorded log tails cannot identify the entry: it may contain other commands too, and a busy
  * cluster appends more entries between two polls than a tail holds. So while the write is pending,
- * and once more afterwards, `WriteTracker` asks the leaders for their newest entry with the write's
- * key. If another client writes the same key at the same time, its entry may be found instead.
+ * and once more afterwards, `WriteTracker` asks the leaders which entry has the write's client id
+ * and serial number.
  */
 import { isRaftError } from '../../base/errors.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
+import { type BatchId, watchSerial } from '../../client/batches/serial-watch.js';
 import type { EntryId, WriteEvent } from '../recording/recording.js';
 import type { LiveStore, ObservedCluster } from './live-cluster.js';
 
@@ -16,12 +17,12 @@ const pollEveryMs = 100;
 /** A leader that does not respond in this time, perhaps because it is paused, is asked again. */
 const reportTimeoutMs = 1_000;
 
-const writeMethods: ReadonlySet<unknown> = new Set(['set', 'delete', 'increment']);
-
-interface ConsoleWrite {
-  readonly command: string;
-  readonly key: string;
-}
+/** The methods that write, each with the position of its options among the arguments after the key. */
+const writeMethods: ReadonlyMap<unknown, number> = new Map([
+  ['set', 1],
+  ['delete', 0],
+  ['increment', 1],
+]);
 
 export class WriteTracker implements Disposable {
   readonly #cluster: ObservedCluster;
@@ -40,9 +41,12 @@ export class WriteTracker implements Disposable {
       get: (_, name) => {
         const member: unknown = Reflect.get(store, name);
         if (typeof member !== 'function') return member;
-        if (!writeMethods.has(name)) return member.bind(store);
+        const at = writeMethods.get(name);
+        if (at === undefined) return member.bind(store);
         return (key: string, ...rest: unknown[]) =>
-          this.#follow({ command: String(name), key }, () => member.call(store, key, ...rest));
+          this.#follow(`${String(name)} ${key}`, (signal) =>
+            member.call(store, key, ...rest.slice(0, at), { ...(rest[at] as object), signal }),
+          );
       },
     });
   }
@@ -51,79 +55,81 @@ export class WriteTracker implements Disposable {
     this.#ending.abort();
   }
 
-  /** Makes a write by calling `write`, and records its progress. Settles as the write does. */
-  #follow<Result>(what: ConsoleWrite, write: () => Promise<Result>): Promise<Result> {
+  /**
+   * Makes a write by calling `write`, which must pass the signal to the store, and records its
+   * progress. Settles as the write does.
+   */
+  #follow<Result>(text: string, write: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
     this.#ending.abort();
     this.#ending = new AbortController();
-    const logEnds = this.#cluster
-      .status()
-      .nodes.map((node): EntryId => ({ index: node.lastLogIndex, term: node.lastLogTerm }));
-    const writing = write();
+    const commitIndexes = this.#cluster.status().nodes.map(({ commitIndex }) => commitIndex);
+    const search: Search = {
+      afterIndex: Math.max(0, ...commitIndexes),
+      batch: undefined,
+      signal: this.#ending.signal,
+    };
+    const writing = write(
+      watchSerial((batch) => {
+        search.batch = batch;
+      }),
+    );
     const outcome = writing.then((): WriteEvent['outcome'] => 'ok', outcomeOf);
-    void this.#track(what, { logEnds, outcome, signal: this.#ending.signal });
+    void this.#track(text, search, outcome);
     return writing;
   }
 
-  async #track({ command, key }: ConsoleWrite, search: Search): Promise<void> {
-    const { logEnds, signal } = search;
-    let event: WriteEvent = {
-      kind: 'write',
-      text: `${command} ${key}`,
-      entry: null,
-      outcome: null,
-    };
+  async #track(
+    text: string,
+    search: Search,
+    ending: Promise<WriteEvent['outcome']>,
+  ): Promise<void> {
+    const { signal } = search;
+    let event: WriteEvent = { kind: 'write', text, entry: null, outcome: null };
     let latestOutcome: WriteEvent['outcome'] = null;
-    void search.outcome.then((outcome) => {
+    void ending.then((outcome) => {
       latestOutcome = outcome;
     });
     this.#record(event);
-    while (event.outcome === null) {
-      if (signal.aborted) return;
+    while (event.outcome === null && !signal.aborted) {
       const outcome = latestOutcome;
-      const found = await this.#newestEntry(key, signal);
+      const entry: EntryId | null = (await this.#findEntry(search)) ?? event.entry;
       if (signal.aborted) return;
-      // A new leader appends the write again if the client retries it.
-      const isNew =
-        found !== undefined &&
-        logEnds.every((end) => compare(found, end) > 0) &&
-        found.term > (event.entry?.term ?? 0);
-      if (isNew || outcome !== null) {
-        event = { ...event, entry: isNew ? found : event.entry, outcome };
+      // The entry changes if the client resends the write to a new leader.
+      const hasMoved = entry?.index !== event.entry?.index || entry?.term !== event.entry?.term;
+      if (hasMoved || outcome !== null) {
+        event = { ...event, entry, outcome };
         this.#record(event);
       }
-      await Promise.race([search.outcome, sleep(systemClock, pollEveryMs, { signal })]);
+      await sleep(systemClock, pollEveryMs, { signal, until: ending });
     }
   }
 
-  /** Asks every node that believes it leads, because a stale leader accepts writes too. */
-  async #newestEntry(key: string, signal: AbortSignal): Promise<EntryId | undefined> {
-    const { nodes } = this.#cluster.status();
-    const leaders = nodes.filter(({ role, state }) => role === 'leader' && state === 'running');
-    const query = { key: Buffer.from(key).toString('latin1') };
+  /**
+   * Asks every node that believes it leads, because a stale leader accepts writes too. The leader
+   * with the highest term takes precedence.
+   */
+  async #findEntry({ batch, afterIndex, signal }: Search): Promise<EntryId | undefined> {
+    if (batch === undefined) return undefined;
+    const leaders = this.#cluster
+      .status()
+      .nodes.filter(({ role, state }) => role === 'leader' && state === 'running')
+      .sort((one, other) => other.currentTerm - one.currentTerm);
+    const call = ['write', { ...batch, afterIndex }] as const;
     const limit = { timeoutMs: reportTimeoutMs, signal };
     const reports = await Promise.all(
       // A write works without its highlight, so a node that cannot report is skipped.
-      leaders.map(({ id }) =>
-        this.#cluster.reports.report(id, ['write', query], limit).catch(() => undefined),
-      ),
+      leaders.map(({ id }) => this.#cluster.reports.report(id, call, limit).catch(() => undefined)),
     );
-    return reports
-      .flatMap((report) => report?.entry ?? [])
-      .sort(compare)
-      .at(-1);
+    return reports.find((report) => report?.entry)?.entry;
   }
 }
 
 interface Search {
-  /** The last entry of each node before the write. The write's entry is newer than all of them. */
-  readonly logEnds: readonly EntryId[];
-  readonly outcome: Promise<WriteEvent['outcome']>;
+  /** An index that was committed before the write began. The write's entry comes after it. */
+  readonly afterIndex: number;
+  /** The batch that carries the write, once the client has numbered it. */
+  batch: BatchId | undefined;
   readonly signal: AbortSignal;
-}
-
-/** Orders entries as §5.4.1 orders logs: by term, and then by index. */
-function compare(one: EntryId, other: EntryId): number {
-  return one.term - other.term || one.index - other.index;
 }
 
 function outcomeOf(error: unknown): WriteEvent['outcome'] {

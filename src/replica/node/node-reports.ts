@@ -16,7 +16,7 @@ import {
 import type { StateMachine } from '../../state-machine/state-machine.js';
 import type { Work } from '../../state-machine/work.js';
 import type { StoredLog } from '../../storage/storage.js';
-import { newestEntryWith } from '../log-tail.js';
+import { entryOfBatch } from '../log-tail.js';
 import type { Replica } from '../replica.js';
 import type { NodeUsage } from '../usage-monitor.js';
 import type { Latency, WriteLatency } from './write-latency.js';
@@ -36,20 +36,23 @@ export interface Reports {
   readonly election: Pick<ElectionStatus, 'refusals'> & {
     readonly timer?: { readonly timeoutMs: number; readonly leftMs: number };
   };
-  /** The newest log entry that has a command for the query's `key`, if it is a recent one. */
+  /** The log entry that contains the query's batch of commands, if this node has it. */
   readonly write: { readonly entry?: { readonly index: number; readonly term: number } };
 }
 
 /**
- * The parameters of a report, which ignores those that it does not need. Each is a key or a prefix,
+ * The parameters of a report, which ignores those that it does not need. Keys and prefixes are
  * encoded with one character per byte (Latin-1).
  */
 export interface ReportQuery {
   readonly prefix?: string;
   readonly from?: string;
-  readonly key?: string;
   /** A longer prefix whose keys `prefixes` groups one level further down, and `keys` leaves out. */
   readonly deeper?: string;
+  /** With `firstSerial`, identifies the batch that `write` looks for in the entries after `afterIndex`. */
+  readonly clientId?: number;
+  readonly firstSerial?: number;
+  readonly afterIndex?: number;
 }
 
 /** The parts of a node that reports are built from. */
@@ -76,7 +79,7 @@ const headBytes = 1_536;
 export function* reportOf(
   { machine, replica, raft, log, msUntil, latency, bytesMax }: ReportSources,
   name: keyof Reports,
-  { prefix = '', from = '', key = '', deeper = '' }: ReportQuery,
+  { prefix = '', from = '', deeper = '', ...batch }: ReportQuery,
 ): Work<Reports[keyof Reports]> {
   const fitting = <Row>(rows: readonly Row[]): Row[] => {
     let left = bytesMax - headBytes;
@@ -97,7 +100,7 @@ export function* reportOf(
       return { timer: { timeoutMs, leftMs: msUntil(timer.leftTicks) }, refusals };
     }
     case 'write': {
-      const entry = newestEntryWith(log, Buffer.from(key, 'latin1').toString());
+      const entry = entryOfBatch(log, { clientId: 0, firstSerial: 0, afterIndex: 0, ...batch });
       return entry ? { entry } : {};
     }
     case 'prefixes': {

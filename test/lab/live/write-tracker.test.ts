@@ -47,3 +47,20 @@ test('a rejected write is not taken for an earlier write of its key', async (t) 
   const scene = await viewer.sees(({ write }) => Boolean(write?.outcome));
   t.deepEqual(writeSteps(scene), [{ text: 'failed', isDone: true }]);
 });
+
+test('a write is not confused with the application’s writes of the same key', async (t) => {
+  const { cluster, viewer, run } = await openConsole(t);
+  let isWriting = true;
+  const writing = (async () => {
+    while (isWriting) await cluster.delete('é');
+  })();
+
+  // A write to a chosen node first registers a session, so the application's writes overtake it.
+  await run('increment é', cluster.leaderId);
+  const { entry } = await viewer.finds('write', ({ outcome }) => outcome === 'ok');
+  isWriting = false;
+  await writing;
+
+  const { first, entries } = await cluster.log(cluster.leaderId, { entriesMax: 1_000 });
+  t.regex(entries[entry.index - first].text, /^increment é$|commands$/);
+});

@@ -1,0 +1,30 @@
+/**
+ * Tells a caller under which client id and serial number its write is sent. The pair identifies the
+ * write in the Raft log, even before it is committed, so that the dashboard can highlight it.
+ *
+ * The write is recognized by its abort signal, because only calls with the same signal share a
+ * batch.
+ */
+
+/** The identity of a batch, as it appears in the batch's header in the log. */
+export interface BatchId {
+  readonly clientId: number;
+  readonly firstSerial: number;
+}
+
+const listeners = new WeakMap<AbortSignal, (id: BatchId) => void>();
+
+/**
+ * Returns a signal, which never aborts, to pass to one write. `listener` is called before the write
+ * is sent, and again if the write is resent under a new serial number.
+ */
+export function watchSerial(listener: (id: BatchId) => void): AbortSignal {
+  const { signal } = new AbortController();
+  listeners.set(signal, listener);
+  return signal;
+}
+
+/** Reports that the batch of the calls with this signal has been given its serial numbers. */
+export function reportSerial(signal: AbortSignal, id: BatchId): void {
+  listeners.get(signal)?.(id);
+}
