@@ -63,8 +63,7 @@ import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membersh
 import type { ObservationMethods } from './observation-methods.js';
 import type { ClusterObserver } from './observer.js';
 import { type ClusterParts, type Listing, startParts } from './opening.js';
-import { applyFault } from './operators/apply-fault.js';
-import type { ApplyOptions, OperatorOrder } from './operators/operator-faults.js';
+import { OperatorFaults } from './operators/operator-faults.js';
 import type { ResolvedOptions } from './options.js';
 import { type LeaderOptions, Waits } from './waits.js';
 
@@ -251,10 +250,10 @@ export class Cluster
     return this.#observer.turns(node, options);
   }
 
-  /** @internal Lets the dashboard inject faults in the same way as a CLI command. */
-  applyFault(order: OperatorOrder, options: ApplyOptions): Promise<Fault | undefined> {
+  /** @internal Lets a dashboard in this process inject faults, and later undo them. */
+  operatorFaults(): OperatorFaults {
     const parts = { assembly: this.#assembly, observer: this.#observer, waits: this.#waits };
-    return applyFault(parts, order, options);
+    return new OperatorFaults(parts);
   }
 
   /** @internal Gives the dashboard access to the nodes' reports. */

@@ -284,7 +284,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   'lab/live': [
-    'cluster/operators/operator-faults',
+    'client/batches/serial-watch',
     'sharing/socket/operator-messages',
     'sharing/socket/presence',
     'features/shared/arguments',

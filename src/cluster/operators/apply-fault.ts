@@ -5,11 +5,27 @@
  */
 import { assertNever } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
+import type { FaultOrder } from '../../sharing/socket/operator-messages.js';
 import type { LeaderWaitParts } from '../faults/leader-wait.js';
 import type { Fault } from '../faults/network-faults.js';
 import { NodeFaults } from '../faults/node-faults.js';
 import { transferLeadership } from '../leadership-transfer.js';
-import type { ApplyOptions, OperatorOrder } from './operator-faults.js';
+
+/** Any `FaultOrder` but `release`, for which a network fault has its own method. */
+export type OperatorOrder = Exclude<FaultOrder, { readonly kind: 'release' }>;
+
+export interface OrderOptions {
+  /**
+   * Whether the other nodes are notified of a crash. A cluster in another process always notifies
+   * them. Default: true.
+   */
+  readonly announce?: boolean;
+}
+
+interface ApplyOptions extends OrderOptions {
+  /** Ends the wait for a leadership transfer. */
+  readonly signal: AbortSignal;
+}
 
 /**
  * Resolves to the network fault that the order installed, if any. Rejects as the matching method of

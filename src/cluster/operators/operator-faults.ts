@@ -2,50 +2,20 @@
  * Carries out the faults that one operator requests, and later undoes them without touching those
  * of the application or of other operators.
  *
- * An operator is a dashboard, `balsa top` or a connection to the cluster's socket. A dashboard that
- * is attached to another process has an instance on each side of the socket. Its own undoes the
- * faults when the page closes, and the one in the cluster's process does so if the dashboard is
- * killed.
+ * An operator is a dashboard or `balsa top` in this process, or a connection to the cluster's
+ * socket. The faults are always tracked here, in the cluster's process, because an operator in
+ * another process cannot undo them if it is killed, and does not see who else injects faults.
  */
 import { allSettled } from '../../base/runtime/promises.js';
 import type { NodeId } from '../../raft/index.js';
-import type { FaultOrder } from '../../sharing/socket/operator-messages.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { NodeStatus } from '../../status/status.js';
+import type { LeaderWaitParts } from '../faults/leader-wait.js';
+import type { Fault } from '../faults/network-faults.js';
+import { applyFault, type OperatorOrder, type OrderOptions } from './apply-fault.js';
 
-/** Any `FaultOrder` but `release`, for which a network fault has its own method. */
-export type OperatorOrder = Exclude<FaultOrder, { readonly kind: 'release' }>;
-
-export interface ApplyOptions {
-  /**
-   * Whether the other nodes are notified of a crash. A cluster in another process always notifies
-   * them. Default: true.
-   */
-  readonly announce?: boolean;
-  /** Ends the wait for a leadership transfer. */
-  readonly signal: AbortSignal;
-}
-
-interface NetworkFault {
-  release(): unknown;
-}
-
-/** A cluster in this process or in another one. */
-export interface FaultTarget<Fault extends NetworkFault> {
-  /** The active network faults. Each keeps its object identity for as long as it is active. */
-  readonly faults: readonly Fault[];
-  readonly hopMs: number;
-  onAny(listener: (event: ClusterEvent) => void): Disposable;
-  status(): { readonly nodes: readonly NodeStatus[] };
-  /**
-   * Resolves to the network fault that the order installed, if any, once the other members of this
-   * interface show its effect.
-   */
-  applyFault(order: OperatorOrder, options: ApplyOptions): Promise<Fault | undefined>;
-}
-
-export class OperatorFaults<Fault extends NetworkFault> {
-  readonly #target: FaultTarget<Fault>;
+export class OperatorFaults {
+  readonly #parts: LeaderWaitParts;
   readonly #ending = new AbortController();
   readonly #inFlight = new Set<Promise<unknown>>();
   /** The restarts in progress. A second restart of the same node would interrupt the first. */
@@ -59,19 +29,16 @@ export class OperatorFaults<Fault extends NetworkFault> {
   #hopMs = 0;
   #listener: Disposable | undefined;
 
-  constructor(target: FaultTarget<Fault>) {
-    this.#target = target;
+  constructor(parts: LeaderWaitParts) {
+    this.#parts = parts;
   }
 
   /**
    * Carries out a request, and resolves to the network fault that it installed, if any. Rejects as
    * the matching method of `Cluster` does.
    */
-  async carryOut(
-    order: OperatorOrder,
-    options: Omit<ApplyOptions, 'signal'> = {},
-  ): Promise<Fault | undefined> {
-    this.#listener ??= this.#target.onAny((event) => this.#forgetHealed(event));
+  async carryOut(order: OperatorOrder, options: OrderOptions = {}): Promise<Fault | undefined> {
+    this.#listener ??= this.#parts.assembly.events.onAny((event) => this.#forgetHealed(event));
     const doing = this.#applyAndRemember(order, options);
     this.#inFlight.add(doing);
     try {
@@ -96,10 +63,7 @@ export class OperatorFaults<Fault extends NetworkFault> {
     await allSettled([...new Set([...this.#crashed, ...this.#disks.keys()])].map(this.#repair));
   }
 
-  async #applyAndRemember(
-    order: OperatorOrder,
-    options: Omit<ApplyOptions, 'signal'>,
-  ): Promise<Fault | undefined> {
+  async #applyAndRemember(order: OperatorOrder, options: OrderOptions): Promise<Fault | undefined> {
     if (order.kind === 'restart') return await this.#restart(order.node);
     const before = 'node' in order ? this.#statusOf(order.node) : undefined;
     // A pause is remembered first, because it may take until the node is resumed.
@@ -117,7 +81,10 @@ export class OperatorFaults<Fault extends NetworkFault> {
   /** Forgets a fault that has ended, so that the next one on that node is not taken for it. */
   #forgetHealed(event: ClusterEvent): void {
     if (event.kind === 'node-resumed') this.#paused.delete(event.nodeId);
-    if (event.kind === 'node-started') this.#crashed.delete(event.nodeId);
+    if (event.kind !== 'node-started') return;
+    this.#crashed.delete(event.nodeId);
+    // A restart ends a pause, unless the node was paused while it was starting.
+    if (this.#statusOf(event.nodeId)?.state !== 'paused') this.#paused.delete(event.nodeId);
   }
 
   async #restart(node: NodeId): Promise<undefined> {
@@ -131,10 +98,10 @@ export class OperatorFaults<Fault extends NetworkFault> {
 
   /** Ends this operator's slow motion, network faults and pauses. */
   async #unblock(): Promise<void> {
-    const isSlow = this.#hopMs > 0 && this.#target.hopMs === this.#hopMs;
+    const isSlow = this.#hopMs > 0 && this.#parts.assembly.networkFaults.hopMs === this.#hopMs;
+    for (const fault of this.#activeFaults()) fault.release();
     const healing = [
       ...(isSlow ? [this.#apply({ kind: 'pace', hopMs: 0 })] : []),
-      ...this.#activeFaults().map(async (fault) => await fault.release()),
       ...[...this.#paused].map((node) => this.#apply({ kind: 'resume', node })),
     ];
     this.#paused.clear();
@@ -143,27 +110,27 @@ export class OperatorFaults<Fault extends NetworkFault> {
 
   /** Undoes this operator's crash or disk fault on a node. A restart also heals the disk. */
   readonly #repair = async (node: NodeId): Promise<void> => {
-    const { state, diskFaults } = this.#statusOf(node) ?? {};
+    const { state, diskFaults, failure } = this.#statusOf(node) ?? {};
     const hasBadDisk = diskFaults && this.#disks.get(node) === JSON.stringify(diskFaults);
     if (state === 'down') {
-      if (hasBadDisk || this.#crashed.has(node)) await this.#restart(node);
+      // Without a storage failure, it was not the disk that stopped the node.
+      if ((hasBadDisk && failure) || this.#crashed.has(node)) await this.#restart(node);
     } else if (hasBadDisk) {
-      await this.#apply({ kind: 'disk', node, faults: {} });
+      const healing = allSettled([this.#apply({ kind: 'disk', node, faults: {} })]);
+      // A node that somebody else has paused handles the request only once it is resumed.
+      if (state !== 'paused') await healing;
     }
   };
 
-  async #apply(
-    order: OperatorOrder,
-    options: Omit<ApplyOptions, 'signal'> = {},
-  ): Promise<Fault | undefined> {
-    return await this.#target.applyFault(order, { ...options, signal: this.#ending.signal });
+  async #apply(order: OperatorOrder, options: OrderOptions = {}): Promise<Fault | undefined> {
+    return await applyFault(this.#parts, order, { ...options, signal: this.#ending.signal });
   }
 
   #activeFaults(): Fault[] {
-    return this.#faults.filter((fault) => this.#target.faults.includes(fault));
+    return this.#faults.filter(({ isInstalled }) => isInstalled);
   }
 
   #statusOf(node: NodeId): NodeStatus | undefined {
-    return this.#target.status().nodes.find(({ id }) => id === node);
+    return this.#parts.observer.status().nodes.find(({ id }) => id === node);
   }
 }

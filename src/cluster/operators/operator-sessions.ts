@@ -18,13 +18,13 @@ import type {
   OperatorHandlers,
 } from '../../sharing/socket/operator-messages.js';
 import type { Assembly } from '../assembly.js';
+import type { LeaderWaitParts } from '../faults/leader-wait.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
 import { Waits } from '../waits.js';
-import { applyFault } from './apply-fault.js';
 import { busyTooLong, carryOutChange } from './operator-change.js';
-import { type FaultTarget, OperatorFaults } from './operator-faults.js';
+import { OperatorFaults } from './operator-faults.js';
 import { UpdateBuffer } from './update-buffer.js';
 
 const sessionsMax = 32;
@@ -36,7 +36,7 @@ const idleMsMax = 30_000;
 
 interface Session {
   readonly updates: UpdateBuffer;
-  readonly faults: OperatorFaults<Fault>;
+  readonly faults: OperatorFaults;
   idle: Timer | undefined;
 }
 
@@ -44,7 +44,7 @@ export class OperatorSessions {
   readonly #assembly: Assembly;
   readonly #observer: ClusterObserver;
   readonly #changes: MemberChanges;
-  readonly #target: FaultTarget<Fault>;
+  readonly #parts: LeaderWaitParts;
   readonly #sessions = new Map<string, Session>();
   readonly #numbers = new WeakMap<Fault, number>();
   #lastNumber = 0;
@@ -53,20 +53,9 @@ export class OperatorSessions {
     this.#changes = changes;
     this.#assembly = assembly;
     this.#observer = observer;
-    const parts = { assembly, observer, waits: new Waits(assembly, observer) };
-    this.#target = {
-      get faults() {
-        return assembly.networkFaults.all;
-      },
-      get hopMs() {
-        return assembly.networkFaults.hopMs;
-      },
-      onAny: (listener) => assembly.events.onAny(listener),
-      status: () => observer.status(),
-      applyFault: (order, options) => applyFault(parts, order, options),
-    };
+    this.#parts = { assembly, observer, waits: new Waits(assembly, observer) };
     assembly.closing.addEventListener('abort', () => {
-      for (const id of [...this.#sessions.keys()]) this.#end(id);
+      for (const id of [...this.#sessions.keys()]) void this.#end(id);
     });
   }
 
@@ -79,7 +68,7 @@ export class OperatorSessions {
   }
 
   async #handle(message: MessageTo<OperatorHandlers>): Promise<unknown> {
-    if (message.kind === 'operator-leave') return this.#end(message.id);
+    if (message.kind === 'operator-leave') return await this.#end(message.id);
     if (message.kind === 'operator-metrics') return await this.#observer.metrics();
     if (message.kind === 'operator-change') {
       return await carryOutChange(this.#assembly, this.#changes, message);
@@ -103,7 +92,7 @@ export class OperatorSessions {
     this.#assembly.assertOpen();
     const session = this.#sessions.get(id) ?? this.#begin(id);
     session.idle?.[Symbol.dispose]();
-    session.idle = systemClock.setTimer(idleMsMax, () => this.#end(id), { keepsAlive: false });
+    session.idle = systemClock.setTimer(idleMsMax, () => void this.#end(id), { keepsAlive: false });
     return session;
   }
 
@@ -115,24 +104,26 @@ export class OperatorSessions {
           'the limit. Close one and try again.',
       );
     }
-    const faults = new OperatorFaults(this.#target);
+    const faults = new OperatorFaults(this.#parts);
     const session = { updates: new UpdateBuffer(this.#assembly), faults, idle: undefined };
     this.#sessions.set(id, session);
     return session;
   }
 
-  #end(id: string): void {
+  async #end(id: string): Promise<void> {
     const session = this.#sessions.get(id);
     if (session === undefined) return;
     this.#sessions.delete(id);
     session.idle?.[Symbol.dispose]();
     session.updates[Symbol.dispose]();
-    if (!this.#assembly.closing.aborted) void session.faults.undo();
+    if (!this.#assembly.closing.aborted) await session.faults.undo();
   }
 
   /** Heals the network fault with this number, if it is still installed. */
   #release(number: number): undefined {
-    this.#target.faults.find((fault) => this.#numbers.get(fault) === number)?.release();
+    this.#assembly.networkFaults.all
+      .find((fault) => this.#numbers.get(fault) === number)
+      ?.release();
   }
 
   /** Describes the faults that are currently active, whoever injected them. */

@@ -38,6 +38,7 @@ import type {
   LiveStore,
   ObservedStatus,
   OrderLimit,
+  OwnFaults,
 } from './live-cluster.js';
 
 /** A connection to the process that runs the cluster. */
@@ -178,10 +179,20 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return { [Symbol.dispose]: () => void this.#listeners.delete(listener) };
   }
 
-  readonly applyFault: LiveCluster['applyFault'] = async (order, { signal }) => {
-    const { fault } = await this.#order(order, order.kind === 'lead' ? [signal] : []);
-    return fault && this.#faultOf(fault);
-  };
+  /** The host tracks these faults by connection, so only one result can be in use at a time. */
+  operatorFaults(): OwnFaults {
+    let isUsed = false;
+    return {
+      carryOut: async (order) => {
+        isUsed = true;
+        const { fault } = await this.#order(order);
+        return fault && this.#faultOf(fault);
+      },
+      undo: async () => {
+        if (isUsed) await this.#undo();
+      },
+    };
+  }
 
   readonly addNode: LiveCluster['addNode'] = async (_name, { learner, ...limit }) =>
     String((await this.#change({ kind: 'add', learner }, limit)).added[0]);
@@ -319,10 +330,20 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     return this.#known.get(JSON.stringify(fault)) ?? { name, effect, release };
   }
 
-  async #order(order: FaultOrder, signals: readonly AbortSignal[] = []): Promise<OrderOutcome> {
+  async #undo(): Promise<void> {
+    try {
+      const limit = { timeoutMs: pollMsMax, signal: this.#ending.signal };
+      await callGateway(this.#attached, ['undo'], limit);
+    } catch (error) {
+      // A host on 0.7.0 lacks this call, but undoes the faults when the connection closes. The
+      // polling loop then reconnects. A host that is merely slow still handles the call.
+      if (isRaftError(error, 'RAFT_INVALID_OPTION')) await this.#detach();
+    }
+  }
+
+  async #order(order: FaultOrder): Promise<OrderOutcome> {
     const attachment = this.#attached;
-    const signal = AbortSignal.any([this.#ending.signal, ...signals]);
-    const limit = { timeoutMs: orderMsMax, signal };
+    const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
     const outcome = await callGateway(attachment, ['order', order], limit);
     await this.#refreshMembers(attachment);
     this.#applyFaultCondition(outcome.condition);

@@ -1,17 +1,16 @@
 /**
  * Executes the dashboard's commands that inject or heal a fault. Each command is translated into
  * the request that the cluster's socket also accepts (`FaultOrder`), and `OperatorFaults` carries
- * it out, whether the cluster runs in this process or in another one. The result is a sentence for
- * the user.
+ * it out in the cluster's process. The result is a sentence for the user.
  */
 import { RaftError } from '../../base/errors.js';
 import { allSettled } from '../../base/runtime/promises.js';
-import { OperatorFaults, type OperatorOrder } from '../../cluster/operators/operator-faults.js';
+import type { OperatorOrder } from '../../cluster/operators/apply-fault.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { Order } from '../recording/live.js';
 import { exactDurationText } from '../recording/times.js';
 import { faultsOf, nameOfFault } from './active-faults.js';
-import type { LiveCluster, LiveFault } from './live-cluster.js';
+import type { LiveCluster, LiveFault, OwnFaults } from './live-cluster.js';
 import type { NodeOrder } from './orders.js';
 
 type OrderOf<Name> = Extract<Order, { readonly order: Name }>;
@@ -33,13 +32,13 @@ const transferTimeoutMs = 10_000;
 export class FaultOrders {
   readonly #cluster: LiveCluster;
   readonly #isDemonstration: boolean;
-  #own: OperatorFaults<LiveFault>;
+  #own: OwnFaults;
 
   /** See `ControlOptions` for `isDemonstration`. */
   constructor(cluster: LiveCluster, { isDemonstration }: { readonly isDemonstration: boolean }) {
     this.#cluster = cluster;
     this.#isDemonstration = isDemonstration;
-    this.#own = new OperatorFaults(cluster);
+    this.#own = cluster.operatorFaults();
   }
 
   async execute(command: FaultCommand): Promise<string> {
@@ -74,7 +73,7 @@ export class FaultOrders {
   /** Undoes the faults that were injected here so far. Later commands are accepted as before. */
   undo(): Promise<void> {
     const own = this.#own;
-    this.#own = new OperatorFaults(this.#cluster);
+    this.#own = this.#cluster.operatorFaults();
     return own.undo();
   }
 }

@@ -10,7 +10,7 @@ import type { Store } from '../../api/store.js';
 import type { WaitOptions } from '../../base/time/waiting.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Fault } from '../../cluster/faults/network-faults.js';
-import type { FaultTarget } from '../../cluster/operators/operator-faults.js';
+import type { OperatorOrder, OrderOptions } from '../../cluster/operators/apply-fault.js';
 import type { Presence } from '../../sharing/socket/presence.js';
 import type { ClusterStatus, NodeStatus, ReportQuery, Reports } from '../../status/status.js';
 
@@ -25,6 +25,14 @@ export type LiveStore = Pick<Cluster, 'get' | 'set' | 'delete' | 'increment' | '
 
 export interface LiveFault extends Pick<Fault, 'name' | 'effect'> {
   release(): MaybePromise<void>;
+}
+
+/** The faults of one operator. `OperatorFaults` tracks them, in the cluster's process. */
+export interface OwnFaults {
+  /** Resolves to the network fault that the order installed, if any. */
+  carryOut(order: OperatorOrder, options?: OrderOptions): Promise<LiveFault | undefined>;
+  /** Undoes those faults that are still active. Never rejects. */
+  undo(): Promise<void>;
 }
 
 export type ObservedStatus = Pick<ClusterStatus, 'nodes' | 'configuration'>;
@@ -56,14 +64,12 @@ export interface ObservedCluster
  * A cluster that can also be controlled. The methods mirror those of `Cluster`. Once a method has
  * completed, its effect is visible through the read-only view.
  */
-export interface LiveCluster
-  extends ObservedCluster,
-    LiveStore,
-    Pick<FaultTarget<LiveFault>, 'applyFault'> {
+export interface LiveCluster extends ObservedCluster, LiveStore {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
   readonly client: Store;
   /** Lists the processes that use the store. Absent if the cluster runs in this process. */
   presence?(): Promise<Presence>;
+  operatorFaults(): OwnFaults;
   addNode(name: undefined, options: OrderLimit & { readonly learner: boolean }): Promise<string>;
   promoteNode(name: string, limit: OrderLimit): Promise<void>;
   replaceNode(nodes: [string], limit: OrderLimit): Promise<string>;

@@ -108,11 +108,14 @@ const key: Option<string> = {
   default: '',
   accept: (given) => (typeof given === 'string' ? given : undefined),
 };
+const counter = integer({ min: 0, default: 0 });
 const reportQuery: OptionTable<Required<ReportQuery>> = {
   prefix: key,
   from: key,
-  key,
   deeper: key,
+  clientId: counter,
+  firstSerial: counter,
+  afterIndex: counter,
 };
 const duration = integer({ min: 1, max: requestMsMax });
 
@@ -195,6 +198,10 @@ export class OperatorCalls {
       const message = { id: caller.id, order: order as FaultOrder, untilMs };
       const limit = { timeoutMs: requestMsMax, signal };
       return this.#context.ask(supervisor, { kind: 'operator-order', ...message }, limit);
+    },
+    undo: (_args, { signal, closed }) => {
+      const message = { kind: 'operator-leave', id: this.#caller(closed).id } as const;
+      return this.#context.ask(supervisor, message, { timeoutMs: requestMsMax, signal });
     },
     change: ([order, given], { signal }) => {
       const timeoutMs = checkOption(duration, 'timeoutMs', given);

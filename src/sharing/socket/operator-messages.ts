@@ -54,6 +54,8 @@ export interface OperatorMethods {
   look(): MembersView & { nowMs: number; news?: ClusterUpdates };
   /** Injects or removes a fault. Injected faults are undone when the connection closes. */
   order(order: FaultOrder): OrderOutcome;
+  /** Undoes the faults that this connection has injected, as closing it would. */
+  undo(): void;
   /**
    * Changes the membership, and rejects as the corresponding `Cluster` method does. Call it through
    * `changeMembers`, which waits long enough.

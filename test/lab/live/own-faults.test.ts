@@ -1,70 +1,165 @@
 /** Tests that a dashboard undoes the faults that it injected, and leaves all others in place. */
 import test, { type ExecutionContext } from 'ava';
-import type { ClusterOptions } from '../../../src/index.js';
+import { optionError } from '../../../src/base/options/options.js';
+import { attach } from '../../../src/cli/running-cluster.js';
+import { openAsOperator } from '../../../src/cluster/shared/operator.js';
+import { AttachedCluster } from '../../../src/lab/live/attached-cluster.js';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
 import { Controls } from '../../../src/lab/live/controls.js';
 import type { Order } from '../../../src/lab/recording/live.js';
 import { directoryOf } from '../../support/directory.js';
+import { until } from '../../support/until.js';
 import { steadyCluster } from './steady-cluster.js';
 
-async function openControls(t: ExecutionContext, options: ClusterOptions = {}) {
-  const cluster = await steadyCluster({ size: 3, threads: 0, ...options });
+const kinds = ['local', 'attached'] as const;
+
+async function openControls(t: ExecutionContext, kind: (typeof kinds)[number]) {
+  const dataDir = directoryOf(t);
+  const cluster = await steadyCluster({ size: 3, threads: 0, dataDir });
   t.teardown(() => cluster.close());
-  const broadcaster = new Broadcaster(cluster, { isAlwaysRecording: false, onEmpty: () => {} });
-  const controls = new Controls(cluster, broadcaster);
+  const flags = { nodes: undefined, seed: undefined, control: true };
+  const view = kind === 'attached' && (await attach(dataDir, flags, AbortSignal.timeout(60_000)));
+  if (view) t.teardown(() => view.cluster[Symbol.asyncDispose]());
+  const shown = view ? view.cluster : cluster;
+  const broadcaster = new Broadcaster(shown, { isAlwaysRecording: false, onEmpty: () => {} });
+  const controls = new Controls(shown, broadcaster);
   const give = async (order: Order) => t.like(await controls.execute(order), { isDone: true });
   const statusOf = (node: string) => cluster.status().nodes.find(({ id }) => id === node);
   const [one, other] = cluster.nodes.filter((id) => id !== cluster.leaderId);
   return { cluster, controls, give, statusOf, one, other };
 }
 
-test('repeating a fault of the application does not make it the dashboard’s', async (t) => {
-  const { cluster, controls, give, statusOf, one, other } = await openControls(t);
-  await cluster.crash(one, { restart: false });
-  await cluster.pause(other);
-  await give({ order: 'crash', node: one });
-  await give({ order: 'pause', node: other });
+for (const kind of kinds) {
+  test(`repeating a fault of the application does not make it the ${kind} dashboard’s`, async (t) => {
+    const { cluster, controls, give, statusOf, one, other } = await openControls(t, kind);
+    await cluster.crash(one, { restart: false });
+    await cluster.pause(other);
+    await give({ order: 'crash', node: one });
+    await give({ order: 'pause', node: other });
 
-  await controls.undo();
+    await controls.undo();
 
-  t.deepEqual([statusOf(one).state, statusOf(other).state], ['down', 'paused']);
-});
-
-test('a fault that the application has replaced with its own stays active', async (t) => {
-  const { cluster, controls, give, statusOf, one, other } = await openControls(t, {
-    dataDir: directoryOf(t),
+    t.deepEqual([statusOf(one).state, statusOf(other).state], ['down', 'paused']);
   });
-  await give({ order: 'crash', node: one });
-  await give({ order: 'disk', node: other, fault: 'slow' });
-  await give({ order: 'pace', hopMs: 1 });
+
+  test(`a fault that the application has replaced outlasts the ${kind} dashboard`, async (t) => {
+    const { cluster, controls, give, statusOf, one, other } = await openControls(t, kind);
+    await give({ order: 'crash', node: one });
+    await give({ order: 'disk', node: other, fault: 'slow' });
+    await give({ order: 'pace', hopMs: 1 });
+    await give({ order: 'pause', node: other });
+    cluster.resume(other);
+    await cluster.restart(one);
+    await cluster.crash(one, { restart: false });
+    await cluster.disk(other, { stallChance: 0.5, stallMs: 1 });
+    await cluster.pause(other);
+    cluster.slowMotion({ hopMs: 2 });
+
+    await controls.undo();
+
+    t.is(statusOf(one).state, 'down');
+    t.like(statusOf(other), { state: 'paused', diskFaults: { stallChance: 0.5 } });
+    t.is(cluster.hopMs, 2);
+  });
+
+  test(`the ${kind} dashboard undoes faults in progress, for one viewer after another`, async (t) => {
+    const { cluster, controls, give, statusOf, one, other } = await openControls(t, kind);
+
+    for (let viewer = 0; viewer < 2; viewer += 1) {
+      await Promise.all([
+        give({ order: 'crash', node: one }),
+        give({ order: 'pause', node: other }),
+        give({ order: 'isolate', node: other }),
+        give({ order: 'pace', hopMs: 1 }),
+        controls.undo(),
+      ]);
+
+      t.deepEqual([statusOf(one).state, statusOf(other).state], ['running', 'running']);
+      t.deepEqual([cluster.faults, cluster.hopMs], [[], 0]);
+    }
+  });
+
+  test(`a pause that follows the application’s restart outlasts the ${kind} dashboard`, async (t) => {
+    const { cluster, controls, give, statusOf, one } = await openControls(t, kind);
+    await give({ order: 'pause', node: one });
+    await cluster.restart(one);
+    await cluster.pause(one);
+
+    await controls.undo();
+
+    t.is(statusOf(one).state, 'paused');
+  });
+
+  test(`the ${kind} dashboard heals its slow disks, but not the application’s faults`, async (t) => {
+    const { cluster, controls, give, statusOf, one, other } = await openControls(t, kind);
+    for (const node of [one, other]) await give({ order: 'disk', node, fault: 'slow' });
+    await cluster.crash(one, { restart: false });
+    await cluster.pause(other);
+
+    await controls.undo();
+
+    t.deepEqual([statusOf(one).state, statusOf(other).state], ['down', 'paused']);
+    cluster.resume(other);
+    await until(() => statusOf(other).diskFaults === undefined);
+  });
+
+  test(`the ${kind} dashboard restarts a node that its full disk has stopped`, async (t) => {
+    const { cluster, controls, give, statusOf, one } = await openControls(t, kind);
+    await give({ order: 'disk', node: one, fault: 'full' });
+    await cluster.set('k', 1);
+    await until(() => statusOf(one).state === 'down');
+
+    await controls.undo();
+
+    t.like(statusOf(one), { state: 'running', diskFaults: undefined });
+  });
+}
+
+test('a fault on a node that has been removed does not keep the others active', async (t) => {
+  const { cluster, controls, give, statusOf, one, other } = await openControls(t, 'attached');
+  await give({ order: 'pause', node: one });
+  await cluster.removeNode(one);
   await give({ order: 'pause', node: other });
-  cluster.resume(other);
-  await cluster.restart(one);
-  await cluster.crash(one, { restart: false });
-  await cluster.disk(other, { stallChance: 0.5, stallMs: 1 });
-  await cluster.pause(other);
-  cluster.slowMotion({ hopMs: 2 });
+  await give({ order: 'isolate', node: other });
 
   await controls.undo();
 
-  t.is(statusOf(one).state, 'down');
-  t.like(statusOf(other), { state: 'paused', diskFaults: { stallChance: 0.5 } });
-  t.is(cluster.hopMs, 2);
+  t.deepEqual([statusOf(other).state, cluster.faults], ['running', []]);
 });
 
-test('faults that are still being injected are undone, for one viewer after another', async (t) => {
-  const { cluster, controls, give, statusOf, one, other } = await openControls(t);
-
-  for (let viewer = 0; viewer < 2; viewer += 1) {
-    await Promise.all([
-      give({ order: 'crash', node: one }),
-      give({ order: 'pause', node: other }),
-      give({ order: 'isolate', node: other }),
-      give({ order: 'pace', hopMs: 1 }),
-      controls.undo(),
-    ]);
-
-    t.deepEqual([statusOf(one).state, statusOf(other).state], ['running', 'running']);
-    t.deepEqual([cluster.faults, cluster.hopMs], [[], 0]);
+test('each of two dashboards undoes only its own faults on the same node', async (t) => {
+  const { cluster, controls, give, statusOf, one } = await openControls(t, 'attached');
+  const broadcaster = new Broadcaster(cluster, { isAlwaysRecording: false, onEmpty: () => {} });
+  const second = new Controls(cluster, broadcaster);
+  for (const order of ['pause', 'isolate'] as const) {
+    await second.execute({ order, node: one });
+    await give({ order, node: one });
   }
+
+  await controls.undo();
+  t.deepEqual([statusOf(one).state, cluster.faults.length], ['paused', 1]);
+  await second.undo();
+  t.deepEqual([statusOf(one).state, cluster.faults.length], ['running', 0]);
+});
+
+test('a host without the undo call, as in 0.7.0, undoes the faults all the same', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await steadyCluster({ size: 3, threads: 0, dataDir });
+  const connect = async () => {
+    const operator = await openAsOperator(dataDir, { mayHost: false, timeoutMs: 60_000 });
+    const call: typeof operator.call = (method, ...rest) =>
+      method === 'undo'
+        ? Promise.reject(optionError('method', 'Unsupported call.'))
+        : operator.call(method, ...rest);
+    return { ...operator, call };
+  };
+  await using attached = await AttachedCluster.open(dataDir, await connect(), connect);
+  const faults = attached.operatorFaults();
+  const own = cluster.link({ delayMs: 1 });
+  await faults.carryOut({ kind: 'isolate', node: 'n2' });
+
+  await faults.undo();
+
+  await until(() => cluster.faults.length === 1 && attached.faults.length === 1);
+  t.deepEqual(cluster.faults, [own]);
 });
