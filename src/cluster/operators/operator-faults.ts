@@ -17,7 +17,7 @@ import { applyFault, type OperatorOrder, type OrderOptions } from './apply-fault
 export class OperatorFaults {
   readonly #parts: LeaderWaitParts;
   readonly #ending = new AbortController();
-  readonly #inFlight = new Set<Promise<unknown>>();
+  readonly #inFlight = new Map<Promise<unknown>, OperatorOrder>();
   /** The restarts in progress. A second restart of the same node would interrupt the first. */
   readonly #restarts = new Map<NodeId, Promise<unknown>>();
   readonly #paused = new Set<NodeId>();
@@ -40,7 +40,7 @@ export class OperatorFaults {
   async carryOut(order: OperatorOrder, options: OrderOptions = {}): Promise<Fault | undefined> {
     this.#listener ??= this.#parts.assembly.events.onAny((event) => this.#forgetHealed(event));
     const doing = this.#applyAndRemember(order, options);
-    this.#inFlight.add(doing);
+    this.#inFlight.set(doing, order);
     try {
       return await doing;
     } finally {
@@ -57,7 +57,7 @@ export class OperatorFaults {
     // A pending request may be waiting for a paused or unreachable node, so unblock it first. The
     // second call undoes what the pending requests have added.
     await this.#unblock();
-    await allSettled([...this.#inFlight]);
+    await allSettled([...this.#inFlight].map(this.#finish));
     this.#listener?.[Symbol.dispose]();
     await this.#unblock();
     await allSettled([...new Set([...this.#crashed, ...this.#disks.keys()])].map(this.#repair));
@@ -107,6 +107,18 @@ export class OperatorFaults {
     this.#paused.clear();
     await allSettled(healing);
   }
+
+  /**
+   * Waits for a request in progress. A disk fault for a node that somebody else has paused may wait
+   * indefinitely, so it is instead undone whenever it takes effect.
+   */
+  readonly #finish = async ([doing, order]: [Promise<unknown>, OperatorOrder]): Promise<void> => {
+    if (order.kind === 'disk' && this.#statusOf(order.node)?.state === 'paused') {
+      void allSettled([doing.then(() => this.#repair(order.node))]);
+    } else {
+      await doing;
+    }
+  };
 
   /** Undoes this operator's crash or disk fault on a node. A restart also heals the disk. */
   readonly #repair = async (node: NodeId): Promise<void> => {

@@ -127,6 +127,19 @@ test('a fault on a node that has been removed does not keep the others active', 
   t.deepEqual([statusOf(other).state, cluster.faults], ['running', []]);
 });
 
+test('a disk fault that waits for a paused node does not keep the dashboard open', async (t) => {
+  const { cluster, controls, give, statusOf, one } = await openControls(t, 'local');
+  await cluster.pause(one);
+  const giving = give({ order: 'disk', node: one, fault: 'slow' });
+
+  await controls.undo();
+
+  t.is(statusOf(one).state, 'paused');
+  cluster.resume(one);
+  await giving;
+  await until(() => statusOf(one).diskFaults === undefined);
+});
+
 test('each of two dashboards undoes only its own faults on the same node', async (t) => {
   const { cluster, controls, give, statusOf, one } = await openControls(t, 'attached');
   const broadcaster = new Broadcaster(cluster, { isAlwaysRecording: false, onEmpty: () => {} });
